@@ -84,7 +84,7 @@ def scenario(seed):
     if rng.random() < 0.25:
         workload["delete_fraction"] = 0.5
     if rng.random() < 0.15 and value_bytes <= 2_000:
-        workload |= {"hot_keys": 3, "hot_key_fraction": 0.3}
+        workload |= {"hot_keys": 3, "hot_fraction": 0.3}
 
     return {
         "seed": seed,

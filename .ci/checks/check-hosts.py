@@ -391,7 +391,7 @@ def unprepared(args):
         ],
     )  # fmt: skip
     expect(run.measured()["convergence"]["writes"] > 0, "there were no writes")
-    uploads = sum("copying this program" in line for line in run.stderr_lines)
+    uploads = sum("uploading rumormill" in line for line in run.stderr_lines)
     expect(uploads == 1, f"{uploads} variants uploaded the program")
     copies = list(pathlib.Path().glob("cache-*/rumormill-agent/*/*"))
     expect(len(copies) == HOSTS, f"expected one copy per host, found {copies}")

@@ -111,7 +111,7 @@ def check_random(seed, values):
         load += rng.choice(
             [
                 " --set workload.delete_fraction=0.3",
-                " --set workload.hot_keys=20 --set workload.hot_key_fraction=0.5",
+                " --set workload.hot_keys=20 --set workload.hot_fraction=0.5",
             ]
         )
 

@@ -84,7 +84,7 @@ WORKLOAD = {
     "burst_interval": (0.15, ["2s"]),
     "round_robin": (0.15, [True]),
     "hot_keys": (0.4, [1, 5]),
-    "hot_key_fraction": (0.3, [0.1, 0.5, 1.0]),
+    "hot_fraction": (0.3, [0.1, 0.5, 1.0]),
     "delete_fraction": (0.3, [0.1, 0.5]),
     "proposals_per_second": (0.3, [0.2, 1.0]),
     "proposers": (0.2, [1, 3]),

@@ -1,4 +1,4 @@
-//! Times the suite `codec`.
+//! Criterion runner for the `codec` suite.
 
 mod timing;
 

@@ -1,6 +1,7 @@
-//! The program that `scripts/instructions.py` runs under valgrind.
+//! The binary that `scripts/instructions.py` runs under valgrind.
 //!
-//! Without arguments, it prints the iterations and the name of each counted benchmark. With these two arguments, it runs one.
+//! Without arguments, it lists each counted benchmark as `ITERATIONS NAME`. Given those two arguments, it
+//! runs that benchmark.
 
 use std::{env, process::ExitCode};
 
@@ -9,6 +10,7 @@ use rumormill_benches::{Operation, suites};
 fn main() -> ExitCode {
     let benchmarks = suites::all();
     let arguments: Vec<_> = env::args().skip(1).collect();
+
     if arguments.is_empty() {
         for benchmark in &benchmarks {
             if let Some(iterations) = benchmark.counted_iterations {
@@ -21,13 +23,14 @@ fn main() -> ExitCode {
     {
         counted(&mut benchmark.prepare(), iterations);
     } else {
-        eprintln!("This program needs valgrind: run scripts/instructions.py");
+        eprintln!("error: expected `ITERATIONS NAME`\nhint: run this through scripts/instructions.py");
         return ExitCode::from(2);
     }
+
     ExitCode::SUCCESS
 }
 
-/// valgrind counts only inside this function, and only its thread. The script finds the function by its name.
+/// valgrind counts only this function, on the calling thread. The script looks it up by name.
 #[inline(never)]
 fn counted(operation: &mut Operation, iterations: u32) {
     for _ in 0..iterations {

@@ -1,4 +1,4 @@
-//! Times the suite `node`.
+//! Criterion runner for the `node` suite.
 
 mod timing;
 

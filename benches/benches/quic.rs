@@ -1,4 +1,4 @@
-//! Times the suite `quic`.
+//! Criterion runner for the `quic` suite.
 
 mod timing;
 

@@ -1,4 +1,4 @@
-//! Times the suite `recorder`.
+//! Criterion runner for the `recorder` suite.
 
 mod timing;
 

@@ -1,4 +1,4 @@
-//! Times the suite `runs`.
+//! Criterion runner for the `runs` suite.
 
 mod timing;
 

@@ -1,5 +1,5 @@
-//! Measures the simulator: virtual seconds of a node for each second of CPU time. criterion calls them elements.
-#![allow(missing_docs, reason = "criterion's macros make the functions")]
+//! Measures simulator throughput in simulated node-seconds (criterion's "elements") per CPU second.
+#![allow(missing_docs, reason = "criterion's macros generate undocumented functions")]
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use criterion::{
     measurement::{Measurement, ValueFormatter, WallTime},
 };
 use rumormill_benches::{registry, scenario};
-use rumormill_harness::{Experiment, Registry, Silent};
+use rumormill_harness::{Experiment, NoProgress, Registry};
 use rustix::time::{ClockId, clock_gettime};
 
 /// Each benchmark group, with the settings that select its protocol.
@@ -19,7 +19,7 @@ const PROTOCOLS: [(&str, &[&str]); 3] = [
 ];
 const PRESETS: [&str; 2] = ["idle", "crash"];
 
-/// Measures the CPU time of the thread, so that other programs matter less. The simulation uses one thread.
+/// Thread CPU time, which is less sensitive to other processes. The simulation runs on one thread.
 struct CpuTime;
 
 impl Measurement for CpuTime {
@@ -57,14 +57,17 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
     for (name, settings) in PROTOCOLS {
         let mut group = criterion.benchmark_group(name);
         group.sampling_mode(SamplingMode::Flat).sample_size(10);
+
         for preset in PRESETS {
             let experiment = experiment(&registry, settings, preset);
-            let (_, record) = experiment.measure(0, &registry, &mut Silent).expect("the scenario is valid");
-            let seconds = record.spans.last().map_or(0.0, |last| last.run_seconds);
+            let (_, raw_data) =
+                experiment.measure(0, &registry, &mut NoProgress).expect("the scenario is valid");
+            let seconds = raw_data.time_series.last().map_or(0.0, |last| last.run_seconds);
             let nodes = experiment.scenario.cluster.nodes as f64;
+
             group.throughput(Throughput::Elements((nodes * seconds) as u64));
             group.bench_function(preset, |bencher| {
-                bencher.iter(|| experiment.measure(0, &registry, &mut Silent).expect("it ran before"));
+                bencher.iter(|| experiment.measure(0, &registry, &mut NoProgress).expect("it ran before"));
             });
         }
     }
@@ -73,9 +76,13 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 /// A cluster of 500 nodes. With the preset `crash`, 5 of them crash.
 fn experiment(registry: &Registry, settings: &[&str], preset: &str) -> Experiment {
     let scenario = scenario(preset, &[settings, &["cluster.nodes=500"]].concat());
-    let experiment = rumormill_sim::simulated(scenario, registry).expect("the protocol can run it");
+    let experiment = rumormill_sim::build_experiment(scenario, registry).expect("the protocol can run it");
     Experiment { variants: vec![experiment.variants[0].with_threads(1)], ..experiment }
 }
 
-criterion_group!(name = benches; config = Criterion::default().with_measurement(CpuTime); targets = simulator);
+criterion_group! {
+    name = benches;
+    config = Criterion::default().with_measurement(CpuTime);
+    targets = simulator
+}
 criterion_main!(benches);

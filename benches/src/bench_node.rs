@@ -1,24 +1,25 @@
+//! A single node with stubbed peers.
+
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use rumormill_node::{Body, Compression, Config, Hello, Message, Names, Node};
+use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node};
 use rumormill_protocol::{
-    Command, Entry, Event, LinkEvent, NodeId, Output, Protocol, Start, Time, WarmBoot, Wire,
+    Command, ConnectionEvent, Entry, Event, NodeId, Output, Protocol, StartParams, Time, WarmBoot, Wire,
 };
 
 use crate::messages::{contact, json_state, random_entry};
 
-/// After this time the node is connected to all partners and has exchanged its state with them.
+/// Time for the node to connect and sync with all of its neighbors.
 const SETTLED_AFTER: Duration = Duration::from_secs(60);
-/// The node passes on news within this time.
+/// Time for the node to forward all pending updates.
 const FLUSHED_AFTER: Duration = Duration::from_secs(1);
 
-/// A node that started with the complete state. The other members do not run. [`BenchNode`] answers each message
-/// in their place, immediately and without new data.
+/// A warm-booted node whose peers are stubs that reply instantly and never have new data.
 #[derive(Debug)]
 pub(crate) struct BenchNode {
     node: Node,
     now: Time,
-    answers: VecDeque<(NodeId, Answer)>,
+    replies: VecDeque<(NodeId, Reply)>,
     applied_writes: usize,
     last_probe: Option<(NodeId, Body)>,
     /// Set if messages are encoded and decoded, as on a real connection.
@@ -26,14 +27,14 @@ pub(crate) struct BenchNode {
 }
 
 #[derive(Debug)]
-enum Answer {
-    Link(LinkEvent),
+enum Reply {
+    Link(ConnectionEvent),
     Message(Body),
 }
 
 impl BenchNode {
-    /// Node 0 of a cluster with this number of members, each of which wrote one value. `rotate_every` is
-    /// explained at [`Config`].
+    /// Creates node 0 of a cluster in which every member has written one value. See [`Config`] for
+    /// `rotate_every`.
     pub(crate) fn warm(members: u32, rotate_every: Duration) -> Self {
         let entries: Vec<Entry> = (0..members).map(|writer| random_entry(writer, 1)).collect();
         Self::start(Config { rotate_every, ..Config::default() }, members, entries)
@@ -51,17 +52,18 @@ impl BenchNode {
 
     fn start(config: Config, members: u32, entries: Vec<Entry>) -> Self {
         let warm = Arc::new(WarmBoot::new((0..members).map(contact).collect(), entries));
-        let start = Start { me: NodeId(0), address: contact(0).address, generation: 0, seed: 1 };
+        let start = StartParams { me: NodeId(0), address: contact(0).address, generation: 0, seed: 1 };
         let node = Node::new(&Arc::new(config), &start, Time::ZERO);
         let mut bench_node = Self {
             node,
             now: Time::ZERO,
-            answers: VecDeque::new(),
+            replies: VecDeque::new(),
             applied_writes: 0,
             last_probe: None,
             wire_buffer: None,
         };
-        bench_node.node.handle_command(Time::ZERO, Command::Warm(warm));
+
+        bench_node.node.handle_command(Time::ZERO, Command::WarmBoot(warm));
         bench_node.run_for(SETTLED_AFTER);
         bench_node
     }
@@ -76,14 +78,14 @@ impl BenchNode {
         self.settle()
     }
 
-    /// Delivers a message from another member. Returns the number of messages that the node sent in answer.
+    /// Delivers a message and returns how many the node sent in response.
     pub(crate) fn receive(&mut self, from: NodeId, body: Body) -> usize {
-        let message = Message { names: Names::Full, compression: Compression::None, body };
+        let message = Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body };
         self.node.handle_message(self.now, from, message);
         self.settle()
     }
 
-    /// Lets the node write the keys and values of these entries. Returns the number of messages that it sent.
+    /// Writes the keys and values of `entries` and returns the number of messages sent.
     pub(crate) fn write(&mut self, entries: &[Entry]) -> usize {
         for Entry { key, value, .. } in entries.iter().cloned() {
             self.node.handle_command(self.now, Command::Put { number: 1, key, value });
@@ -91,7 +93,7 @@ impl BenchNode {
         self.flush()
     }
 
-    /// Waits until the node has passed on all news. Returns the number of messages that it sent.
+    /// Runs until all pending updates are forwarded and returns the number of messages sent.
     pub(crate) fn flush(&mut self) -> usize {
         self.run_for(FLUSHED_AFTER)
     }
@@ -107,9 +109,10 @@ impl BenchNode {
         sent
     }
 
-    /// The partner that the node probed last, and the probe. The partner has the same state, so it could send the same probe.
+    /// Returns the last probe and its target. That neighbor has the same state, so it could send an identical
+    /// probe.
     pub(crate) fn last_probe(&self) -> (NodeId, Body) {
-        self.last_probe.clone().expect("the node has probed a partner while it settled")
+        self.last_probe.clone().expect("the node has probed a neighbor while it settled")
     }
 
     /// The writes of other members that the node has applied since its start.
@@ -122,7 +125,7 @@ impl BenchNode {
         self.node.view().version(writer)
     }
 
-    /// Processes the node's outputs and delivers the answers, until both queues are empty.
+    /// Processes the node's outputs and the stubs' replies until both queues are empty.
     fn settle(&mut self) -> usize {
         let mut sent = 0;
         loop {
@@ -133,10 +136,12 @@ impl BenchNode {
                 }
                 self.answer(output);
             }
-            match self.answers.pop_front() {
-                Some((peer, Answer::Link(link))) => self.node.handle_link(self.now, peer, link),
-                Some((peer, Answer::Message(body))) => {
-                    let message = Message { names: Names::Full, compression: Compression::None, body };
+
+            match self.replies.pop_front() {
+                Some((peer, Reply::Link(link))) => self.node.handle_connection_event(self.now, peer, link),
+                Some((peer, Reply::Message(body))) => {
+                    let message =
+                        Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body };
                     self.node.handle_message(self.now, peer, message);
                 }
                 None => return sent,
@@ -150,40 +155,40 @@ impl BenchNode {
         bytes.clear();
         message.encode(bytes);
 
-        if matches!(message.body, Body::FullState(_) | Body::Versions(_) | Body::Changes(_)) {
+        if matches!(message.body, Body::FullState(_) | Body::Versions(_) | Body::ChangedVersions(_)) {
             let reply = Message::decode(bytes).expect("the node reads its own messages");
-            self.answers.push_back((to, Answer::Message(reply.body)));
+            self.replies.push_back((to, Reply::Message(reply.body)));
         }
     }
 
     fn answer(&mut self, output: Output<Message>) {
         match output {
-            Output::Connect(peer) => self.answers.push_back((peer, Answer::Link(LinkEvent::Up))),
-            Output::Disconnect(peer) | Output::Release(peer) => {
-                self.answers.push_back((peer, Answer::Link(LinkEvent::Down)));
+            Output::Pin(peer) => self.replies.push_back((peer, Reply::Link(ConnectionEvent::Up))),
+            Output::Unpin(peer) | Output::Close(peer) => {
+                self.replies.push_back((peer, Reply::Link(ConnectionEvent::Down)));
             }
             Output::Send { to, message, .. } => match message.body {
                 Body::Ping { seq, .. } => {
                     self.last_probe = Some((to, message.body));
-                    self.answers.push_back((to, Answer::Message(Body::Ack { seq, updates: Vec::new() })));
+                    self.replies.push_back((to, Reply::Message(Body::Ack { seq, updates: Vec::new() })));
                 }
-                Body::Hello(hello) if !hello.answer => {
-                    self.answers
-                        .push_back((to, Answer::Message(Body::Hello(Hello { answer: true, ..hello }))));
+                Body::Hello(hello) if !hello.is_reply => {
+                    self.replies
+                        .push_back((to, Reply::Message(Body::Hello(Hello { is_reply: true, ..hello }))));
                 }
                 // The node is the root of the tree. Peers accept its offers, and the rest find other parents.
                 Body::Wave(wave) => {
-                    let reply = if wave.offers { Body::Graft } else { Body::Prune };
-                    self.answers.push_back((to, Answer::Message(reply)));
+                    let reply = if wave.offers_child_slot { Body::Graft } else { Body::Prune };
+                    self.replies.push_back((to, Reply::Message(reply)));
                 }
                 Body::FlowAckRequest => {
                     let arrived_at_us = (self.now.nanos() / 1_000) as u32;
-                    self.answers.push_back((to, Answer::Message(Body::FlowAck { arrived_at_us })));
+                    self.replies.push_back((to, Reply::Message(Body::FlowAck { arrived_at_us })));
                 }
                 _ => {}
             },
             Output::Event(Event::Applied(_)) => self.applied_writes += 1,
-            Output::Introduce { .. } | Output::Event(_) => {}
+            Output::SetAddress { .. } | Output::Event(_) => {}
         }
     }
 }

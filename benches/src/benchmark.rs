@@ -1,22 +1,25 @@
+//! A benchmark definition shared by criterion and the instruction counter.
+
 use std::hint::black_box;
 
 /// One iteration of a benchmark.
 pub type Operation = Box<dyn FnMut()>;
 
-/// The iterations whose instructions are counted together. Rare work, such as the growth of a table, is then a part of the count.
+/// Counting many iterations includes amortized work, such as growing a table.
 const COUNTED_ITERATIONS: u32 = 100;
 
-/// An operation with its name.
+/// A named operation and its setup.
 pub struct Benchmark {
     /// The group and the case, such as `decode/ping`.
     pub name: String,
-    /// The iterations of one count of instructions. `None` if the instructions differ from run to run.
+    /// Iterations per instruction count, or `None` if the count isn't deterministic.
     pub counted_iterations: Option<u32>,
     setup: Box<dyn Fn() -> Operation>,
 }
 
 impl Benchmark {
-    /// Creates a benchmark. `setup` creates the inputs and returns the operation. Only the operation is measured.
+    /// Creates a benchmark. `setup` creates the inputs and returns the operation. Only the operation is
+    /// measured.
     pub(crate) fn new<F, Output>(name: impl Into<String>, setup: impl Fn() -> F + 'static) -> Self
     where
         F: FnMut() -> Output + 'static,
@@ -33,12 +36,13 @@ impl Benchmark {
         Self { counted_iterations: Some(1), ..self }
     }
 
-    /// Leaves the benchmark out of the counts of instructions.
+    /// Excludes the benchmark from instruction counting.
     pub(crate) fn timed_only(self) -> Self {
         Self { counted_iterations: None, ..self }
     }
 
-    /// Creates the inputs, and returns the operation. It has run once, which fills buffers and creates zstd's contexts.
+    /// Runs the setup and one warm-up iteration, which allocates buffers and zstd contexts, and returns the
+    /// operation.
     pub fn prepare(&self) -> Operation {
         let mut operation = (self.setup)();
         operation();

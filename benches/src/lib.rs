@@ -1,7 +1,7 @@
-//! The benchmarks of rumormill's own code.
+//! Benchmarks for rumormill's own code.
 //!
-//! Each [`Benchmark`] is defined once, in one of the [`suites`]. The programs in `benches/benches` time it with criterion,
-//! and `scripts/instructions.py` counts its instructions.
+//! Each [`Benchmark`] is defined once, in one of the [`suites`]. The targets in `benches/benches` time it
+//! with criterion, and `scripts/instructions.py` counts its instructions.
 
 mod bench_node;
 mod benchmark;

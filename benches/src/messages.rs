@@ -3,8 +3,8 @@
 use std::{net::Ipv4Addr, sync::Arc};
 
 use rumormill_harness::warm_boot;
-use rumormill_node::{Body, Compression, Digest, MemberState, Message, Names, StateChecksum, Update};
-use rumormill_protocol::{Contact, Dot, Entry, NodeId, Tag, mix};
+use rumormill_node::{Body, Compression, Digest, IdEncoding, MemberState, Message, StateChecksum, Update};
+use rumormill_protocol::{Contact, Dot, Entry, NodeId, WriteMetadata, mix};
 
 use crate::scenario;
 
@@ -12,7 +12,7 @@ use crate::scenario;
 pub(crate) const MEMBERS: u32 = 10_000;
 pub(crate) const VALUE_BYTES: usize = 128;
 const KEYS_PER_NODE: u64 = 8;
-/// The distance between the numbers of the members in one message. Neighbours would encode unusually well.
+/// Gap between node IDs in a message. Consecutive IDs would encode unrealistically well.
 const MEMBER_STRIDE: u32 = 37;
 const VERSION_MAX: u64 = 300;
 const PORT: u16 = 7_946;
@@ -20,7 +20,7 @@ const PORT: u16 = 7_946;
 /// The content of values.
 #[derive(Clone, Copy)]
 pub(crate) enum Values {
-    /// The records that a run writes by default. zstd shortens them.
+    /// Compressible records, as written by a default run.
     Json,
     /// Bytes that do not compress.
     Random,
@@ -30,24 +30,24 @@ pub(crate) enum Values {
 pub(crate) fn ping() -> Body {
     Body::Ping {
         seq: 4_711,
-        again: false,
+        is_retry: false,
         checksum: StateChecksum { members: 1, state: 2 },
         updates: Vec::new(),
     }
 }
 
-/// Updates that report this number of members as alive.
+/// `Alive` updates for `count` members.
 pub(crate) fn updates(count: u32, incarnation: u32) -> Body {
     let state = MemberState::alive(incarnation);
     Body::Updates((1..=count).map(|number| Update::new(NodeId(number * MEMBER_STRIDE), state)).collect())
 }
 
-/// A delta with the [`writes`] of this number of nodes.
+/// A delta containing [`writes`].
 pub(crate) fn delta(writers: u32, values: Values) -> Body {
     Body::Delta { complete: true, entries: writes(writers, values) }
 }
 
-/// The first write of this number of nodes. Node 0 is not among them.
+/// One write from each of `writers` nodes, excluding node 0.
 pub(crate) fn writes(writers: u32, values: Values) -> Vec<Entry> {
     let entries = (1..=writers).map(|number| random_entry(number * MEMBER_STRIDE, 1));
     match values {
@@ -59,7 +59,7 @@ pub(crate) fn writes(writers: u32, values: Values) -> Vec<Entry> {
     }
 }
 
-/// The version numbers of this number of writers.
+/// A digest with pseudorandom versions.
 pub(crate) fn digest(writers: u32) -> Body {
     let version = |writer: u32| (NodeId(writer), 1 + mix(u64::from(writer)) % VERSION_MAX);
     Body::Digest(Digest {
@@ -69,7 +69,7 @@ pub(crate) fn digest(writers: u32) -> Body {
     })
 }
 
-/// The versions of a cluster in which random nodes have made 10 writes per second for an hour, after their 8 initial writes.
+/// A digest after 8 initial writes per node and an hour of 10 writes/s by random nodes.
 pub(crate) fn hour_old_digest(writers: u32) -> Body {
     let mut versions: Vec<_> = (0..writers).map(|writer| (NodeId(writer), KEYS_PER_NODE)).collect();
     for write in 0..10 * 3_600 {
@@ -78,7 +78,7 @@ pub(crate) fn hour_old_digest(writers: u32) -> Body {
     Body::Digest(Digest { first: 0, end: u32::MAX, versions: versions.into() })
 }
 
-/// The states of this number of members, in the order of the roster.
+/// A membership table in roster order.
 pub(crate) fn members(count: u32) -> Body {
     Body::Members {
         first: 0,
@@ -88,14 +88,14 @@ pub(crate) fn members(count: u32) -> Body {
     }
 }
 
-/// A part of the full state, with the JSON values of this number of writers.
+/// A full-state chunk with the JSON values of `writers` nodes.
 pub(crate) fn full_state(writers: u32) -> Body {
     Body::FullState(json_state(writers).into())
 }
 
 /// A message that names members by their index in the roster.
 pub(crate) const fn message(body: Body, compression: Compression) -> Message {
-    Message { names: Names::Roster(MEMBERS), compression, body }
+    Message { id_encoding: IdEncoding::Indexed(MEMBERS), compression, body }
 }
 
 /// The initial state of a run with this number of nodes.
@@ -117,7 +117,7 @@ pub(crate) fn random_entry(writer: u32, counter: u64) -> Entry {
         dot: Dot { writer: NodeId(writer), counter },
         key: Arc::from(format!("k{}", counter % KEYS_PER_NODE)),
         value: (0..).flat_map(|word| mix(seed ^ word).to_le_bytes()).take(VALUE_BYTES).collect(),
-        tag: Tag::default(),
+        metadata: WriteMetadata::default(),
     }
 }
 

@@ -1,3 +1,5 @@
+//! Two QUIC nodes connected in memory.
+
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -10,14 +12,14 @@ use rumormill_net::{
     transport,
 };
 use rumormill_node::{Config, Node, NodeSettings};
-use rumormill_protocol::{Command, Entry, Event, LinkConfig, NodeId, Time, WarmBoot, make_nodes};
+use rumormill_protocol::{Command, Entry, Event, NodeId, PoolConfig, Time, WarmBoot, make_nodes};
 
 use crate::messages::{contact, random_entry};
 
 const NODES: [u32; 2] = [0, 1];
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The time between two writes. It is long enough for each write to leave in its own packet.
+/// Long enough for each write to be sent in its own packet.
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The certificates and settings of two nodes.
@@ -31,7 +33,8 @@ impl Default for PairTemplate {
         let authority = Authority::new().expect("ring can make keys");
         let credentials = NODES.map(|node| authority.credentials(NodeId(node)).expect("ring can make keys"));
         let roster = NODES.map(contact);
-        let links = LinkConfig::default();
+        let links = PoolConfig::default();
+
         let quic = QuicTemplate {
             seed: 1,
             make: make_nodes::<Node>(Arc::new(Config::from(&NodeSettings::default()))),
@@ -63,20 +66,21 @@ impl NodePair {
             NODES.map(|node| QuicNode::new(&template.quic, Generation::first(NodeId(node)), Time::ZERO));
         let mut pair = Self { nodes, now: Time::ZERO, packet: Vec::new(), written: 0, applied: 0 };
         for node in &mut pair.nodes {
-            node.handle_command(Time::ZERO, Command::Warm(template.warm.clone()));
+            node.handle_command(Time::ZERO, Command::WarmBoot(template.warm.clone()));
         }
+
         pair.exchange();
-        while pair.nodes.iter().any(|node| node.links_up() == 0) {
+        while pair.nodes.iter().any(|node| node.open_connections() == 0) {
             assert!(pair.now < Time::ZERO + IDLE_TIMEOUT, "the nodes connect");
             pair.run_for(WRITE_INTERVAL);
         }
         pair
     }
 
-    /// Lets the first node write a value of 128 B. The second node applies and acknowledges it.
+    /// Writes a 128-byte value on the first node and runs until the second has applied and acknowledged it.
     ///
     /// # Panics
-    /// If the write does not arrive.
+    /// Panics if the write doesn't arrive.
     pub(crate) fn write(&mut self) {
         self.written += 1;
         let Entry { key, value, .. } = random_entry(0, self.written);
@@ -93,6 +97,7 @@ impl NodePair {
     fn run_for(&mut self, time: Duration) {
         let end = self.now + time;
         self.exchange();
+
         while let Some(due) =
             self.nodes.iter().filter_map(QuicNode::poll_timeout).min().filter(|&due| due <= end)
         {
@@ -102,16 +107,18 @@ impl NodePair {
             }
             self.exchange();
         }
+
         self.now = end;
     }
 
-    /// Passes on packets until both nodes are silent.
+    /// Exchanges packets until both nodes are idle.
     fn exchange(&mut self) {
         let [first, second] = &mut self.nodes;
-        while pass(first, second, self.now, &mut self.packet)
-            + pass(second, first, self.now, &mut self.packet)
+        while transfer(first, second, self.now, &mut self.packet)
+            + transfer(second, first, self.now, &mut self.packet)
             > 0
         {}
+
         while first.poll_event().is_some() {}
         while let Some(event) = second.poll_event() {
             self.applied += u64::from(matches!(event, Event::Applied(_)));
@@ -119,8 +126,8 @@ impl NodePair {
     }
 }
 
-/// Gives all packets of one node to the other. Returns their number.
-fn pass(from: &mut QuicNode, to: &mut QuicNode, now: Time, packet: &mut Vec<u8>) -> usize {
+/// Delivers all of `from`'s pending packets and returns how many there were.
+fn transfer(from: &mut QuicNode, to: &mut QuicNode, now: Time, packet: &mut Vec<u8>) -> usize {
     let mut packets = 0;
     while let Some(transmit) = from.poll_transmit(now, packet) {
         to.handle_datagram(now, from.address(), None, BytesMut::from(&packet[..transmit.size]));

@@ -1,3 +1,5 @@
+//! Scenario construction for benchmarks.
+
 use rumormill_harness::Registry;
 use rumormill_scenario::Scenario;
 
@@ -6,10 +8,10 @@ pub fn registry() -> Registry {
     Registry::new([rumormill_node::all(), rumormill_models::all()])
 }
 
-/// A preset with changed settings, such as `cluster.nodes=100`.
+/// Builds a preset with overrides such as `cluster.nodes=100`.
 ///
 /// # Panics
-/// If the scenario is not valid.
+/// Panics if the scenario is invalid.
 pub fn scenario(preset: &str, settings: &[&str]) -> Scenario {
     let mut builder = registry().builder();
     builder.apply_preset(preset).expect("the preset exists");

@@ -1,4 +1,4 @@
-//! The benchmarks by subject. Each suite has a program of the same name for `cargo bench --bench NAME`.
+//! Benchmarks grouped by subject. Run a suite with `cargo bench --bench NAME`.
 
 pub mod codec;
 pub mod node;

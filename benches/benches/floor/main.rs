@@ -1,9 +1,9 @@
-//! The floor: the CPU time that this machine needs for the encrypted packets of a cluster, without any protocol.
+//! A lower bound on a cluster's CPU cost: sending its encrypted packets with no protocol on top.
 //!
-//! Each node has a UDP socket, and each link has its own keys.
-//! Each packet takes one system call to send and one to receive.
-//! There are no timers, no recovery of losses and no measurement. All times are CPU times of all threads.
-#![allow(missing_docs, reason = "criterion's macros make the functions")]
+//! Each node has a UDP socket, each link has its own keys, and each packet takes one system call to send and
+//! one to receive. There are no timers, loss recovery or metrics. Reported times are CPU time summed over all
+//! threads.
+#![allow(missing_docs, reason = "criterion's macros generate undocumented functions")]
 
 #[cfg(target_os = "linux")]
 mod network;
@@ -23,6 +23,7 @@ fn floor(criterion: &mut Criterion) {
     rumormill_harness::raise_descriptor_limit();
     let mut group = criterion.benchmark_group("floor");
     group.sampling_mode(SamplingMode::Flat).sample_size(10);
+
     for nodes in [100, 1_000] {
         let mut tree = None;
         // An element is one delivery.
@@ -32,8 +33,9 @@ fn floor(criterion: &mut Criterion) {
             bencher.iter_custom(|writes| traffic::spread_writes(tree, writes));
         });
     }
+
     let mut rings = None;
-    // An element is one node for one second.
+    // An element is one node-second.
     group.throughput(Throughput::Elements(1));
     group.bench_function(format!("probe among {IDLE_NODES} nodes"), |bencher| {
         let rings = rings.get_or_insert_with(|| Network::rings(IDLE_NODES));
@@ -43,7 +45,7 @@ fn floor(criterion: &mut Criterion) {
 
 #[cfg(not(target_os = "linux"))]
 fn floor(_: &mut Criterion) {
-    println!("The floor needs Linux.");
+    println!("The floor benchmark requires Linux.");
 }
 
 criterion_group!(benches, floor);

@@ -1,4 +1,4 @@
-//! Nodes that consist of a socket and the keys of their links.
+//! Minimal nodes, consisting of a socket and per-link keys.
 
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 
@@ -7,20 +7,19 @@ use rumormill_net::MAX_PACKET_BYTES;
 use rumormill_protocol::mix;
 use socket2::SockRef;
 
-/// The maximum number of links of a node.
+/// Maximum links per node.
 pub(crate) const LINKS: usize = 8;
 
 const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
 
-/// A packet begins with the receiver's number of the link, and with its kind. These bytes are not encrypted.
+/// The plaintext header: the link's index at the receiver, then the packet kind.
 const HEADER_BYTES: usize = 2;
 
-/// The packets of a cluster.
 #[derive(Clone, Copy)]
 pub(crate) enum Packet {
     Ping,
     Ack,
-    /// Only an acknowledgement of QUIC.
+    /// An ACK-only QUIC packet.
     QuicAck,
     /// A write of 1 kB.
     Write,
@@ -29,7 +28,7 @@ pub(crate) enum Packet {
 impl Packet {
     const ALL: [Self; 4] = [Self::Ping, Self::Ack, Self::QuicAck, Self::Write];
 
-    /// The UDP payload of such a packet between rumormill's nodes.
+    /// The UDP payload size of the equivalent rumormill packet.
     const fn bytes(self) -> usize {
         match self {
             Self::Ping => 33,
@@ -40,7 +39,6 @@ impl Packet {
     }
 }
 
-/// The room for one packet.
 pub(crate) type Buffer = [u8; MAX_PACKET_BYTES as usize];
 
 pub(crate) struct Network {
@@ -54,7 +52,7 @@ pub(crate) struct Node {
 
 pub(crate) struct Link {
     peer: SocketAddr,
-    number_at_peer: u8,
+    index_at_peer: u8,
     sending: Keys,
     receiving: Keys,
 }
@@ -78,7 +76,7 @@ impl Network {
         network
     }
 
-    /// Each node has all its links. They lead to its neighbours on several rings.
+    /// Overlaid rings that give every node exactly [`LINKS`] neighbors.
     pub(crate) fn rings(nodes: usize) -> Self {
         let mut network = Self::unlinked(nodes);
         for ring in 0..LINKS / 2 {
@@ -104,7 +102,7 @@ impl Network {
     fn link(&mut self, first: usize, second: usize) {
         let end = |from: usize, to: usize| Link {
             peer: self.nodes[to].socket.local_addr().expect("the socket is bound"),
-            number_at_peer: self.nodes[to].links.len() as u8,
+            index_at_peer: self.nodes[to].links.len() as u8,
             sending: Keys::new(from, to),
             receiving: Keys::new(to, from),
         };
@@ -117,18 +115,20 @@ impl Network {
 
 impl Node {
     pub(crate) fn send(&self, link: usize, packet: Packet, buffer: &mut Buffer) {
-        let Link { peer, number_at_peer, sending, .. } = &self.links[link];
+        let Link { peer, index_at_peer, sending, .. } = &self.links[link];
         let bytes = &mut buffer[..packet.bytes()];
         let (header, rest) = bytes.split_at_mut(HEADER_BYTES);
-        header.copy_from_slice(&[*number_at_peer, packet as u8]);
+        header.copy_from_slice(&[*index_at_peer, packet as u8]);
+
         let (body, tag) = rest.split_at_mut(rest.len() - AES_128_GCM.tag_len());
         let sealed = sending.packet.seal_in_place_separate_tag(nonce(), Aad::from(header), body);
         tag.copy_from_slice(sealed.expect("the packet is short").as_ref());
         sending.mask_header(rest);
+
         self.socket.send_to(bytes, peer).expect("loopback takes the packet");
     }
 
-    /// Reads one packet, which must be waiting. Returns it with the number of its link.
+    /// Reads a packet, which must already be queued, and returns it with its link index.
     pub(crate) fn receive(&self, buffer: &mut Buffer) -> (Packet, usize) {
         let (length, _) = self.socket.recv_from(buffer).expect("a packet waits");
         let (header, rest) = buffer[..length].split_at_mut(HEADER_BYTES);
@@ -157,7 +157,7 @@ impl Keys {
     }
 }
 
-/// The packets contain no secret, so all have the same nonce.
+/// Reusing the nonce is harmless because the packets contain no secrets.
 fn nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }

@@ -1,4 +1,4 @@
-//! Sends the packets of writes and probes, on one thread for each core.
+//! Generates write and probe traffic, with one thread per core.
 
 use std::{
     sync::{
@@ -15,17 +15,17 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::network::{Buffer, LINKS, Network, Node, Packet};
 
-/// The number of deliveries that may be on their way, for each node and in all.
+/// Limits on deliveries in flight, per node and in total.
 const WINDOW_PER_NODE: u64 = 32;
 const WINDOW_MAX: u64 = 10_000;
 
-/// A node acknowledges one of this many writes on a link, as QUIC does.
+/// Like QUIC, a node acknowledges every second write on a link.
 const WRITES_PER_ACK: u8 = 2;
 
 const EVENTS_PER_WAIT: usize = 256;
 const WAIT_MS: u8 = 1;
 
-/// Only a lost packet stops the traffic for so long.
+/// Traffic only stalls this long if a packet was lost.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 /// Sends writes from random nodes to all nodes of a tree, as fast as possible. Returns the CPU time.
@@ -34,8 +34,8 @@ pub(crate) fn spread_writes(tree: &Network, writes: u64) -> Duration {
     let window = (WINDOW_PER_NODE * receivers).min(WINDOW_MAX);
     Traffic {
         network: tree,
-        starts: writes,
-        arrivals_per_start: receivers,
+        operations: writes,
+        arrivals_per_operation: receivers,
         is_due: &|write, _, arrived| write * receivers < arrived + window,
         start: &|node, _, buffer| {
             for link in 0..node.links.len() {
@@ -46,14 +46,13 @@ pub(crate) fn spread_writes(tree: &Network, writes: u64) -> Duration {
     .run()
 }
 
-/// Lets each node probe a partner once per second, until the nodes have made this many probes.
-/// Each has three packets. Returns the CPU time.
+/// Sends `probes` probes of three packets each, at one per node per second. Returns the CPU time.
 pub(crate) fn probe(rings: &Network, probes: u64) -> Duration {
     let probes_per_second = rings.nodes.len() as f64;
     Traffic {
         network: rings,
-        starts: probes,
-        arrivals_per_start: 1,
+        operations: probes,
+        arrivals_per_operation: 1,
         is_due: &|probe, elapsed, _| probe as f64 <= elapsed.as_secs_f64() * probes_per_second,
         start: &|node, probe, buffer| node.send(mix(!probe) as usize % LINKS, Packet::Ping, buffer),
     }
@@ -63,11 +62,11 @@ pub(crate) fn probe(rings: &Network, probes: u64) -> Duration {
 /// Writes or probes. An arrival is a delivered write or an answered probe.
 struct Traffic<'a> {
     network: &'a Network,
-    starts: u64,
-    arrivals_per_start: u64,
-    /// Whether the start with this number may happen, after this time and this many arrivals.
+    operations: u64,
+    arrivals_per_operation: u64,
+    /// Whether an operation may start, given its number, the elapsed time and the arrivals so far.
     is_due: &'a (dyn Fn(u64, Duration, u64) -> bool + Sync),
-    /// Sends the first packets of the start with this number.
+    /// Sends an operation's first packets.
     start: &'a (dyn Fn(&Node, u64, &mut Buffer) + Sync),
 }
 
@@ -76,6 +75,7 @@ impl Traffic<'_> {
         let threads = rumormill_harness::cores().min(self.network.nodes.len());
         let arrived = &AtomicU64::new(0);
         let ready = &Barrier::new(threads);
+
         thread::scope(|scope| {
             let spawn = |first: usize| {
                 scope.spawn(move || {
@@ -83,30 +83,33 @@ impl Traffic<'_> {
                         Worker::new(self.network.nodes.iter().skip(first).step_by(threads).collect());
                     ready.wait();
                     let began = thread_cpu_time();
-                    self.drive(&mut worker, (first as u64..self.starts).step_by(threads), arrived);
+                    self.drive(&mut worker, (first as u64..self.operations).step_by(threads), arrived);
                     thread_cpu_time() - began
                 })
             };
+
             let workers: Vec<_> = (0..threads).map(spawn).collect();
             workers.into_iter().map(|worker| worker.join().expect("no packet is lost")).sum()
         })
     }
 
-    fn drive(&self, worker: &mut Worker<'_>, starts: impl Iterator<Item = u64>, arrived: &AtomicU64) {
-        let mut starts = starts.peekable();
+    fn drive(&self, worker: &mut Worker<'_>, operations: impl Iterator<Item = u64>, arrived: &AtomicU64) {
+        let mut operations = operations.peekable();
         let began = Instant::now();
         let mut last_arrival = Duration::ZERO;
         let mut known = 0;
-        while known < self.starts * self.arrivals_per_start {
+
+        while known < self.operations * self.arrivals_per_operation {
             let elapsed = began.elapsed();
-            while let Some(number) = starts.next_if(|&number| (self.is_due)(number, elapsed, known)) {
+            while let Some(number) = operations.next_if(|&number| (self.is_due)(number, elapsed, known)) {
                 (self.start)(
                     worker.nodes[mix(number) as usize % worker.nodes.len()],
                     number,
                     &mut worker.buffer,
                 );
             }
-            let new = worker.answer();
+
+            let new = worker.poll();
             let all = arrived.fetch_add(new, Relaxed) + new;
             if std::mem::replace(&mut known, all) < all {
                 last_arrival = elapsed;
@@ -123,7 +126,7 @@ impl Traffic<'_> {
 struct Worker<'a> {
     nodes: Vec<&'a Node>,
     epoll: Epoll,
-    /// By node and link, the writes since the last acknowledgement.
+    /// By node and link, the writes since the last acknowledgment.
     unacknowledged: Vec<[u8; LINKS]>,
     buffer: Buffer,
 }
@@ -139,18 +142,19 @@ impl<'a> Worker<'a> {
         Self { unacknowledged: vec![[0; LINKS]; nodes.len()], nodes, epoll, buffer: [0; size_of::<Buffer>()] }
     }
 
-    /// Waits for packets, and answers one for each node. Returns the number of arrivals.
-    fn answer(&mut self) -> u64 {
+    /// Waits for packets, handles one per readable node, and returns the number of arrivals.
+    fn poll(&mut self) -> u64 {
         let mut events = [EpollEvent::empty(); EVENTS_PER_WAIT];
-        // A signal interrupts the wait.
+        // The wait can fail with EINTR.
         let count = self.epoll.wait(&mut events, WAIT_MS).unwrap_or(0);
-        events[..count].iter().map(|event| self.answer_packet(event.data() as usize)).sum()
+        events[..count].iter().map(|event| self.handle_packet(event.data() as usize)).sum()
     }
 
-    fn answer_packet(&mut self, index: usize) -> u64 {
+    fn handle_packet(&mut self, index: usize) -> u64 {
         let node = self.nodes[index];
         let buffer = &mut self.buffer;
         let (packet, link) = node.receive(buffer);
+
         match packet {
             Packet::Ping => node.send(link, Packet::Ack, buffer),
             Packet::Ack => node.send(link, Packet::QuicAck, buffer),
@@ -166,6 +170,7 @@ impl<'a> Worker<'a> {
                 }
             }
         }
+
         u64::from(matches!(packet, Packet::Ack | Packet::Write))
     }
 }

@@ -3,7 +3,7 @@
 use criterion::Criterion;
 use rumormill_benches::Benchmark;
 
-/// Times the benchmarks that the command line chooses. The others are not even prepared.
+/// Times the benchmarks selected on the command line, skipping setup for the rest.
 pub(crate) fn time(criterion: Criterion, benchmarks: &[Benchmark]) {
     let mut criterion = criterion.configure_from_args();
     for benchmark in benchmarks {

@@ -34,11 +34,13 @@ pub fn all() -> Vec<Benchmark> {
         benchmarks.push(decode("decode", case, Compression::None));
         benchmarks.push(size(case));
     }
+
     for case in [DELTA, DIGEST, HOUR_OLD_DIGEST, FULL_STATE] {
         benchmarks.push(encode("compress", case, Compression::Zstd));
         benchmarks.push(decode("decompress", case, Compression::Zstd));
     }
     benchmarks.push(encode("compress", RANDOM_DELTA, Compression::Zstd));
+
     benchmarks
 }
 
@@ -56,7 +58,8 @@ fn encode(group: &str, case: Case, compression: Compression) -> Benchmark {
     })
 }
 
-/// A body of the same size. A node compresses the same writes only once in a row, so the twin of a delta differs in one bit.
+/// Returns a body of the same size. The encoder caches the last compressed delta, so a delta's twin differs
+/// by one bit to defeat the cache.
 fn twin(body: &Body) -> Body {
     match body.clone() {
         Body::Delta { complete, entries } => Body::Delta { complete: !complete, entries },
@@ -69,7 +72,7 @@ fn decode(group: &str, case: Case, compression: Compression) -> Benchmark {
         let body = (case.body)();
         let plain_bytes = encoded(body.clone(), Compression::None).len();
         let bytes = encoded(body, compression);
-        assert!(compression == Compression::None || bytes.len() < plain_bytes, "zstd shortens the message");
+        assert!(compression == Compression::None || bytes.len() < plain_bytes, "zstd shrinks the message");
         move || Message::decode(black_box(&bytes)).expect("the node reads its own messages")
     })
 }

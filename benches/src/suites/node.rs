@@ -1,4 +1,4 @@
-//! One node in a cluster of 10,000 processes messages and timeouts. Most operations return the number of sent messages.
+//! Message and timeout handling for one node in a cluster of 10,000.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::{
     messages::{self, MEMBERS, Values},
 };
 
-/// With this interval, the node practically never replaces a partner.
+/// A rotation interval that effectively disables neighbor rotation.
 const NEVER: Duration = Duration::from_secs(1_000_000_000);
 
 /// The benchmarks of this suite.
@@ -28,23 +28,25 @@ pub fn all() -> Vec<Benchmark> {
         Benchmark::new("digest/create", create_digest),
         Benchmark::new("digest/compare", compare_digest),
     ];
-    for strategy in SyncStrategy::COMPARED {
+
+    for strategy in SyncStrategy::COMPARED_BY_DEFAULT {
         let benchmark = Benchmark::new(format!("sync/{strategy}"), move || sync_for_a_second(strategy));
         benchmarks.push(if strategy.sends_full_state() { benchmark.counted_once() } else { benchmark });
     }
     benchmarks
 }
 
-/// One second of a node with its own copy of the state: it applies ten writes and spreads them. Under a periodic
-/// strategy it begins one exchange and answers another, with peers that need no values.
+/// One second of a node with its own copy of the state: it applies ten writes and spreads them. Under a
+/// periodic strategy it begins one exchange and answers another, with peers that need no values.
 fn sync_for_a_second(strategy: SyncStrategy) -> impl FnMut() {
     const WRITES: u32 = 10;
     let mut node = BenchNode::syncing(Config { rotate_every: NEVER, ..Config::from(strategy) }, MEMBERS);
     let mut entries = messages::writes(WRITES, Values::Json);
+
     move || {
         let (neighbor, _) = node.last_probe();
         let applied_before = node.applied_writes();
-        let mut sent = node.receive(neighbor, Body::Exchange);
+        let mut sent = node.receive(neighbor, Body::SyncRequest);
         for entry in &mut entries {
             entry.dot.counter = node.version(entry.dot.writer) + 1;
             sent += node.receive(neighbor, Body::Delta { complete: false, entries: vec![entry.clone()] });
@@ -68,14 +70,14 @@ fn answer_probe() -> impl FnMut() {
     move || assert_eq!(node.receive(neighbor, probe.clone()), 1, "the node sends only an ack")
 }
 
-/// The time between two rotations passes, with all its probes.
+/// Runs for one rotation interval, including its probes.
 fn rotate_neighbor() -> impl FnMut() -> usize {
     let interval = Config::default().rotate_every;
     let mut node = BenchNode::warm(MEMBERS, interval);
     move || node.run_for(interval)
 }
 
-/// The node receives new incarnations of members, and passes them on to all partners.
+/// The node receives new incarnations and forwards them to all neighbors.
 fn merge_new_updates() -> impl FnMut() {
     let (mut node, neighbor) = node_and_neighbor();
     let mut incarnation = 1;
@@ -99,7 +101,7 @@ fn write() -> impl FnMut() {
     move || assert!(node.write(&entries) > 1, "the node sends more than a probe")
 }
 
-/// The node receives the next write of 100 members, and passes the writes on.
+/// The node receives and forwards one new write from each of 100 members.
 fn merge_delta() -> impl FnMut() {
     let (mut node, neighbor) = node_and_neighbor();
     let mut entries = messages::writes(100, Values::Json);
@@ -107,6 +109,7 @@ fn merge_delta() -> impl FnMut() {
         for entry in &mut entries {
             entry.dot.counter += 1;
         }
+
         let applied_before = node.applied_writes();
         node.receive(neighbor, Body::Delta { complete: true, entries: entries.clone() });
         node.flush();

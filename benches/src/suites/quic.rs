@@ -8,7 +8,7 @@ use crate::{
 /// The benchmarks of this suite.
 pub fn all() -> Vec<Benchmark> {
     vec![
-        // The instructions of a handshake depend on random keys.
+        // A handshake's instruction count depends on the random keys.
         Benchmark::new("quic/handshake", handshake).timed_only(),
         Benchmark::new("quic/packet through two nodes", write),
     ]
@@ -20,7 +20,7 @@ fn handshake() -> impl FnMut() -> NodePair {
 }
 
 fn write() -> impl FnMut() {
-    // quinn updates its keys once at a random packet among the first 1,000. That must not fall into a count.
+    // quinn does one key update at a random point in the first 1,000 packets, so get past it before counting.
     const TRIAL_WRITES: u64 = 2_000;
 
     let mut pair = NodePair::connect(&PairTemplate::default());
@@ -28,7 +28,8 @@ fn write() -> impl FnMut() {
     for _ in 0..TRIAL_WRITES {
         pair.write();
     }
+
     let packets_per_write = (pair.sent_packets() - packets_before) / TRIAL_WRITES;
-    assert_eq!(packets_per_write, 2, "a write takes one packet and its acknowledgement");
+    assert_eq!(packets_per_write, 2, "a write takes one packet and its acknowledgment");
     move || pair.write()
 }

@@ -1,4 +1,4 @@
-//! The recorder, which receives each event of each node, and its histograms.
+//! Benchmarks for the event recorder and its histograms.
 
 use std::{hint::black_box, time::Duration};
 
@@ -11,11 +11,10 @@ use crate::{Benchmark, messages::VALUE_BYTES, scenario};
 const NODES: u32 = 1_000;
 const WRITES: u32 = 100;
 const CRASHES: u32 = 10;
-/// The time between two events.
 const EVENT_INTERVAL: Duration = Duration::from_micros(20);
 
 const LATENCIES: u64 = 1_000;
-/// The latencies have between 10 and 19 bits. That is about 1 ms to 1 s.
+/// Binary exponents of the latencies in microseconds, spanning about 1 ms to 1 s.
 const LATENCY_BITS: std::ops::Range<u64> = 10..20;
 
 /// The benchmarks of this suite.
@@ -52,38 +51,47 @@ fn record_writes(scenario: &Scenario) {
     let mut recorder = recorder(scenario);
     let mut at = Time::ZERO + scenario.phases.warm_up;
     let key = Key::from("k0");
+
     for writer in (0..WRITES).map(NodeId) {
         let number = recorder.schedule_write(writer, at, &key, Some(VALUE_BYTES));
         let dot = Dot { writer, counter: 1 };
-        recorder.event(TimedEvent { at, node: writer, event: Event::Wrote { number, dot }, delivery: None });
-        assert!(!recorder.settled(), "the recorder waits for the write");
+        recorder.record_event(TimedEvent {
+            at,
+            node: writer,
+            event: Event::Wrote { number, dot },
+            delivery: None,
+        });
+        assert!(!recorder.is_settled(), "the recorder waits for the write");
 
         let delivery = Some(Delivery { from: writer, times: TransitTimes::default() });
         for node in (0..NODES).map(NodeId).filter(|&node| node != writer) {
             at += EVENT_INTERVAL;
-            recorder.event(TimedEvent { at, node, event: Event::Applied(dot), delivery });
+            recorder.record_event(TimedEvent { at, node, event: Event::Applied(dot), delivery });
         }
     }
-    assert!(recorder.settled(), "all nodes have all writes");
+
+    assert!(recorder.is_settled(), "all nodes have all writes");
 }
 
 fn record_crashes(scenario: &Scenario) {
     let mut recorder = recorder(scenario);
     let crash = &scenario.plan.faults[0];
     assert_eq!(crash.nodes.len(), CRASHES as usize, "the preset crashes 1% of the nodes");
+
     let mut at = Time::ZERO + scenario.phases.warm_up + crash.at;
-    recorder.begin(0, at);
-    assert!(!recorder.settled(), "the recorder waits for the detection");
+    recorder.begin_fault(0, at);
+    assert!(!recorder.is_settled(), "the recorder waits for the detection");
 
     for &crashed in &crash.nodes {
         for event in [Event::Suspected(crashed), Event::DeclaredDead(crashed)] {
             for node in (0..NODES).map(NodeId) {
                 at += EVENT_INTERVAL;
-                recorder.event(TimedEvent { at, node, event, delivery: None });
+                recorder.record_event(TimedEvent { at, node, event, delivery: None });
             }
         }
     }
-    assert!(recorder.settled(), "all nodes have detected all crashes");
+
+    assert!(recorder.is_settled(), "all nodes have detected all crashes");
 }
 
 fn record_latencies() -> impl FnMut() {
@@ -105,7 +113,7 @@ fn merge_histograms() -> impl FnMut() {
     move || total.add(black_box(&part))
 }
 
-/// Pseudorandom latencies, with as many in each power of two.
+/// Pseudorandom latencies, spread evenly across powers of two.
 fn latencies_us() -> Vec<u64> {
     let mut latencies_us = Vec::new();
     for (index, bits) in (0..LATENCIES).zip(LATENCY_BITS.cycle()) {

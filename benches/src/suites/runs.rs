@@ -1,8 +1,8 @@
-//! Small whole runs, from the boot to the result. 30 nodes write JSON values, and one of them crashes.
+//! End-to-end runs in which 30 nodes write JSON values and one crashes.
 
 use std::sync::Arc;
 
-use rumormill_harness::{Backend, Silent, Variant};
+use rumormill_harness::{Backend, NoProgress, Variant};
 use rumormill_local::Local;
 use rumormill_node::SyncStrategy;
 use rumormill_scenario::Scenario;
@@ -21,10 +21,10 @@ const SETTINGS: [&str; 5] = [
 /// The benchmarks of this suite.
 pub fn all() -> Vec<Benchmark> {
     let mut benchmarks = Vec::new();
-    for sync in SyncStrategy::COMPARED {
+    for sync in SyncStrategy::COMPARED_BY_DEFAULT {
         benchmarks.push(Benchmark::new(format!("run/{sync}"), move || simulated(sync)).counted_once());
     }
-    // The instructions of real nodes depend on the kernel and on the order in which their threads run.
+    // With real nodes, the instruction count depends on the kernel and thread scheduling.
     benchmarks.push(Benchmark::new("run/real nodes", real).timed_only());
     benchmarks
 }
@@ -48,7 +48,7 @@ fn run(scenario: Scenario, backend: Arc<dyn Backend>) -> impl FnMut() {
     let factory = registry.named("protocol", &scenario.protocol).expect("the protocol exists");
     let variant = Variant::new(scenario, factory, backend).with_threads(1);
     move || {
-        let result = variant.measure(&mut Silent).expect("the scenario can run").variant;
+        let result = variant.measure(&mut NoProgress).expect("the scenario can run").variant;
         assert!(result.convergence.pairs_us.count > 0, "writes arrive");
         assert_eq!(result.convergence.undelivered_writes, 0, "all nodes get all writes");
     }

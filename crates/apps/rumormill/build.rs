@@ -1,4 +1,4 @@
-//! Passes the current commit to the binary. Never fails: without git the commit is "unknown".
+//! Embeds the current Git commit in the binary, or "unknown" if there is none.
 
 use std::{path::Path, process::Command};
 
@@ -15,12 +15,14 @@ fn main() {
 /// git, for example in an unpacked release inside another repository.
 fn commit() -> Option<String> {
     output("git", &["ls-files", "--error-unmatch", "Cargo.toml"])?;
+
     // HEAD changes when another branch is checked out, and its log changes with every commit. Cargo would
     // rerun this script in every build if a listed file did not exist.
     for file in ["HEAD", "logs/HEAD"] {
         rerun_if_changed(&output("git", &["rev-parse", "--git-path", file])?);
     }
     SOURCES.into_iter().for_each(rerun_if_changed);
+
     let commit = output("git", &["rev-parse", "HEAD"])?;
     let changes = output("git", &[&["status", "--porcelain", "--"][..], &SOURCES].concat())?;
     Some(if changes.is_empty() { commit } else { commit + "-dirty" })
@@ -32,7 +34,7 @@ fn rerun_if_changed(path: &str) {
     }
 }
 
-/// The output of a program, if it succeeds. Build scripts run in the directory of their crate.
+/// Runs `program` in the crate's directory and returns its output if it succeeds.
 fn output(program: &str, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;

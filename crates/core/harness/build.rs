@@ -1,5 +1,5 @@
-//! Passes the compiler version and the build profile to the crate. Never fails: unavailable values become
-//! "unknown".
+//! Records the compiler version and whether the build is optimized. An undetectable compiler is reported as
+//! "unknown" rather than failing the build.
 
 use std::{env, process::Command};
 
@@ -7,7 +7,7 @@ fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rustc-env=RUMORMILL_RUSTC={}", compiler().unwrap_or_else(|| "unknown".to_owned()));
     println!(
-        "cargo::rustc-env=RUMORMILL_OPTIMISED={}",
+        "cargo::rustc-env=RUMORMILL_OPTIMIZED={}",
         env::var("OPT_LEVEL").is_ok_and(|level| level != "0")
     );
 }

@@ -1,12 +1,14 @@
-// Runs a Go library as nodes of rumormill, unmodified and in virtual time. Copy this file next to your main file. It needs Go 1.25.
+// An adapter that runs an unmodified Go library under rumormill, in virtual time. Copy this file next to your
+// main file. Requires Go 1.25.
 //
 //	func main() { Run(start, nil) }
 //
 //	// Starts a node. It uses node.Socket, node.Listener and node.Dial instead of package net.
 //	func start(node *Node) Member { ... }
 //
-// All nodes share this process. Time stands still while a goroutine runs, and jumps to the next timer when all of them wait. So
-// goroutines must wait for channels, timers, and the connections of this file, but not for files or real sockets.
+// All nodes share one process. The clock is frozen while any goroutine runs, and jumps to the next timer once
+// all are blocked. Goroutines may therefore block on channels, timers and this file's connections, but not on
+// files or real sockets.
 package main
 
 import (
@@ -32,23 +34,23 @@ import (
 
 // A Member connects a node of your library to rumormill.
 type Member interface {
-	// Join contacts the nodes at these addresses, and can wait for their answers. After an error it is called again, 1 s later.
+	// Join contacts the seeds and may block until they respond. It is retried one second after an error.
 	Join(seeds []string) error
-	// Booted is called if this node starts together with others, after all of them have joined. During the boot, connections work, but
-	// packets cannot be sent. The node must now know the nodes 0 to nodes-1.
+	// Booted is called after a warm boot, once all initial nodes have joined. By then, the node must know
+	// members 0 to nodes-1. Connections work during the boot, but packets cannot be sent.
 	Booted(nodes int)
-	// Leave says goodbye to the other nodes.
+	// Leave leaves the cluster gracefully.
 	Leave()
-	// Put writes a value. The other nodes call Received with this node and count when they have it.
+	// Put writes a value. When it arrives, each peer calls Received with this node's ID and count.
 	Put(count uint64, key string, value []byte)
-	// Stop ends the goroutines of a crashed node. It can send nothing.
+	// Stop terminates a crashed node's goroutines. The node can no longer send.
 	Stop()
 }
 
-// A Node is the network of one node, and reports its opinions.
+// A Node provides one node's network access and reports its events to rumormill.
 type Node struct {
 	ID int
-	// Generation is higher after each restart.
+	// Generation increases with each restart.
 	Generation int
 	Socket     net.PacketConn
 	Listener   net.Listener
@@ -60,17 +62,18 @@ type Node struct {
 	isPaused, isStopped bool
 }
 
-// Run runs nodes until rumormill ends. start creates a node, and must not wait for others. purpose can be nil. It names the purpose of a packet
-// or of bytes on a connection, by which results split the traffic: probe, ack, indirect, updates, delta, full-state, heartbeat, other and more.
+// Run serves nodes until rumormill exits. start creates a node and must not block on other nodes. The
+// optional purpose function classifies packets and stream data for the bandwidth breakdown, with labels such
+// as probe, ack, indirect, updates, delta, full-state, heartbeat and other.
 func Run(start func(*Node) Member, purpose func(data []byte, isPacket bool) string) {
 	if purpose == nil {
 		purpose = func([]byte, bool) string { return "other" }
 	}
-	// synctest needs the first setting. With the second one, the seed of the scenario decides the random numbers of math/rand.
+	// synctest requires the first setting. The second lets us seed math/rand from the scenario.
 	os.Setenv("GODEBUG", "asynctimerchan=0,randseednop=0")
-	// With more threads, goroutines that run at the same virtual time would overtake each other.
+	// With more threads, goroutines that wake at the same virtual time would run in arbitrary order.
 	runtime.GOMAXPROCS(1)
-	// Garbage collections must come at the same point of each run, because they change the order of goroutines.
+	// Garbage collection reorders goroutines, so we trigger it ourselves at deterministic points.
 	debug.SetGCPercent(-1)
 	if runtimeRandom == 0 {
 		Lacks("repeatability")
@@ -80,26 +83,26 @@ func Run(start func(*Node) Member, purpose func(data []byte, isPacket bool) stri
 	serve := func(t *testing.T) {
 		synctest.Test(t, func(*testing.T) {
 			newCluster(start, purpose).serve(os.Stdin, output)
-			// Goroutines of the nodes still wait.
+			// Exit directly, because the nodes' goroutines are still blocked.
 			os.Exit(0)
 		})
 	}
 	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{Name: "library", F: serve}}, nil, nil)
 }
 
-// The state of the random numbers of Go's runtime. It is 0 if build.sh has not built this program.
+// The Go runtime's random state. It is 0 unless this program was built with build.sh.
 //
 //go:linkname runtimeRandom runtime.runtimeRandom
 var runtimeRandom uint64
 
-// Lacks reports that nodes never call Suspected ("suspected"), or that they make no writes ("received"). Results then do not show 0 for it.
-// Call it before Run.
+// Lacks declares that nodes never call Suspected ("suspected") or don't support writes ("received"), so that
+// results omit those metrics instead of showing 0. Call it before Run.
 func Lacks(word string) { fmt.Println("lacks", word) }
 
 // Reports announces that nodes call Lost ("lost"), so results can show 0 for it. Call it before Run.
 func Reports(word string) { fmt.Println("reports", word) }
 
-// Setting copies a key of [node] in the scenario to a variable, if the scenario has this key.
+// Setting stores the value of a [node] key in variable, if the scenario sets it.
 func Setting[T int | float64 | bool | string | time.Duration](key string, variable *T) {
 	text, isSet := settings[key]
 	known[key] = true
@@ -120,10 +123,10 @@ func Setting[T int | float64 | bool | string | time.Duration](key string, variab
 	}
 }
 
-// The keys of [node], and the keys that the library has asked for.
+// The scenario's [node] settings, and the keys that the library has looked up.
 var settings, known = map[string]string{}, map[string]bool{"period": true}
 
-// Ends the process. rumormill shows the text.
+// fail exits with an error message, which rumormill displays.
 func fail(text string, values ...any) {
 	fmt.Fprintf(os.Stderr, text+"\n", values...)
 	os.Exit(2)
@@ -134,7 +137,7 @@ func Address(id int) *net.UDPAddr {
 	return &net.UDPAddr{IP: net.IPv4(10, byte(id>>16), byte(id>>8), byte(id)).To4(), Port: 7946}
 }
 
-// NodeAt returns the number of the node at an address such as "10.0.0.1:7946".
+// NodeAt returns the ID of the node at an address such as "10.0.0.1:7946".
 func NodeAt(address string) int {
 	host, _, _ := net.SplitHostPort(address)
 	ip := net.ParseIP(host).To4()
@@ -144,7 +147,7 @@ func NodeAt(address string) int {
 	return int(ip[1])<<16 | int(ip[2])<<8 | int(ip[3])
 }
 
-// IsBooting returns whether this node starts together with others, and Booted follows.
+// IsBooting reports whether a warm boot is in progress, in which case Booted will be called.
 func (n *Node) IsBooting() bool { return n.cluster.isBooting }
 
 // Alive reports that this node considers a member alive. Report each change, and each new generation.
@@ -156,24 +159,25 @@ func (n *Node) Suspected(member int) { n.say("suspected", member) }
 // Dead reports that this node considers a member dead.
 func (n *Node) Dead(member int) { n.say("dead", member) }
 
-// Left reports that this node knows that a member has left.
+// Left reports that a member has left gracefully.
 func (n *Node) Left(member int) { n.say("left", member) }
 
-// Received reports that this node has a write of another one.
+// Received reports that this node has received another node's write.
 func (n *Node) Received(writer int, count uint64) { n.say("received", writer, count) }
 
-// Lost reports that this node does not have a write of another one any more.
+// Lost reports that this node no longer has a write that it had received.
 func (n *Node) Lost(writer int, count uint64) { n.say("lost", writer, count) }
 
-// Dial opens a connection, like net.Dial. The caller must write first. If nobody answers, the first Read returns the error.
+// Dial opens a connection, like net.Dial. The caller must write first. If the peer is unreachable, the first
+// Read returns the error.
 func (n *Node) Dial(_, address string) (net.Conn, error) {
 	mine := &conn{mailbox: newMailbox[[]byte](), opened: newMailbox[bool](), node: n, peer: NodeAt(address), early: map[int][]byte{}}
 	mine.other = &conn{mailbox: newMailbox[[]byte](), peer: n.ID, other: mine, early: map[int][]byte{}}
 	return mine, nil
 }
 
-// DialTimeout opens a connection, like net.DialTimeout. The caller must write first. It returns immediately, and Close waits until the
-// connection is open. After the timeout, the peer ignores the connection.
+// DialTimeout opens a connection, like net.DialTimeout. The caller must write first. It returns immediately,
+// and Close waits until the connection is open. After the timeout, the peer ignores the connection.
 func (n *Node) DialTimeout(network, address string, timeout time.Duration) (net.Conn, error) {
 	c, err := n.Dial(network, address)
 	c.(*conn).opensUntil = time.Now().Add(timeout)
@@ -183,23 +187,23 @@ func (n *Node) DialTimeout(network, address string, timeout time.Duration) (net.
 type cluster struct {
 	start   func(*Node) Member
 	purpose func([]byte, bool) string
-	// Nodes that start together, before they have started.
+	// Nodes waiting for the warm boot.
 	booting   []*Node
 	isBooting bool
 
 	mu sync.Mutex
-	// Lines for rumormill.
+	// Buffered output for rumormill.
 	said bytes.Buffer
-	// Connections with bytes that have not left.
+	// Connections with unsent data.
 	written []*conn
-	// Has a value after a node has said or written something.
+	// Signaled when a node reports an event or writes data.
 	news    chan struct{}
 	nodes   map[int]*Node
 	resumed *sync.Cond
-	// Bytes on their way, by the number that rumormill knows.
+	// Segments in flight, by request ID.
 	segments map[uint64]segment
 	numbers  uint64
-	// Requests that have arrived at this time. Only now, their connections can send an answer.
+	// Requests that arrived at the current instant, which is their only chance to get a response.
 	questions []question
 }
 
@@ -219,11 +223,11 @@ func newCluster(start func(*Node) Member, purpose func([]byte, bool) string) *cl
 	return c
 }
 
-// Reads the lines of rumormill, which docs/guide/library.md describes. Time stands still while this goroutine reads.
+// serve handles rumormill's line protocol (see docs/guide/library.md). The clock is frozen while it reads.
 func (c *cluster) serve(input io.Reader, output io.Writer) {
 	begin, lines := time.Now(), bufio.NewReaderSize(input, 1<<16)
 	for inputs := 0; ; {
-		// Nodes handle one input after the other. While this goroutine waits for a line, none of the others can run.
+		// Let the nodes finish with the previous input, because they can't run while we wait for a line.
 		synctest.Wait()
 		line, err := lines.ReadString('\n')
 		if err != nil {
@@ -245,7 +249,7 @@ func (c *cluster) serve(input io.Reader, output io.Writer) {
 			c.said.WriteTo(output)
 		default:
 			c.obey(words)
-			// Each input costs up to 100 kB.
+			// Each input allocates up to 100 kB.
 			if inputs++; inputs%5_000 == 0 {
 				runtime.GC()
 			}
@@ -289,11 +293,11 @@ func (c *cluster) startNode(words []string) {
 	}()
 }
 
-// The mean time in which nodes start that know each other. Many libraries act at whole intervals after their start, so a shorter time would make
-// all nodes act together.
+// The mean period over which warm-booted nodes start. Many libraries run timers at fixed intervals from
+// startup, so a shorter period would put the nodes in lockstep.
 const bootTime = 5 * time.Second
 
-// Starts the nodes that know each other. They join through the first one, on connections inside this process.
+// boot performs the warm boot, joining all initial nodes through the first over in-process connections.
 func (c *cluster) boot() {
 	c.isBooting = true
 	nodes := c.booting
@@ -325,9 +329,10 @@ func (c *cluster) boot() {
 	c.isBooting, c.booting = false, nil
 }
 
-// Lets time continue until a node says something, but not beyond `end`.
+// run advances the clock until a node produces output or the time reaches end.
 func (c *cluster) run(end time.Time) {
-	// Each timer takes a random number. rumormill chooses how many times it calls this function by the speed of the machine.
+	// Creating a timer consumes a random number, and how often this function is called depends on the
+	// machine's speed, so preserve the random state.
 	random := runtimeRandom
 	timer := time.AfterFunc(time.Until(end), c.signal)
 	runtimeRandom = random
@@ -336,7 +341,8 @@ func (c *cluster) run(end time.Time) {
 	synctest.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// An empty answer closes the connection. Without it, rumormill would take the next request to the same node for the answer.
+	// Close each connection with an empty response, or rumormill would mistake the next request to the same
+	// node for the response.
 	for _, question := range c.questions {
 		question.at.flush("answer", question.id)
 	}
@@ -360,7 +366,7 @@ func (c *cluster) obey(words []string) {
 	if n == nil || n.member == nil {
 		return
 	}
-	// Data is missing if there are no bytes.
+	// Empty data is omitted from the line.
 	data := func(i int) []byte {
 		if i >= len(words) {
 			return nil
@@ -398,7 +404,8 @@ func (c *cluster) obey(words []string) {
 		}
 	case "failed":
 		id := uint64(number(words[3]))
-		// A request without an answer also fails, but it has arrived, or waits in the kernel of a paused node.
+		// An unanswered request also fails, even though it was delivered or is buffered in a paused node's
+		// kernel.
 		if segment, ok := c.segments[id]; ok && !c.nodes[number(words[2])].isPaused {
 			delete(c.segments, id)
 			segment.to.finish(errFailed)
@@ -423,7 +430,8 @@ func (n *Node) hasStopped() bool {
 	return n.isStopped
 }
 
-// WaitOutPause waits while this node is paused, and returns whether it was. The timers of a paused node continue.
+// WaitOutPause blocks while this node is paused, and reports whether it was. Timers keep running during a
+// pause.
 func (n *Node) WaitOutPause() bool {
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
@@ -432,7 +440,7 @@ func (n *Node) WaitOutPause() bool {
 	return wasPaused
 }
 
-// Waits while this node is paused. The caller holds the lock.
+// wait blocks while this node is paused. The caller must hold the lock.
 func (n *Node) wait() {
 	for n.isPaused && !n.isStopped {
 		n.cluster.resumed.Wait()
@@ -494,25 +502,25 @@ func (l listener) Accept() (net.Conn, error) { return l.node.accepted.next() }
 func (l listener) Close() error              { l.node.accepted.finish(net.ErrClosed); return nil }
 func (l listener) Addr() net.Addr            { return (*net.TCPAddr)(Address(l.node.ID)) }
 
-// A conn is one end of a connection. Everything that it writes at one time travels together. rumormill only knows requests with at most one
-// answer, so later bytes of a long conversation are new requests.
+// A conn is one end of a connection. Data written at the same instant travels as one segment. rumormill
+// models only requests with at most one response, so a longer exchange becomes a series of requests.
 type conn struct {
 	*mailbox[[]byte]
 	// nil until this end has been accepted.
 	node  *Node
 	peer  int
 	other *conn
-	// Bytes that Read has not returned.
+	// Received data that Read has yet to return.
 	rest []byte
-	// Bytes that have not left.
+	// Unsent data.
 	out           []byte
 	sent, arrived int
-	// Segments that have overtaken others.
+	// Segments that arrived out of order.
 	early    map[int][]byte
 	isClosed bool
-	// Has a value when the other end has accepted this connection. nil at the other end.
+	// Signaled when the peer accepts the connection. nil on the accepting side.
 	opened *mailbox[bool]
-	// The end of DialTimeout.
+	// The deadline set by DialTimeout.
 	opensUntil time.Time
 }
 
@@ -552,7 +560,7 @@ func (c *conn) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// Sends everything that was written at this time.
+// flush sends everything written at the current instant.
 func (c *conn) flush(kind string, id uint64) {
 	cluster, cause := c.node.cluster, "other"
 	if len(c.out) > 0 {
@@ -585,13 +593,13 @@ func (c *conn) arrive(at *Node, order int, data []byte) {
 	c.finishIfClosed()
 }
 
-// Close also tells the other end, without a packet, when everything has arrived there.
+// Close notifies the peer once all data has arrived, without sending a packet.
 func (c *conn) Close() error {
 	cluster := c.node.cluster
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
 	if peer := cluster.nodes[c.peer]; peer != nil && peer.isPaused {
-		// The kernel accepts connections while a process stands still.
+		// The kernel accepts connections even while the process is paused.
 		c.opensUntil = time.Time{}
 	} else if !c.opensUntil.IsZero() {
 		cluster.mu.Unlock()
@@ -619,7 +627,7 @@ type mailbox[T any] struct {
 	mu       sync.Mutex
 	values   []T
 	deadline time.Time
-	// What readers get after the last value.
+	// The error returned after the last value.
 	end error
 	// Closed after each change.
 	changed chan struct{}
@@ -645,7 +653,7 @@ func (m *mailbox[T]) finish(end error) {
 	})
 }
 
-// Waits for the next value.
+// next blocks until a value is available.
 func (m *mailbox[T]) next() (value T, err error) {
 	for {
 		m.mu.Lock()

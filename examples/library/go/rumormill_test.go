@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A node that does nothing by itself.
+// silent is a Member that does nothing.
 type silent struct{}
 
 func (silent) Join([]string) error        { return nil }
@@ -19,7 +19,7 @@ func (silent) Leave()                     {}
 func (silent) Put(uint64, string, []byte) {}
 func (silent) Stop()                      {}
 
-// Runs two nodes for this time. The network delivers everything immediately, as rumormill does with a latency of 0.
+// twoNodes runs two nodes for the given duration on a zero-latency network.
 func twoNodes(t *testing.T, duration time.Duration, run func(client, server *Node)) {
 	t.Setenv("GODEBUG", "asynctimerchan=0")
 	synctest.Test(t, func(*testing.T) {
@@ -51,7 +51,7 @@ func TestAConversationCanHaveManyMessages(t *testing.T) {
 				if err == io.EOF {
 					return
 				}
-				// The first answer comes immediately, the second one later.
+				// The first response is immediate, and the second is delayed.
 				fmt.Fprintf(c, "1 %s", buffer[:n])
 				time.Sleep(time.Second)
 				fmt.Fprintf(c, "2 %s", buffer[:n])

@@ -1,4 +1,4 @@
-// The transport of HashiCorp's memberlist, for all libraries that use it. Copy this file next to rumormill.go.
+// A transport for HashiCorp's memberlist and the libraries built on it. Copy this file next to rumormill.go.
 package main
 
 import (
@@ -43,7 +43,8 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return Address(t.ID).IP, Address(t.ID).Port, nil
 }
 func (t *transport) WriteTo(data []byte, to string) (time.Time, error) {
-	// A stopped process begins no probe. This one would have timed out already, and the error ends it without a suspicion.
+	// A paused process wouldn't have started this probe, which has timed out by now. Returning an error
+	// cancels it without raising a suspicion.
 	if t.WaitOutPause() {
 		return time.Now(), errors.New("the node was paused")
 	}
@@ -54,8 +55,9 @@ func (t *transport) DialTimeout(to string, _ time.Duration) (net.Conn, error) {
 	return t.Dial("tcp", to)
 }
 
-// Settles a list that knows these nodes. It drops the news about the boot, whose queue is a private field. It also exchanges tables once at a
-// random time, like a node of a running cluster. memberlist itself begins after a whole interval.
+// settle puts a freshly booted memberlist into steady state. It discards the broadcasts queued during the
+// boot (an unexported field), and schedules one push/pull at a random offset, because memberlist itself waits
+// a full interval before the first.
 func (t *transport) settle(list *memberlist.Memberlist, nodes int, interval time.Duration) {
 	queue := reflect.ValueOf(list).Elem().FieldByName("broadcasts").UnsafePointer()
 	(*memberlist.TransmitLimitedQueue)(queue).Reset()
@@ -67,12 +69,12 @@ func (t *transport) settle(list *memberlist.Memberlist, nodes int, interval time
 	}
 }
 
-// The purpose of bytes, from the type of their first message. Connections carry complete tables.
+// purpose classifies data by its first message type. Connections carry full-state syncs.
 func purpose(data []byte, isPacket bool) string {
 	if data[0] == 12 { // A checksum.
 		data = data[5:]
 	}
-	if data[0] == 7 { // Several messages.
+	if data[0] == 7 { // A compound message.
 		data = data[2+2*int(data[1]):]
 	}
 	name, isKnown := map[byte]string{0: "probe", 1: "indirect", 2: "ack", 11: "ack"}[data[0]]

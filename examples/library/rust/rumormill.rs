@@ -1,5 +1,5 @@
-//! Runs a Rust library as nodes of rumormill, unmodified and in virtual time.
-//! Copy this file next to your main file. It needs Linux.
+//! An adapter that runs an unmodified Rust library under rumormill, in virtual time. Copy this file next to
+//! your main file. Requires 64-bit Linux.
 //!
 //! ```ignore
 //! mod rumormill;
@@ -12,10 +12,9 @@
 //! async fn member(node: rumormill::NodeHandle) { ... }
 //! ```
 //!
-//! Each node has a tokio runtime of its own, and all of them share one thread.
-//! This file replaces three functions of the C library: the clock, the source of random numbers,
-//! and the wait for events. So time stands still while a node runs, and then jumps to the next timer.
-//! A node must not wait for files, real sockets or other threads.
+//! Each node has its own tokio runtime, and all of them share one thread. This file overrides libc's
+//! `clock_gettime`, `getrandom` and `epoll_wait`, so the clock is frozen while a node runs and then jumps to
+//! the next timer. Nodes must not block on files, real sockets or other threads.
 #![allow(dead_code, reason = "a library does not need all methods")]
 
 use std::{
@@ -42,29 +41,30 @@ use tokio::{
 #[cfg(not(all(target_os = "linux", target_pointer_width = "64")))]
 compile_error!("this file replaces functions of 64-bit Linux");
 
-/// The network of one node. It also reports what the node knows.
+/// Provides one node's network access and reports its events to rumormill.
 #[derive(Clone)]
 pub struct NodeHandle {
     pub id: usize,
-    /// The number of earlier starts.
+    /// The number of times this node has restarted.
     pub generation: u32,
-    /// The node joins the cluster through these nodes.
+    /// The nodes to join through.
     pub seeds: Vec<usize>,
     packets: Arc<Queue<(usize, Vec<u8>)>>,
     commands: Arc<Queue<UserCommand>>,
 }
 
-/// An order of the user.
+/// A command from the workload.
 pub enum UserCommand {
-    /// Writes a value.
-    /// The other nodes call [`NodeHandle::received`] or [`NodeHandle::applied`] with this node and `count` when they have it.
+    /// Write a value. When it arrives, each peer calls [`NodeHandle::received`] or [`NodeHandle::applied`]
+    /// with this node's ID and `count`.
     Put { count: u64, key: String, value: Vec<u8> },
-    /// Says goodbye to the other nodes.
+    /// Leave the cluster gracefully.
     Leave,
 }
 
 impl NodeHandle {
-    /// Sends a datagram. Results split the traffic by `cause`: probe, ack, updates, delta, heartbeat, other and more.
+    /// Sends a datagram. `cause` labels it in the bandwidth breakdown, for example as `probe`, `ack`,
+    /// `updates`, `delta`, `heartbeat` or `other`.
     pub fn send(&self, to: usize, data: &[u8], cause: &str) {
         if to == self.id {
             self.packets.put((to, data.to_vec()));
@@ -73,7 +73,7 @@ impl NodeHandle {
         }
     }
 
-    /// Waits for the next datagram, and returns its sender too.
+    /// Waits for the next datagram and returns its sender and payload.
     pub async fn receive(&self) -> (usize, Vec<u8>) {
         self.packets.next().await
     }
@@ -83,37 +83,38 @@ impl NodeHandle {
         self.commands.next().await
     }
 
-    /// This node considers a member alive. Report each change, and each new generation.
+    /// Reports a member as alive. Call this for every status change and every new generation.
     pub fn alive(&self, member: usize, generation: u32) {
         self.say("alive", member, format_args!(" {generation}"));
     }
 
-    /// This node suspects a member.
+    /// Reports a member as suspected.
     pub fn suspected(&self, member: usize) {
         self.say("suspected", member, "");
     }
 
-    /// This node considers a member dead.
+    /// Reports a member as dead.
     pub fn dead(&self, member: usize) {
         self.say("dead", member, "");
     }
 
-    /// This node knows that a member has left.
+    /// Reports that a member has left gracefully.
     pub fn left(&self, member: usize) {
         self.say("left", member, "");
     }
 
-    /// This node has a write of another one.
+    /// Reports the arrival of another node's write.
     pub fn received(&self, writer: usize, count: u64) {
         self.say("received", writer, format_args!(" {count}"));
     }
 
-    /// This node has a write of another one, and all earlier ones.
+    /// Reports that this node has a write and all earlier ones from the same writer.
     pub fn applied(&self, writer: usize, count: u64) {
         self.say("applied", writer, format_args!(" {count}"));
     }
 
-    /// This node does not have a write any more. `received` reports that it is back. The process must say [`reports_lost`].
+    /// Reports that this node no longer has a write. Call `received` if it comes back. Requires
+    /// [`reports_lost`].
     pub fn lost(&self, writer: usize, count: u64) {
         self.say("lost", writer, format_args!(" {count}"));
     }
@@ -135,7 +136,7 @@ pub fn node_at(address: SocketAddr) -> usize {
     (ip.to_bits() & 0xff_ffff) as usize
 }
 
-/// A key of `[node]` in the scenario, or this default.
+/// Reads a `[node]` setting from the scenario, falling back to `default`.
 pub fn setting<T: FromStr<Err: Display>>(key: &'static str, default: T) -> T {
     KNOWN.lock().unwrap().insert(key);
     let settings = SETTINGS.lock().unwrap();
@@ -143,22 +144,23 @@ pub fn setting<T: FromStr<Err: Display>>(key: &'static str, default: T) -> T {
     text.parse().unwrap_or_else(|error| fail(&format!("node.{key} = {text}: {error}")))
 }
 
-/// The same for a duration, such as "500ms".
+/// Like [`setting`], for a duration such as "500ms".
 pub fn duration(key: &'static str, default: Duration) -> Duration {
     setting::<humantime::Duration>(key, default.into()).into()
 }
 
-/// Reports that nodes never call a method, such as "suspected". Results then do not show 0 for it. Call it before [`run`].
+/// Declares that nodes never report an event, such as "suspected", so that results omit its metrics instead
+/// of showing 0. Call this before [`run`].
 pub fn lacks(word: &str) {
     println!("lacks {word}");
 }
 
-/// Reports that nodes call [`NodeHandle::lost`]. Call it before [`run`].
+/// Declares that nodes call [`NodeHandle::lost`]. Call this before [`run`].
 pub fn reports_lost() {
     println!("reports lost");
 }
 
-/// Ends the process. rumormill shows the text.
+/// Exits with an error message, which rumormill displays.
 pub fn fail(text: &str) -> ! {
     eprintln!("{text}");
     process::exit(2)
@@ -182,24 +184,24 @@ impl<T> Queue<T> {
 }
 
 static SETTINGS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
-/// The keys for which the library has asked.
+/// The settings that the library has looked up.
 static KNOWN: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-/// Lines for rumormill.
+/// Buffered output for rumormill.
 static SAID: Mutex<String> = Mutex::new(String::new());
 
-/// Nanoseconds since 1970. Runs begin in December 2025.
+/// Nanoseconds since the Unix epoch. Runs begin in December 2025.
 static NOW: AtomicU64 = AtomicU64::new(1_766_448_000_000_000_000);
 static RANDOM: AtomicU64 = AtomicU64::new(0);
-/// The time until the next timer of a node, in milliseconds. It is negative without a timer.
+/// Milliseconds until the current node's next timer, or negative if it has none.
 static TIMEOUT: AtomicI32 = AtomicI32::new(0);
-/// Ends [`Process::step`].
+/// Notified when the runtime goes idle, which ends [`Process::step`].
 static WAITED: Notify = Notify::const_new();
 
-/// Before the run, node 0 starts at a random time in this period, and the others in the next one.
-/// Many libraries act at whole intervals after their start, so nodes that start together would always act together.
+/// In a warm boot, node 0 starts at a random time within this period and the others within the next. Many
+/// libraries run timers at fixed intervals from startup, so a simultaneous start would put them in lockstep.
 const BOOT_START: Duration = Duration::from_secs(10);
 
-/// A node that joins later starts after a random part of this time, as a process does.
+/// The maximum random startup delay for a node that joins later, which mimics process startup.
 const PROCESS_START: Duration = Duration::from_millis(100);
 
 /// A running node.
@@ -213,7 +215,7 @@ struct Process {
 }
 
 impl Process {
-    /// Lets the node run until all its tasks wait.
+    /// Runs the node until all its tasks are idle.
     fn step(&mut self) {
         self.runtime.block_on(WAITED.notified());
         let timeout = u64::try_from(TIMEOUT.load(Relaxed));
@@ -221,21 +223,22 @@ impl Process {
     }
 }
 
-/// Runs nodes until rumormill ends. `member` is a node, and a crash drops it with its runtime.
-/// Nodes that know each other first run for the duration `boot` in a cluster of their own, which they join through node 0.
-/// The key `node.boot` replaces this duration.
+/// Serves nodes until rumormill exits. `member` runs one node, and a crash drops its future and runtime.
+///
+/// For a warm boot, the initial nodes first join through node 0 and run unmeasured for `boot`, which the
+/// `node.boot` setting overrides.
 pub fn run<F>(boot: Duration, member: impl Fn(NodeHandle) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    // After the panic of a task, tokio would continue, and only this node would be silent.
+    // tokio would catch a task's panic, and the node would just go silent.
     panic::set_hook(Box::new(|panic| fail(&panic.to_string())));
     let mut nodes = BTreeMap::new();
     let mut begin = None;
     for line in io::stdin().lines() {
         let line = line.expect("rumormill writes text");
         let words: Vec<&str> = line.split(' ').collect();
-        // The nodes that know each other come first.
+        // Complete the warm boot before anything else happens.
         if begin.is_none() && matches!(*words, ["run", _] | ["start", _, _, _, "join", ..]) {
             boot_all(&mut nodes, duration("boot", boot));
             begin = Some(now());
@@ -295,7 +298,7 @@ fn number(word: &str) -> u64 {
 /// Passes an input to a node.
 fn tell(nodes: &mut BTreeMap<usize, Process>, what: &str, id: &str, rest: &[&str]) {
     let Some(process) = nodes.get_mut(&(number(id) as usize)) else { return };
-    // Data is missing if there are no bytes.
+    // Empty data is omitted from the line.
     let data = |index| BASE64_STANDARD.decode(rest.get(index).unwrap_or(&"")).expect("base64");
     match what {
         "packet" => process.node.packets.put((number(rest[0]) as usize, data(1))),
@@ -307,8 +310,8 @@ fn tell(nodes: &mut BTreeMap<usize, Process>, what: &str, id: &str, rest: &[&str
         "leave" => process.node.commands.put(UserCommand::Leave),
         "pause" => process.is_paused = true,
         "resume" => {
-            // Linux interrupts the wait for events of a process that continues.
-            // So tokio handles its timers before it reads packets.
+            // Linux interrupts `epoll_wait` when a process resumes, so tokio fires its timers before it reads
+            // packets.
             process.is_paused = false;
             while process.wakes <= now() {
                 process.step();
@@ -319,7 +322,7 @@ fn tell(nodes: &mut BTreeMap<usize, Process>, what: &str, id: &str, rest: &[&str
     process.wakes = process.wakes.min(process.starts.max(now()));
 }
 
-/// Lets the nodes that know each other run for this time. Their datagrams arrive immediately.
+/// Runs the warm boot for `duration`, delivering datagrams instantly.
 fn boot_all(nodes: &mut BTreeMap<usize, Process>, duration: Duration) {
     if nodes.is_empty() {
         return;
@@ -333,7 +336,7 @@ fn boot_all(nodes: &mut BTreeMap<usize, Process>, duration: Duration) {
             }
         }
     }
-    // `period` is for rumormill.
+    // rumormill itself consumes `period`.
     let known = KNOWN.lock().unwrap();
     let is_unknown = |key: &&String| *key != "period" && !known.contains(key.as_str());
     if let Some(key) = SETTINGS.lock().unwrap().keys().find(is_unknown) {
@@ -341,7 +344,7 @@ fn boot_all(nodes: &mut BTreeMap<usize, Process>, duration: Duration) {
     }
 }
 
-/// Lets time continue until a node says something, but not beyond `end`.
+/// Advances the clock until a node produces output or the time reaches `end`.
 fn run_until(nodes: &mut BTreeMap<usize, Process>, end: u64) {
     loop {
         let now = now();
@@ -371,7 +374,7 @@ fn fraction() -> f64 {
     random() as f64 / u64::MAX as f64
 }
 
-/// Replaces the random numbers of the operating system. The order of a `HashMap` and the seeds of the crate rand come from here.
+/// Replaces OS randomness, which determines `HashMap` order and the `rand` crate's seeds.
 #[unsafe(no_mangle)]
 extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: u32) -> isize {
     for index in 0..length {
@@ -385,12 +388,12 @@ extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: u32) -> isize {
 #[unsafe(no_mangle)]
 extern "C" fn clock_gettime(_clock: i32, time: *mut [i64; 2]) -> i32 {
     let now = now().cast_signed();
-    // SAFETY: the caller owns this structure of seconds and nanoseconds.
+    // SAFETY: the caller passes a valid `timespec`.
     unsafe { time.write([now / 1_000_000_000, now % 1_000_000_000]) };
     0
 }
 
-/// Replaces the wait for the next timer of a runtime.
+/// Captures a runtime's next timeout instead of blocking.
 #[unsafe(no_mangle)]
 extern "C" fn epoll_wait(_epoll: i32, _events: *mut c_void, _count: i32, timeout: i32) -> i32 {
     TIMEOUT.store(timeout, Relaxed);

@@ -1,6 +1,6 @@
-//! The simplest protocol of your own. Once per period, each node sends a heartbeat with its latest writes to
-//! all others. A node without heartbeats for three periods is suspected, and declared dead after three more.
-//! To stay short, the example has no join, leave or restart. `crates/protocols/models` shows them.
+//! A minimal custom protocol. Once per period, each node sends a heartbeat with its latest writes to every
+//! peer. A peer is suspected after three silent periods and declared dead after three more. For brevity,
+//! there are no joins, leaves or restarts; see `crates/protocols/models` for those.
 //!
 //!     cargo run --release -p own-protocol -- compare --protocols rumormill,mine --nodes 50 --on sim
 //!     cargo run --release -p own-protocol -- run --preset crash --protocol mine --nodes 20 --on local
@@ -14,7 +14,7 @@ fn main() -> ExitCode {
     rumormill::run_command_line(&registry())
 }
 
-/// The usual protocols and `mine`.
+/// The built-in protocols plus `mine`.
 fn registry() -> Registry {
     let mut registry = rumormill::standard_registry();
     registry.add::<Mine>();
@@ -22,20 +22,19 @@ fn registry() -> Registry {
 }
 
 settings! {
-    /// The table `[node]` for this protocol. Scenario files, `--set` and `rumormill keys` read the settings
-    /// from here.
+    /// This protocol's `[node]` settings, available to scenario files, `--set` and `rumormill keys`.
     pub struct MySettings {
-        /// Time between two heartbeats of a node.
+        /// Interval between a node's heartbeats.
         heartbeat_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
     }
 }
 
 impl Settings for MySettings {
-    fn traits(&self) -> ProtocolTraits {
-        ProtocolTraits {
+    fn capabilities(&self) -> ProtocolCapabilities {
+        ProtocolCapabilities {
             period: self.heartbeat_interval,
             gossip_interval: self.heartbeat_interval,
-            ..ProtocolTraits::default()
+            ..ProtocolCapabilities::default()
         }
     }
 }
@@ -50,12 +49,11 @@ impl ProtocolSpec for Mine {
 }
 
 struct Mine {
-    start: Start,
+    start: StartParams,
     period: Duration,
-    /// The time of the next heartbeat. `None` before the start.
+    /// When the next heartbeat is due. `None` until the node starts.
     next: Option<Time>,
-    /// For each member: its status, the number of its writes that this node has, and the time of its last
-    /// heartbeat.
+    /// Each member's status, applied write count and last heartbeat time.
     members: BTreeMap<NodeId, (Status, u64, Time)>,
     values: BTreeMap<(NodeId, Key), Value>,
     /// The latest writes of this node, newest first. At most [`OWN_MAX`], so that they fit in one message.
@@ -70,23 +68,22 @@ impl Protocol for Mine {
     type Config = Duration;
     type Message = Gossip;
 
-    fn new(period: &Duration, start: &Start, _: Time) -> Self {
+    fn new(period: &Duration, start: &StartParams, _: Time) -> Self {
         let (members, values, own, outputs) = Default::default();
         Self { start: *start, period: *period, next: None, members, values, own, outputs }
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
-        let Start { me, seed, .. } = self.start;
+        let StartParams { me, seed, .. } = self.start;
         match (command, self.next) {
-            (Command::Warm(warm), None) => {
-                // Nodes that start together must not send together.
+            (Command::WarmBoot(warm), None) => {
+                // Add jitter, so that nodes that start together don't send in lockstep.
                 self.next = Some(now + self.period.mul_f64(seed as f64 / u64::MAX as f64));
                 let version = |id| warm.log(id).last().map_or(0, |entry| entry.dot.counter);
-                let ids = || warm.roster.iter().map(|contact| contact.id);
+                let ids = || warm.members.iter().map(|contact| contact.id);
                 self.members = ids().map(|id| (id, (Status::Alive, version(id), now))).collect();
-                // In each pair of nodes only the one with the lower number dials. The other one keeps the
-                // connection.
-                self.outputs.extend(ids().filter(|id| *id > me).map(Output::Connect));
+                // In each pair, the node with the lower ID dials and the other keeps the connection open.
+                self.outputs.extend(ids().filter(|id| *id > me).map(Output::Pin));
             }
             (Command::Put { number, key, value }, Some(_)) => {
                 let counter = self.version(me) + 1;
@@ -106,9 +103,9 @@ impl Protocol for Mine {
         }
     }
 
-    fn handle_link(&mut self, _: Time, peer: NodeId, link: LinkEvent) {
-        if link == LinkEvent::Up {
-            self.outputs.push_back(Output::Connect(peer));
+    fn handle_connection_event(&mut self, _: Time, peer: NodeId, link: ConnectionEvent) {
+        if link == ConnectionEvent::Up {
+            self.outputs.push_back(Output::Pin(peer));
         }
     }
 
@@ -124,7 +121,7 @@ impl Protocol for Mine {
 
     fn handle_timeout(&mut self, now: Time) {
         let Some(due) = self.next.filter(|due| *due <= now) else { return };
-        // After a pause, this node cannot tell whether its peers were silent. So it resets their times.
+        // After a pause we can't tell whether our peers were silent, so reset their timers.
         let slept = now - due > self.period;
         self.next = Some(if slept { now } else { due } + self.period);
         let gossip = Gossip(self.own.iter().rev().cloned().collect());
@@ -144,9 +141,9 @@ impl Protocol for Mine {
                 self.outputs.push_back(Output::Event(event));
             }
             let channel = Channel::Stream;
-            let cause = Cause::Probe;
+            let category = MessageCategory::Probe;
             let message = gossip.clone();
-            self.outputs.push_back(Output::Send { to, channel, cause, message });
+            self.outputs.push_back(Output::Send { to, channel, category, message });
         }
     }
 
@@ -164,7 +161,7 @@ impl Protocol for Mine {
 }
 
 impl Mine {
-    /// Applies a write unless this node already has it. Writes of one writer arrive in order.
+    /// Applies a write unless it is a duplicate. Each writer's writes arrive in order.
     fn take(&mut self, writer: NodeId, counter: u64, key: Key, value: Value) {
         let Some((_, version, _)) = self.members.get_mut(&writer) else { return };
         if counter > *version && self.values.len() < VALUES_MAX {
@@ -196,7 +193,7 @@ impl View for Mine {
     }
 }
 
-/// A heartbeat with number, key and value of the latest writes.
+/// A heartbeat carrying the counter, key and value of the sender's latest writes.
 #[derive(Clone, Serialize, Deserialize)]
 struct Gossip(Vec<(u64, Key, Value)>);
 

@@ -13,12 +13,12 @@ use rumormill_scenario::{KeyDifference, Protocols, differences};
 
 use crate::{ComparedPoint, Sides};
 
-/// Some results are not valid, so they are not compared. Has one line per result.
+/// The error returned when invalid runs prevent a comparison, with one message per run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidResults(pub Vec<String>);
 
 impl InvalidResults {
-    /// The reasons, followed by the status.
+    /// Lays out the reasons with an `INVALID` status.
     pub fn layout(&self) -> Layout {
         let reasons = self.0.iter().map(|reason| Fact::new("not compared", reason)).collect();
         Layout {
@@ -33,67 +33,74 @@ impl InvalidResults {
 /// The differences between the scenarios of two results, one line each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettingDifferences {
-    /// The variants, the protocol and its settings. A comparison judges their effect.
+    /// Differences in the variants, protocol or node settings, whose effect is what a comparison evaluates.
     pub node_settings: Vec<String>,
-    /// The cluster, the network, the workload and the way of measuring. With any of them, a comparison judges nothing.
+    /// Differences in the cluster, network, workload or measurement method. Any of these makes the results
+    /// incomparable.
     pub experiment_settings: Vec<String>,
-    /// The keys that differ only because the programs of both sides have other defaults.
+    /// Keys that differ only because the two rumormill builds have different defaults.
     pub default_settings: Vec<String>,
 }
 
-/// Pairs the cells and the variants of both sides, and removes those without a partner. Returns all differences.
+/// Pairs sweep points and variants across the two sides, drops unmatched ones, and returns the settings that
+/// differ.
 pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols) -> SettingDifferences {
-    let mut found = SettingDifferences::default();
+    let mut differing = SettingDifferences::default();
     if let ([only], many) | (many, [only]) = (&mut sides.old[..], &mut sides.new[..]) {
-        // The most similar cell becomes the partner.
-        many.sort_by_cached_key(|compared_point| {
-            differences(only.scenario_toml(), compared_point.scenario_toml(), false, [""; 2], protocols).len()
+        // When one side is a single point, pair it with the most similar point of the sweep.
+        many.sort_by_cached_key(|point| {
+            differences(only.scenario_toml(), point.scenario_toml(), false, [""; 2], protocols).len()
         });
     }
-    let points = sides
-        .as_ref()
-        .map(|points| points.iter().map(|compared_point| compared_point.name.clone()).collect());
-    let points = NamePairs::new(&points, "cell", &mut found.experiment_settings);
-    sides.old.retain_mut(|compared_point| rename(&mut compared_point.name, &points.old));
-    sides.new.retain_mut(|compared_point| rename(&mut compared_point.name, &points.new));
+
+    let points = sides.as_ref().map(|points| points.iter().map(|point| point.name.clone()).collect());
+    let points = NamePairs::new(&points, "sweep point", &mut differing.experiment_settings);
+    sides.old.retain_mut(|point| rename(&mut point.name, &points.old));
+    sides.new.retain_mut(|point| rename(&mut point.name, &points.new));
+
     for old in &mut sides.old {
         let Some(new) = sides.new.iter_mut().find(|new| new.name == old.name) else { continue };
-        let names = Sides { old: &*old, new: &*new }
-            .map(|compared_point| compared_point.variant_names().map(str::to_owned).collect());
-        let variants = NamePairs::new(&names, "variant", &mut found.node_settings);
-        for (compared_point, names) in [(&mut *old, &variants.old), (&mut *new, &variants.new)] {
-            compared_point
+        let names =
+            Sides { old: &*old, new: &*new }.map(|point| point.variant_names().map(str::to_owned).collect());
+        let variants = NamePairs::new(&names, "variant", &mut differing.node_settings);
+        for (point, names) in [(&mut *old, &variants.old), (&mut *new, &variants.new)] {
+            point
                 .runs
                 .iter_mut()
                 .for_each(|run| run.variants.retain_mut(|variant| rename(&mut variant.name, names)));
         }
+
         if let Some((old, new)) = old.runs.first().zip(new.runs.first()) {
-            found.add(old, new, protocols);
+            differing.add(old, new, protocols);
         } else if old.epidemic.is_some() && new.epidemic.is_some() {
             let all =
                 differences(old.scenario_toml(), new.scenario_toml(), false, ["in OLD", "in NEW"], protocols);
-            found.experiment_settings.extend(all.into_iter().map(|difference| difference.text));
+            differing.experiment_settings.extend(all.into_iter().map(|difference| difference.text));
         } else {
-            found.experiment_settings.push("only one side is an epidemic".to_owned());
+            differing.experiment_settings.push("only one side is an epidemic".to_owned());
         }
     }
-    for lines in [&mut found.node_settings, &mut found.experiment_settings, &mut found.default_settings] {
+
+    for lines in
+        [&mut differing.node_settings, &mut differing.experiment_settings, &mut differing.default_settings]
+    {
         let mut seen = BTreeSet::new();
         lines.retain(|line| seen.insert(line.clone()));
     }
-    found
+    differing
 }
 
-/// For each side, the name of the pair to which each name belongs.
+/// Maps each side's names to the name shared by the pair.
 pub(crate) type NamePairs = Sides<BTreeMap<String, String>>;
 
 impl NamePairs {
-    /// Equal names are partners, and the others pair in their order. Adds a line for each name without a partner.
+    /// Pairs equal names first and the rest by position. Unmatched names are reported in `lines`.
     pub(crate) fn new(names: &Sides<Vec<String>>, noun: &str, lines: &mut Vec<String>) -> Self {
         let is_common = |name: &&String| names.iter().all(|side| side.contains(name));
         let mut name_pairs = names.as_ref().map(|side| {
             side.iter().filter(is_common).map(|name| (name.clone(), name.clone())).collect::<BTreeMap<_, _>>()
         });
+
         let others = names.as_ref().map(|side| side.iter().filter(|name| !is_common(name)));
         for (old, new) in others.old.zip(others.new) {
             let both = if old.is_empty() || new.is_empty() {
@@ -104,6 +111,7 @@ impl NamePairs {
             name_pairs.old.insert(old.clone(), both.clone());
             name_pairs.new.insert(new.clone(), both);
         }
+
         for (side, all, paired) in
             [("OLD", &names.old, &name_pairs.old), ("NEW", &names.new, &name_pairs.new)]
         {
@@ -117,23 +125,23 @@ impl NamePairs {
     }
 }
 
-/// Replaces a name with the name of its pair. Returns whether it has a pair.
+/// Replaces `name` with its pair's name, or returns `false` if it is unmatched.
 fn rename(name: &mut String, pairs: &BTreeMap<String, String>) -> bool {
     pairs.get(name).map(|pair| name.clone_from(pair)).is_some()
 }
 
 impl SettingDifferences {
-    /// Adds the differences of two runs.
+    /// Records how the settings of two runs differ.
     fn add(&mut self, old: &RunResult, new: &RunResult, protocols: &Protocols) {
-        let texts = old.scenario_toml.as_ref().zip(new.scenario_toml.as_ref());
-        let mut all = texts
+        let scenarios = old.scenario_toml.as_ref().zip(new.scenario_toml.as_ref());
+        let mut all = scenarios
             .map(|(old, new)| differences(old, new, false, ["in OLD", "in NEW"], protocols))
             .unwrap_or_default();
         let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
         let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
         let count_before = self.experiment_settings.len();
 
-        // Each variant has its own strategy and warm-up, whatever the common scenario says.
+        // A variant's own strategy and warm-up override those in the shared scenario.
         let paired = paired_replication(old, new);
         let has_same_strategies = paired.iter().all(|sides| sides.old.strategy == sides.new.strategy);
         if !paired.is_empty() {
@@ -145,7 +153,8 @@ impl SettingDifferences {
         if has_other_protocol {
             all.retain(|difference| difference.path != "phases.warm_up");
         }
-        // Other node settings may need another warm-up.
+
+        // Different node settings can require a different warm-up, so report it only if they match.
         if has_same_strategies
             && !all.iter().any(KeyDifference::is_node_setting)
             && let Some(sides) = paired.iter().find(|sides| sides.old.warm_up_us != sides.new.warm_up_us)
@@ -165,14 +174,15 @@ impl SettingDifferences {
             };
             lines.push(if is_secret(&difference.path) { difference.path } else { difference.text });
         }
-        // List the differences between the results only if the scenarios show none. That keeps the list short.
+
+        // Differences between the results usually follow from the scenarios, so don't list them twice.
         if self.experiment_settings.len() == count_before {
             self.experiment_settings.extend(run_differences(old, new));
         }
     }
 }
 
-/// The sync strategies of the variants that both runs have.
+/// Pairs the replication results of the variants present in both runs.
 fn paired_replication<'a>(old: &'a RunResult, new: &'a RunResult) -> Vec<Sides<&'a ReplicationResult>> {
     let pair = |variant: &'a VariantResult| {
         let other = new.variants.iter().find(|other| other.name == variant.name)?;
@@ -185,32 +195,29 @@ fn paired_replication<'a>(old: &'a RunResult, new: &'a RunResult) -> Vec<Sides<&
 pub(crate) fn check_verdicts(old: &[ComparedPoint], new: &[ComparedPoint]) -> Result<(), InvalidResults> {
     let mut lines = Vec::new();
     for (side, points) in [("OLD", old), ("NEW", new)] {
-        for compared_point in points {
-            let seeds = compared_point.runs.iter().enumerate();
+        for point in points {
+            let seeds = point.runs.iter().enumerate();
             let clusters = seeds.flat_map(|(index, run)| {
                 run.variants.iter().map(move |variant| (index, variant.name.as_str(), &variant.verdict))
             });
-            let epidemic = compared_point.epidemic.iter().map(|run| (0, EpidemicRun::VARIANT, &run.verdict));
+            let epidemic = point.epidemic.iter().map(|run| (0, EpidemicRun::VARIANT, &run.verdict));
 
             for (index, variant, Verdict { status, reasons, .. }) in clusters.chain(epidemic) {
                 if !status.is_valid() {
                     let why: String =
                         reasons.iter().map(|reason| format!(" {}: {}", reason.code, reason.text)).collect();
-                    lines.push(format!(
-                        "{side} {variant}{} is {status}.{why}",
-                        run_name(compared_point, index)
-                    ));
+                    lines.push(format!("{side} {variant}{} is {status}.{why}", run_name(point, index)));
                 }
             }
         }
     }
+
     if lines.is_empty() { Ok(()) } else { Err(InvalidResults(lines)) }
 }
 
-fn run_name(compared_point: &ComparedPoint, index: usize) -> String {
-    let name =
-        if compared_point.name.is_empty() { String::new() } else { format!(" {}", compared_point.name) };
-    if compared_point.runs.len() > 1 { format!("{name} repetition {}", index + 1) } else { name }
+fn run_name(point: &ComparedPoint, index: usize) -> String {
+    let name = if point.name.is_empty() { String::new() } else { format!(" {}", point.name) };
+    if point.runs.len() > 1 { format!("{name} repetition {}", index + 1) } else { name }
 }
 
 fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
@@ -225,6 +232,7 @@ fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
             facts.push((format!("{what} of \"{}\"", variant.name), Sides { old, new }));
         }
     }
+
     facts.retain(|(_, Sides { old, new })| old != new);
     facts
         .iter()
@@ -232,19 +240,17 @@ fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
         .collect()
 }
 
-/// The conditions of an experiment that change its metrics.
+/// The experimental conditions that must match for metrics to be comparable.
 fn conditions(variant: &VariantResult) -> [(&'static str, String); 7] {
-    let interval = variant
-        .bandwidth
-        .interval_adjustment
-        .map(|interval_adjustment| interval_adjustment.used_interval_us.to_string());
+    let interval =
+        variant.bandwidth.interval_adjustment.map(|adjustment| adjustment.used_interval_us.to_string());
     [
         ("the number of nodes", variant.nodes.to_string()),
         ("the backend", variant.backend.map_or("none".into(), |backend| backend.to_string())),
         ("the clock", variant.clock.map_or("none".into(), |clock| clock.to_string())),
         ("the fidelity", variant.fidelity.clone().unwrap_or("none".into())),
-        ("the version of IP", u8::from(variant.ip).to_string()),
+        ("the IP version", u8::from(variant.ip).to_string()),
         ("the measured phase in seconds", format!("{:.0}", variant.measured_seconds)),
-        ("the interval of full state in µs", interval.unwrap_or("none".into())),
+        ("the full-state sync interval in µs", interval.unwrap_or("none".into())),
     ]
 }

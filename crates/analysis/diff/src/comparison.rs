@@ -17,9 +17,9 @@ use crate::{
 pub struct Criteria {
     /// The tolerance, relative to the old value. The default is 0.05.
     pub min_effect: Option<f64>,
-    /// Each threshold replaces the usual rule for its metric.
+    /// Thresholds, each of which replaces the default regression rule for its metric.
     pub thresholds: Vec<Threshold>,
-    /// The metrics to judge instead of the usual ones.
+    /// The metrics to evaluate. If empty, the default set is used.
     pub only: Vec<Metric>,
 }
 
@@ -29,15 +29,15 @@ impl Criteria {
     }
 }
 
-/// The answer of a comparison.
+/// The overall outcome of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Conclusion {
-    /// No metric that counts became worse.
+    /// None of the evaluated metrics regressed.
     NoRegression,
-    /// A metric became worse, or a threshold failed.
+    /// A metric regressed or a threshold failed.
     Regression,
-    /// Two settings were compared without thresholds. Only the user can weigh a better metric against a worse one.
+    /// Two settings were compared without thresholds, so any trade-off is left to the user.
     NotEvaluated,
     /// The results differ in the cluster, the network or the workload.
     NotComparable,
@@ -60,26 +60,26 @@ impl Conclusion {
     }
 }
 
-/// Two results of `run` or `compare`, with their differences and the answer.
+/// A comparison of two `run` or `compare` results.
 #[derive(Clone, Debug)]
 pub struct Comparison {
-    /// The answer.
+    /// The overall outcome.
     pub conclusion: Conclusion,
-    /// All metrics of both sides.
+    /// The per-metric changes.
     pub diff: Diff,
-    /// The user's thresholds, followed by a failed one for each regression that counts.
+    /// The user's thresholds, followed by a failed entry for each regression that they don't cover.
     pub thresholds: Vec<ThresholdResult>,
     /// The conclusion as a status.
     pub status: Status,
     /// The differences between the scenarios.
     pub settings: SettingDifferences,
-    /// The runs, in pairs of cells and variants.
+    /// The runs, paired by sweep point and variant.
     pub sides: Sides<Vec<ComparedPoint>>,
     pub(crate) both_sides: Report,
 }
 
 impl Comparison {
-    /// Compares any two results. `protocols` has the defaults of `[node]`.
+    /// Compares two results. `protocols` supplies the `[node]` defaults.
     ///
     /// # Errors
     /// If a result is not valid.
@@ -95,8 +95,8 @@ impl Comparison {
         Ok(comparison)
     }
 
-    /// Compares two settings of one experiment, which come from [`split`](crate::split). Only thresholds and chosen
-    /// metrics judge them.
+    /// Compares two settings of one experiment, as returned by [`crate::split_by_setting`]. The comparison
+    /// passes or fails only if `criteria` has thresholds or selects metrics.
     ///
     /// # Errors
     /// If a result is not valid.
@@ -125,15 +125,18 @@ impl Comparison {
     ) -> Result<Self, InvalidResults> {
         comparable::check_verdicts(&sides.old, &sides.new)?;
         let mut settings = comparable::pair(&mut sides, protocols);
-        let variants = sides.as_ref().map(|points| kinds_of_nodes(points));
+
+        let variants = sides.as_ref().map(|points| node_kinds(points));
         if settings.node_settings.is_empty() && variants.old != variants.new {
             settings
                 .node_settings
                 .push(format!("the variant is {} in OLD and {} in NEW", variants.old, variants.new));
         }
+
         let diff = regression::evaluate(&sides, criteria);
         let both_sides = report::collect(&sides);
         let thresholds = thresholds::evaluate(criteria, &diff, &sides, &both_sides.summary);
+
         let is_undecided =
             thresholds.is_empty() && diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns);
         let conclusion =
@@ -143,10 +146,9 @@ impl Comparison {
     }
 }
 
-/// The sync strategies or the protocols of all variants.
-fn kinds_of_nodes(points: &[ComparedPoint]) -> String {
-    let variants =
-        points.iter().flat_map(|compared_point| &compared_point.runs).flat_map(|run| &run.variants);
+/// Lists the distinct sync strategies, using the protocol name for variants that have none.
+fn node_kinds(points: &[ComparedPoint]) -> String {
+    let variants = points.iter().flat_map(|point| &point.runs).flat_map(|run| &run.variants);
     let kinds = variants.map(|variant| {
         variant
             .replication

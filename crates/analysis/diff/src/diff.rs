@@ -10,24 +10,24 @@ use crate::Sides;
 /// The differences between two results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Diff {
-    /// Repetitions on the old and the new side. If cells have different numbers, this is the smallest.
+    /// The number of repetitions on the old and new side, or the minimum if it varies between points.
     pub repetitions: [usize; 2],
     /// The tolerance: the largest change that is accepted, relative to the old value.
     pub min_effect: f64,
-    /// The significance level of all tests together.
+    /// The significance level, applied after correcting for multiple tests.
     pub significance: f64,
-    /// All metrics, sorted by cell and variant.
+    /// The compared metrics, grouped by sweep point and variant.
     pub rows: Vec<ComparedMetric>,
 }
 
 /// One metric on both sides.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ComparedMetric {
-    /// The cell of the matrix. Empty without a matrix.
+    /// The sweep point's name. Empty outside a sweep.
     pub point: String,
     /// Name of the variant.
     pub variant: String,
-    /// The metric. Files contain its path in a variant of `result.json`.
+    /// The metric, serialized as its path within a variant of `result.json`.
     pub metric: Metric,
     /// The mean of the old runs.
     pub old: f64,
@@ -35,11 +35,11 @@ pub struct ComparedMetric {
     pub new: f64,
     /// The standard deviation across the old runs, if there are several.
     pub old_stddev: Option<f64>,
-    /// The same for the new runs.
+    /// The standard deviation across the new runs, if there are several.
     pub new_stddev: Option<f64>,
-    /// Whether `old` is a lower bound, because the runs ended first.
+    /// Whether `old` is only a lower bound, because a run ended before the measured event.
     pub old_is_bound: bool,
-    /// Whether `new` is a lower bound, because the runs ended first.
+    /// Whether `new` is only a lower bound.
     pub new_is_bound: bool,
     /// The change relative to the old value. `None` if the old value is 0.
     pub change: Option<f64>,
@@ -71,20 +71,20 @@ pub enum Finding {
     /// Different, but a test needs more runs.
     #[display("too few runs")]
     TooFewRuns,
-    /// Listed only for information, or hidden behind a lower bound.
-    #[display("not judged")]
+    /// Listed for information only, or inconclusive because one side is a lower bound.
+    #[display("not evaluated")]
     NotEvaluated,
 }
 
 impl Diff {
-    /// The metrics that became worse.
+    /// Returns the metrics that regressed.
     pub fn regressions(&self) -> impl Iterator<Item = &ComparedMetric> {
         self.rows.iter().filter(|row| row.finding == Finding::Worse)
     }
 }
 
 impl ComparedMetric {
-    /// A row that isn't judged yet.
+    /// Creates a row that has yet to be evaluated.
     pub(crate) fn new(point: &str, variant: &str, metric: Metric, Sides { old, new }: Sides<Value>) -> Self {
         Self {
             point: point.to_owned(),

@@ -1,10 +1,10 @@
-//! The table of a comparison.
+//! Terminal and Markdown layout for a comparison.
 
 use rumormill_protocol::units;
 use rumormill_report::{
     Layout, Summary, Table,
     export::markdown,
-    layout::{Block, Fact, marked},
+    layout::{Block, Fact, with_warning_markers},
     summary::Row,
 };
 
@@ -14,12 +14,12 @@ use crate::{
 };
 
 impl Comparison {
-    /// The comparison of all metrics. `summary` is that of [`report`](Self::report).
+    /// Lays out all compared metrics. `summary` must come from [`report`](Self::report).
     pub fn layout(&self, summary: &Summary) -> Layout {
         self.layout_of(summary, |_| true)
     }
 
-    /// A comment for a pull request: the metrics that changed, and all of them in a collapsed section.
+    /// Renders a pull request comment with the changed metrics, plus the full table in a collapsed section.
     pub fn markdown(&self, summary: &Summary) -> String {
         let changed = self.layout_of(summary, |finding| {
             matches!(
@@ -35,7 +35,7 @@ impl Comparison {
     }
 
     fn layout_of(&self, summary: &Summary, is_shown: fn(Finding) -> bool) -> Layout {
-        let mut layout = Layout::without_figures(summary);
+        let mut layout = Layout::without_blocks(summary);
         let differing = self.settings.experiment_settings.iter().chain(&self.settings.node_settings);
         layout.conditions.extend(differing.map(|line| Fact::new("differs", line)));
         layout
@@ -43,7 +43,7 @@ impl Comparison {
             .extend(self.settings.default_settings.iter().map(|line| Fact::new("default", line)));
         layout.conditions.push(Fact::new("rule", rule(&self.diff)));
 
-        // The informational metrics have long names and no finding, so a table of their own keeps both narrow.
+        // Informational metrics have long names and no finding, so separating them keeps both tables narrow.
         for is_evaluated in [true, false] {
             let table = self.table(summary, |finding| {
                 is_shown(finding) && (finding != Finding::NotEvaluated) == is_evaluated
@@ -57,11 +57,12 @@ impl Comparison {
         layout
     }
 
-    /// The conclusion, qualified by what remains open, and how to settle that.
+    /// Describes the conclusion, with a hint if it is uncertain.
     fn outcome(&self) -> Vec<Fact> {
         let [old, new] = self.diff.repetitions;
         let repetitions = if old.min(new) < RUNS_MIN { RUNS_MIN } else { 2 * old.min(new) };
         let repeat = format!("run both sides with --repetitions {repetitions}");
+
         let is_worse = |finding| {
             self.diff.rows.iter().any(|row| row.finding == finding && row.direction() == Finding::Worse)
         };
@@ -70,14 +71,14 @@ impl Comparison {
 
         let (result, hint) = match self.conclusion {
             Conclusion::NoRegression if is_worse(Finding::TooFewRuns) => {
-                (Fact::new("result", "thresholds passed; too few runs to judge anything else"), repeat)
+                (Fact::new("result", "thresholds passed; too few runs to evaluate anything else"), repeat)
             }
             Conclusion::NoRegression if is_worse(Finding::NotSignificant) => {
                 (Fact::new("result", "no significant regression, but noise could be hiding one"), repeat)
             }
             Conclusion::TooFewRuns => (
                 self.conclusion.fact(),
-                format!("{repeat}, or give diff a threshold such as --threshold 'bandwidth <= +10%'"),
+                format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"),
             ),
             Conclusion::NotComparable if has_other_window => {
                 (self.conclusion.fact(), "run both sides with the same --duration".to_owned())
@@ -87,7 +88,7 @@ impl Comparison {
         vec![result, Fact::new("hint", hint)]
     }
 
-    /// A section for each variant and point. Metrics that are 0 on both sides are left out.
+    /// Builds a table with one section per variant and point, omitting metrics that are 0 on both sides.
     fn table(&self, summary: &Summary, is_shown: impl Fn(Finding) -> bool) -> Table {
         let rows: Vec<_> =
             self.diff.rows.iter().filter(|row| is_nonzero(row) && is_shown(row.finding)).collect();
@@ -95,14 +96,14 @@ impl Comparison {
         let mut table = if has_findings {
             Table::new("", ["old", "new", "change", "finding"])
         } else {
-            Table::new("not judged", ["old", "new", "change"])
+            Table::new("not evaluated", ["old", "new", "change"])
         };
 
         for section in rows.chunk_by(|a, b| (&a.point, &a.variant) == (&b.point, &b.variant)) {
             let ComparedMetric { point, variant, .. } = section[0];
             let sides = self.summary_rows(summary, point, variant);
             let names: Vec<_> = sides.iter().map(|side| side.name()).collect();
-            table.heading(&marked(&row_name(point, variant), &names, &summary.warnings));
+            table.heading(&with_warning_markers(&row_name(point, variant), &names, &summary.warnings));
 
             for row in section {
                 let mut cells = figures(row);
@@ -113,14 +114,12 @@ impl Comparison {
         table
     }
 
-    /// Both sides of a pair in the summary.
-    fn summary_rows<'a>(&self, summary: &'a Summary, compared_point: &str, variant: &str) -> Vec<&'a Row> {
+    /// Finds the old and new summary rows for a point and variant.
+    fn summary_rows<'a>(&self, summary: &'a Summary, point_name: &str, variant: &str) -> Vec<&'a Row> {
         let mut rows = Vec::new();
         for (side, points) in [("old", &self.sides.old), ("new", &self.sides.new)] {
-            let found = points.iter().find(|other| other.name == compared_point);
-            rows.extend(found.and_then(|compared_point| {
-                summary.rows.get(find_row(summary, side, compared_point, variant)?)
-            }));
+            let found = points.iter().find(|other| other.name == point_name);
+            rows.extend(found.and_then(|point| summary.rows.get(find_row(summary, side, point, variant)?)));
         }
         rows
     }
@@ -131,7 +130,7 @@ impl Conclusion {
         let text = match self {
             Self::NoRegression => "no regression",
             Self::Regression => "regression or failed threshold",
-            Self::NotEvaluated => "not judged: --across needs --threshold or --only to pass or fail",
+            Self::NotEvaluated => "not evaluated: --across needs --threshold or --only to pass or fail",
             Self::TooFewRuns => "undecided: too few runs to tell a change from noise",
             Self::NotComparable => "not comparable: the cluster, network or workload differs",
         };
@@ -144,7 +143,7 @@ fn is_nonzero(row: &ComparedMetric) -> bool {
 }
 
 fn figures(row: &ComparedMetric) -> Vec<String> {
-    let means = row.means().map(|mean| mean.show_with_spread(row.metric.unit));
+    let means = row.means().map(|mean| mean.show_with_stddev(row.metric.unit));
     vec![means.old, means.new, row.change.map_or_else(|| "from 0".to_owned(), units::change)]
 }
 

@@ -1,8 +1,8 @@
-//! Compares two results, and decides whether the new one is worse. The crate reads no files and prints nothing.
+//! Regression detection between two results. This crate performs no I/O.
 //!
-//! Read [`Comparison`] first. `comparable` checks that both results are valid, and finds the settings that differ.
-//! `regression` tests each metric, `thresholds` decides what fails, and `layout` makes a table of the [`Diff`].
-//! [`LoadComparison`] does the same for two load tests.
+//! Start with [`Comparison`]. `comparable` validates both results and finds the settings that differ,
+//! `regression` tests each metric, `thresholds` decides what fails, and `layout` renders the resulting
+//! [`Diff`]. [`LoadComparison`] is the equivalent for load tests.
 
 mod across;
 mod comparable;
@@ -17,7 +17,7 @@ mod sides;
 mod statistics;
 mod thresholds;
 
-pub use across::split;
+pub use across::split_by_setting;
 pub use comparable::{InvalidResults, SettingDifferences};
 pub use comparison::{Comparison, Conclusion, Criteria};
 pub use diff::{ComparedMetric, Diff, Finding};

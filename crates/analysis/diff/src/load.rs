@@ -2,28 +2,29 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_load::{Bottleneck, Cause, LoadResult, RateThreshold, VariantLoad, rate};
+use rumormill_load::{Bottleneck, LimitCause, LoadResult, RateThreshold, VariantLoad, rate};
 use rumormill_protocol::{Unit, units};
 use rumormill_report::{
     Layout, Table,
-    layout::{Block, Fact, describe_clusters, marked},
+    layout::{Block, Fact, describe_clusters, with_warning_markers},
     summary::{Check, Point, ThresholdResult, Value, Warning},
 };
 use serde::Serialize;
 
 use crate::{Conclusion, Finding, InvalidResults, Sides, comparable::NamePairs};
 
-/// The smallest change of a simulated edge that counts. The search narrows it only to 10 %.
-const SIMULATED_EFFECT: f64 = 0.15;
+/// The default tolerance in virtual time, where the search resolves the breaking point only to within 10%.
+const SIMULATED_TOLERANCE: f64 = 0.15;
 
-/// The smallest change that counts with real nodes. Repeated tests on a quiet machine differ by up to this share.
-const REAL_EFFECT: f64 = 0.25;
+/// The default tolerance in real time. Repeated tests vary by this much even on a quiet machine.
+const REAL_TOLERANCE: f64 = 0.25;
 
-/// Two tests are judged if they differ only in these keys. The link and the CPU are a part of a node's capacity.
-const KEYS_OF_NODES: [&str; 4] =
+/// Setting prefixes that may differ between comparable tests. Link rates and CPU cost are included because
+/// they are part of a node's capacity.
+const NODE_CAPACITY_KEYS: [&str; 4] =
     ["node.", "network.rate=", "network.downlink_rate=", "cluster.cpu_per_packet="];
 
-/// Two load tests, with their differences and the conclusion.
+/// A comparison of two load tests.
 #[derive(Clone, Debug)]
 pub struct LoadComparison {
     /// The conclusion.
@@ -56,7 +57,7 @@ pub struct RateChange {
     pub old: f64,
     /// The new rate in writes per second.
     pub new: f64,
-    /// Whether the range in which the cluster fails has moved by more than the smallest change that counts.
+    /// Whether the breaking point moved by more than the tolerance.
     pub finding: Finding,
 }
 
@@ -64,8 +65,8 @@ pub struct RateChange {
 type Pair<'a> = (String, Sides<&'a VariantLoad>);
 
 impl LoadComparison {
-    /// Compares the sustained rates. `min_effect` is the smallest relative change that counts. In the rows that a
-    /// threshold selects, it decides instead.
+    /// Compares the sustained rates with a relative tolerance of `min_effect`. A threshold overrides the
+    /// tolerance for the rows it selects.
     ///
     /// # Errors
     /// If a test ended early.
@@ -128,6 +129,7 @@ fn incomparable(tests: Sides<&LoadResult>, pairs: &[Pair<'_>]) -> Vec<String> {
         ("workload.write_bytes", tests.map(|test| test.write_bytes.to_string())),
         ("the step threshold", tests.map(|test| Vec::from_iter(test.step_thresholds.clone()).join(" and "))),
     ];
+
     facts.extend(pairs.iter().map(|(_, pair)| ("the backend", pair.map(|row| row.backend.to_string()))));
     facts.dedup();
     facts.retain(|(_, sides)| sides.old != sides.new);
@@ -145,10 +147,10 @@ fn incomparable(tests: Sides<&LoadResult>, pairs: &[Pair<'_>]) -> Vec<String> {
 }
 
 fn is_node_setting(setting: &str) -> bool {
-    KEYS_OF_NODES.iter().any(|key| setting.starts_with(key))
+    NODE_CAPACITY_KEYS.iter().any(|key| setting.starts_with(key))
 }
 
-/// The sweep points of a test without the settings of its nodes.
+/// The test's sweep points, ignoring `node.*` parameters.
 fn cluster_points(test: &LoadResult) -> BTreeSet<String> {
     let points = test
         .variants
@@ -158,11 +160,14 @@ fn cluster_points(test: &LoadResult) -> BTreeSet<String> {
 }
 
 fn finding(Sides { old, new }: Sides<&VariantLoad>, min_effect: Option<f64>) -> Finding {
-    let min_effect =
-        min_effect.unwrap_or(if new.backend.has_virtual_time() { SIMULATED_EFFECT } else { REAL_EFFECT });
-    let (lower, finding) = if lies_below(new, old, min_effect) {
+    let min_effect = min_effect.unwrap_or(if new.backend.has_virtual_time() {
+        SIMULATED_TOLERANCE
+    } else {
+        REAL_TOLERANCE
+    });
+    let (lower, finding) = if fails_earlier(new, old, min_effect) {
         (new, Finding::Worse)
-    } else if lies_below(old, new, min_effect) {
+    } else if fails_earlier(old, new, min_effect) {
         (old, Finding::Better)
     } else if old.sustained_writes_per_second == new.sustained_writes_per_second {
         return Finding::Same;
@@ -172,15 +177,15 @@ fn finding(Sides { old, new }: Sides<&VariantLoad>, min_effect: Option<f64>) -> 
 
     // A test that found no bottleneck says nothing about higher rates.
     let is_open_ended =
-        lower.limited_by == Bottleneck::None || matches!(lower.cause, Some(Cause::Invalidated { .. }));
+        lower.limited_by == Bottleneck::None || matches!(lower.cause, Some(LimitCause::Invalidated { .. }));
     if is_open_ended { Finding::NotEvaluated } else { finding }
 }
 
-/// Whether the range in which one cluster breaks lies below that of another. The middles must differ by `min_effect`,
-/// and neither may lie in the other range.
-fn lies_below(one: &VariantLoad, other: &VariantLoad, min_effect: f64) -> bool {
+/// Whether the breaking point of `one` is clearly below that of `other`. The geometric midpoints of the two
+/// ranges must differ by more than `min_effect`, and each must be outside the other range.
+fn fails_earlier(one: &VariantLoad, other: &VariantLoad, min_effect: f64) -> bool {
     let [[low, high], [other_low, other_high]] = [one, other].map(|variant| match variant.breaking_point {
-        Some(edge) if variant.confirmed => edge,
+        Some(range) if variant.confirmed => range,
         _ => [variant.sustained_writes_per_second; 2],
     });
     let middle = (low * high).sqrt();
@@ -230,9 +235,13 @@ fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Lay
 
     let warnings = warnings(tests);
     let labels = pairs.iter().map(|(name, Sides { old, new })| {
-        marked(name, &[format!("old {}", old.label()), format!("new {}", new.label())], &warnings)
+        with_warning_markers(
+            name,
+            &[format!("old {}", old.label()), format!("new {}", new.label())],
+            &warnings,
+        )
     });
-    let edge = |row: &VariantLoad| Some(row.breaking_point?.map(rate).join("–"));
+    let range = |row: &VariantLoad| Some(row.breaking_point?.map(rate).join("–"));
 
     let mut table = Table::with_labels("variant", labels);
     table.column(["old", "writes/s"], pairs.iter().map(|(_, pair)| Some(pair.old.sustained())));
@@ -241,8 +250,8 @@ fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Lay
         ["", "change"],
         diff.variants.iter().map(|row| (row.old > 0.0).then(|| units::change(row.new / row.old - 1.0))),
     );
-    table.column(["old fails", "between"], pairs.iter().map(|(_, pair)| edge(pair.old)));
-    table.column(["new fails", "between"], pairs.iter().map(|(_, pair)| edge(pair.new)));
+    table.column(["old fails", "between"], pairs.iter().map(|(_, pair)| range(pair.old)));
+    table.column(["new fails", "between"], pairs.iter().map(|(_, pair)| range(pair.new)));
     table.column(["", "finding"], diff.variants.iter().map(|row| Some(row.finding.to_string())));
 
     Layout {
@@ -254,13 +263,16 @@ fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Lay
     }
 }
 
-/// The warnings of both tests, one per problem.
+/// The warnings of both tests, merged by code and severity.
 fn warnings(tests: Sides<&LoadResult>) -> Vec<Warning> {
     let mut merged: Vec<Warning> = Vec::new();
     for (side, test) in [("old", tests.old), ("new", tests.new)] {
         for warning in &test.warnings {
             let rows = warning.rows.iter().map(|row| format!("{side} {row}"));
-            match merged.iter_mut().find(|known| known.reports(&warning.code, &warning.text)) {
+            match merged
+                .iter_mut()
+                .find(|known| known.code == warning.code && known.invalidates == warning.invalidates)
+            {
                 Some(known) => {
                     known.varies |= warning.varies || known.text != warning.text;
                     known.rows.extend(rows);
@@ -272,7 +284,7 @@ fn warnings(tests: Sides<&LoadResult>) -> Vec<Warning> {
     merged
 }
 
-/// The settings of a test that another one lacks.
+/// The settings of `test` that `other` doesn't share.
 fn only_in(test: &LoadResult, other: &LoadResult) -> Vec<String> {
     test.changed_settings
         .iter()

@@ -1,12 +1,12 @@
 //! Decides which metrics have regressed.
 //!
-//! A metric regresses if its mean is worse by more than the tolerance and a t-test, paired by seed where the seeds
-//! match, gives p ≤ 0.05 after the Benjamini-Hochberg correction. A count of failures also regresses if it is zero in
-//! every old run and positive in every new one.
+//! A metric regresses if its mean is worse by more than the tolerance and a t-test, paired by seed where the
+//! seeds match, gives p ≤ 0.05 after the Benjamini-Hochberg correction. A count of failures also regresses if
+//! it is zero in every old run and positive in every new one.
 
 use rumormill_metrics::{
-    Better, EpidemicRun, Family, Metric, MetricSpec, Statistic, bandwidth, content, convergence, detection,
-    metrics, sections,
+    Better, EpidemicRun, Metric, MetricGroup, MetricSpec, Statistic, bandwidth, consistency, convergence,
+    detection, metrics, sections,
 };
 
 use crate::{
@@ -15,26 +15,26 @@ use crate::{
     statistics::benjamini_hochberg,
 };
 
-/// The metrics of a cluster that are judged by default. Latencies are means, because medians jump in whole hops.
+/// The cluster metrics evaluated by default. Latencies are means, because medians jump in whole hops.
 const EVALUATED: [MetricSpec; 9] = [
     bandwidth::WIRE,
-    convergence::T100_MEAN,
+    convergence::TIME_TO_ALL_MEAN,
     detection::ALL_DEAD_MEAN,
     detection::NO_FALSE_POSITIVE,
     convergence::UNDELIVERED,
     detection::UNDETECTED,
     detection::FALSE_POSITIVES,
-    content::DIVERGED,
-    content::LOST_KEYS,
+    consistency::DIVERGED,
+    consistency::LOST_KEYS,
 ];
 
-/// The default for the relative change that is tolerated.
+/// The default tolerance, relative to the old value.
 const TOLERANCE: f64 = 0.05;
 
-/// The significance level of all tests together.
+/// The significance level, applied after correcting for multiple tests.
 const SIGNIFICANCE: f64 = 0.05;
 
-/// Compares the cells and variants that have the same name.
+/// Compares the sweep points and variants with matching names.
 pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -> Diff {
     let mut diff = Diff {
         repetitions: [usize::MAX; 2],
@@ -42,10 +42,11 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
         significance: SIGNIFICANCE,
         rows: Vec::new(),
     };
-    let judged = evaluated_metrics(criteria);
+
+    let evaluated = evaluated_metrics(criteria);
     for old in &sides.old {
         if let Some(new) = sides.new.iter().find(|new| new.name == old.name) {
-            diff.add_point(Sides { old, new }, &judged, criteria);
+            diff.add_point(Sides { old, new }, &evaluated, criteria);
         }
     }
 
@@ -64,23 +65,23 @@ fn evaluated_metrics(criteria: &Criteria) -> Vec<Metric> {
     if !criteria.only.is_empty() {
         return criteria.only.clone();
     }
-    let of_epidemics =
-        metrics().iter().filter(|metric| metric.family == Family::Epidemic && metric.is_compared());
-    EVALUATED.map(MetricSpec::metric).into_iter().chain(of_epidemics.cloned()).collect()
+    let epidemic_metrics =
+        metrics().iter().filter(|metric| metric.group == MetricGroup::Epidemic && metric.is_compared());
+    EVALUATED.map(MetricSpec::metric).into_iter().chain(epidemic_metrics.cloned()).collect()
 }
 
-/// The judged metrics, followed by those of thresholds and by others that help to explain a change.
+/// The evaluated metrics, followed by those with thresholds and by others that help to explain a change.
 fn listed_metrics(
-    judged: &[Metric],
+    evaluated: &[Metric],
     criteria: &Criteria,
     measured: impl Iterator<Item = Metric>,
 ) -> Vec<Metric> {
-    let of_thresholds = criteria.thresholds.iter().map(|threshold| threshold.metric().clone());
+    let threshold_metrics = criteria.thresholds.iter().map(|threshold| threshold.metric().clone());
     let others =
-        of_thresholds.chain(measured.filter(|metric| metric.is_compared() && !metric.is_machine_cost()));
+        threshold_metrics.chain(measured.filter(|metric| metric.is_compared() && !metric.is_machine_cost()));
 
     let mut listed = Vec::new();
-    for metric in judged.iter().cloned().chain(others.filter(|metric| !is_tail(metric))) {
+    for metric in evaluated.iter().cloned().chain(others.filter(|metric| !is_tail_percentile(metric))) {
         if !listed.contains(&metric) {
             listed.push(metric);
         }
@@ -88,23 +89,24 @@ fn listed_metrics(
     listed
 }
 
-/// Whether the metric is a percentile above the median, which comes from merged histograms rather than from a mean.
-pub(crate) fn is_tail(metric: &Metric) -> bool {
+/// Whether the metric is a percentile above the median, which comes from merged histograms rather than from a
+/// mean.
+pub(crate) fn is_tail_percentile(metric: &Metric) -> bool {
     metric.statistic.and_then(Statistic::quantile).is_some_and(|quantile| quantile > 0.5)
 }
 
 impl Diff {
-    fn add_point(&mut self, points: Sides<&ComparedPoint>, judged: &[Metric], criteria: &Criteria) {
+    fn add_point(&mut self, points: Sides<&ComparedPoint>, evaluated: &[Metric], criteria: &Criteria) {
         if let Some(epidemics) =
-            points.map(|compared_point| compared_point.epidemic.as_ref().map(|run| &run.epidemic)).transpose()
+            points.map(|point| point.epidemic.as_ref().map(|run| &run.epidemic)).transpose()
         {
             self.count_runs(epidemics.map(|epidemic| epidemic.repetitions as usize));
-            for metric in listed_metrics(judged, criteria, metrics().iter().cloned()) {
-                let Some(samples) = Samples::of_epidemics(&metric, epidemics) else { continue };
+            for metric in listed_metrics(evaluated, criteria, metrics().iter().cloned()) {
+                let Some(samples) = Samples::from_epidemics(&metric, epidemics) else { continue };
                 self.add_row(
                     ComparedMetric::new(&points.old.name, EpidemicRun::VARIANT, metric, samples.means),
                     &samples,
-                    judged,
+                    evaluated,
                 );
             }
             return;
@@ -116,12 +118,12 @@ impl Diff {
 
             let all: Vec<_> = runs.iter().flatten().map(|(_, run)| (*run).clone()).collect();
             let measured = sections(&all).into_iter().flat_map(|section| section.metrics);
-            for metric in listed_metrics(judged, criteria, measured) {
-                let Some(samples) = Samples::of_clusters(&metric, &runs) else { continue };
+            for metric in listed_metrics(evaluated, criteria, measured) {
+                let Some(samples) = Samples::from_cluster_runs(&metric, &runs) else { continue };
                 self.add_row(
                     ComparedMetric::new(&points.old.name, name, metric, samples.means),
                     &samples,
-                    judged,
+                    evaluated,
                 );
             }
         }
@@ -132,14 +134,14 @@ impl Diff {
         self.repetitions = [old.min(runs.old), new.min(runs.new)];
     }
 
-    /// Adds a row with the finding that holds unless its test turns out to be significant.
-    fn add_row(&mut self, mut row: ComparedMetric, samples: &Samples, judged: &[Metric]) {
+    /// Adds a row with a provisional finding. Significance is decided later, once all p-values are known.
+    fn add_row(&mut self, mut row: ComparedMetric, samples: &Samples, evaluated: &[Metric]) {
         row.finding = match samples.p_value {
-            _ if !judged.contains(&row.metric) => Finding::NotEvaluated,
+            _ if !evaluated.contains(&row.metric) => Finding::NotEvaluated,
             _ if row.old == row.new => Finding::Same,
             None => Finding::TooFewRuns,
             Some(_) if samples.is_order_unknown => Finding::NotEvaluated,
-            Some(_) if samples.is_all_or_nothing => row.direction(),
+            Some(_) if samples.fails_on_one_side_only => row.direction(),
             Some(p_value) => {
                 row.p_value = Some(p_value);
                 let is_tolerated = row.change.is_some_and(|change| change.abs() <= self.min_effect);

@@ -1,22 +1,18 @@
-//! Both sides as one summary with `old` and `new` rows, which provides the conditions, warnings and charts.
+//! Merges both sides into one summary with `old` and `new` rows, for its conditions, warnings and charts.
 
 use rumormill_metrics::{Measurement, RunResult};
-use rumormill_report::{Collector, Report, Status, Summary, are_histograms_of, summary::Invocation};
+use rumormill_report::{Collector, Report, Status, Summary, histograms_match_result, summary::Invocation};
 
 use crate::{ComparedPoint, Comparison, Sides, sides::row_name};
 
-/// The summary of both sides, without a judgment.
+/// Summarizes both sides without evaluating them.
 pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>) -> Report {
     let mut plan = Vec::new();
     let mut runs = Vec::new();
     for (side, points) in [("old", &sides.old), ("new", &sides.new)] {
-        for compared_point in points {
-            for run in measurements(compared_point) {
-                plan.push((
-                    compared_point.point.clone(),
-                    side_name(side, compared_point, run.variant()),
-                    run.seed(),
-                ));
+        for point in points {
+            for run in measurements(point) {
+                plan.push((point.point.clone(), side_name(side, point, run.variant()), run.seed()));
                 runs.push(run);
             }
         }
@@ -32,15 +28,10 @@ pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>) -> Report {
     report
 }
 
-/// The row of one side of a pair.
-pub(crate) fn find_row(
-    summary: &Summary,
-    side: &str,
-    compared_point: &ComparedPoint,
-    variant: &str,
-) -> Option<usize> {
-    let name = side_name(side, compared_point, variant);
-    summary.rows.iter().position(|row| row.variant == name && row.point == compared_point.point)
+/// Returns the index of the summary row for one side of a pair.
+pub(crate) fn find_row(summary: &Summary, side: &str, point: &ComparedPoint, variant: &str) -> Option<usize> {
+    let name = side_name(side, point, variant);
+    summary.rows.iter().position(|row| row.variant == name && row.point == point.point)
 }
 
 impl Comparison {
@@ -52,15 +43,15 @@ impl Comparison {
         summary.status = self.status;
         summary.thresholds.clone_from(&self.thresholds);
 
-        for compared_point in &self.sides.new {
-            for variant in compared_point.variant_names() {
-                let name = row_name(&compared_point.name, variant);
+        for point in &self.sides.new {
+            for variant in point.variant_names() {
+                let name = row_name(&point.name, variant);
                 let checks = self
                     .thresholds
                     .iter()
                     .flat_map(|result| &result.checks)
                     .filter(|check| check.row == name);
-                if let Some(row) = find_row(summary, "new", compared_point, variant) {
+                if let Some(row) = find_row(summary, "new", point, variant) {
                     summary.rows[row].status =
                         checks.map(|check| Status::from_passed(check.passed)).max().unwrap_or_default();
                 }
@@ -71,23 +62,23 @@ impl Comparison {
 }
 
 /// The name of a variant in the summary.
-fn side_name(side: &str, compared_point: &ComparedPoint, variant: &str) -> String {
-    if compared_point.variant_names().count() > 1 { format!("{side} {variant}") } else { side.to_owned() }
+fn side_name(side: &str, point: &ComparedPoint, variant: &str) -> String {
+    if point.variant_names().count() > 1 { format!("{side} {variant}") } else { side.to_owned() }
 }
 
-/// Splits a cell into its runs again.
-fn measurements(compared_point: &ComparedPoint) -> Vec<Measurement> {
-    let mut all = Vec::from_iter(compared_point.epidemic.clone().map(Measurement::Epidemic));
-    for run in &compared_point.runs {
+/// Splits a point back into individual runs, reversing [`ComparedPoint::group`].
+fn measurements(point: &ComparedPoint) -> Vec<Measurement> {
+    let mut all = Vec::from_iter(point.epidemic.clone().map(Measurement::Epidemic));
+    for run in &point.runs {
         for variant in &run.variants {
-            let record =
-                compared_point.records.iter().find(|record| are_histograms_of(&record.histograms, variant));
+            let raw_data =
+                point.raw_data.iter().find(|raw_data| histograms_match_result(&raw_data.histograms, variant));
             let result = RunResult {
                 verdict: variant.verdict.clone(),
                 variants: vec![variant.clone()],
                 ..run.clone()
             };
-            all.push(Measurement::Cluster(Box::new(result), record.cloned().unwrap_or_default()));
+            all.push(Measurement::Cluster(Box::new(result), raw_data.cloned().unwrap_or_default()));
         }
     }
     all

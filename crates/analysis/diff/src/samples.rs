@@ -1,4 +1,6 @@
-//! One metric in the runs of both sides.
+//! Extracts a metric's samples from both sides and tests their difference.
+//!
+//! The two sides are the old and the new result.
 
 use rumormill_metrics::{EpidemicResult, Metric, VariantResult};
 use rumormill_protocol::Unit;
@@ -9,28 +11,30 @@ use crate::{
     statistics::{SampleMean, paired_t_test, welch_t_test},
 };
 
-/// The fewest runs per side that a test needs.
+/// The minimum number of runs per side for a t-test.
 pub(crate) const RUNS_MIN: usize = 3;
 
 /// The runs of one variant on one side, each with its seed.
 pub(crate) type SeededRuns<'a> = Vec<(u64, &'a VariantResult)>;
 
-/// What the runs say about one metric.
+/// Statistics for one metric.
 pub(crate) struct Samples {
     /// The mean and the standard deviation across runs.
     pub(crate) means: Sides<Value>,
     /// `None` with too few runs.
     pub(crate) p_value: Option<f64>,
     /// Whether the metric counts failures, which happen in every run of one side and in none of the other.
-    pub(crate) is_all_or_nothing: bool,
-    /// Whether only the side with the smaller mean consists of lower bounds, so that it may really be the larger one.
+    pub(crate) fails_on_one_side_only: bool,
+    /// Whether only the side with the smaller mean consists of lower bounds, so that it may really be the
+    /// larger one.
     pub(crate) is_order_unknown: bool,
 }
 
-/// The runs of a variant, ordered by seed. If enough seeds are on both sides, the others are left out.
+/// Returns a variant's runs, ordered by seed. If the sides share enough seeds for a paired test, the
+/// remaining runs are dropped.
 pub(crate) fn seeded_runs<'a>(points: Sides<&'a ComparedPoint>, name: &str) -> Sides<SeededRuns<'a>> {
-    let all = points.map(|compared_point| {
-        let runs = compared_point
+    let all = points.map(|point| {
+        let runs = point
             .runs
             .iter()
             .filter_map(|run| Some((run.seed, run.variants.iter().find(|variant| variant.name == name)?)));
@@ -49,7 +53,7 @@ pub(crate) fn seeded_runs<'a>(points: Sides<&'a ComparedPoint>, name: &str) -> S
 
 impl Samples {
     /// Reads a metric from the runs that have it. `None` if a side has no such run.
-    pub(crate) fn of_clusters(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> Option<Self> {
+    pub(crate) fn from_cluster_runs(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> Option<Self> {
         let measured = runs.as_ref().map(|side| {
             side.iter()
                 .filter_map(|(seed, run)| Some((*seed, metric.compared(run)?)))
@@ -63,7 +67,12 @@ impl Samples {
 
         let means = Sides { old: mean(metric, &old, &runs.old), new: mean(metric, &new, &runs.new) };
         if count < RUNS_MIN {
-            return Some(Self { means, p_value: None, is_all_or_nothing: false, is_order_unknown: false });
+            return Some(Self {
+                means,
+                p_value: None,
+                fails_on_one_side_only: false,
+                is_order_unknown: false,
+            });
         }
 
         let numbers = Sides { old, new };
@@ -73,17 +82,19 @@ impl Samples {
         } else {
             welch_t_test(SampleMean::new(&logs.old), SampleMean::new(&logs.new))
         };
-        let is_all_or_nothing = metric.is_error_count()
+
+        let fails_on_one_side_only = metric.is_error_count()
             && numbers.iter().any(|side| side.iter().all(|failures| *failures == 0.0))
             && numbers.iter().any(|side| side.iter().all(|failures| *failures > 0.0));
+
         let bounded = runs.as_ref().map(|side| side.iter().all(|(_, run)| is_lower_bound(metric, run)));
         let is_smaller_bounded = if means.old.number < means.new.number { bounded.old } else { bounded.new };
         let is_order_unknown = is_smaller_bounded && bounded.old != bounded.new;
-        Some(Self { means, p_value: Some(p_value), is_all_or_nothing, is_order_unknown })
+        Some(Self { means, p_value: Some(p_value), fails_on_one_side_only, is_order_unknown })
     }
 
     /// Reads a metric from two epidemics, which save only the mean and standard error of their repetitions.
-    pub(crate) fn of_epidemics(metric: &Metric, epidemics: Sides<&EpidemicResult>) -> Option<Self> {
+    pub(crate) fn from_epidemics(metric: &Metric, epidemics: Sides<&EpidemicResult>) -> Option<Self> {
         let means =
             epidemics.map(|epidemic| Some(Value::exact(epidemic.estimate(metric)?.mean))).transpose()?;
         let samples = epidemics.map(|epidemic| {
@@ -95,7 +106,7 @@ impl Samples {
             })
         });
         let p_value = samples.transpose().map(|Sides { old, new }| welch_t_test(old, new));
-        Some(Self { means, p_value, is_all_or_nothing: false, is_order_unknown: false })
+        Some(Self { means, p_value, fails_on_one_side_only: false, is_order_unknown: false })
     }
 }
 
@@ -105,11 +116,11 @@ fn mean(metric: &Metric, numbers: &[f64], runs: &SeededRuns<'_>) -> Value {
 }
 
 fn is_lower_bound(metric: &Metric, run: &VariantResult) -> bool {
-    metric.get(run).is_some_and(|measured| measured.is_bound)
+    metric.get(run).is_some_and(|measured| measured.is_lower_bound)
 }
 
-/// Changes and noise are both proportional to the value, so tests compare logarithms. Counts, and other metrics
-/// that are sometimes 0, use log(1 + x).
+/// Changes and noise are both proportional to the value, so tests compare logarithms. Counts, and other
+/// metrics that are sometimes 0, use log(1 + x).
 fn logarithms(metric: &Metric, numbers: &Sides<Vec<f64>>) -> Sides<Vec<f64>> {
     let can_be_zero = metric.unit == Unit::Count || numbers.iter().flatten().any(|number| *number <= 0.0);
     let logarithm = if can_be_zero { f64::ln_1p } else { f64::ln };

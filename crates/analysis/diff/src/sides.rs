@@ -1,26 +1,28 @@
 //! The two sides of a comparison, and their runs.
+//!
+//! The two sides are the old and the new result.
 
-use rumormill_metrics::{EpidemicRun, Measurement, Record, RunResult};
+use rumormill_metrics::{EpidemicRun, Measurement, RawData, RunResult};
 use rumormill_report::summary::Point;
 
-/// The runs of one cell of a matrix, or of a scenario without a matrix.
+/// The runs at one sweep point, or all runs of a result without a sweep.
 #[derive(Clone, Debug, Default)]
 pub struct ComparedPoint {
-    /// The name by which the cells of both sides are paired. Empty outside a sweep.
+    /// The name used to pair points across sides. Empty outside a sweep.
     pub name: String,
     /// The values of the swept parameters.
     pub point: Point,
-    /// One entry per seed, which has the variants of all runs with that seed. Empty for an epidemic.
+    /// One entry per seed, holding every variant that ran with that seed. Empty for an epidemic.
     pub runs: Vec<RunResult>,
-    /// The histograms of the runs, as far as they were loaded.
-    pub records: Vec<Record>,
-    /// The only run of an epidemic.
+    /// The runs' histograms, if they were loaded.
+    pub raw_data: Vec<RawData>,
+    /// The result, if the scenario uses the `epidemic` backend instead of a cluster.
     pub epidemic: Option<Box<EpidemicRun>>,
 }
 
-/// The name of a variant in a cell.
-pub(crate) fn row_name(compared_point: &str, variant: &str) -> String {
-    if compared_point.is_empty() { variant.to_owned() } else { format!("{compared_point}, {variant}") }
+/// Formats a variant name, prefixed with its sweep point if it has one.
+pub(crate) fn row_name(point: &str, variant: &str) -> String {
+    if point.is_empty() { variant.to_owned() } else { format!("{point}, {variant}") }
 }
 
 impl ComparedPoint {
@@ -28,20 +30,19 @@ impl ComparedPoint {
     pub fn group(runs: impl IntoIterator<Item = (Point, Measurement)>) -> Vec<Self> {
         let mut points: Vec<Self> = Vec::new();
         for (point, run) in runs {
-            let position =
-                points.iter().position(|compared_point| compared_point.point == point).unwrap_or_else(|| {
-                    points.push(Self { name: point.to_string(), point, ..Self::default() });
-                    points.len() - 1
-                });
-            let compared_point = &mut points[position];
+            let position = points.iter().position(|group| group.point == point).unwrap_or_else(|| {
+                points.push(Self { name: point.to_string(), point, ..Self::default() });
+                points.len() - 1
+            });
+            let group = &mut points[position];
 
             match run {
-                Measurement::Epidemic(run) => compared_point.epidemic = Some(run),
-                Measurement::Cluster(run, record) => {
-                    compared_point.records.push(record);
-                    match compared_point.runs.iter_mut().find(|other| other.seed == run.seed) {
+                Measurement::Epidemic(run) => group.epidemic = Some(run),
+                Measurement::Cluster(run, raw_data) => {
+                    group.raw_data.push(raw_data);
+                    match group.runs.iter_mut().find(|other| other.seed == run.seed) {
                         Some(same_seed) => same_seed.variants.extend(run.variants),
-                        None => compared_point.runs.push(*run),
+                        None => group.runs.push(*run),
                     }
                 }
             }
@@ -58,8 +59,8 @@ impl ComparedPoint {
 
     /// The scenario of the first run.
     pub(crate) fn scenario_toml(&self) -> &str {
-        let of_cluster = self.runs.first().and_then(|run| run.scenario_toml.as_deref());
-        of_cluster.or(self.epidemic.as_ref().map(|run| run.scenario_toml.as_str())).unwrap_or_default()
+        let cluster_toml = self.runs.first().and_then(|run| run.scenario_toml.as_deref());
+        cluster_toml.or(self.epidemic.as_ref().map(|run| run.scenario_toml.as_str())).unwrap_or_default()
     }
 }
 

@@ -5,11 +5,11 @@ use rumormill_protocol::Unit;
 use rumormill_report::summary::{Check, Summary, ThresholdResult, Value};
 
 use crate::{
-    ComparedMetric, ComparedPoint, Criteria, Diff, Sides, regression::is_tail, report::find_row,
+    ComparedMetric, ComparedPoint, Criteria, Diff, Sides, regression::is_tail_percentile, report::find_row,
     sides::row_name,
 };
 
-/// The user's thresholds, followed by a failed one for each metric that regressed and has none.
+/// Evaluates the user's thresholds, and appends a failed entry for each regression that they don't cover.
 pub(crate) fn evaluate(
     criteria: &Criteria,
     diff: &Diff,
@@ -34,7 +34,8 @@ pub(crate) fn evaluate(
     results
 }
 
-/// A failure if a metric that the user chose has disappeared from a row, or can't be compared in any.
+/// Returns a failure if a metric selected with `--only` has disappeared from a row, or can't be compared in
+/// any.
 fn unmeasured(
     metric: &Metric,
     diff: &Diff,
@@ -44,21 +45,21 @@ fn unmeasured(
     let compared: Vec<_> = diff.rows.iter().filter(|row| row.metric == *metric).collect();
 
     let mut checks = Vec::new();
-    for compared_point in &sides.old {
-        for variant in compared_point.variant_names() {
-            let was_measured = find_row(summary, "old", compared_point, variant)
+    for point in &sides.old {
+        for variant in point.variant_names() {
+            let was_measured = find_row(summary, "old", point, variant)
                 .is_some_and(|index| summary.rows[index].values.get(metric).is_some());
-            let is_compared =
-                compared.iter().any(|row| row.point == compared_point.name && row.variant == variant);
+            let is_compared = compared.iter().any(|row| row.point == point.name && row.variant == variant);
             if !is_compared && (was_measured || compared.is_empty()) {
-                checks.push(Check::new(row_name(&compared_point.name, variant), false, None, metric.unit));
+                checks.push(Check::new(row_name(&point.name, variant), false, None, metric.unit));
             }
         }
     }
     (!checks.is_empty()).then(|| ThresholdResult::new(&format!("{} must not regress", metric.name), checks))
 }
 
-/// Whether a threshold decides about this row. One for a median, such as `convergence <= +20%`, also covers the mean.
+/// Whether a threshold covers this row. A threshold on a median latency, such as `convergence <= +20%`, also
+/// covers the mean.
 fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: &[ThresholdResult]) -> bool {
     let name = row_name(&row.point, &row.variant);
     criteria.thresholds.iter().zip(results).any(|(threshold, result)| {
@@ -71,7 +72,8 @@ fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: &[Threshold
     })
 }
 
-/// An absolute bound judges the same aggregate as in `run`, and a relative one the change that the table shows.
+/// Checks an absolute bound against the same aggregate as `run` does, and a relative bound against the change
+/// shown in the table.
 fn check(
     threshold: &Threshold,
     diff: &Diff,
@@ -80,28 +82,26 @@ fn check(
 ) -> ThresholdResult {
     let metric = threshold.metric();
     let mut checks = Vec::new();
-    for compared_point in &sides.new {
-        let before = sides.old.iter().find(|old| old.name == compared_point.name);
-        for variant in compared_point
-            .variant_names()
-            .filter(|name| compared_point.point.is_selected(name, threshold.selector()))
+    for point in &sides.new {
+        let before = sides.old.iter().find(|old| old.name == point.name);
+        for variant in
+            point.variant_names().filter(|name| point.point.is_selected(name, threshold.selector()))
         {
-            let row = diff.rows.iter().find(|row| {
-                row.point == compared_point.name && row.variant == variant && row.metric == *metric
-            });
-            let aggregate = |side, compared_point| {
-                summary.rows[find_row(summary, side, compared_point, variant)?].values.get(metric)
-            };
+            let row = diff
+                .rows
+                .iter()
+                .find(|row| row.point == point.name && row.variant == variant && row.metric == *metric);
+            let aggregate =
+                |side, point| summary.rows[find_row(summary, side, point, variant)?].values.get(metric);
 
             let value = match row {
-                _ if !threshold.is_change() => aggregate("new", compared_point),
-                Some(row) if !is_tail(metric) => Some(change(row.means().old, row.means().new)),
-                _ => before
-                    .and_then(|old| Some(change(aggregate("old", old)?, aggregate("new", compared_point)?))),
+                _ if !threshold.is_change() => aggregate("new", point),
+                Some(row) if !is_tail_percentile(metric) => Some(change(row.means().old, row.means().new)),
+                _ => before.and_then(|old| Some(change(aggregate("old", old)?, aggregate("new", point)?))),
             };
             let unit = if threshold.is_change() { Unit::Fraction } else { metric.unit };
             let passed = value.is_some_and(|value| threshold.accepts(value.number, value.is_lower_bound));
-            checks.push(Check::new(row_name(&compared_point.name, variant), passed, value, unit));
+            checks.push(Check::new(row_name(&point.name, variant), passed, value, unit));
         }
     }
     ThresholdResult::new(threshold, checks)

@@ -1,8 +1,8 @@
-//! The words for causes.
+//! Turns proven causes into explanation steps and notes.
 
 use std::collections::BTreeSet;
 
-use rumormill_harness::Transfer;
+use rumormill_harness::CapturedMessage;
 use rumormill_metrics::{Anomaly, AnomalyKind};
 use rumormill_protocol::NodeId;
 
@@ -14,20 +14,22 @@ use crate::{
     trace::{Put, RecordedRun},
 };
 
-/// The largest number of nodes that a step lists by name.
+/// The maximum number of nodes that a step lists by name.
 const NAMED_MAX: usize = 3;
 
-/// Adds the proven causes of an anomaly. Without a proven fault, adds those that hit nodes of the story.
+/// Adds an anomaly's proven causes. If no fault is among them, the faults that affected the nodes involved
+/// are added for context.
 pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &Causes, anomaly: &Anomaly) {
     let scope = FalsePositiveScope::new(anomaly, recording);
-    let otherwise = describe_opposite(anomaly, scope);
+    let counterfactual = describe_counterfactual(anomaly, scope);
+
     for cause in &causes.all {
         let mut proof = Proof::default();
         let (step, change) = match cause {
-            // Faults are added later, because the other steps decide which faults the story shows.
+            // Faults are added last, because the other steps determine which ones are relevant.
             ProvenCause::Fault(..) => continue,
             ProvenCause::Lost(messages) => {
-                proof.messages = messages.iter().map(|message| steps.arrow(message)).collect();
+                proof.messages = messages.iter().map(|message| steps.traced_message(message)).collect();
                 let change = if messages.len() > 1 { "if one of them arrives" } else { "if it arrives" };
                 (
                     steps.add_message(messages[0].sent, &messages[0], describe_losses(messages)),
@@ -35,11 +37,12 @@ pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &Causes, a
                 )
             }
             ProvenCause::Partitioned(span, [node, peer]) => {
-                let message = Transfer { from: *node, to: *peer, sent: span.start, arrives: None };
-                let answer = Transfer { from: *peer, to: *node, ..message };
-                proof.messages = [message, answer].iter().map(|message| steps.arrow(message)).collect();
+                let message = CapturedMessage { from: *node, to: *peer, sent: span.start, arrives: None };
+                let reply = CapturedMessage { from: *peer, to: *node, ..message };
+                proof.messages =
+                    [message, reply].iter().map(|message| steps.traced_message(message)).collect();
                 proof.duration_us = Some((span.end - span.start).as_micros() as u64);
-                let text = format!("{node} and {peer} lose their messages to each other");
+                let text = format!("messages between {node} and {peer} are lost");
                 (steps.add(span.start, *node, text), "if these arrive".to_owned())
             }
             ProvenCause::Update(event, duration) => {
@@ -50,7 +53,7 @@ pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &Causes, a
                         proof.duration_us = Some(duration.as_micros() as u64);
                         let from = delivery.from;
                         let to = event.node;
-                        format!("if the messages of {from} to {to} are lost for {} s", duration.as_secs())
+                        format!("if messages from {from} to {to} are lost for {} s", duration.as_secs())
                     }
                     _ => "if this message is lost".to_owned(),
                 };
@@ -66,16 +69,18 @@ pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &Causes, a
                 (add_put(steps, put), format!("if it does so {} s later", later.as_secs()))
             }
         };
-        proof.text = format!("{change}, {otherwise}");
+
+        proof.text = format!("{change}, {counterfactual}");
         step.proof = Some(proof);
     }
-    faults::add(steps, recording, &causes.all, &otherwise);
+
+    faults::add(steps, recording, &causes.all, &counterfactual);
     for proof in steps.all.iter_mut().filter_map(|step| step.proof.as_mut()) {
-        proof.scope = (!scope.is_whole()).then_some(scope);
+        proof.scope = (!scope.covers_all()).then_some(scope);
     }
 }
 
-/// The results of the tests about all causes, as sentences.
+/// Describes how reproducible the anomaly is, and why the search for causes may be incomplete.
 pub(crate) fn notes(causes: &Causes, kind: AnomalyKind) -> Vec<String> {
     let mut notes = Vec::new();
     let runs = [(causes.similar, "one other message lost"), (causes.seeds, "another seed")];
@@ -87,31 +92,33 @@ pub(crate) fn notes(causes: &Causes, kind: AnomalyKind) -> Vec<String> {
         })
         .collect();
     if !rates.is_empty() {
-        notes.push(format!("Chance plays a part: {}.", rates.join(", and ")));
+        notes.push(format!("The anomaly is intermittent: {}.", rates.join(", and ")));
     }
     if causes.seeds.hits < causes.seeds.runs {
-        notes.push(format!("The rate of the seeds counts each run in which {}.", describe_kind(kind)));
+        notes.push(format!("The count for other seeds includes every run in which {}.", describe_kind(kind)));
     }
+
     if causes.is_nondeterministic {
-        notes.push("The library runs differently each time, so no cause can be tested.".to_owned());
+        notes.push("The library is nondeterministic, so causes cannot be tested.".to_owned());
     } else if causes.is_out_of_time {
-        notes.push("The time was too short to test all possible causes.".to_owned());
+        notes.push("Time ran out before all possible causes were tested.".to_owned());
     } else if causes.all.is_empty() && causes.similar.runs > 0 {
-        notes.push("No cause is proven.".to_owned());
+        notes.push("No cause could be proven.".to_owned());
     }
     notes
 }
 
 fn add_put<'a>(steps: &'a mut Steps, put: &Put) -> &'a mut crate::Step {
-    steps.add(put.at, put.node, format!("{} makes write {}", put.node, put.number))
+    steps.add(put.at, put.node, format!("{} issues write {}", put.node, put.number))
 }
 
-/// Lost messages as a sentence.
-fn describe_losses(messages: &[Transfer]) -> String {
-    if let [Transfer { from, to, .. }] = messages {
+/// Describes a set of lost messages by their senders and receivers.
+fn describe_losses(messages: &[CapturedMessage]) -> String {
+    if let [CapturedMessage { from, to, .. }] = messages {
         return format!("{from}'s message to {to} is lost");
     }
-    let list = |end: fn(&Transfer) -> NodeId| {
+
+    let list = |end: fn(&CapturedMessage) -> NodeId| {
         let nodes: BTreeSet<NodeId> = messages.iter().map(end).collect();
         let mut names: Vec<String> = nodes.iter().take(NAMED_MAX).map(ToString::to_string).collect();
         match nodes.len().saturating_sub(NAMED_MAX) {
@@ -125,42 +132,44 @@ fn describe_losses(messages: &[Transfer]) -> String {
             None => String::new(),
         }
     };
+
     let senders = list(|transfer| transfer.from);
     let receivers = list(|transfer| transfer.to);
     format!("{} messages from {senders} to {receivers} are lost", messages.len())
 }
 
-/// Trouble of this kind, at any node.
+/// Describes a kind of anomaly without naming any node.
 const fn describe_kind(kind: AnomalyKind) -> &'static str {
     match kind {
         AnomalyKind::Silence => "all nodes fall silent",
         AnomalyKind::RestartUnknown => "a node never learns of a restart",
         AnomalyKind::JoinUnknown => "a node never learns of a new node",
-        AnomalyKind::Split => "a live node stays dead for others",
+        AnomalyKind::Split => "a live node is still considered dead at the end",
         AnomalyKind::FalsePositive | AnomalyKind::DeclaredDeadByFault => {
-            "a node in reach declares a live node dead"
+            "a live, reachable node is declared dead"
         }
         AnomalyKind::DeclaredDeadByPartition => "a live node is declared dead",
         AnomalyKind::MissingWrite => "a write never reaches some node",
         AnomalyKind::LostWrite => "a write disappears",
-        AnomalyKind::UndetectedCrash => "a node overlooks a crash",
+        AnomalyKind::UndetectedCrash => "a node fails to detect a crash",
         AnomalyKind::RestartMissing | AnomalyKind::SlowestWrite => "it takes at least half as long",
     }
 }
 
-/// The opposite of the anomaly. It happens if a cause is removed.
-fn describe_opposite(anomaly: &Anomaly, scope: FalsePositiveScope) -> String {
+/// Describes what happens instead of the anomaly once a cause is removed.
+fn describe_counterfactual(anomaly: &Anomaly, scope: FalsePositiveScope) -> String {
     let Anomaly { kind, node, first, nodes, write, .. } = anomaly;
     let write = write.unwrap_or_default();
+
     match kind {
-        AnomalyKind::Silence => "the nodes go on sending".to_owned(),
+        AnomalyKind::Silence => "the nodes keep sending".to_owned(),
         AnomalyKind::RestartUnknown => format!("all nodes know that n{node} has restarted"),
-        AnomalyKind::JoinUnknown => format!("all nodes know n{node}"),
-        AnomalyKind::RestartMissing => format!("all nodes know n{node} in less than half of the time"),
+        AnomalyKind::JoinUnknown => format!("all nodes discover n{node}"),
+        AnomalyKind::RestartMissing => format!("all nodes rediscover n{node} in less than half the time"),
         AnomalyKind::Split => format!("no node considers n{node} dead at the end"),
-        AnomalyKind::UndetectedCrash => format!("all nodes notice the crash of n{node}"),
-        AnomalyKind::MissingWrite if *nodes == 1 => format!("n{first} gets write {write}"),
-        AnomalyKind::MissingWrite => format!("all nodes get write {write}"),
+        AnomalyKind::UndetectedCrash => format!("all nodes detect n{node}'s crash"),
+        AnomalyKind::MissingWrite if *nodes == 1 => format!("n{first} receives write {write}"),
+        AnomalyKind::MissingWrite => format!("all nodes receive write {write}"),
         AnomalyKind::LostWrite => format!("no node loses write {write}"),
         AnomalyKind::SlowestWrite => format!("write {write} takes less than half as long"),
         AnomalyKind::FalsePositive

@@ -1,30 +1,32 @@
+//! Renders an explanation as an SVG sequence diagram. All lengths are in pixels.
+
 use std::fmt::Write;
 
 use crate::{Explanation, Step};
 
-/// Maximum number of nodes in the chart. Steps of other nodes are left out.
+/// The maximum number of lifelines. Steps of any further nodes are omitted.
 const NODES_MAX: usize = 8;
 
 const LINE_HEIGHT: f64 = 15.0;
-/// Width of a letter, as a mean, and the same for bold ones.
-const LETTER_WIDTH: f64 = 6.3;
-const BOLD_LETTER_WIDTH: f64 = 7.4;
-/// Width of the column with the texts. The lines of the nodes are at its right.
+/// The average width of a character.
+const CHAR_WIDTH: f64 = 6.3;
+const BOLD_CHAR_WIDTH: f64 = 7.4;
+/// The width of the text column, to the left of the lifelines.
 const TEXT_WIDTH: f64 = 250.0;
 const NODE_WIDTH: f64 = 40.0;
 
-/// The line of a lost message ends after this share of the way to its receiver.
+/// How far a lost message's line extends toward its receiver.
 const LOST_LINE_FRACTION: f64 = 0.8;
 
-/// The space at the left and at the right of a paragraph.
+/// The horizontal margin around a paragraph.
 const TEXT_MARGIN: f64 = 4.0;
-/// The distance from the headline to the names of the nodes. All lengths are in pixels.
+/// The gap between the headline and the node names.
 const HEADLINE_GAP: f64 = 20.0;
-/// The line of a node begins this far below its name, and ends this far below the last step.
+/// The gap between a node's name and its lifeline, which also extends this far past the last step.
 const NODE_LINE_PADDING: f64 = 6.0;
 /// The space above each step.
 const STEP_GAP: f64 = 6.0;
-/// A dot or the tip of an arrow is this far above the baseline of its text.
+/// The height of a dot or arrowhead above the text baseline.
 const MARK_RISE: f64 = 4.0;
 /// An arrow ends this far below its start.
 const ARROW_DROP: f64 = 8.0;
@@ -35,8 +37,7 @@ const NOTES_GAP: f64 = 10.0;
 /// The space below the notes.
 const BOTTOM_MARGIN: f64 = 10.0;
 
-/// Draws the story as a message diagram in SVG: one vertical line for each node, and an arrow for each message.
-/// It needs no colours.
+/// Draws a monochrome SVG sequence diagram, with a lifeline for each node and an arrow for each message.
 pub fn chart(explanation: &Explanation) -> String {
     let mut nodes = explanation.nodes();
     nodes.truncate(NODES_MAX);
@@ -46,6 +47,7 @@ pub fn chart(explanation: &Explanation) -> String {
         let index = nodes.iter().position(|shown| *shown == node)?;
         Some(TEXT_WIDTH + NODE_WIDTH * (index as f64 + 0.5))
     };
+
     let mut body = String::new();
     let mut y = 0.0;
     paragraph(&mut body, &mut y, width, true, &explanation.headline);
@@ -55,6 +57,7 @@ pub fn chart(explanation: &Explanation) -> String {
         let x = column(node).unwrap_or(TEXT_WIDTH);
         text(&mut body, (x, y), "text-anchor=\"middle\"", &format!("n{node}"));
     }
+
     y = top;
     for step in &explanation.steps {
         let Some(x) = column(step.node) else { continue };
@@ -66,34 +69,39 @@ pub fn chart(explanation: &Explanation) -> String {
             paragraph(&mut body, &mut y, TEXT_WIDTH, true, &format!("→ {}", proof.text));
         }
     }
+
     let mut lines = String::new();
+    // Lifelines are built last, once their length is known.
     for &node in &nodes {
         let x = column(node).unwrap_or(TEXT_WIDTH);
         let bottom = y + NODE_LINE_PADDING;
         let _ = write!(lines, "<line x1=\"{x}\" y1=\"{top}\" x2=\"{x}\" y2=\"{bottom}\" stroke=\"#888\"/>");
     }
+
     y += NOTES_GAP;
     paragraph(&mut body, &mut y, width, false, &explanation.notes.join(" "));
     let height = y + BOTTOM_MARGIN;
+
     format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" \
-         font-family=\"sans-serif\" font-size=\"12\"><defs><marker id=\"tip\" markerWidth=\"9\" markerHeight=\"8\" refX=\"8\" \
-         refY=\"4\" orient=\"auto\"><path d=\"M0,0 L9,4 L0,8 z\"/></marker></defs><rect width=\"100%\" height=\"100%\" \
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" \
+         height=\"{height}\" font-family=\"sans-serif\" font-size=\"12\"><defs><marker id=\"tip\" \
+         markerWidth=\"9\" markerHeight=\"8\" refX=\"8\" refY=\"4\" orient=\"auto\">\
+         <path d=\"M0,0 L9,4 L0,8 z\"/></marker></defs><rect width=\"100%\" height=\"100%\" \
          fill=\"#fff\"/>{lines}{body}</svg>\n"
     )
 }
 
-/// Writes a text below `y` in lines of this width, and moves `y` to the last one.
+/// Writes wrapped text below `y`, and advances `y` to its last line.
 fn paragraph(body: &mut String, y: &mut f64, width: f64, is_bold: bool, words: &str) {
-    let (letter, style) =
-        if is_bold { (BOLD_LETTER_WIDTH, "font-weight=\"bold\"") } else { (LETTER_WIDTH, "") };
-    for line in wrap_text(words, ((width - 2.0 * TEXT_MARGIN) / letter) as usize) {
+    let (char_width, style) =
+        if is_bold { (BOLD_CHAR_WIDTH, "font-weight=\"bold\"") } else { (CHAR_WIDTH, "") };
+    for line in wrap_text(words, ((width - 2.0 * TEXT_MARGIN) / char_width) as usize) {
         *y += LINE_HEIGHT;
         text(body, (TEXT_MARGIN, *y), style, &line);
     }
 }
 
-/// Draws the message of a step, or a dot on the line of its node.
+/// Draws a step's message, or a dot on its node's lifeline if there is no message to show.
 fn draw(body: &mut String, step: &Step, (x, y): (f64, f64), column: impl Fn(u32) -> Option<f64>) {
     let ends =
         step.message.and_then(|message| Some((column(message.from)?, column(message.to)?, message.is_lost)));
@@ -101,12 +109,14 @@ fn draw(body: &mut String, step: &Step, (x, y): (f64, f64), column: impl Fn(u32)
         let _ = write!(body, "<circle cx=\"{x:.1}\" cy=\"{y}\" r=\"4\"/>");
         return;
     };
+
     let end = if is_lost { from + LOST_LINE_FRACTION * (to - from) } else { to };
     let style = if is_lost { "stroke-dasharray=\"4 3\"" } else { "marker-end=\"url(#tip)\"" };
     let above = y - ARROW_DROP;
     let _ = write!(
         body,
-        "<line x1=\"{from:.1}\" y1=\"{above}\" x2=\"{end:.1}\" y2=\"{y}\" stroke=\"#000\" stroke-width=\"1.5\" {style}/>"
+        "<line x1=\"{from:.1}\" y1=\"{above}\" x2=\"{end:.1}\" y2=\"{y}\" stroke=\"#000\" \
+         stroke-width=\"1.5\" {style}/>"
     );
     if is_lost {
         text(body, (end, y + CROSS_DROP), "text-anchor=\"middle\" font-size=\"16\"", "✕");
@@ -118,12 +128,12 @@ fn text(body: &mut String, (x, y): (f64, f64), style: &str, text: &str) {
     let _ = write!(body, "<text x=\"{x:.1}\" y=\"{y:.1}\" {style}>{text}</text>");
 }
 
-/// Breaks a text into lines of this many letters.
-fn wrap_text(text: &str, letters: usize) -> Vec<String> {
+/// Wraps text at word boundaries to fit `columns` characters.
+fn wrap_text(text: &str, columns: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {
         let last = lines.len() - 1;
-        if !lines[last].is_empty() && lines[last].chars().count() + 1 + word.chars().count() > letters {
+        if !lines[last].is_empty() && lines[last].chars().count() + 1 + word.chars().count() > columns {
             lines.push(word.to_owned());
         } else {
             let space = if lines[last].is_empty() { "" } else { " " };

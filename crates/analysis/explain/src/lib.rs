@@ -1,8 +1,9 @@
-//! Tells why something went wrong in a simulated cluster.
+//! Root-cause analysis for anomalies in simulated clusters.
 //!
-//! The same seed always gives the same run. So [`explain`] simulates a variant again, and records what happened. Then
-//! it repeats the run with small changes. If a change prevents the anomaly, it shows a cause, and the story has the
-//! proof. All other steps only state what happened.
+//! Simulations are deterministic, so [`explain`] can replay a run with tracing enabled and turn the trace
+//! into a timeline. It then reruns the simulation with small changes, such as omitting a fault or delivering
+//! a lost message. If a change prevents the anomaly, the corresponding step gets a [`Proof`]. All other steps
+//! merely report what happened.
 
 mod causes;
 mod chart;
@@ -28,30 +29,30 @@ use rumormill_protocol::NodeId;
 
 pub use chart::chart;
 use explanation::Steps;
-pub use explanation::{Arrow, Explanation, Proof, Step};
+pub use explanation::{Explanation, Proof, Step, TracedMessage};
 use proof::Causes;
 pub use scope::FalsePositiveScope;
 use trace::{Trace, TracedProgress};
 
-/// The time for the tests of causes that is enough in most cases.
-const TESTS_MAX: Duration = Duration::from_secs(30);
+/// The time limit for testing causes, which is enough for most anomalies.
+const CAUSE_SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The subject of a story.
+/// What to explain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// Something that went wrong.
+    /// An anomaly reported in a result.
     Anomaly(Anomaly),
-    /// The life of a node, and the opinions of others about it.
+    /// A node's lifecycle and its status in the other nodes' membership views.
     Node(NodeId),
-    /// The way of the write with this number to the last node.
+    /// The path that the write with this number took to its last receiver.
     Write(u64),
 }
 
-/// Simulates a variant again, and returns the story of the subject and the new result. The result can differ if
-/// another version of the program made the first one. Testing causes takes at most 30 seconds.
+/// Replays a variant, returning an explanation of `subject` and the replay's result. That result may differ
+/// from the original if another version of rumormill produced it. Testing causes takes at most 30 seconds.
 ///
 /// # Errors
-/// If the variant cannot run, or if the anomaly does not happen again.
+/// If the variant cannot run, or the anomaly doesn't reproduce.
 pub fn explain(
     variant: &Variant,
     subject: &Subject,
@@ -59,22 +60,25 @@ pub fn explain(
     progress: &mut dyn Progress,
 ) -> Result<(Explanation, VariantResult), Error> {
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
-    let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
+    let experiment = Experiment::new(variant.scenario.clone(), vec![trace.attach_to(variant)])?;
     let (result, _) = experiment.measure(0, registry, &mut TracedProgress { progress, trace: &trace })?;
     let recording = trace.to_recorded_run(&variant.scenario);
     let metrics = result.variants.into_iter().next().unwrap_or_default();
+
     let (headline, nodes) = match subject {
-        Subject::Node(node) => (format!("The life of {node}"), vec![node.0]),
-        Subject::Write(number) => (format!("The way of write {number}"), Vec::new()),
+        Subject::Node(node) => (format!("Timeline of {node}"), vec![node.0]),
+        Subject::Write(number) => (format!("Path of write {number}"), Vec::new()),
         Subject::Anomaly(anomaly) => (anomaly.to_string(), vec![anomaly.node, anomaly.first]),
     };
+
     if let Subject::Anomaly(anomaly) = subject
         && !metrics.anomalies.iter().any(|repeated| is_same(repeated, anomaly))
     {
-        let problem =
-            "did not happen when this run was repeated: measure it again, and explain the new result";
-        return Err(Error::BadInput(format!("\"{anomaly}\" {problem}")));
+        return Err(Error::BadInput(format!(
+            "cannot reproduce the anomaly \"{anomaly}\"\nhint: rerun the scenario and explain the new result"
+        )));
     }
+
     let causes = match subject {
         Subject::Anomaly(_) if is_nondeterministic(variant, &metrics, registry, progress)? => {
             Causes { is_nondeterministic: true, ..Causes::default() }
@@ -84,12 +88,13 @@ pub fn explain(
             &metrics,
             variant,
             anomaly,
-            Instant::now() + TESTS_MAX,
+            Instant::now() + CAUSE_SEARCH_TIMEOUT,
             progress.interruption(),
         )?,
         _ => Causes::default(),
     };
-    let mut steps = Steps::new(recording.measured);
+
+    let mut steps = Steps::new(recording.measurement_start);
     let mut notes = Vec::new();
     match subject {
         Subject::Node(node) => {
@@ -113,20 +118,23 @@ pub fn explain(
                     members::false_positive(&mut steps, &recording, anomaly);
                 }
                 AnomalyKind::UndetectedCrash => members::crash(&mut steps, &recording, anomaly),
-                AnomalyKind::MissingWrite => writes::narrate_missing_write(&mut steps, &recording, anomaly),
-                AnomalyKind::LostWrite => writes::narrate_lost_write(&mut steps, &recording, anomaly),
+                AnomalyKind::MissingWrite => writes::explain_missing_write(&mut steps, &recording, anomaly),
+                AnomalyKind::LostWrite => writes::explain_lost_write(&mut steps, &recording, anomaly),
                 AnomalyKind::SlowestWrite => {
                     writes::slowest(&mut steps, &recording, anomaly.write.unwrap_or_default());
                 }
             }
+
             causes::add(&mut steps, &recording, &causes, anomaly);
             notes.extend(causes::notes(&causes, anomaly.kind));
         }
     }
+
     Ok((Explanation::new(headline, steps.all, &nodes, notes), metrics))
 }
 
-/// Whether a variant runs differently each time. Only a library can do that, and a changed run then proves nothing.
+/// Whether identical runs of a variant differ, in which case a changed run proves nothing. Only external
+/// libraries can be nondeterministic.
 fn is_nondeterministic(
     variant: &Variant,
     metrics: &VariantResult,
@@ -136,12 +144,13 @@ fn is_nondeterministic(
     if variant.command().is_none() {
         return Ok(false);
     }
+
     let experiment = Experiment::new(variant.scenario.clone(), vec![variant.clone()])?;
     let (again, _) = experiment.measure(0, registry, progress)?;
     Ok(again.variants.iter().any(|again| again.event_hash != metrics.event_hash))
 }
 
-/// Whether two runs have the same anomaly.
+/// Whether anomalies from two runs describe the same incident.
 fn is_same(left: &Anomaly, right: &Anomaly) -> bool {
     (left.kind, left.node, left.first, left.write) == (right.kind, right.node, right.first, right.write)
 }

@@ -1,8 +1,8 @@
-//! Stories about the opinions that nodes have of a member.
+//! Explains membership anomalies: false positives, undetected crashes, missed restarts and silence.
 
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
-use rumormill_harness::{TimedEvent, Transfer};
+use rumormill_harness::{CapturedMessage, TimedEvent};
 use rumormill_metrics::{Anomaly, AnomalyKind};
 use rumormill_protocol::{Event, NodeId, Time};
 
@@ -14,33 +14,35 @@ use crate::{
     },
 };
 
-/// Maximum number of messages over which a story follows a death.
+/// The maximum number of hops over which a false positive is traced back.
 const HOPS_MAX: usize = 6;
-/// The time before a silence that its story covers.
+/// How much history to show before a cluster fell silent.
 const SILENCE_LOOKBACK: Duration = Duration::from_secs(10);
-/// The number of pairs of nodes whose last message before a silence its story names.
+/// The number of node pairs whose last message before a silence is shown.
 const LAST_MESSAGES: usize = 6;
-/// Two nodes that send each other nothing for this time before the end have no contact.
+/// Nodes have lost contact if they exchange no messages for this long at the end of a run.
 const NO_CONTACT: Duration = Duration::from_secs(30);
-/// The story names at most this many nodes that ignored the messages of a restarted member.
+/// The maximum number of nodes listed as ignoring a restarted member.
 const IGNORING_NODES_MAX: usize = 3;
 
 /// A node has stopped sending if its silence exceeds its mean gap between messages by this factor.
 const SILENCE_GAP_FACTOR: u32 = 20;
 
-/// A live member is declared dead.
+/// Explains how a live member came to be declared dead.
 pub(crate) fn false_positive(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
-    let Some(death) = recording.death(anomaly) else { return };
-    let causes = causes(recording, member, death);
+    let Some(declaration) = recording.declaration(anomaly) else { return };
+
+    let causes = causes(recording, member, declaration);
     for event in &causes {
         steps.add_status_change(recording, event);
     }
-    // If a node repeats a suspicion in its own name, others count this as evidence.
+
+    // Show a node that repeats the suspicion as its own, because peers count that as a confirmation.
     let is_echo = |event: &&TimedEvent| {
         let from = event.delivery.map(|delivery| delivery.from);
-        let is_between = causes[0].at < event.at && event.at < death.at && !causes.contains(event);
+        let is_between = causes[0].at < event.at && event.at < declaration.at && !causes.contains(event);
         is_between
             && event.event == Event::Suspected(member)
             && causes.iter().any(|cause| Some(cause.node) == from)
@@ -48,26 +50,30 @@ pub(crate) fn false_positive(steps: &mut Steps, recording: &RecordedRun, anomaly
     if let Some(echo) = recording.status_changes(member).find(is_echo) {
         steps.add_status_change(recording, echo);
     }
+
     narrate_gap(steps, recording, member, causes[0].at);
-    // The node of the anomaly can have learned of the death from another one.
-    let earliest = causes.iter().copied().find(|cause| cause.event == death.event);
-    narrate_followers(steps, recording, member, earliest.unwrap_or(death));
+    // The anomaly's node may only have heard the declaration from a peer.
+    let earliest = causes.iter().copied().find(|cause| cause.event == declaration.event);
+    narrate_followers(steps, recording, member, earliest.unwrap_or(declaration));
     if matches!(anomaly.kind, AnomalyKind::DeclaredDeadByPartition | AnomalyKind::Split) {
         narrate_other_side(steps, recording, member, first);
     }
-    narrate_return(steps, recording, member, death.at);
-    narrate_lasting(steps, recording, member, first);
+
+    narrate_return(steps, recording, member, declaration.at);
+    narrate_permanent_split(steps, recording, member, first);
 }
 
-/// Live nodes miss a restarted or a new member, until the end or for long.
+/// Explains why nodes discovered a restarted or new member late or never.
 pub(crate) fn restart(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let is_joined =
         |start: &&LifecycleEvent| start.node == member && matches!(start.kind, LifecycleKind::Joins(_));
-    let Some(started) = recording.starts.iter().rfind(is_joined) else { return };
-    let stopped = recording.starts.iter().rfind(|start| start.node == member && start.at < started.at);
+    let Some(started) = recording.lifecycle_events.iter().rfind(is_joined) else { return };
+
+    let stopped =
+        recording.lifecycle_events.iter().rfind(|start| start.node == member && start.at < started.at);
     if let Some(stopped) = stopped {
-        narrate_start(steps, recording, stopped);
+        add_lifecycle_step(steps, recording, stopped);
         if let Some(missed) = recording
             .status_changes(member)
             .filter(|event| event.at >= stopped.at)
@@ -77,34 +83,41 @@ pub(crate) fn restart(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anom
             narrate_followers(steps, recording, member, missed);
         }
     }
-    narrate_start(steps, recording, started);
+
+    add_lifecycle_step(steps, recording, started);
     narrate_ignored_messages(steps, recording, anomaly, started.at);
     narrate_return(steps, recording, member, started.at);
 }
 
-/// Live nodes do not notice that a member has crashed.
+/// Explains an undetected crash.
 pub(crate) fn crash(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let unaware = NodeId(anomaly.first);
-    let Some(crashed) = recording.starts.iter().rfind(|start| start.node == member) else { return };
-    narrate_start(steps, recording, crashed);
-    let is_death =
+    let Some(crashed) = recording.lifecycle_events.iter().rfind(|start| start.node == member) else { return };
+    add_lifecycle_step(steps, recording, crashed);
+
+    let is_detection =
         |event: &&TimedEvent| event.at >= crashed.at && matches!(event.event, Event::DeclaredDead(_));
-    if let Some(noticed) = recording.status_changes(member).find(is_death) {
-        steps.add_status_change(recording, noticed);
-        narrate_followers(steps, recording, member, noticed);
+    if let Some(detected) = recording.status_changes(member).find(is_detection) {
+        steps.add_status_change(recording, detected);
+        narrate_followers(steps, recording, member, detected);
     } else {
-        steps.add(recording.end, unaware, format!("no node has declared {member} dead until the end"));
+        steps.add(
+            recording.end,
+            unaware,
+            format!("no node has declared {member} dead by the end of the run"),
+        );
     }
+
     let text = match recording.packets_between(unaware, member, crashed.at).count() {
         0 => format!("{unaware} sends nothing to {member} after the crash"),
-        count => format!("{unaware} sends {member} {count} messages after the crash, which nobody answers"),
+        count => format!("{unaware} sends {member} {count} messages after the crash, all unanswered"),
     };
     steps.add(crashed.at, unaware, text);
     narrate_slowdown(steps, recording, unaware);
 }
 
-/// No node sends anything any more. Tells what the nodes believed before, and their last messages.
+/// Explains a cluster that fell silent, using the preceding status changes and the last messages.
 pub(crate) fn silence(steps: &mut Steps, recording: &RecordedRun) {
     let Some(last) = recording.transfers.last() else { return };
     let from = Time(last.sent.0.saturating_sub(SILENCE_LOOKBACK.as_nanos() as u64));
@@ -113,12 +126,14 @@ pub(crate) fn silence(steps: &mut Steps, recording: &RecordedRun) {
     {
         steps.add_status_change(recording, event);
     }
+
     let mut pairs = BTreeSet::new();
     for message in recording.transfers.iter().rev().take_while(|message| message.sent >= from) {
-        let Transfer { from, to, sent, arrives } = *message;
+        let CapturedMessage { from, to, sent, arrives } = *message;
         if pairs.len() >= LAST_MESSAGES || !pairs.insert((from, to)) {
             continue;
         }
+
         let had_effect = |at: Time| recording.events.iter().any(|event| (event.at, event.node) == (at, to));
         match arrives {
             Some(at) if had_effect(at) => {}
@@ -126,7 +141,7 @@ pub(crate) fn silence(steps: &mut Steps, recording: &RecordedRun) {
                 steps.add_message(
                     at,
                     message,
-                    format!("{to} receives a message of {from}, without any effect"),
+                    format!("{to} receives a message from {from}, which has no effect"),
                 );
             }
             None => {
@@ -136,19 +151,16 @@ pub(crate) fn silence(steps: &mut Steps, recording: &RecordedRun) {
             }
         }
     }
-    steps.add(
-        last.sent + Duration::from_secs(1),
-        last.from,
-        "From now on, no node sends anything".to_owned(),
-    );
+
+    steps.add(last.sent + Duration::from_secs(1), last.from, "no node sends anything from now on".to_owned());
 }
 
-/// The starts and stops of a node, and what others believed about it.
+/// Adds a node's starts and stops, and the status changes that others recorded for it.
 pub(crate) fn add_lifecycle(steps: &mut Steps, recording: &RecordedRun, node: NodeId) {
-    for start in recording.starts.iter().filter(|start| start.node == node) {
-        narrate_start(steps, recording, start);
+    for start in recording.lifecycle_events.iter().filter(|start| start.node == node) {
+        add_lifecycle_step(steps, recording, start);
     }
-    for event in recording.status_changes(node).filter(|event| event.at >= recording.measured) {
+    for event in recording.status_changes(node).filter(|event| event.at >= recording.measurement_start) {
         steps.add(event.at, event.node, format!("{} {}", event.node, status_change(recording, event)));
     }
 }
@@ -157,13 +169,14 @@ pub(crate) fn add_lifecycle(steps: &mut Steps, recording: &RecordedRun, node: No
 pub(crate) fn involved(recording: &RecordedRun, anomaly: &Anomaly) -> BTreeSet<NodeId> {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
-    let death = recording.false_positive(anomaly);
-    let causes = death.map_or(Vec::new(), |death| causes(recording, member, death));
+    let declaration = recording.false_positive(anomaly);
+    let causes = declaration.map_or(Vec::new(), |declaration| causes(recording, member, declaration));
     causes.iter().map(|event| event.node).chain([member, first]).collect()
 }
 
-/// The chain of events that led to a suspicion or a death, earliest first. The cause of a message is the opinion of
-/// its sender. The cause of a local declaration is the suspicion before it.
+/// Traces a suspicion or `Dead` declaration back to its origin, and returns the events in chronological
+/// order. An event triggered by a message is attributed to the sender's view, and a local one to the node's
+/// previous suspicion.
 pub(crate) fn causes<'a>(
     recording: &'a RecordedRun,
     member: NodeId,
@@ -179,6 +192,7 @@ pub(crate) fn causes<'a>(
             Some(_) => None,
             None => recording.status_change(current.node, member, Time(current.at.0.saturating_sub(1))),
         };
+
         let Some(before) = before.filter(|event| is_suspected_or_gone(event.event) && event.at <= current.at)
         else {
             break;
@@ -189,18 +203,20 @@ pub(crate) fn causes<'a>(
         causes.push(before);
         current = before;
     }
+
     causes.reverse();
     causes
 }
 
-/// Tells that a node starts or stops.
-pub(crate) fn narrate_start(steps: &mut Steps, recording: &RecordedRun, start: &LifecycleEvent) {
+/// Adds a step for a node starting or stopping.
+pub(crate) fn add_lifecycle_step(steps: &mut Steps, recording: &RecordedRun, start: &LifecycleEvent) {
     let node = start.node;
     let text = match &start.kind {
         LifecycleKind::Crashes => format!("{node} crashes"),
         LifecycleKind::Leaves => format!("{node} leaves"),
         LifecycleKind::Joins(seeds) => {
-            let is_first = recording.starts.iter().all(|before| before.node != node || before.at >= start.at);
+            let is_first =
+                recording.lifecycle_events.iter().all(|before| before.node != node || before.at >= start.at);
             let again = if is_first { "" } else { " again" };
             let through = seeds.first().map_or(String::new(), |seed| format!(" and joins through {seed}"));
             format!("{node} starts{again}{through}")
@@ -209,7 +225,7 @@ pub(crate) fn narrate_start(steps: &mut Steps, recording: &RecordedRun, start: &
     steps.add(start.at, node, text);
 }
 
-/// Tells if a node had stopped sending before a time.
+/// Adds a step if `node` had stopped sending by `until`.
 fn narrate_gap(steps: &mut Steps, recording: &RecordedRun, node: NodeId, until: Time) {
     let all: Vec<Time> = recording
         .transfers
@@ -219,18 +235,19 @@ fn narrate_gap(steps: &mut Steps, recording: &RecordedRun, node: NodeId, until: 
         .collect();
     let sent = &all[..all.partition_point(|sent| *sent <= until)];
     let &[first, .., last] = sent else { return };
+
     let mean_gap = (last - first) / sent.len() as u32;
     let silent = until - last;
     if silent > SILENCE_GAP_FACTOR * mean_gap && silent > Duration::from_secs(1) {
         let duration = match all.len() > sent.len() {
             true => format!("for at least {:.1} s", silent.as_secs_f64()),
-            false => "until the end".to_owned(),
+            false => "for the rest of the run".to_owned(),
         };
-        steps.add(last, node, format!("{node} sends its last message. It then sends nothing {duration}"));
+        steps.add(last, node, format!("{node} stops sending {duration}"));
     }
 }
 
-/// Tells if a node sends less than half as much after a fault as before it.
+/// Adds a step if a node's message rate after a fault is less than half of what it was before.
 fn narrate_slowdown(steps: &mut Steps, recording: &RecordedRun, node: NodeId) {
     let mut faults = recording.faults.iter().filter(|fault| fault.nodes.contains(&node));
     let Some((begins, ends)) =
@@ -240,6 +257,7 @@ fn narrate_slowdown(steps: &mut Steps, recording: &RecordedRun, node: NodeId) {
     };
     let begins = recording.time_of(begins);
     let ends = recording.time_of(ends);
+
     let rate = |span: Range<Time>| {
         let sent = recording
             .transfers
@@ -251,87 +269,98 @@ fn narrate_slowdown(steps: &mut Steps, recording: &RecordedRun, node: NodeId) {
     let first = recording.transfers.first().map_or(begins, |transfer| transfer.sent);
     let before = rate(first..begins);
     let after = rate(ends..recording.end);
+
     if 2.0 * after < before {
         let text = format!(
-            "{node} sends {after:.1} messages per second from now on. Before the fault it sent {before:.1}"
+            "{node} sends {after:.1} messages per second from now on, down from {before:.1} before the fault"
         );
         steps.add(ends, node, text);
     }
 }
 
-/// Tells which of the other nodes then had the same opinion last.
+/// Adds a step for the last node to make the same status change as `first`.
 fn narrate_followers(steps: &mut Steps, recording: &RecordedRun, member: NodeId, first: &TimedEvent) {
     let mut nodes = BTreeSet::from([first.node]);
     let later =
         recording.status_changes(member).filter(|event| event.at >= first.at && event.event == first.event);
     let Some(last) = later.filter(|event| nodes.insert(event.node)).last() else { return };
     let others = nodes.len() - 1;
-    let rest = if others > 1 { format!(", as the last of {others} others") } else { String::new() };
+    let rest = if others > 1 { format!(" (the last of {others} other nodes)") } else { String::new() };
     steps.add(last.at, last.node, format!("{} {}{rest}", last.node, status_change(recording, last)));
 }
 
-/// Tells if the member has declared a node of the other side dead as well.
+/// Adds a step if `member` has in turn declared `first` dead.
 fn narrate_other_side(steps: &mut Steps, recording: &RecordedRun, member: NodeId, first: NodeId) {
-    let Some(death) = recording.false_positives(first).find(|event| event.node == member) else { return };
-    let is_mutual = recording.separates(first, member, death.at)
-        && recording.nodes_considering_dead(member, death.at).contains(&first);
+    let Some(declaration) = recording.false_positives(first).find(|event| event.node == member) else {
+        return;
+    };
+    let is_mutual = recording.are_partitioned(first, member, declaration.at)
+        && recording.nodes_considering_dead(member, declaration.at).contains(&first);
     let both = if is_mutual { ". Both sides of the partition consider each other dead" } else { "" };
-    steps.add(death.at, member, format!("{member} declares {first} dead{both}"));
+    steps.add(declaration.at, member, format!("{member} declares {first} dead{both}"));
 }
 
-/// Tells why a node considers a live member dead until the end: both have no contact, or it ignores the messages of the member.
-fn narrate_lasting(steps: &mut Steps, recording: &RecordedRun, member: NodeId, first: NodeId) {
-    let holders = recording.nodes_considering_dead(member, recording.end);
-    let is_lasting = holders.contains(&first) && recording.is_up(member, recording.end);
-    if !is_lasting {
+/// Explains why `first` still considers a live member dead at the end: either they have lost contact, or it
+/// ignores the member's messages.
+fn narrate_permanent_split(steps: &mut Steps, recording: &RecordedRun, member: NodeId, first: NodeId) {
+    let observers = recording.nodes_considering_dead(member, recording.end);
+    let is_permanent = observers.contains(&first) && recording.is_up(member, recording.end);
+    if !is_permanent {
         return;
     }
-    let Some(death) = recording.status_change(first, member, recording.end) else { return };
-    steps.add_status_change(recording, death);
-    let hit =
+
+    let Some(declaration) = recording.status_change(first, member, recording.end) else { return };
+    steps.add_status_change(recording, declaration);
+
+    // Only messages that arrive after the declaration and after the faults could have healed the split.
+    let faults =
         recording.faults.iter().filter(|fault| [first, member].iter().any(|node| fault.nodes.contains(node)));
-    let ends = hit
+    let ends = faults
         .filter_map(|fault| Some(recording.time_of(fault.end()?)))
         .filter(|ends| *ends < recording.end)
         .max();
-    let since = ends.map_or(death.at, |ends| ends.max(death.at));
+    let since = ends.map_or(declaration.at, |ends| ends.max(declaration.at));
     let arrivals = recording.packets_between(member, first, Time::ZERO).filter_map(|message| message.arrives);
     let arrived = arrivals.filter(|at| *at > since).count();
+
     if arrived == 0 {
         let text =
-            format!("{first} gets no message of {member} from now on, and considers it dead until the end");
+            format!("{first} never hears from {member} again and considers it dead for the rest of the run");
         steps.add(since, first, text);
     } else {
         let since = recording.offset_us(since) as f64 / 1e6;
         let text = format!(
-            "{first} has got {arrived} messages of {member} since {since:.1} s, and still considers it dead"
+            "{first} has received {arrived} messages from {member} since {since:.1} s but still \
+             considers it dead"
         );
         steps.add(recording.end, first, text);
     }
-    let crosses = |message: &&Transfer| {
-        message.from == member && holders.contains(&message.to)
-            || message.to == member && holders.contains(&message.from)
+
+    let crosses = |message: &&CapturedMessage| {
+        message.from == member && observers.contains(&message.to)
+            || message.to == member && observers.contains(&message.from)
     };
     let quiet = recording.transfers.iter().rfind(crosses).map_or(since, |last| last.sent.max(since));
     if quiet + NO_CONTACT <= recording.end {
-        let others = match holders.len() {
+        let others = match observers.len() {
             1 => first.to_string(),
             nodes => format!("the {nodes} nodes that end up considering it dead"),
         };
         let text = format!(
-            "{member} and {others} send each other nothing from now on. Neither side tries again, so the split does not heal"
+            "{member} and {others} stop exchanging messages. Neither side retries, so the split never heals"
         );
         steps.add(quiet, member, text);
     }
 }
 
-/// Tells which nodes received messages of a restarted or new member, and did not consider it alive.
+/// Adds the nodes that heard from a restarted or new member without marking it alive.
 fn narrate_ignored_messages(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly, since: Time) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
     let mut reached = BTreeSet::new();
-    let mut deaf = BTreeSet::new();
+    let mut ignoring = BTreeSet::new();
     let mut messages = 0;
+
     for message in
         recording.transfers.iter().filter(|transfer| transfer.from == member && transfer.sent >= since)
     {
@@ -339,45 +368,48 @@ fn narrate_ignored_messages(steps: &mut Steps, recording: &RecordedRun, anomaly:
         let to = message.to;
         messages += 1;
         reached.insert(to);
-        let belief = match recording.status_change(to, member, recording.end) {
-            // The opinion changes later, so this message says nothing about the last one.
+
+        let status = match recording.status_change(to, member, recording.end) {
+            // The status changes again later, so this message can't explain the final one.
             Some(last) if last.at >= arrives => continue,
-            Some(last) if is_gone(last.event) => "still considers it dead",
-            Some(last) if is_suspected_or_gone(last.event) => "still suspects it",
-            // A node reports that a member is alive again, also if it has not missed it.
+            Some(last) if is_gone(last.event) => "keeps considering it dead",
+            Some(last) if is_suspected_or_gone(last.event) => "keeps suspecting it",
+            // Nodes report a restarted member as alive even if they never saw it go down.
             Some(last) if last.at >= since => continue,
-            _ if anomaly.kind == AnomalyKind::JoinUnknown => "does not know it",
-            _ => "does not notice its restart",
+            _ if anomaly.kind == AnomalyKind::JoinUnknown => "never adds it as a member",
+            _ => "never notices its restart",
         };
-        if deaf.insert(to) && deaf.len() <= IGNORING_NODES_MAX {
-            let text = format!("{to} receives a message of {member}, and {belief} until the end");
+        if ignoring.insert(to) && ignoring.len() <= IGNORING_NODES_MAX {
+            let text = format!("{to} receives a message from {member} but {status}");
             steps.add_message(arrives, message, text);
         }
     }
+
     if messages == 0 {
-        steps.add(since, member, format!("no message of {member} arrives until the end"));
+        steps.add(since, member, format!("no message from {member} arrives for the rest of the run"));
     } else if anomaly.kind != AnomalyKind::RestartMissing && !reached.contains(&first) {
-        steps.add(since, first, format!("{first} gets no message of {member} until the end"));
-    } else if deaf.len() > IGNORING_NODES_MAX {
-        let nodes = deaf.len();
-        let text =
-            format!("{member} has sent {messages} messages. {nodes} nodes received some without any effect");
+        steps.add(since, first, format!("{first} receives nothing from {member} for the rest of the run"));
+    } else if ignoring.len() > IGNORING_NODES_MAX {
+        let nodes = ignoring.len();
+        let text = format!("{member} has sent {messages} messages, which {nodes} receivers ignored");
         steps.add(recording.end, member, text);
     }
 }
 
-/// Tells when nodes consider the member alive again.
+/// Adds the first and last nodes to consider the member alive again.
 fn narrate_return(steps: &mut Steps, recording: &RecordedRun, member: NodeId, since: Time) {
-    // A node that restarts itself learns of all others.
+    // Skip observers that have restarted in between, because they rediscover every member anyway.
     let is_back = |event: &&TimedEvent| {
         let before = recording.status_change(event.node, member, Time(event.at.0.saturating_sub(1)));
-        let was_bad = before.is_some_and(|before| {
-            let mut starts = recording.starts.iter().filter(|start| start.node == event.node);
+        let was_suspected_or_gone = before.is_some_and(|before| {
+            let mut lifecycle_events =
+                recording.lifecycle_events.iter().filter(|start| start.node == event.node);
             is_suspected_or_gone(before.event)
-                && !starts.any(|start| (before.at..=event.at).contains(&start.at))
+                && !lifecycle_events.any(|start| (before.at..=event.at).contains(&start.at))
         });
-        event.at > since && matches!(event.event, Event::Alive(_)) && was_bad
+        event.at > since && matches!(event.event, Event::Alive(_)) && was_suspected_or_gone
     };
+
     let mut back = recording.status_changes(member).filter(is_back);
     if let Some(first) = back.next() {
         steps.add_status_change(recording, first);
@@ -386,7 +418,7 @@ fn narrate_return(steps: &mut Steps, recording: &RecordedRun, member: NodeId, si
         steps.add(
             last.at,
             last.node,
-            format!("{} {}, as the last node", last.node, status_change(recording, last)),
+            format!("{} {} (the last node to do so)", last.node, status_change(recording, last)),
         );
     }
 }

@@ -1,4 +1,8 @@
-//! Finds causes. The run is repeated with one change, and must then show the opposite of the anomaly, also in similar runs.
+//! Finds an anomaly's causes through counterfactual reruns.
+//!
+//! A candidate is a cause if changing it alone prevents the anomaly. Any change also perturbs later random
+//! choices, so the result must hold up with other seeds, or in *similar runs* that each drop one unrelated
+//! message.
 
 use std::{
     collections::BTreeMap,
@@ -6,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Change, Error, Interrupted, TimedEvent, Transfer, Variant};
+use rumormill_harness::{CapturedMessage, Change, Error, Interrupted, TimedEvent, Variant};
 use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::{NodeId, Time};
 
@@ -14,47 +18,48 @@ use crate::{
     incident::Incident,
     members,
     trace::{Put, RecordedRun, departure_time, event_subject},
-    trials::Trials,
+    trials::RerunTester,
 };
 
-/// The number of similar runs. In each, one other message is lost.
+/// The number of similar runs to try.
 const SIMILAR_RUNS: usize = 6;
-/// A change proves a cause only if it still prevents the anomaly when combined with up to this many harmless changes,
-/// one at a time.
+/// A change proves a cause only if it still prevents the anomaly when combined with up to this many harmless
+/// changes, one at a time.
 const HARMLESS_CHANGES: usize = 8;
-/// The largest number of faults, nodes of a fault, pairs of nodes and writes that are tested one by one.
-const SINGLES_MAX: usize = 20;
-/// The largest number of lost messages that are tested.
+/// The maximum number of faults, fault targets, node pairs or writes to test individually.
+const CANDIDATES_MAX: usize = 20;
+/// The maximum number of lost messages to test.
 const LOST_MAX: usize = 400;
-/// The largest number of messages that are tested because they changed an opinion.
+/// The maximum number of membership updates to test.
 const UPDATES_MAX: usize = 40;
-/// If more pairs of nodes prevent the anomaly, no single one is the cause.
+/// If reconnecting more pairs than this prevents the anomaly, none of them is the cause.
 const PAIRS_MAX: usize = 3;
-/// If the loss of more than one in this number of news prevents the anomaly, it is chance.
-const CHANCE_DIVISOR: usize = 3;
-/// A faster write needs no cause.
+/// If dropping an update prevents the anomaly for more than one in this many updates, the effect is noise.
+const NOISE_DIVISOR: usize = 3;
+/// Writes faster than this aren't investigated.
 const SLOW_WRITE: Duration = Duration::from_secs(1);
-/// The time after which TCP has given up a message.
+/// How long TCP is assumed to retransmit a message before giving up.
 const TCP_TIMEOUT: Duration = Duration::from_secs(10);
-/// How much later a write could be made.
+/// The delays to try for an undelivered write.
 const WRITE_DELAYS: [Duration; 3] =
     [Duration::from_secs(1), Duration::from_secs(10), Duration::from_secs(60)];
 
 /// Something without which the anomaly does not happen.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ProvenCause {
-    /// The fault with this index in the plan. Sparing any one of the listed nodes prevents the anomaly. The list is
-    /// empty if no single node is proven to be enough.
+    /// The fault with this index in the plan. Sparing any one of the listed nodes prevents the anomaly. The
+    /// list is empty if no single node is proven to be enough.
     Fault(usize, Vec<NodeId>),
-    /// Lost messages. It is enough if one of them arrives.
-    Lost(Vec<Transfer>),
-    /// In this time, two nodes lose their messages to each other.
+    /// Lost messages, any one of which would have prevented the anomaly by arriving.
+    Lost(Vec<CapturedMessage>),
+    /// The loss of messages between two nodes during this period.
     Partitioned(Range<Time>, [NodeId; 2]),
-    /// A message that arrived, and changed this opinion. All messages between these nodes must be lost for this time.
+    /// A delivered membership update. Preventing the anomaly takes dropping it, along with the sender's
+    /// further messages to that node for this duration.
     Update(TimedEvent, Duration),
-    /// Another write, with its number in the scenario.
+    /// Another write, with its index in the scenario.
     Write(usize, Put),
-    /// The moment of the lost write itself. It would arrive if it was made this much later.
+    /// The timing of the undelivered write, which would have arrived if issued this much later.
     WriteTime(usize, Put, Duration),
 }
 
@@ -65,21 +70,22 @@ pub(crate) struct Frequency {
     pub(crate) runs: usize,
 }
 
-/// The proven causes of a trouble.
+/// The outcome of the search for an anomaly's causes.
 #[derive(Default)]
 pub(crate) struct Causes {
     pub(crate) all: Vec<ProvenCause>,
-    /// How often similar runs have the anomaly too.
+    /// How often the anomaly recurs in similar runs.
     pub(crate) similar: Frequency,
-    /// The same for runs with other seeds.
+    /// How often it recurs with other seeds.
     pub(crate) seeds: Frequency,
-    /// Whether the time was too short for all tests.
+    /// Whether the deadline passed before all tests had finished.
     pub(crate) is_out_of_time: bool,
-    /// Whether the same run differs each time, so that no test is possible.
+    /// Whether testing was skipped because the run is nondeterministic.
     pub(crate) is_nondeterministic: bool,
 }
 
-/// Looks for the causes of an anomaly until a time. `recording` and `metrics` belong to the run with the anomaly.
+/// Searches for an anomaly's causes until the deadline `until`. `recording` and `metrics` come from the
+/// original run.
 ///
 /// # Errors
 /// If a changed run fails.
@@ -96,20 +102,24 @@ pub(crate) fn causes(
     if is_fast || incident.is_prevented(recording, metrics) {
         return Ok(Causes::default());
     }
-    let death = recording.false_positive(anomaly);
+
+    let declaration = recording.false_positive(anomaly);
     let first = recording.faults.first().map(|fault| recording.time_of(fault.at));
-    let began = recording.measured + Duration::from_micros(anomaly.at_us.max(0) as u64);
-    let begin = first.filter(|first| *first < began).unwrap_or(recording.measured);
-    let span = begin..death.map_or(recording.end, |death| death.at);
-    let trials = Trials::new(with_writers(variant, recording), anomaly, incident, until, interrupted);
-    let holders = anomaly.write.map(|number| recording.write_holders(number));
+    let began = recording.measurement_start + Duration::from_micros(anomaly.at_us.max(0) as u64);
+    let begin = first.filter(|first| *first < began).unwrap_or(recording.measurement_start);
+    let span = begin..declaration.map_or(recording.end, |declaration| declaration.at);
+
+    let trials = RerunTester::new(with_writers(variant, recording), anomaly, incident, until, interrupted);
+    let holders = anomaly.write.map(|number| recording.first_receipt_times(number));
     let mut search = CauseSearch { recording, anomaly, span, holders, trials };
+
     let others = search.unrelated_losses();
     let all = others.len();
     let hits = search.trials.find_similar_runs(others)?;
-    // Runs that did not finish give no rate.
+    // Unfinished runs would distort the frequency.
     let similar =
         if search.trials.is_out_of_time { Frequency::default() } else { Frequency { hits, runs: all } };
+
     let faults = search.prove_faults()?;
     let mut causes = search.prove_statistically(faults.clone())?;
     // If few similar runs have the anomaly, a single run without it proves nothing.
@@ -117,6 +127,7 @@ pub(crate) fn causes(
     causes.extend(messages);
     let writes = search.prove_writes(variant)?;
     causes.extend(search.prove_statistically(writes)?);
+
     let CauseSearch { trials, .. } = search;
     Ok(Causes {
         all: causes,
@@ -127,7 +138,7 @@ pub(crate) fn causes(
     })
 }
 
-/// The variant with the nodes that made its writes. In a run without a fault, a random writer could be another node.
+/// Pins each scheduled write to its original writer, because omitting a fault could change the random choice.
 fn with_writers(variant: &Variant, recording: &RecordedRun) -> Variant {
     let mut variant = variant.clone();
     let puts = puts(&variant, recording);
@@ -137,49 +148,54 @@ fn with_writers(variant: &Variant, recording: &RecordedRun) -> Variant {
     variant
 }
 
-/// The writes that a run made for each `[[write]]` of the scenario. Those of the same time are in the order of the scenario.
+/// The writes issued for each `[[write]]` table. Simultaneous ones are matched in scenario order.
 fn puts(variant: &Variant, recording: &RecordedRun) -> Vec<Vec<Put>> {
     let mut all = Vec::new();
-    let mut made = BTreeMap::<Duration, usize>::new();
+    let mut issued = BTreeMap::<Duration, usize>::new();
     for write in &variant.scenario.writes {
-        let earlier = made.entry(write.at).or_default();
-        let puts = recording.puts.iter().filter(|put| put.at == recording.measured + write.at);
+        let earlier = issued.entry(write.at).or_default();
+        let puts = recording.puts.iter().filter(|put| put.at == recording.measurement_start + write.at);
         all.push(puts.skip(*earlier).take(write.count).copied().collect());
         *earlier += write.count;
     }
     all
 }
 
-/// Changes one thing after the other.
+/// Tests candidate causes one at a time.
 struct CauseSearch<'a> {
     recording: &'a RecordedRun,
     anomaly: &'a Anomaly,
     /// From the first fault to the anomaly.
     span: Range<Time>,
-    /// If the anomaly is about a write: the time since which each node has it.
+    /// For an anomaly about a write, the time at which each node received it.
     holders: Option<BTreeMap<NodeId, Time>>,
-    trials: Trials<'a>,
+    trials: RerunTester<'a>,
 }
 
 impl CauseSearch<'_> {
-    /// Faults that prevent the anomaly when they are left out.
+    /// Finds the faults whose omission prevents the anomaly.
     fn prove_faults(&mut self) -> Result<Vec<ProvenCause>, Error> {
         let earlier =
             |number: &usize| self.recording.time_of(self.recording.faults[*number].at) < self.span.end;
         let numbers: Vec<usize> =
-            (0..self.recording.faults.len()).filter(earlier).take(SINGLES_MAX).collect();
+            (0..self.recording.faults.len()).filter(earlier).take(CANDIDATES_MAX).collect();
+
         let mut found = Vec::new();
-        for number in self.trials.find_preventing(numbers, |number| vec![omit_fault(*number, None)])? {
+        for number in
+            self.trials.find_preventing_changes(numbers, |number| vec![omit_fault(*number, None)])?
+        {
             let nodes = &self.recording.faults[number].nodes;
-            let singles = if (2..=SINGLES_MAX).contains(&nodes.len()) { nodes.clone() } else { Vec::new() };
+            let singles =
+                if (2..=CANDIDATES_MAX).contains(&nodes.len()) { nodes.clone() } else { Vec::new() };
             let preventing =
-                self.trials.find_preventing(singles, |node| vec![omit_fault(number, Some(*node))])?;
+                self.trials.find_preventing_changes(singles, |node| vec![omit_fault(number, Some(*node))])?;
             found.push(ProvenCause::Fault(number, preventing));
         }
         Ok(found)
     }
 
-    /// Messages that matter. If faults matter, these are only messages that they disturb.
+    /// Finds the messages whose loss or delivery is a cause. If `faults` dropped any messages, random losses
+    /// are not tested.
     fn prove_messages(&mut self, faults: &[ProvenCause]) -> Result<Vec<ProvenCause>, Error> {
         let all = self
             .recording
@@ -187,9 +203,10 @@ impl CauseSearch<'_> {
             .iter()
             .filter(|transfer| transfer.arrives.is_none() && self.span.contains(&transfer.sent))
             .filter(|transfer| self.can_matter(transfer.from, transfer.to, transfer.sent));
-        let (by_fault, by_chance): (Vec<Transfer>, Vec<Transfer>) =
+        let (by_fault, by_random_loss): (Vec<CapturedMessage>, Vec<CapturedMessage>) =
             all.partition(|transfer| faults.iter().any(|fault| self.disturbs(fault, transfer)));
-        let lost = if by_fault.is_empty() { by_chance } else { by_fault };
+        let lost = if by_fault.is_empty() { by_random_loss } else { by_fault };
+
         let preventing = self.prove_single_losses(&lost)?;
         let mut found = match preventing.is_empty() {
             true => self.prove_pairs(&lost)?,
@@ -199,11 +216,13 @@ impl CauseSearch<'_> {
         Ok(found)
     }
 
-    /// The lost messages that prevent the anomaly if they arrive alone.
-    fn prove_single_losses(&mut self, lost: &[Transfer]) -> Result<Vec<Transfer>, Error> {
-        let arrive = |group: &Vec<Transfer>| group.iter().map(|transfer| packet(transfer, true)).collect();
+    /// Bisects `lost` to find the messages whose delivery alone prevents the anomaly.
+    fn prove_single_losses(&mut self, lost: &[CapturedMessage]) -> Result<Vec<CapturedMessage>, Error> {
+        let arrive =
+            |group: &Vec<CapturedMessage>| group.iter().map(|transfer| packet(transfer, true)).collect();
         let all = if (1..=LOST_MAX).contains(&lost.len()) { vec![lost.to_vec()] } else { Vec::new() };
-        let mut groups = self.trials.find_preventing(all, arrive)?;
+        let mut groups = self.trials.find_preventing_changes(all, arrive)?;
+
         let mut single = Vec::new();
         while !groups.is_empty() {
             let mut halves = Vec::new();
@@ -213,38 +232,41 @@ impl CauseSearch<'_> {
                     (left, right) => halves.extend([left.to_vec(), right.to_vec()]),
                 }
             }
-            groups = self.trials.find_preventing(halves, arrive)?;
+            groups = self.trials.find_preventing_changes(halves, arrive)?;
         }
+
         single.sort_by_key(|transfer| (transfer.sent, transfer.to));
         let found = single.len();
-        // If the arrival of most lost messages prevents the anomaly, that is chance and proves no cause.
-        if lost.len() > SINGLES_MAX && 2 * found > lost.len() {
+        // If delivering almost any message prevents the anomaly, the effect is noise.
+        if lost.len() > CANDIDATES_MAX && 2 * found > lost.len() {
             return Ok(Vec::new());
         }
-        let confirmed = self.confirm_important(lost, single, |transfer| vec![packet(transfer, true)])?;
-        // If most of them helped only by chance, the others may have done so too.
+
+        let confirmed = self.confirm_preventing(lost, single, |transfer| vec![packet(transfer, true)])?;
+        // If most candidates failed confirmation, the rest may have passed by luck.
         Ok(if 2 * confirmed.len() > found { confirmed } else { Vec::new() })
     }
 
-    /// Keeps the `important` candidates whose changes also prevent the anomaly together with harmless changes, and in
+    /// Retains the `preventing` candidates that still work when combined with harmless changes, and in
     /// similar runs.
-    fn confirm_important<T: Clone + PartialEq>(
+    fn confirm_preventing<T: Clone + PartialEq>(
         &mut self,
         all: &[T],
-        mut important: Vec<T>,
+        mut preventing: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
     ) -> Result<Vec<T>, Error> {
-        let harmless: Vec<_> = all.iter().filter(|candidate| !important.contains(candidate)).collect();
+        let harmless: Vec<_> = all.iter().filter(|candidate| !preventing.contains(candidate)).collect();
         for other in harmless.iter().step_by(harmless.len().div_ceil(HARMLESS_CHANGES).max(1)) {
-            important = self
-                .trials
-                .find_preventing(important, |candidate| [change(candidate), change(other)].concat())?;
+            preventing = self.trials.find_preventing_changes(preventing, |candidate| {
+                [change(candidate), change(other)].concat()
+            })?;
         }
-        self.trials.confirm(important, change)
+        self.trials.confirm(preventing, change)
     }
 
-    /// Pairs of nodes that prevent the anomaly if they reach each other. A single message is not enough if its answer is lost.
-    fn prove_pairs(&mut self, lost: &[Transfer]) -> Result<Vec<ProvenCause>, Error> {
+    /// Finds node pairs whose reconnection prevents the anomaly. This covers cases where one message isn't
+    /// enough because its reply is lost too.
+    fn prove_pairs(&mut self, lost: &[CapturedMessage]) -> Result<Vec<ProvenCause>, Error> {
         let mut pairs = BTreeMap::new();
         for transfer in lost {
             pairs
@@ -253,21 +275,23 @@ impl CauseSearch<'_> {
         }
         let mut pairs: Vec<_> = pairs.into_iter().collect();
         pairs.sort_by_key(|(pair, _)| pair.iter().filter(|node| !self.is_named(**node)).count());
-        pairs.truncate(SINGLES_MAX);
+        pairs.truncate(CANDIDATES_MAX);
+
         let end = self.span.end;
         let open = |&([node, peer], since): &([NodeId; 2], Time)| {
             let open = [(node, peer), (peer, node)];
             open.map(|(from, to)| Change::Packets { from, to, sent: since..end, arrive: true }).into()
         };
-        let preventing = self.trials.find_preventing(pairs.clone(), open)?;
+        let preventing = self.trials.find_preventing_changes(pairs.clone(), open)?;
         if preventing.len() > PAIRS_MAX {
             return Ok(Vec::new());
         }
-        let confirmed = self.confirm_important(&pairs, preventing, open)?;
+
+        let confirmed = self.confirm_preventing(&pairs, preventing, open)?;
         Ok(confirmed.into_iter().map(|(pair, since)| ProvenCause::Partitioned(since..end, pair)).collect())
     }
 
-    /// Messages that changed an opinion, and that prevent the anomaly if they are lost.
+    /// Finds the membership updates whose loss prevents the anomaly.
     fn prove_updates(&mut self) -> Result<Vec<ProvenCause>, Error> {
         let nodes = members::involved(self.recording, self.anomaly);
         let mut updates: Vec<TimedEvent> = Vec::new();
@@ -277,64 +301,71 @@ impl CauseSearch<'_> {
                 continue;
             }
             let is_known = updates.iter().any(|known| (known.at, known.node) == (event.at, event.node));
-            let is_near = nodes.contains(&delivery.from) || nodes.contains(&event.node);
-            if !is_known && is_near && self.can_matter(delivery.from, event.node, departure_time(event)) {
+            let is_relevant = nodes.contains(&delivery.from) || nodes.contains(&event.node);
+            if !is_known && is_relevant && self.can_matter(delivery.from, event.node, departure_time(event)) {
                 updates.push(*event);
             }
         }
         updates.truncate(UPDATES_MAX);
+
         let mut found = Vec::new();
-        // TCP sends a lost message again.
+        // TCP retransmits a single lost message, so also try a longer outage.
         for duration in [Duration::ZERO, TCP_TIMEOUT] {
             let lose = |event: &TimedEvent| {
                 let from = event.delivery.map_or(event.node, |delivery| delivery.from);
                 // Delivery times are rounded, so match a window of 5 µs on each side of the departure.
-                let left = Time(departure_time(event).0.saturating_sub(5_000));
-                let sent = left..left + Duration::from_micros(10) + duration;
+                let start = Time(departure_time(event).0.saturating_sub(5_000));
+                let sent = start..start + Duration::from_micros(10) + duration;
                 vec![Change::Packets { from, to: event.node, sent, arrive: false }]
             };
-            let preventing = self.trials.find_preventing(updates.clone(), lose)?;
-            // If many such changes prevent the anomaly, it is only chance.
-            if CHANCE_DIVISOR * preventing.len() > updates.len() {
+
+            let preventing = self.trials.find_preventing_changes(updates.clone(), lose)?;
+            // If too many of these changes prevent the anomaly, the effect is noise.
+            if NOISE_DIVISOR * preventing.len() > updates.len() {
                 continue;
             }
-            let confirmed = self.confirm_important(&updates, preventing.clone(), lose)?;
+
+            let confirmed = self.confirm_preventing(&updates, preventing.clone(), lose)?;
             updates.retain(|event| !preventing.contains(event));
             found.extend(confirmed.into_iter().map(|event| ProvenCause::Update(event, duration)));
         }
         Ok(found)
     }
 
-    /// Other writes that prevent the anomaly when they are left out, and the moment of the lost write itself.
+    /// Finds other writes whose omission prevents the anomaly, and tests whether delaying an undelivered
+    /// write would get it through.
     fn prove_writes(&mut self, variant: &Variant) -> Result<Vec<ProvenCause>, Error> {
         let mut own = Vec::new();
         let mut others = Vec::new();
-        for (number, made) in puts(variant, self.recording).into_iter().enumerate().take(SINGLES_MAX) {
-            match made.iter().find(|put| self.anomaly.write == Some(put.number)) {
+        for (number, issued) in puts(variant, self.recording).into_iter().enumerate().take(CANDIDATES_MAX) {
+            match issued.iter().find(|put| self.anomaly.write == Some(put.number)) {
                 Some(put) => own.push((number, *put)),
-                None => others.extend(made.first().map(|put| (number, *put))),
+                None => others.extend(issued.first().map(|put| (number, *put))),
             }
         }
+
         let never = |(number, _): &(usize, Put)| vec![Change::Write { number: *number, later: None }];
-        let others = self.trials.find_preventing(others, never)?;
+        let others = self.trials.find_preventing_changes(others, never)?;
         let mut found: Vec<ProvenCause> =
             others.into_iter().map(|(number, put)| ProvenCause::Write(number, put)).collect();
+
         if let [(number, put)] = own[..]
             && self.anomaly.kind == AnomalyKind::MissingWrite
         {
             let later = |later: &Duration| vec![Change::Write { number, later: Some(*later) }];
-            let left = variant.scenario.phases.measure.saturating_sub(variant.scenario.writes[number].at);
-            let possible = WRITE_DELAYS.into_iter().filter(|later| *later < left).collect();
-            let preventing = self.trials.find_preventing(possible, later)?;
+            let remaining =
+                variant.scenario.phases.measure.saturating_sub(variant.scenario.writes[number].at);
+            let possible = WRITE_DELAYS.into_iter().filter(|later| *later < remaining).collect();
+            let preventing = self.trials.find_preventing_changes(possible, later)?;
             found.extend(preventing.first().map(|later| ProvenCause::WriteTime(number, put, *later)));
         }
         Ok(found)
     }
 
-    /// Keeps the faults and writes whose removal makes similar anomalies rarer with other seeds. One run is no proof,
-    /// because each change also shifts the random numbers.
+    /// Keeps the faults and writes whose removal makes similar anomalies rarer with other seeds. One run is
+    /// no proof, because each change also shifts the random numbers.
     fn prove_statistically(&mut self, causes: Vec<ProvenCause>) -> Result<Vec<ProvenCause>, Error> {
-        let mut kept = Vec::new();
+        let mut proven = Vec::new();
         for cause in causes {
             let change = match cause {
                 // Omit the whole fault, because its other nodes could cause a similar anomaly.
@@ -343,33 +374,35 @@ impl CauseSearch<'_> {
                 ProvenCause::WriteTime(number, _, later) => Change::Write { number, later: Some(later) },
                 _ => continue,
             };
-            if self.trials.test_without(&change)? {
-                kept.push(cause);
+            if self.trials.is_rarer_with_change(&change)? {
+                proven.push(cause);
             }
         }
-        Ok(kept)
+        Ok(proven)
     }
 
-    /// Changes that each drop one message between the first fault and the anomaly. Prefers messages between nodes
-    /// that the anomaly does not name.
+    /// Changes that each drop one message between the first fault and the anomaly. Prefers messages between
+    /// nodes that the anomaly does not name.
     fn unrelated_losses(&self) -> Vec<Change> {
         let all = self
             .recording
             .transfers
             .iter()
             .filter(|transfer| transfer.arrives.is_some() && self.span.contains(&transfer.sent));
-        let named = |transfer: &Transfer| {
+        let named = |transfer: &CapturedMessage| {
             [transfer.from, transfer.to].iter().filter(|node| self.is_named(**node)).count()
         };
         let least = all.clone().map(named).min();
         let others: Vec<_> = all.filter(|transfer| Some(named(transfer)) == least).collect();
-        // Spread the chosen losses over time, because simultaneous losses would change the run in the same way.
+
+        // Spread the chosen losses over time, because simultaneous losses would change the run in the same
+        // way.
         let step = others.len().div_ceil(SIMILAR_RUNS).max(1);
         others.into_iter().step_by(step).map(|transfer| packet(transfer, false)).collect()
     }
 
-    /// Whether a message can be a cause. Its receiver must be up. If the anomaly is about a write, the sender or the
-    /// receiver must have the write. Other messages only shift later random choices.
+    /// Whether a message can be a cause. Its receiver must be up. If the anomaly is about a write, the sender
+    /// or the receiver must have the write. Other messages only shift later random choices.
     fn can_matter(&self, from: NodeId, to: NodeId, sent: Time) -> bool {
         if !self.recording.is_up(to, sent) {
             return false;
@@ -382,23 +415,25 @@ impl CauseSearch<'_> {
         [self.anomaly.node, self.anomaly.first].contains(&node.0)
     }
 
-    /// Whether a fault disturbs the network of a message.
-    fn disturbs(&self, cause: &ProvenCause, transfer: &Transfer) -> bool {
+    /// Whether `cause` is a network fault that affects this message.
+    fn disturbs(&self, cause: &ProvenCause, transfer: &CapturedMessage) -> bool {
         let ProvenCause::Fault(number, _) = cause else { return false };
         let fault = &self.recording.faults[*number];
         let begins = self.recording.time_of(fault.at);
-        let is_hit = |node: &NodeId| fault.disturbs(*node, transfer.sent - begins, Duration::ZERO);
-        fault.kind.divides() && transfer.sent >= begins && [transfer.from, transfer.to].iter().any(is_hit)
+        let is_affected = |node: &NodeId| fault.is_active_on(*node, transfer.sent - begins, Duration::ZERO);
+        fault.kind.may_split_cluster()
+            && transfer.sent >= begins
+            && [transfer.from, transfer.to].iter().any(is_affected)
     }
 }
 
-/// Leaves out a fault, or only one of its nodes.
-const fn omit_fault(number: usize, spares: Option<NodeId>) -> Change {
-    Change::Fault { number, spares }
+/// Omits a fault, or spares just one of its targets.
+const fn omit_fault(number: usize, exempt_node: Option<NodeId>) -> Change {
+    Change::Fault { number, exempt_node }
 }
 
-/// A message arrives, or it is lost.
-fn packet(transfer: &Transfer, arrive: bool) -> Change {
+/// Forces one message to be delivered or lost.
+fn packet(transfer: &CapturedMessage, arrive: bool) -> Change {
     Change::Packets {
         from: transfer.from,
         to: transfer.to,

@@ -1,4 +1,4 @@
-//! Records what happens in a run.
+//! Traces a run's events and packets, and answers queries about the recording.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,8 +8,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Cluster, Interrupted, LiveStatus, Observer, Phase, Progress, TimedEvent, Transfer, TransitTimes,
-    Variant,
+    Action, CapturedMessage, Cluster, Interrupted, LiveStatus, Observer, Phase, Progress, TimedEvent,
+    TransitTimes, Variant,
 };
 use rumormill_metrics::Anomaly;
 use rumormill_protocol::{Command, Dot, Event, NodeId, NodeSet, Time};
@@ -17,13 +17,14 @@ use rumormill_scenario::{FaultKind, PlannedFault, Scenario};
 
 use crate::{Subject, uptime::Uptime};
 
-/// The packets of this number of nodes are recorded. In a cluster that is not larger, all opinions are recorded too.
+/// Packets are traced for this many nodes besides the subjects. In clusters up to this size, every status
+/// change is traced too.
 const SMALL_CLUSTER: usize = 8;
 
-/// Records what a story needs: opinions of and about its subjects, one writer's writes, the packets of some nodes,
-/// and lost packets.
+/// Records what an explanation needs: status changes by and about its subjects, one writer's writes, the
+/// packets of selected nodes, and all lost packets.
 pub(crate) struct Trace {
-    /// The member or writer that the story is about, and the first node that is affected.
+    /// The member or writer being explained, followed by the first affected node.
     subjects: Vec<NodeId>,
     followed: Arc<NodeSet>,
     is_small: bool,
@@ -35,16 +36,16 @@ pub(crate) struct Trace {
 struct Recorded {
     now: Time,
     /// The start of the measured phase.
-    measured: Option<Time>,
+    measurement_start: Option<Time>,
     events: Vec<TimedEvent>,
     up: NodeSet,
-    starts: Vec<LifecycleEvent>,
+    lifecycle_events: Vec<LifecycleEvent>,
     puts: Vec<Put>,
-    transfers: Vec<Transfer>,
-    has_death: bool,
+    transfers: Vec<CapturedMessage>,
+    has_false_positive: bool,
 }
 
-/// A node starts or stops.
+/// A node starting or stopping.
 #[derive(Clone, Debug)]
 pub(crate) struct LifecycleEvent {
     pub(crate) at: Time,
@@ -56,11 +57,11 @@ pub(crate) struct LifecycleEvent {
 pub(crate) enum LifecycleKind {
     Crashes,
     Leaves,
-    /// It asks these nodes to let it join.
+    /// The node joins through these seeds.
     Joins(Vec<NodeId>),
 }
 
-/// A node is asked to make a write.
+/// A write command sent to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Put {
     pub(crate) at: Time,
@@ -75,10 +76,12 @@ impl Trace {
             Subject::Node(node) => vec![*node],
             Subject::Write(_) => Vec::new(),
         };
+
         let nodes = scenario.total_nodes();
         let first_nodes = (0..nodes.min(SMALL_CLUSTER) as u32).map(NodeId);
         let followed =
             first_nodes.chain(subjects.iter().copied()).chain(scenario.plan.seeds.first().copied());
+
         Self {
             followed: Arc::new(followed.collect()),
             subjects,
@@ -88,21 +91,21 @@ impl Trace {
         }
     }
 
-    /// Records no packets.
+    /// Creates a cheaper trace that skips packets.
     pub(crate) fn without_packets(subject: &Subject, scenario: &Scenario) -> Self {
         Self { has_packets: false, ..Self::new(subject, scenario) }
     }
 
-    /// The same variant, recorded here.
-    pub(crate) fn watch(self: &Arc<Self>, variant: &Variant) -> Variant {
+    /// Returns a copy of the variant with this trace attached as an observer.
+    pub(crate) fn attach_to(self: &Arc<Self>, variant: &Variant) -> Variant {
         let mut watched = variant.clone();
         watched.observers.push(Arc::<Self>::clone(self));
         watched
     }
 
-    /// Whether another node has declared the member dead in the measured phase or later, although it was up.
-    pub(crate) fn has_death(&self) -> bool {
-        self.lock().has_death
+    /// Whether the first subject has been wrongly declared dead since the measured phase began.
+    pub(crate) fn has_false_positive(&self) -> bool {
+        self.lock().has_false_positive
     }
 
     fn lock(&self) -> MutexGuard<'_, Recorded> {
@@ -116,7 +119,7 @@ impl Trace {
             | Event::Received(dot)
             | Event::Ignored(dot)
             | Event::Dropped(dot)
-            | Event::Lost(dot)
+            | Event::WriteLost(dot)
             | Event::Wrote { dot, .. } => writes(dot),
             other => event_subject(other).is_some_and(|member| {
                 self.is_small || self.subjects.contains(&member) || self.subjects.contains(&event.node)
@@ -124,23 +127,25 @@ impl Trace {
         }
     }
 
-    /// Everything that was recorded, in the order of time.
+    /// Takes everything recorded so far and sorts it chronologically.
     pub(crate) fn to_recorded_run(&self, scenario: &Scenario) -> RecordedRun {
         let mut recorded = std::mem::take(&mut *self.lock());
-        // A stable sort keeps the order of each node.
+        // A stable sort preserves each node's event order.
         recorded.events.sort_by_key(|event| event.at);
         recorded.transfers.sort_by_key(|transfer| (transfer.sent, transfer.to));
-        let uptime = Uptime::new(&recorded.starts);
-        // The simulator records an arrival when the packet leaves. It does not know then whether the receiver will be up.
+
+        let uptime = Uptime::new(&recorded.lifecycle_events);
+        // The simulator records arrivals at send time, before it knows whether the receiver will be up.
         for transfer in &mut recorded.transfers {
             transfer.arrives = transfer.arrives.filter(|at| uptime.is_up(transfer.to, *at));
         }
         remove_early_deliveries(&mut recorded.events);
+
         RecordedRun {
-            measured: recorded.measured.unwrap_or(recorded.now),
+            measurement_start: recorded.measurement_start.unwrap_or(recorded.now),
             end: recorded.now,
             events: recorded.events,
-            starts: recorded.starts,
+            lifecycle_events: recorded.lifecycle_events,
             uptime,
             puts: recorded.puts,
             transfers: recorded.transfers,
@@ -151,7 +156,7 @@ impl Trace {
 }
 
 impl Observer for Trace {
-    fn launched(&self, _scenario: &Scenario, cluster: &mut dyn Cluster) {
+    fn on_launch(&self, _scenario: &Scenario, cluster: &mut dyn Cluster) {
         if self.has_packets {
             cluster.capture_packets(Arc::new((0..cluster.nodes() as u32).map(NodeId).collect()));
         }
@@ -160,11 +165,11 @@ impl Observer for Trace {
     fn on_action(&self, at: Time, node: NodeId, action: &Action) {
         let mut recorded = self.lock();
         let kind = match action {
-            // A node that has left ends a few seconds later.
+            // A node is shut down a few seconds after a graceful leave, which is not a crash.
             Action::Crash if !recorded.up.contains(node) => return,
             Action::Crash | Action::Kill => LifecycleKind::Crashes,
             Action::Command(Command::Leave) => LifecycleKind::Leaves,
-            Action::Command(Command::Warm(_)) => {
+            Action::Command(Command::WarmBoot(_)) => {
                 recorded.up.insert(node);
                 return;
             }
@@ -178,31 +183,34 @@ impl Observer for Trace {
             }
             _ => return,
         };
+
         match kind {
             LifecycleKind::Joins(_) => recorded.up.insert(node),
             _ => recorded.up.remove(node),
         }
-        recorded.starts.push(LifecycleEvent { at, node, kind });
+        recorded.lifecycle_events.push(LifecycleEvent { at, node, kind });
     }
 
     fn on_event(&self, event: &TimedEvent) {
         if !self.is_needed(event) {
             return;
         }
+
         let mut recorded = self.lock();
         if let Event::DeclaredDead(member) = event.event
             && self.subjects.first() == Some(&member)
             && member != event.node
         {
-            recorded.has_death |= recorded.measured.is_some() && recorded.up.contains(member);
+            recorded.has_false_positive |=
+                recorded.measurement_start.is_some() && recorded.up.contains(member);
         }
         recorded.events.push(*event);
     }
 
-    fn advanced(&self, now: Time, cluster: &mut dyn Cluster) {
+    fn on_advance(&self, now: Time, cluster: &mut dyn Cluster) {
         let mut recorded = self.lock();
         recorded.now = now;
-        cluster.drain_transfers(&mut |transfer| {
+        cluster.drain_captured(&mut |transfer| {
             if transfer.arrives.is_none()
                 || self.followed.contains(transfer.from)
                 || self.followed.contains(transfer.to)
@@ -216,39 +224,40 @@ impl Observer for Trace {
 /// The recorded part of a run.
 pub(crate) struct RecordedRun {
     /// The start of the measured phase.
-    pub(crate) measured: Time,
+    pub(crate) measurement_start: Time,
     pub(crate) end: Time,
-    /// In the order of time.
+    /// In chronological order.
     pub(crate) events: Vec<TimedEvent>,
-    pub(crate) starts: Vec<LifecycleEvent>,
+    pub(crate) lifecycle_events: Vec<LifecycleEvent>,
     uptime: Uptime,
     pub(crate) puts: Vec<Put>,
-    /// All packets that the network lost, and the other packets of some nodes, in the order of time. None arrives at
-    /// a node that is down.
-    pub(crate) transfers: Vec<Transfer>,
+    /// All lost packets plus the delivered packets of selected nodes, ordered by send time. Packets to a node
+    /// that is down count as lost.
+    pub(crate) transfers: Vec<CapturedMessage>,
     pub(crate) faults: Vec<PlannedFault>,
     pub(crate) fault_lead_time: Duration,
 }
 
 impl RecordedRun {
-    /// The last opinion that a node had of a member at this time.
+    /// The latest change to `member`'s status in `node`'s view, up to and including `until`.
     pub(crate) fn status_change(&self, node: NodeId, member: NodeId, until: Time) -> Option<&TimedEvent> {
         self.status_changes(member).filter(|event| event.node == node && event.at <= until).last()
     }
 
-    /// The time of the run at which a fault begins or ends.
+    /// Converts an offset in the fault plan to run time.
     pub(crate) fn time_of(&self, at: Duration) -> Time {
-        Time((self.measured + at).0.saturating_sub(self.fault_lead_time.as_nanos() as u64))
+        Time((self.measurement_start + at).0.saturating_sub(self.fault_lead_time.as_nanos() as u64))
     }
 
-    /// All changes of opinions about a member.
+    /// All changes to `member`'s status, in any node's view.
     pub(crate) fn status_changes(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
         self.events.iter().filter(move |event| event_subject(event.event) == Some(member))
     }
 
-    /// Whether other nodes had this opinion of a member before.
-    pub(crate) fn has_precedent(&self, event: &TimedEvent) -> bool {
+    /// Whether another node already held this view of the member.
+    pub(crate) fn was_seen_elsewhere_first(&self, event: &TimedEvent) -> bool {
         let Some(member) = event_subject(event.event) else { return false };
+
         let mut holders = BTreeSet::new();
         for before in self.status_changes(member).take_while(|before| *before != event) {
             let is_same = before.event == event.event
@@ -262,45 +271,46 @@ impl RecordedRun {
         !holders.is_empty()
     }
 
-    /// Whether a node is up at this time.
     pub(crate) fn is_up(&self, node: NodeId, at: Time) -> bool {
         self.uptime.is_up(node, at)
     }
 
-    /// The times at which other nodes declared a member dead that was up, from the beginning of the measured phase.
+    /// The events that declared `member` dead while it was up, from the measured phase onward.
     pub(crate) fn false_positives(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
-        let deaths =
+        let declarations =
             self.status_changes(member).filter(|event| matches!(event.event, Event::DeclaredDead(_)));
-        deaths.filter(move |event| {
-            event.at >= self.measured && event.node != member && self.is_up(member, event.at)
+        declarations.filter(move |event| {
+            event.at >= self.measurement_start && event.node != member && self.is_up(member, event.at)
         })
     }
 
-    /// The declaration with which an anomaly about a false positive or a split begins.
-    pub(crate) fn death(&self, anomaly: &Anomaly) -> Option<&TimedEvent> {
-        let mut deaths = self.false_positives(NodeId(anomaly.node));
-        deaths.find(|event| event.node.0 == anomaly.first && self.offset_us(event.at) >= anomaly.at_us)
+    /// The `Dead` declaration that starts a false positive or split.
+    pub(crate) fn declaration(&self, anomaly: &Anomaly) -> Option<&TimedEvent> {
+        let mut declarations = self.false_positives(NodeId(anomaly.node));
+        declarations.find(|event| event.node.0 == anomaly.first && self.offset_us(event.at) >= anomaly.at_us)
     }
 
-    /// Like [`Self::death`], but `None` unless the anomaly is a false positive.
+    /// Like [`Self::declaration`], but `None` unless the anomaly is a false positive.
     pub(crate) fn false_positive(&self, anomaly: &Anomaly) -> Option<&TimedEvent> {
-        if anomaly.kind.is_death() { self.death(anomaly) } else { None }
+        if anomaly.kind.is_declared_dead() { self.declaration(anomaly) } else { None }
     }
 
     /// The live nodes that consider a member dead at this time.
     pub(crate) fn nodes_considering_dead(&self, member: NodeId, at: Time) -> BTreeSet<NodeId> {
         let status_changes = self.status_changes(member).take_while(|event| event.at <= at);
         let last: BTreeMap<NodeId, &TimedEvent> = status_changes.map(|event| (event.node, event)).collect();
-        // A node that has stopped since then has forgotten its opinion.
+        // A node that has stopped since then has lost its membership view.
         let has_stopped = |event: &TimedEvent| {
-            self.starts.iter().any(|start| start.node == event.node && start.at > event.at && start.at <= at)
+            self.lifecycle_events
+                .iter()
+                .any(|start| start.node == event.node && start.at > event.at && start.at <= at)
         };
         let dead = last.into_values().filter(|event| event.event == Event::DeclaredDead(member));
         dead.filter(|event| !has_stopped(event)).map(|event| event.node).collect()
     }
 
     /// Whether a partition separates two nodes at this time.
-    pub(crate) fn separates(&self, node: NodeId, other: NodeId, at: Time) -> bool {
+    pub(crate) fn are_partitioned(&self, node: NodeId, other: NodeId, at: Time) -> bool {
         self.faults.iter().any(|fault| {
             let is_active =
                 self.time_of(fault.at) <= at && fault.end().is_none_or(|end| at < self.time_of(end));
@@ -310,7 +320,7 @@ impl RecordedRun {
 
     /// The time since the start of the measured phase, in microseconds.
     pub(crate) const fn offset_us(&self, at: Time) -> i64 {
-        (at.0 as i64 - self.measured.0 as i64) / 1_000
+        (at.0 as i64 - self.measurement_start.0 as i64) / 1_000
     }
 
     /// The time and the ID of the write with this number.
@@ -321,12 +331,12 @@ impl RecordedRun {
         })
     }
 
-    /// The writes that a node is asked to make at a time, in microseconds since the start of the measured phase.
+    /// The write commands sent to `node` at `at_us` microseconds into the measured phase.
     pub(crate) fn puts_at(&self, node: u32, at_us: i64) -> impl Iterator<Item = &Put> {
         self.puts.iter().filter(move |put| put.node.0 == node && self.offset_us(put.at) == at_us)
     }
 
-    /// The first arrivals of a write at each node, in the order of time.
+    /// A write's first arrival at each node, in chronological order.
     pub(crate) fn arrivals(&self, write: Dot) -> Vec<&TimedEvent> {
         let mut nodes = BTreeSet::from([write.writer]);
         let all = self.events.iter().filter(
@@ -335,16 +345,16 @@ impl RecordedRun {
         all.filter(|event| nodes.insert(event.node)).collect()
     }
 
-    /// The nodes that got the write with this number, with the time of its arrival. The writer is among them.
-    pub(crate) fn write_holders(&self, number: u64) -> BTreeMap<NodeId, Time> {
-        let Some((made, write)) = self.find_write(number) else { return BTreeMap::new() };
+    /// The time at which each node, including the writer, first had the write with this number.
+    pub(crate) fn first_receipt_times(&self, number: u64) -> BTreeMap<NodeId, Time> {
+        let Some((issued_at, write)) = self.find_write(number) else { return BTreeMap::new() };
         let receivers = self.arrivals(write).into_iter().map(|event| (event.node, event.at));
-        receivers.chain([(write.writer, made)]).collect()
+        receivers.chain([(write.writer, issued_at)]).collect()
     }
 
-    /// The times at which nodes lost a write again.
+    /// The events in which a node lost a write that it had already received.
     pub(crate) fn losses(&self, write: Dot) -> impl Iterator<Item = &TimedEvent> {
-        self.events.iter().filter(move |event| event.event == Event::Lost(write))
+        self.events.iter().filter(move |event| event.event == Event::WriteLost(write))
     }
 
     /// The packets from one node to another after a time.
@@ -353,31 +363,31 @@ impl RecordedRun {
         from: NodeId,
         to: NodeId,
         since: Time,
-    ) -> impl Iterator<Item = &Transfer> {
+    ) -> impl Iterator<Item = &CapturedMessage> {
         let begin = self.transfers.partition_point(|transfer| transfer.sent < since);
         self.transfers[begin..].iter().filter(move |transfer| transfer.from == from && transfer.to == to)
     }
 }
 
-/// When the message left that caused an event.
+/// The send time of the message that caused an event, or the event's own time if it was local.
 pub(crate) fn departure_time(event: &TimedEvent) -> Time {
     let Some(delivery) = &event.delivery else { return event.at };
     let TransitTimes { propagation_us, queueing_us, retransmission_us } = delivery.times;
-    let took_us: u64 = [propagation_us, queueing_us, retransmission_us].map(u64::from).iter().sum();
-    Time(event.at.0.saturating_sub(1_000 * took_us))
+    let transit_us: u64 = [propagation_us, queueing_us, retransmission_us].map(u64::from).iter().sum();
+    Time(event.at.0.saturating_sub(1_000 * transit_us))
 }
 
-/// Removes the message from the arrival of a write if the message is older than the write. A node that applies writes
-/// in order can report a write when a delayed earlier one arrives.
+/// Detaches the message from a write's arrival if it was sent before the write was issued. This happens when
+/// a node applies writes in order, and a delayed earlier write unblocks a later one.
 fn remove_early_deliveries(events: &mut [TimedEvent]) {
-    let mut made = BTreeMap::new();
+    let mut issued_at = BTreeMap::new();
     for event in events {
         match event.event {
             Event::Wrote { dot, .. } => {
-                made.insert(dot, event.at);
+                issued_at.insert(dot, event.at);
             }
             Event::Applied(dot) | Event::Received(dot)
-                if made.get(&dot).is_some_and(|made| departure_time(event) < *made) =>
+                if issued_at.get(&dot).is_some_and(|issued_at| departure_time(event) < *issued_at) =>
             {
                 event.delivery = None;
             }
@@ -407,7 +417,7 @@ pub(crate) const fn is_gone(event: Event) -> bool {
     matches!(event, Event::DeclaredDead(_) | Event::Left(_))
 }
 
-/// Tells the trace when the measured phase begins.
+/// Forwards progress, and notifies the trace when the measured phase begins.
 pub(crate) struct TracedProgress<'a> {
     pub(crate) progress: &'a mut dyn Progress,
     pub(crate) trace: &'a Trace,
@@ -417,7 +427,7 @@ impl Progress for TracedProgress<'_> {
     fn phase(&mut self, phase: Phase, duration: Option<Duration>) {
         if phase == Phase::Measure {
             let mut recorded = self.trace.lock();
-            recorded.measured = Some(recorded.now);
+            recorded.measurement_start = Some(recorded.now);
         }
         self.progress.phase(phase, duration);
     }
@@ -446,7 +456,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_that_left_before_a_write_does_not_carry_it() {
+    fn a_message_sent_before_a_write_does_not_carry_it() {
         let dot = Dot { writer: NodeId(0), counter: 1 };
         let at_us = |us: u64| Time(1_000 * us);
         let wrote = Event::Wrote { number: 1, dot };
@@ -460,6 +470,7 @@ mod tests {
             arrival(1, 30),
             arrival(2, 31),
         ];
+
         remove_early_deliveries(&mut events);
         assert_eq!(events.map(|event| event.delivery.is_some()), [false, true, false]);
     }

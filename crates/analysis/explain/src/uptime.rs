@@ -1,4 +1,4 @@
-//! The times at which nodes are up.
+//! Tracks when each node is up.
 
 use std::collections::BTreeMap;
 
@@ -6,27 +6,27 @@ use rumormill_protocol::{NodeId, Time};
 
 use crate::trace::{LifecycleEvent, LifecycleKind};
 
-/// The starts and stops of each node, in the order of time. A node without any is up during the whole run.
+/// Each node's starts and stops, in chronological order. A node with none is up for the whole run.
 pub(crate) struct Uptime(BTreeMap<NodeId, Vec<Transition>>);
 
-/// A node starts or stops.
 struct Transition {
     at: Time,
     is_start: bool,
 }
 
 impl Uptime {
-    /// Sorts starts and stops by node. They must be in the order of time.
-    pub(crate) fn new(starts: &[LifecycleEvent]) -> Self {
+    /// Groups chronologically ordered lifecycle events by node.
+    pub(crate) fn new(lifecycle_events: &[LifecycleEvent]) -> Self {
         let mut nodes = BTreeMap::<NodeId, Vec<Transition>>::new();
-        for start in starts {
+        for start in lifecycle_events {
             let is_start = matches!(start.kind, LifecycleKind::Joins(_));
             nodes.entry(start.node).or_default().push(Transition { at: start.at, is_start });
         }
         Self(nodes)
     }
 
-    /// Whether a node is up at this time. A node of a warm boot is up until it stops, and other nodes are down until they join.
+    /// Whether `node` is up at `at`. Warm-booted nodes are up until they stop, while others are down until
+    /// they join.
     pub(crate) fn is_up(&self, node: NodeId, at: Time) -> bool {
         let Some(transitions) = self.0.get(&node) else { return true };
         match transitions.iter().rfind(|transition| transition.at <= at) {
@@ -49,6 +49,7 @@ mod tests {
             start(30, 1, LifecycleKind::Joins(Vec::new())),
             start(30, 2, LifecycleKind::Leaves),
         ]);
+
         let up_states = |node| [5, 15, 25, 35].map(|at| uptime.is_up(NodeId(node), Time(at)));
         assert_eq!(up_states(0), [true, true, true, true]);
         assert_eq!(up_states(1), [true, false, false, true]);

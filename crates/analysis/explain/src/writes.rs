@@ -1,8 +1,8 @@
-//! Stories about a write on its way through the cluster.
+//! Explains undelivered, lost and slow writes.
 
 use std::collections::BTreeSet;
 
-use rumormill_harness::{TimedEvent, Transfer, TransitTimes};
+use rumormill_harness::{CapturedMessage, TimedEvent, TransitTimes};
 use rumormill_metrics::Anomaly;
 use rumormill_protocol::{Dot, Event, NodeId, Time, units};
 
@@ -12,22 +12,23 @@ use crate::{
     trace::{RecordedRun, departure_time, is_gone, is_suspected_or_gone},
 };
 
-/// The story names at most this many nodes that dropped the write.
+/// The maximum number of nodes listed as dropping the write.
 const DROPPED_MAX: usize = 3;
 
 /// Paths are fixed if at least this many tenths of the writer's other deliveries take the same hops.
 const FIXED_PATH_TENTHS: usize = 9;
 
-/// A story mentions the waiting time of a message only from this length on.
+/// Shorter message delays aren't mentioned.
 const WAIT_US_MIN: u32 = 1_000;
 
-/// A write does not reach a node.
-pub(crate) fn narrate_missing_write(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
+/// Explains why a write never reached a node.
+pub(crate) fn explain_missing_write(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
-    let Some((made, write)) = recording.find_write(number) else { return };
+    let Some((issued_at, write)) = recording.find_write(number) else { return };
     let writer = write.writer;
-    let lacking = NodeId(anomaly.first);
-    steps.add(made, writer, format!("{writer} makes write {number}"));
+    let receiver = NodeId(anomaly.first);
+    steps.add(issued_at, writer, format!("{writer} issues write {number}"));
+
     let arrivals = recording.arrivals(write);
     match &arrivals[..] {
         [] => {
@@ -37,30 +38,34 @@ pub(crate) fn narrate_missing_write(steps: &mut Steps, recording: &RecordedRun, 
             narrate_arrival(steps, first, number);
             let node = last.node;
             let nodes = arrivals.len();
-            steps.add(last.at, node, format!("{node} receives write {number}, as the last of {nodes} nodes"));
+            steps.add(last.at, node, format!("{node} receives write {number} (the last of {nodes} nodes)"));
         }
         [only] => narrate_arrival(steps, only, number),
     }
-    if let Some(stop) = recording.starts.iter().find(|start| start.node == writer && start.at >= made) {
-        members::narrate_start(steps, recording, stop);
+
+    if let Some(stop) =
+        recording.lifecycle_events.iter().find(|start| start.node == writer && start.at >= issued_at)
+    {
+        members::add_lifecycle_step(steps, recording, stop);
     }
-    narrate_unknown_member(steps, recording, made, writer, lacking);
-    narrate_contact(steps, recording, made, write, lacking);
+    narrate_unknown_member(steps, recording, issued_at, writer, receiver);
+    narrate_contact(steps, recording, issued_at, write, receiver);
     if has_fixed_paths(recording, write, &arrivals) {
         narrate_branches(steps, writer, &arrivals, number);
     }
 }
 
-/// A node loses a write again.
-pub(crate) fn narrate_lost_write(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
+/// Explains how a node lost a write that it had already received.
+pub(crate) fn explain_lost_write(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
-    let Some((made, write)) = recording.find_write(number) else { return };
+    let Some((issued_at, write)) = recording.find_write(number) else { return };
     let writer = write.writer;
     let first = NodeId(anomaly.first);
-    steps.add(made, writer, format!("{writer} makes write {number}"));
+    steps.add(issued_at, writer, format!("{writer} issues write {number}"));
     if let Some(arrival) = recording.arrivals(write).into_iter().find(|event| event.node == first) {
         narrate_arrival(steps, arrival, number);
     }
+
     let losses: Vec<_> = recording.losses(write).collect();
     let Some(loss) = losses.iter().find(|event| event.node == first) else { return };
     if let Some(last) =
@@ -70,11 +75,13 @@ pub(crate) fn narrate_lost_write(steps: &mut Steps, recording: &RecordedRun, ano
             steps.add_status_change(recording, event);
         }
     }
+
     steps.add_event(loss, &format!("loses write {number}"));
     if let Some(last) = losses.last().filter(|last| last.node != first) {
         let nodes = losses.iter().map(|event| event.node).collect::<BTreeSet<_>>().len();
-        steps.add_event(last, &format!("loses it too, as the last of {nodes} nodes"));
+        steps.add_event(last, &format!("loses it too (the last of {nodes} nodes)"));
     }
+
     let has = |event: &&TimedEvent| {
         event.node == first
             && event.at > loss.at
@@ -82,78 +89,90 @@ pub(crate) fn narrate_lost_write(steps: &mut Steps, recording: &RecordedRun, ano
     };
     match recording.events.iter().find(has) {
         Some(event) => steps.add_event(event, &format!("has write {number} again")),
-        None => steps.add(recording.end, first, format!("{first} still lacks write {number}")),
+        None => steps.add(recording.end, first, format!("{first} is still missing write {number}")),
     };
 }
 
-/// Tells if the writer considered the other node dead, or did not know it yet.
+/// Adds steps if the writer suspected the receiver, considered it dead, or hadn't discovered it yet.
 fn narrate_unknown_member(
     steps: &mut Steps,
     recording: &RecordedRun,
-    made: Time,
+    issued_at: Time,
     writer: NodeId,
-    lacking: NodeId,
+    receiver: NodeId,
 ) {
-    let has_joined = recording.starts.iter().any(|start| start.node == lacking && start.at <= made);
-    let text = match recording.status_change(writer, lacking, made) {
+    let has_joined =
+        recording.lifecycle_events.iter().any(|start| start.node == receiver && start.at <= issued_at);
+    let text = match recording.status_change(writer, receiver, issued_at) {
         Some(last) if is_suspected_or_gone(last.event) => {
-            for event in members::causes(recording, lacking, last) {
+            for event in members::causes(recording, receiver, last) {
                 steps.add_status_change(recording, event);
             }
             match is_gone(last.event) {
-                true => format!("{writer} still considers {lacking} dead or gone"),
-                false => format!("{writer} still suspects {lacking}"),
+                true => format!("{writer} still considers {receiver} dead or departed"),
+                false => format!("{writer} still suspects {receiver}"),
             }
         }
-        None if has_joined && recording.status_changes(lacking).any(|event| event.node == writer) => {
-            format!("{writer} does not know {lacking} yet")
+        None if has_joined && recording.status_changes(receiver).any(|event| event.node == writer) => {
+            format!("{writer} has not discovered {receiver} yet")
         }
         _ => return,
     };
-    steps.add(made, writer, text);
+    steps.add(issued_at, writer, text);
 }
 
-/// Tells what came to the node that lacks the write, from nodes that have it.
-fn narrate_contact(steps: &mut Steps, recording: &RecordedRun, made: Time, write: Dot, lacking: NodeId) {
+/// Describes the traffic from the nodes that have the write to the one that is missing it.
+fn narrate_contact(
+    steps: &mut Steps,
+    recording: &RecordedRun,
+    issued_at: Time,
+    write: Dot,
+    receiver: NodeId,
+) {
     let dropped = recording.events.iter().filter(|event| event.event == Event::Dropped(write));
     for event in dropped.take(DROPPED_MAX) {
-        steps.add(
-            event.at,
-            event.node,
-            format!("{} drops the write, because its queue is too long", event.node),
-        );
+        steps.add(event.at, event.node, format!("{} drops the write because its queue is full", event.node));
     }
+
     let mut ignored = recording.events.iter().filter(|event| event.event == Event::Ignored(write));
-    if let Some(event) = ignored.find(|event| event.node == lacking) {
-        steps.add_event(event, "ignores the write, because it is older than its own join");
+    if let Some(event) = ignored.find(|event| event.node == receiver) {
+        steps.add_event(event, "ignores the write because it predates the node's join");
         return;
     }
+
     let holders = recording.arrivals(write).into_iter().map(|event| (event.node, event.at));
     let mut messages = 0;
     let mut arrived = 0;
-    for (node, since) in holders.chain([(write.writer, made)]) {
-        for message in recording.packets_between(node, lacking, since) {
+    for (node, since) in holders.chain([(write.writer, issued_at)]) {
+        for message in recording.packets_between(node, receiver, since) {
             messages += 1;
             if message.arrives.is_some() {
                 arrived += 1;
             }
         }
     }
+
     let text = match (messages, arrived) {
-        (0, _) => format!("no node that has the write sends anything to {lacking}"),
-        (_, 0) => format!("all {messages} messages of nodes that have the write to {lacking} are lost"),
-        _ => format!("{lacking} gets {arrived} messages of nodes that have the write, but not the write"),
+        (0, _) => format!("no node that has the write sends anything to {receiver}"),
+        (_, 0) => format!("all {messages} messages to {receiver} from nodes that have the write are lost"),
+        _ => format!(
+            "{receiver} receives {arrived} messages from nodes that have the write, but none delivers it"
+        ),
     };
-    steps.add(recording.end, lacking, text);
+    steps.add(recording.end, receiver, text);
 }
 
-/// Whether other writes of the same writer took the same way, as in a tree.
+/// Whether the writer's other writes took the same paths, as they do in a broadcast tree.
 fn has_fixed_paths(recording: &RecordedRun, write: Dot, arrivals: &[&TimedEvent]) -> bool {
     let hop = |event: &TimedEvent| Some((event.node, event.delivery?.from));
     let hops: BTreeSet<_> = arrivals.iter().filter_map(|event| hop(event)).collect();
     let others = recording.events.iter().filter(|event| {
-        matches!(event.event, Event::Applied(dot) | Event::Received(dot) if dot.writer == write.writer && dot != write)
+        matches!(
+            event.event,
+            Event::Applied(dot) | Event::Received(dot) if dot.writer == write.writer && dot != write
+        )
     });
+
     let mut same = 0;
     let mut all = 0;
     for hop in others.filter_map(hop) {
@@ -165,7 +184,8 @@ fn has_fixed_paths(recording: &RecordedRun, write: Dot, arrivals: &[&TimedEvent]
     all > 0 && 10 * same >= FIXED_PATH_TENTHS * all
 }
 
-/// Names the first node that forwarded the write to fewer nodes than other nodes at the same depth of the tree.
+/// Names the first node that forwarded the write to fewer nodes than other nodes at the same depth of the
+/// tree.
 fn narrate_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], number: u64) {
     let mut level = vec![writer];
     while !level.is_empty() {
@@ -177,27 +197,30 @@ fn narrate_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent],
         };
         let branches: Vec<(NodeId, Vec<NodeId>)> =
             level.iter().map(|&node| (node, children_of(node))).collect();
+
         let children_max = branches.iter().map(|(_, children)| children.len()).max().unwrap_or_default();
         let fewer = branches.iter().find(|(_, children)| children.len() < children_max);
         if let Some((node, children)) = fewer {
             let Some(arrival) = arrivals.iter().find(|event| event.node == *node) else { return };
             let text = format!(
-                "{node} passes write {number} on to {} of the nodes that lack it. \
-                 Others with as many hops pass it on to {children_max}",
+                "{node} forwards write {number} to {} of the nodes that are missing it, while others at \
+                 the same depth reach {children_max}",
                 children.len()
             );
             steps.add(arrival.at, *node, text);
             return;
         }
+
         level = branches.into_iter().flat_map(|(_, children)| children).collect();
     }
 }
 
-/// The way of a write to the last node.
+/// Traces a write's path back from its last receiver.
 pub(crate) fn slowest(steps: &mut Steps, recording: &RecordedRun, number: u64) {
-    let Some((made, write)) = recording.find_write(number) else { return };
+    let Some((issued_at, write)) = recording.find_write(number) else { return };
     let arrivals = recording.arrivals(write);
-    steps.add(made, write.writer, format!("{} makes write {number}", write.writer));
+    steps.add(issued_at, write.writer, format!("{} issues write {number}", write.writer));
+
     let mut next = arrivals.last();
     let mut nodes = BTreeSet::from([write.writer]);
     while let Some(arrival) = next.filter(|arrival| nodes.insert(arrival.node)) {
@@ -207,20 +230,22 @@ pub(crate) fn slowest(steps: &mut Steps, recording: &RecordedRun, number: u64) {
     }
 }
 
-/// Tells how a write came to a node, and how long it waited on its way.
+/// Adds a write's arrival at a node, including any significant delay in transit.
 fn narrate_arrival(steps: &mut Steps, arrival: &TimedEvent, number: u64) {
     let node = arrival.node;
     let Some(delivery) = arrival.delivery else {
         steps.add(arrival.at, node, format!("{node} has write {number}"));
         return;
     };
+
     let from = delivery.from;
     let TransitTimes { queueing_us, retransmission_us, .. } = delivery.times;
-    let waits = [(retransmission_us, "lost packets"), (queueing_us, "a full link")];
+    let waits = [(retransmission_us, "retransmissions"), (queueing_us, "queueing")];
     let longest = waits.into_iter().max().filter(|(us, _)| *us >= WAIT_US_MIN);
-    let wait = longest.map_or(String::new(), |(us, what)| {
-        format!(". It has waited {} for {what}", units::duration_us(us.into()))
-    });
-    let message = Transfer { from, to: node, sent: departure_time(arrival), arrives: Some(arrival.at) };
+    let wait = longest
+        .map_or(String::new(), |(us, what)| format!(", delayed {} by {what}", units::duration_us(us.into())));
+
+    let message =
+        CapturedMessage { from, to: node, sent: departure_time(arrival), arrives: Some(arrival.at) };
     steps.add_message(arrival.at, &message, format!("{node} receives write {number} from {from}{wait}"));
 }

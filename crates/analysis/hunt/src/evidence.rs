@@ -1,111 +1,118 @@
-//! Decides whether an attempt breaks an invariant more often than chance explains.
+//! Tests whether a case violates an invariant significantly more often than its baseline.
 
 use rumormill_metrics::statistics::fisher;
 
 use crate::{
     case::TestCase,
-    runner::{Halt, Seeds, TrialRunner},
+    runner::{RunPurpose, StopReason, TrialRunner},
 };
 
-/// The number of seeds behind each statement.
+/// The standard sample size, also used for reported rates.
 pub(crate) const SEEDS: u64 = 20;
 
-/// The number of seeds that are enough for an attempt that nearly always breaks an invariant.
+/// A sample size that suffices for a case that nearly always fails.
 pub(crate) const FEW_SEEDS: u64 = 5;
 
-/// The number of seeds for an attempt that rarely breaks an invariant.
+/// The sample size for a case that rarely fails.
 pub(crate) const MANY_SEEDS: u64 = 100;
 
-/// An attempt is the cause of a broken invariant if the p-value is below this level.
+/// A case is accepted as the cause of a violation if the p-value is below this level.
 pub(crate) const SIGNIFICANCE_LEVEL: f64 = 0.05;
 
-/// Above this p-value, more runs are unlikely to prove that the attempt is the cause. Two hits in 20 runs stay below
-/// it, because a fault that breaks a quarter of all runs often has no more hits.
+/// Above this p-value, more runs are unlikely to reach significance. Two violations in 20 runs stay below it,
+/// because a fault with a true rate of 25% often shows no more than that.
 const FUTILITY_P_VALUE: f64 = 0.5;
 
-/// An attempt that breaks a smaller share of its runs is hard to repeat and to explain.
+/// A case that fails in a smaller fraction of runs is hard to reproduce and explain.
 const RARE_FRACTION: f64 = 1.0 / 8.0;
 
 /// How many runs a test may take.
 #[derive(Clone, Copy)]
-pub(crate) enum Effort {
-    /// Most attempts that break nothing end after a few runs.
-    Usual,
-    /// The test does not end after a few runs, because a rate of a quarter often has no hit in them.
-    Patient,
-    /// The test has [`MANY_SEEDS`] runs.
+pub(crate) enum SamplingEffort {
+    /// Gives up if the first [`FEW_SEEDS`] runs show no violation.
+    Quick,
+    /// Starts with [`SEEDS`] runs, because a smaller sample often misses a 25% violation rate.
+    Standard,
+    /// Always uses [`MANY_SEEDS`] runs.
     Thorough,
 }
 
-/// How often runs broke an invariant.
+/// How many runs violated an invariant.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ViolationRate {
-    /// The number of runs that broke it.
-    pub(crate) hits: u64,
-    /// The number of all runs.
+    pub(crate) violations: u64,
     pub(crate) runs: u64,
 }
 
 impl ViolationRate {
     pub(crate) const fn add(&mut self, other: Self) {
-        self.hits += other.hits;
+        self.violations += other.violations;
         self.runs += other.runs;
     }
 
-    /// The probability that chance explains the difference between two rates (Fisher's exact test).
+    /// The p-value for the difference between two rates (Fisher's exact test).
     pub(crate) fn fisher(self, other: Self) -> f64 {
-        fisher((self.hits, self.runs), (other.hits, other.runs))
+        fisher((self.violations, self.runs), (other.violations, other.runs))
     }
 }
 
-/// Counts runs. Each item says whether its run broke the invariant.
+/// Tallies runs, where `true` marks a violation.
 impl FromIterator<bool> for ViolationRate {
     fn from_iter<I: IntoIterator<Item = bool>>(runs: I) -> Self {
         let mut rate = Self::default();
         for is_violated in runs {
-            rate.add(Self { hits: u64::from(is_violated), runs: 1 });
+            rate.add(Self { violations: u64::from(is_violated), runs: 1 });
         }
         rate
     }
 }
 
 impl TrialRunner<'_> {
-    /// Whether an attempt breaks an invariant in significantly more runs than its baseline does, and again with new seeds.
-    pub(crate) fn proves(&mut self, case: &TestCase, invariant: usize, effort: Effort) -> Result<bool, Halt> {
-        let counts: &[u64] = match effort {
-            Effort::Usual => &[FEW_SEEDS, SEEDS, 3 * SEEDS],
-            Effort::Patient => &[SEEDS, 3 * SEEDS],
-            Effort::Thorough => &[MANY_SEEDS],
-        };
-        Ok(self.confirms(case, invariant, Seeds::Search, counts)?
-            && self.confirms(case, invariant, Seeds::Check, counts)?)
-    }
-
-    /// Tests an attempt with one of these numbers of runs after the other, until it is clear whether it breaks an invariant.
-    pub(crate) fn confirms(
+    /// Whether a case violates an invariant significantly more often than its baseline, both with the search
+    /// seeds and with fresh ones.
+    pub(crate) fn is_proven_cause(
         &mut self,
         case: &TestCase,
         invariant: usize,
-        seeds: Seeds,
+        effort: SamplingEffort,
+    ) -> Result<bool, StopReason> {
+        let counts: &[u64] = match effort {
+            SamplingEffort::Quick => &[FEW_SEEDS, SEEDS, 3 * SEEDS],
+            SamplingEffort::Standard => &[SEEDS, 3 * SEEDS],
+            SamplingEffort::Thorough => &[MANY_SEEDS],
+        };
+        Ok(self.fails_more_than_baseline(case, invariant, RunPurpose::Search, counts)?
+            && self.fails_more_than_baseline(case, invariant, RunPurpose::Check, counts)?)
+    }
+
+    /// Runs a sequential test with the sample sizes in `counts`, stopping as soon as the outcome is clear.
+    pub(crate) fn fails_more_than_baseline(
+        &mut self,
+        case: &TestCase,
+        invariant: usize,
+        purpose: RunPurpose,
         counts: &[u64],
-    ) -> Result<bool, Halt> {
+    ) -> Result<bool, StopReason> {
         for &count in counts {
-            self.test(std::slice::from_ref(case), seeds, count)?;
-            let rate = self.hits(case, invariant, seeds);
-            // Other seeds have chosen the attempt, so a few runs without a hit do not refute it.
-            let is_chosen = seeds == Seeds::Check && count < SEEDS;
-            if rate.hits == 0 && !is_chosen {
+            self.test(std::slice::from_ref(case), purpose, count)?;
+            let rate = self.violation_rate(case, invariant, purpose);
+
+            // The case has already failed with other seeds, so a few clean runs don't refute it.
+            let is_preselected = purpose == RunPurpose::Check && count < SEEDS;
+            if rate.violations == 0 && !is_preselected {
                 return Ok(false);
             }
+
             let baseline = match case.baseline() {
                 Some(baseline) => {
-                    self.test(std::slice::from_ref(&baseline), seeds, count)?;
-                    self.hits(&baseline, invariant, seeds)
+                    self.test(std::slice::from_ref(&baseline), purpose, count)?;
+                    self.violation_rate(&baseline, invariant, purpose)
                 }
-                // A cluster without faults should never break.
-                None => ViolationRate { hits: 0, runs: rate.runs },
+                // A fault-free cluster should have no violations.
+                None => ViolationRate { violations: 0, runs: rate.runs },
             };
-            let is_more = rate.hits * baseline.runs > baseline.hits * rate.runs;
+
+            let is_more = rate.violations * baseline.runs > baseline.violations * rate.runs;
             let p_value = if is_more { rate.fisher(baseline) } else { 1.0 };
             if p_value < SIGNIFICANCE_LEVEL {
                 return Ok(true);
@@ -117,23 +124,24 @@ impl TrialRunner<'_> {
         Ok(false)
     }
 
-    /// Whether a smaller attempt breaks an invariant often enough to replace a find. Below [`RARE_FRACTION`], it needs
-    /// at least half the rate of the find.
+    /// Whether a smaller case fails often enough to replace a finding. Below [`RARE_FRACTION`], it needs at
+    /// least half the finding's rate.
     pub(crate) fn can_replace(&self, smaller: &TestCase, finding: &TestCase, invariant: usize) -> bool {
         let fraction = |case| {
-            let mut rate = self.hits(case, invariant, Seeds::Search);
-            rate.add(self.hits(case, invariant, Seeds::Check));
-            rate.hits as f64 / rate.runs.max(1) as f64
+            let mut rate = self.violation_rate(case, invariant, RunPurpose::Search);
+            rate.add(self.violation_rate(case, invariant, RunPurpose::Check));
+            rate.violations as f64 / rate.runs.max(1) as f64
         };
         fraction(smaller) >= RARE_FRACTION.min(fraction(finding) / 2.0)
     }
 
-    /// Runs an attempt with seeds that decide nothing. If none of them breaks the invariant, it takes more.
-    pub(crate) fn measure_rate(&mut self, case: &TestCase, invariant: usize) -> Result<(), Halt> {
+    /// Measures an unbiased violation rate with seeds that played no part in the search, using a larger
+    /// sample if the first has no violation.
+    pub(crate) fn measure_rate(&mut self, case: &TestCase, invariant: usize) -> Result<(), StopReason> {
         let cases = std::slice::from_ref(case);
-        self.test(cases, Seeds::Rate, SEEDS)?;
-        if self.hits(case, invariant, Seeds::Rate).hits == 0 {
-            self.test(cases, Seeds::Rate, MANY_SEEDS)?;
+        self.test(cases, RunPurpose::Rate, SEEDS)?;
+        if self.violation_rate(case, invariant, RunPurpose::Rate).violations == 0 {
+            self.test(cases, RunPurpose::Rate, MANY_SEEDS)?;
         }
         Ok(())
     }

@@ -1,10 +1,12 @@
-//! A find in words and as files.
+//! Findings, their descriptions, and the files that reproduce them.
+//!
+//! A finding is a set of injected faults that was shown to violate an invariant.
 
 use std::time::Duration;
 
 use rumormill_harness::Error;
 use rumormill_metrics::{Anomaly, VariantResult};
-use rumormill_protocol::{DriverFailureKind, units};
+use rumormill_protocol::{RuntimeFailureKind, units};
 use rumormill_scenario::Scenario;
 use serde::{Deserialize, Serialize};
 
@@ -13,51 +15,52 @@ use crate::{
     case::TestCase,
     describe,
     evidence::{SEEDS, ViolationRate},
-    runner::{RunId, Seeds, TestedRun, TrialRunner},
+    runner::{RunId, RunPurpose, TestedRun, TrialRunner},
 };
 
-/// A sentence also names the longest false positive if it exceeds the median by this factor.
+/// The longest false positive is mentioned if it exceeds the median by this factor.
 const OUTLIER_FACTOR: u64 = 4;
 
-/// Faults that break an invariant.
+/// A set of faults that violates an invariant.
 #[derive(Clone, Debug)]
 pub struct Finding {
-    /// The invariant.
+    /// The violated invariant.
     pub invariant: Invariant,
     /// The fault and its consequence, as a sentence.
     pub description: String,
-    /// The number of runs with other durations of the fault that broke the invariant. Empty if there are several faults.
+    /// The violation rate for each fault duration that was measured. Only a single fault has its duration
+    /// varied.
     pub durations: Vec<DurationRate>,
-    /// Other faults that break the same invariant, such as `one node stands still for 8 s`.
+    /// Other faults that violate the same invariant, such as `one node is offline for 8 s`.
     pub others: Vec<String>,
-    /// A run that breaks the invariant.
+    /// A scenario and seed that reproduce the violation.
     pub scenario: Scenario,
-    /// The scenario as a short file.
+    /// The same scenario as minimal TOML.
     pub file: String,
-    /// If the library crashes or hangs, the error of this run, which has no result.
+    /// The error message if the library crashed or hung, in which case the run has no result.
     pub failure: Option<String>,
-    written: RequiredWrites,
+    required_writes: RequiredWrites,
 }
 
-/// How often a fault with this duration broke an invariant.
+/// How often a fault of a given duration violated an invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DurationRate {
     /// The duration of the fault.
     pub duration: Duration,
-    /// The number of runs that broke the invariant.
-    pub hits: u64,
-    /// The number of all runs.
+    /// The number of runs with a violation.
+    pub violations: u64,
+    /// The total number of runs.
     pub runs: u64,
 }
 
-/// The broken invariant in the kept run of a find. The record lies beside the result, and tells `explain` its subject.
+/// The record saved next to a finding's result, from which `explain` picks its subject.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedFinding {
     /// The name of the invariant.
     pub invariant: String,
     /// The fault and its consequence, as a sentence.
     pub description: String,
-    /// The anomaly of the result that shows it. `None` if no single event breaks the invariant.
+    /// The anomaly that demonstrates the violation. `None` if no single event does.
     pub anomaly: Option<Anomaly>,
 }
 
@@ -65,31 +68,30 @@ impl SavedFinding {
     /// The name of the file.
     pub const NAME: &str = "finding.json";
 
-    /// The record for a run that has these writes.
     pub(crate) fn new(
         invariant: &Invariant,
         description: &str,
         run: &VariantResult,
-        written: RequiredWrites,
+        required_writes: RequiredWrites,
     ) -> Self {
-        let anomaly = invariant.anomaly(run, written).cloned();
+        let anomaly = invariant.anomaly(run, required_writes).cloned();
         Self { invariant: invariant.name(), description: description.to_owned(), anomaly }
     }
 
-    /// The text of the file.
+    /// Serializes the record as pretty-printed JSON.
     pub fn json(&self) -> String {
         format!("{:#}\n", serde_json::json!(self))
     }
 }
 
 impl Finding {
-    /// The record of the find, for the result of its scenario.
+    /// Builds the record to save, given the result of running [`scenario`](Self::scenario).
     pub fn to_saved(&self, run: &VariantResult) -> SavedFinding {
-        SavedFinding::new(&self.invariant, &self.description, run, self.written)
+        SavedFinding::new(&self.invariant, &self.description, run, self.required_writes)
     }
 }
 
-/// An attempt with a run that broke an invariant.
+/// A test case with at least one run that violated an invariant.
 #[derive(Clone)]
 pub(crate) struct Counterexample {
     pub(crate) invariant: usize,
@@ -97,72 +99,77 @@ pub(crate) struct Counterexample {
 }
 
 impl Counterexample {
-    /// The attempt and its consequence. The rate follows if enough seeds have measured it.
+    /// Describes the case and its consequence, including the violation rate once it has been measured.
     pub(crate) fn description(&self, runner: &TrialRunner<'_>) -> Result<String, Error> {
         let statement = self.statement(runner)?;
-        Ok(match runner.hits(&self.case, self.invariant, Seeds::Rate) {
+        Ok(match runner.violation_rate(&self.case, self.invariant, RunPurpose::Rate) {
             ViolationRate { runs: ..SEEDS, .. } => format!("{statement}."),
-            ViolationRate { hits: 0, runs } => {
-                format!("{statement}. This is rare: none of {runs} new seeds repeats it.")
+            ViolationRate { violations: 0, runs } => {
+                format!("{statement}. This is rare: none of {runs} new seeds reproduced it.")
             }
-            ViolationRate { hits, runs } => format!("{statement}: {hits} of {runs} seeds."),
+            ViolationRate { violations, runs } => format!("{statement} ({violations} of {runs} seeds)."),
         })
     }
 
-    /// The attempt and its consequence, without a full stop.
+    /// Describes the case and its consequence, without a final period.
     fn statement(&self, runner: &TrialRunner<'_>) -> Result<String, Error> {
         let invariant = &runner.invariants[self.invariant];
         let mut case = self.case.clone();
         let mut consequence = invariant.describe_violation(&case);
+
         if let Some(failure) = self.failing_runs(runner).next().and_then(|(_, run)| run.failure.as_ref()) {
             consequence = match &failure.kind {
-                DriverFailureKind::Crash(Some(status)) => format!("the library crashes ({status})"),
-                DriverFailureKind::Hang => "the library hangs".to_owned(),
-                _ => "the process of the library ends".to_owned(),
+                RuntimeFailureKind::Crash(Some(status)) => format!("the library crashes ({status})"),
+                RuntimeFailureKind::Hang => "the library hangs".to_owned(),
+                _ => "the library process exits".to_owned(),
             };
-            // Events after the failure are no part of its cause.
-            let warm_up = case.scenario(runner.base, &runner.traits)?.phases.warm_up;
+            // Checks scheduled after the failure can't have caused it.
+            let warm_up = case.scenario(runner.base, &runner.capabilities)?.phases.warm_up;
             let at = Duration::from_nanos(failure.at.nanos()).saturating_sub(warm_up);
-            case.checks = case.checks_until(at, &runner.traits);
+            case.checks = case.checks_until(at, &runner.capabilities);
         }
+
         if matches!(invariant, Invariant::NoFalsePositives) {
             let times_us = self.failing_runs(runner).map(|(_, run)| run.false_positive_us).collect();
             consequence += &describe_durations(times_us);
         }
-        Ok(describe::sentence(&case, invariant, &consequence, &runner.special))
+
+        Ok(describe::sentence(&case, invariant, &consequence, &runner.special_nodes))
     }
 
-    /// The runs that broke the invariant. Those of the rate come first.
+    /// The runs that violated the invariant, starting with those of [`RunPurpose::Rate`].
     fn failing_runs<'a>(
         &'a self,
         runner: &'a TrialRunner<'_>,
     ) -> impl Iterator<Item = (RunId, &'a TestedRun)> {
-        let runs = Seeds::ALL.into_iter().flat_map(|seeds| runner.runs(&self.case, seeds));
+        let runs = RunPurpose::ALL.into_iter().flat_map(|purpose| runner.runs(&self.case, purpose));
         runs.filter(|(_, run)| run.violated[self.invariant])
     }
 
-    /// The proven find, with other faults that break the same invariant.
+    /// Builds a proven finding. `others` are further cases that violate the same invariant.
     pub(crate) fn to_finding(&self, runner: &TrialRunner<'_>, others: &[TestCase]) -> Result<Finding, Error> {
         let mut finding = self.describe(runner, self.description(runner)?)?;
         for case in self.case.durations() {
-            let first = runner.runs(&case, Seeds::Rate).take(SEEDS as usize);
-            let ViolationRate { hits, runs } = first.map(|(_, run)| run.violated[self.invariant]).collect();
+            let first = runner.runs(&case, RunPurpose::Rate).take(SEEDS as usize);
+            let ViolationRate { violations, runs } =
+                first.map(|(_, run)| run.violated[self.invariant]).collect();
             if runs == SEEDS
                 && let Some(duration) = case.faults.first().and_then(|fault| fault.duration)
             {
-                finding.durations.push(DurationRate { duration, hits, runs });
+                finding.durations.push(DurationRate { duration, violations, runs });
             }
         }
+
         for other in others {
-            finding.others.push(describe::condition(other, &finding.invariant, &runner.special));
+            finding.others.push(describe::condition(other, &finding.invariant, &runner.special_nodes));
         }
         Ok(finding)
     }
 
-    /// A broken run whose cause is not proven.
+    /// Describes a failing run whose cause is unproven.
     pub(crate) fn to_failing_run(&self, runner: &TrialRunner<'_>) -> Result<Finding, Error> {
         let consequence = runner.invariants[self.invariant].describe_violation(&self.case);
-        let faults = describe::describe_faults(&self.case, &runner.special);
+        let faults = describe::describe_faults(&self.case, &runner.special_nodes);
         self.describe(
             runner,
             format!("In this run, {consequence}. Its faults are not proven to be the cause: {faults}."),
@@ -170,12 +177,13 @@ impl Counterexample {
     }
 
     fn describe(&self, runner: &TrialRunner<'_>, description: String) -> Result<Finding, Error> {
-        let (id, run) = self.failing_runs(runner).next().expect("a counterexample has a broken run");
-        let mut builder = self.case.builder(runner.base, &runner.traits)?;
+        let (id, run) = self.failing_runs(runner).next().expect("a counterexample has a failing run");
+        let mut builder = self.case.builder(runner.base, &runner.capabilities)?;
         let first = builder.clone().finish()?;
         builder.set(&format!("seed={}", first.seed_of_repetition(id.repetition())))?;
         // Without this key, `run` could choose a longer warm-up.
         builder.set(&format!("phases.warm_up={}", humantime::format_duration(first.phases.warm_up)))?;
+
         Ok(Finding {
             invariant: runner.invariants[self.invariant].clone(),
             durations: Vec::new(),
@@ -183,21 +191,21 @@ impl Counterexample {
             file: format!("# {description}\n{}", builder.to_toml()),
             scenario: builder.finish()?,
             failure: run.failure.as_ref().map(|failure| failure.message.clone()),
-            written: self.case.written(&runner.traits),
+            required_writes: self.case.required_writes(&runner.capabilities),
             description,
         })
     }
 }
 
-/// How long the false positives of several runs last. Each time ends when the last node in reach corrects its mistake.
-/// This can be the node with the fault, long after the healthy ones.
+/// Summarizes how long false positives lasted across runs. Each one lasts until the last reachable node
+/// corrects its view, and the faulty node may do so long after the healthy ones.
 fn describe_durations(mut times_us: Vec<u64>) -> String {
     times_us.sort_unstable();
     let Some(&longest_us) = times_us.last() else { return String::new() };
     let median_us = times_us[times_us.len() / 2];
     let mut text = format!(" for about {}", units::duration_us(median_us));
     if longest_us > OUTLIER_FACTOR * median_us {
-        text += &format!(" (in the worst run, some node believes it for {})", units::duration_us(longest_us));
+        text += &format!(" (up to {} in the worst run)", units::duration_us(longest_us));
     }
     text
 }

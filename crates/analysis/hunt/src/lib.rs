@@ -1,12 +1,15 @@
-//! Finds the smallest fault that breaks an invariant of a simulated cluster.
+//! Fault injection search: finds the smallest fault that violates an invariant in a simulated cluster.
 //!
-//! A [`Hunt`] follows a finite plan. It first tests the cluster without a fault. Then it tests short faults of one
-//! node, longer ones, faults of several nodes, and random combinations. Some invariants only break with a later write
-//! or crash. These are parts of an `TestCase`, and the search leaves out what an invariant does not need. One run
-//! proves nothing, so each attempt runs with many seeds, and must break an invariant in significantly more runs than
-//! without the faults.
+//! A [`Hunt`] follows a finite plan. It starts with a fault-free cluster, then moves on to short and long
+//! single-node faults, multi-node faults, and random combinations. Some violations only show up with a later
+//! write or crash, so test cases include these too. As in property-based testing, a failing case is then
+//! shrunk to what the violation really needs.
 //!
-//! The scenario and its seed decide each step. The clock can only end the search early, and its [`Outcome`] is then never clean.
+//! One run proves nothing, so each case runs with many seeds and must fail significantly more often than it
+//! does without its faults.
+//!
+//! The search is deterministic for a given scenario and seed. The time budget can only cut it short, in which
+//! case its [`Outcome`] is never `Clean`.
 
 mod case;
 mod describe;
@@ -21,9 +24,9 @@ mod search;
 mod shrink;
 
 pub use case::RequiredWrites;
-pub use fault_space::kinds;
+pub use fault_space::fault_kinds;
 pub use finding::{DurationRate, Finding, SavedFinding};
 pub use invariant::Invariant;
-pub use plan::Unfinished;
-pub use report::{HuntReport, Outcome, Tested};
+pub use plan::RemainingWork;
+pub use report::{Coverage, HuntReport, Outcome};
 pub use search::{Hunt, SearchEvent};

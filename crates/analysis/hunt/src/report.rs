@@ -1,10 +1,14 @@
+//! The result of a search and its text rendering.
+//!
+//! A finding is a set of injected faults that was shown to violate an invariant.
+
 use std::{collections::BTreeSet, fmt, time::Duration};
 
 use rumormill_harness::Error;
 use rumormill_protocol::{text::list, text::paragraph, units};
 
 use crate::{
-    Finding, Invariant, Unfinished,
+    Finding, Invariant, RemainingWork,
     case::TestCase,
     describe,
     evidence::SEEDS,
@@ -15,34 +19,34 @@ use crate::{
 /// The result of a search.
 #[derive(Clone, Debug)]
 pub struct HuntReport {
-    /// For each broken invariant, the smallest faults that break it. The most important invariant comes first.
+    /// The smallest finding for each violated invariant, most important first.
     pub findings: Vec<Finding>,
-    /// The invariants that no run broke.
-    pub held: Vec<Invariant>,
-    /// The invariants that runs broke without a proven cause, with the number of these runs.
+    /// The invariants that held in every run.
+    pub held_invariants: Vec<Invariant>,
+    /// The invariants that were violated without a proven cause, each with its number of failing runs.
     pub rarely_violated: Vec<(Invariant, u64)>,
-    /// If there is no find: a run that broke the most important of these invariants.
+    /// If there are no findings, an example run for the most important of `rarely_violated`.
     pub failing_run: Option<Finding>,
-    /// The extent of the search.
-    pub tested: Tested,
-    /// The work that is left. `None` if the search has come to its end.
-    pub unfinished: Option<Unfinished>,
+    /// What the search covered.
+    pub tested: Coverage,
+    /// The remaining work, or `None` if the search completed.
+    pub unfinished: Option<RemainingWork>,
 }
 
-/// The answer of a search.
+/// The overall outcome of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// A fault is proven to break an invariant.
+    /// A fault was proven to violate an invariant.
     Found,
-    /// The search has finished its plan, and no run broke an invariant.
+    /// The search completed without any violation.
     Clean,
-    /// The search ended early, or runs broke an invariant without a proven cause.
+    /// The search stopped early, had no faults to try, or saw violations without a proven cause.
     Undecided,
 }
 
-/// The extent of a search.
+/// What a search covered.
 #[derive(Clone, Debug, Default)]
-pub struct Tested {
+pub struct Coverage {
     /// The number of runs.
     pub runs: usize,
     /// The number of different faults and combinations of faults.
@@ -51,14 +55,14 @@ pub struct Tested {
     pub kinds: BTreeSet<&'static str>,
     /// The longest fault.
     pub longest: Duration,
-    /// The largest number of faults in a run.
-    pub together: usize,
-    /// The largest number of nodes that the faults of a run hit.
-    pub hit: usize,
+    /// The maximum number of faults in one run.
+    pub faults_per_run: usize,
+    /// The maximum number of nodes targeted in one run.
+    pub affected_nodes: usize,
 }
 
 impl HuntReport {
-    /// The answer.
+    /// Returns the overall outcome.
     pub fn outcome(&self) -> Outcome {
         if !self.findings.is_empty() {
             Outcome::Found
@@ -69,59 +73,65 @@ impl HuntReport {
         }
     }
 
-    /// Describes the finds, the worst first. `others` break the same invariant as the first one. `nodes` is the size
-    /// of the cluster, if the user chose it.
+    /// Builds the report from `found`, which is ordered worst first. `others` violate the same invariant as
+    /// the first finding, and `nodes` is the cluster size if the user chose one.
     pub(crate) fn new(
         runner: &TrialRunner<'_>,
         found: &[Counterexample],
         others: &[TestCase],
         nodes: Option<usize>,
-        unfinished: Option<Unfinished>,
+        unfinished: Option<RemainingWork>,
     ) -> Result<Self, Error> {
         let mut report = Self {
             findings: Vec::new(),
-            held: Vec::new(),
+            held_invariants: Vec::new(),
             rarely_violated: Vec::new(),
             failing_run: None,
-            tested: Tested::default(),
+            tested: Coverage::default(),
             unfinished,
         };
+
         for counterexample in found {
             let others = if report.findings.is_empty() { others } else { &[] };
             report.findings.push(counterexample.to_finding(runner, others)?);
         }
+
         let has_size = |tested: &&TestedCase| nodes.is_none_or(|nodes| tested.case.nodes == nodes);
         let relevant: Vec<_> = runner.tested.iter().filter(has_size).collect();
-        let mut different = Vec::new();
+        let mut distinct = Vec::new();
         for tested in relevant.iter().filter(|tested| !tested.runs.is_empty()) {
-            // List each set of faults once. The search repeats attempts with fewer checks.
-            if tested.case.faults.is_empty() || different.contains(&&tested.case.faults) {
+            // Count each set of faults once, although the search reruns it with fewer checks.
+            if tested.case.faults.is_empty() || distinct.contains(&&tested.case.faults) {
                 continue;
             }
-            different.push(&tested.case.faults);
-            report.tested.together = report.tested.together.max(tested.case.faults.len());
-            // Several faults can hit the same node.
-            report.tested.hit = report.tested.hit.max(tested.case.hit().min(tested.case.nodes));
+
+            distinct.push(&tested.case.faults);
+            report.tested.faults_per_run = report.tested.faults_per_run.max(tested.case.faults.len());
+            // Several faults can target the same node.
+            report.tested.affected_nodes =
+                report.tested.affected_nodes.max(tested.case.affected_nodes().min(tested.case.nodes));
             for fault in &tested.case.faults {
                 report.tested.kinds.insert(fault.kind.name());
                 report.tested.longest = report.tested.longest.max(fault.ends_after().unwrap_or_default());
             }
         }
-        report.tested.faults = different.len();
+        report.tested.faults = distinct.len();
         report.tested.runs = relevant.iter().map(|tested| tested.runs.len()).sum();
+
         for (number, invariant) in runner.invariants.iter().enumerate() {
-            let hits =
+            let violations =
                 |tested: &TestedCase| tested.runs.values().filter(|run| run.violated[number]).count() as u64;
-            let Some(first) = relevant.iter().find(|tested| hits(tested) > 0) else {
+            let Some(first) = relevant.iter().find(|tested| violations(tested) > 0) else {
                 if report.tested.runs > 0 {
-                    report.held.push(invariant.clone());
+                    report.held_invariants.push(invariant.clone());
                 }
                 continue;
             };
+
             if found.iter().all(|found| found.invariant != number) {
                 report
                     .rarely_violated
-                    .push((invariant.clone(), relevant.iter().map(|tested| hits(tested)).sum()));
+                    .push((invariant.clone(), relevant.iter().map(|tested| violations(tested)).sum()));
             }
             if found.is_empty() && report.failing_run.is_none() {
                 let example = Counterexample { invariant: number, case: first.case.clone() };
@@ -134,56 +144,62 @@ impl HuntReport {
 
 impl fmt::Display for HuntReport {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut say = |first, text: &str| out.write_str(&paragraph(first, text));
+        let mut print = |first, text: &str| out.write_str(&paragraph(first, text));
         let Some((first, others)) = self.findings.split_first() else {
             let headline = match (self.outcome(), &self.unfinished) {
-                (Outcome::Clean, _) => "Nothing found, and the search has finished its plan.".to_owned(),
+                (Outcome::Clean, _) => "The search completed and found no violations.".to_owned(),
                 (_, Some(unfinished)) => format!("Undecided. {unfinished}"),
                 _ if self.tested.faults == 0 => {
-                    "Undecided. This cluster allows none of the faults.".to_owned()
+                    "Undecided. None of the faults can be applied to this cluster.".to_owned()
                 }
-                _ => "Undecided. The search has finished its plan, but it cannot explain some broken runs."
-                    .to_owned(),
+                _ => "Undecided. The search completed but could not explain some failing runs.".to_owned(),
             };
-            say("", &headline)?;
+            print("", &headline)?;
+
             if self.tested.runs == 0 {
                 return Ok(());
             }
-            say("", &self.invariants())?;
-            return say("", &self.tested.to_string());
+            print("", &self.invariants())?;
+            return print("", &self.tested.to_string());
         };
-        say("", &first.description)?;
+
+        print("", &first.description)?;
         if first.durations.len() > 1 {
-            let mut durations = "  lasts       ".to_owned();
-            let mut hits = format!("  of {SEEDS} seeds ");
+            let mut durations = "  duration    ".to_owned();
+            let mut violations = format!("  of {SEEDS} seeds ");
             for row in &first.durations {
                 durations += &format!("{:>6}", describe::time(row.duration));
-                hits += &format!("{:>6}", row.hits);
+                violations += &format!("{:>6}", row.violations);
             }
-            write!(out, "\n{durations}\n{hits}\n\n")?;
+            write!(out, "\n{durations}\n{violations}\n\n")?;
         }
-        let mut say = |first, text: &str| out.write_str(&paragraph(first, text));
+
+        let mut print = |first, text: &str| out.write_str(&paragraph(first, text));
         if !first.others.is_empty() {
-            say("", &format!("The same happens if {}.", first.others.join(", or if ")))?;
+            print("", &format!("The same happens if {}.", first.others.join(", or if ")))?;
         }
         for finding in others {
-            say("Also: ", &finding.description)?;
+            print("Also: ", &finding.description)?;
         }
-        say("", &self.invariants())?;
-        say("", &self.tested.to_string())?;
+
+        print("", &self.invariants())?;
+        print("", &self.tested.to_string())?;
         match &self.unfinished {
-            Some(unfinished) => say("", &format!("A worse or smaller fault can exist. {unfinished}")),
+            Some(unfinished) => print("", &format!("A worse or smaller fault may exist. {unfinished}")),
             None => Ok(()),
         }
     }
 }
 
 impl HuntReport {
-    /// The invariants that held, and those that may be broken.
+    /// Describes the invariants that held and those with unexplained violations.
     fn invariants(&self) -> String {
-        let held: Vec<_> = self.held.iter().map(ToString::to_string).collect();
-        let mut text =
-            if held.is_empty() { String::new() } else { format!("In all runs, {}. ", list(&held)) };
+        let held_invariants: Vec<_> = self.held_invariants.iter().map(ToString::to_string).collect();
+        let mut text = if held_invariants.is_empty() {
+            String::new()
+        } else {
+            format!("In all runs, {}. ", list(&held_invariants))
+        };
         for (invariant, runs) in &self.rarely_violated {
             let violated = invariant.describe_violation(&TestCase::new(0, Vec::new()));
             let runs = format!("{} of {} runs", units::count(*runs), units::count(self.tested.runs as u64));
@@ -193,22 +209,27 @@ impl HuntReport {
     }
 }
 
-impl fmt::Display for Tested {
+impl fmt::Display for Coverage {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.faults == 0 {
-            return write!(out, "Tested: {} runs without a fault.", units::count(self.runs as u64));
+            return write!(out, "Tested: {} fault-free runs.", units::count(self.runs as u64));
         }
+
         let kinds: Vec<_> = self.kinds.iter().map(|&kind| kind.to_owned()).collect();
         write!(
             out,
-            "Tested: {} runs with {} different faults of the kinds {}. \
-             They last up to {}, and a run has at most {} of them, which hit {}.",
+            "Tested: {} runs with {} distinct faults ({}) lasting up to {}. Each run had at most {} of \
+             them, affecting up to {}.",
             units::count(self.runs as u64),
             units::count(self.faults as u64),
             list(&kinds),
             describe::time(self.longest),
-            self.together,
-            if self.hit == 1 { "1 node".to_owned() } else { format!("{} nodes", self.hit) }
+            self.faults_per_run,
+            if self.affected_nodes == 1 {
+                "1 node".to_owned()
+            } else {
+                format!("{} nodes", self.affected_nodes)
+            }
         )
     }
 }

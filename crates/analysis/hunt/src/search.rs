@@ -1,4 +1,6 @@
-//! Follows the plan, and makes each find as small as possible.
+//! Executes the search plan and shrinks each finding.
+//!
+//! A finding is a set of injected faults that was shown to violate an invariant.
 
 use std::{
     collections::BTreeMap,
@@ -8,65 +10,65 @@ use std::{
 
 use rumormill_harness::{Error, Interrupted, Registry};
 use rumormill_metrics::VariantResult;
-use rumormill_protocol::{DriverFailureKind, NodeKind};
+use rumormill_protocol::{NodeKind, RuntimeFailureKind};
 use rumormill_scenario::{FaultKind, Scenario, ScenarioBuilder};
 use rumormill_sim::simulate_each;
 use tracing::info;
 
 use crate::{
-    HuntReport, Invariant, Unfinished,
+    HuntReport, Invariant, RemainingWork,
     case::{TestCase, TestCaseSize},
-    evidence::{Effort, FEW_SEEDS, SEEDS, ViolationRate},
+    evidence::{FEW_SEEDS, SEEDS, SamplingEffort, ViolationRate},
     fault_space::FaultSpace,
     finding::Counterexample,
-    plan::{self, Stage, Step},
-    runner::{Halt, Seeds, TestedCase, TrialRunner, is_finding},
+    plan::{self, CaseBatch, Stage},
+    runner::{RunPurpose, StopReason, TestedCase, TrialRunner, is_finding},
     shrink::{simplifications, smaller_clusters},
 };
 
-/// The sizes of clusters if the user does not choose one. The second one follows if nothing breaks the first one.
+/// The default cluster sizes. The second is tried if the first yields no finding.
 const NODES: [usize; 2] = [3, 8];
 
-/// The runs of a larger cluster are slow.
+/// Clusters larger than this count as slow to simulate.
 const QUICK_NODES_MAX: usize = 100;
 
-/// The time of a write that can disappear.
+/// When to issue the write that [`Invariant::Values`] watches.
 const EARLY_WRITE_TIME: Duration = Duration::from_secs(1);
 
-/// If the plan ends without a find, this number of attempts get a thorough test for each invariant that broke.
-const SUSPECTS: usize = 2;
+/// The number of cases per violated invariant to retest thoroughly if the plan yields no finding.
+const RETEST_CANDIDATES: usize = 2;
 
-/// The number of runs that a find typically needs for its proof, its shrinking and its rates.
+/// The typical number of runs needed to prove, shrink and measure a finding.
 const RUNS_PER_FINDING: f64 = 300.0;
 
-/// The position of [`Invariant::Library`], if the nodes are a library.
+/// The index of [`Invariant::Library`] when testing an external library.
 const LIBRARY_INDEX: usize = 0;
 
-/// A search for faults that break a cluster.
+/// A search for faults that violate a cluster's invariants.
 pub struct Hunt<'a> {
-    /// The protocols.
+    /// The available protocols.
     pub registry: &'a Registry,
-    /// The conditions. If they have faults, the search tests these first.
+    /// The base scenario. Any faults in it are tested first.
     pub conditions: ScenarioBuilder,
-    /// The number of nodes. `None` lets the search choose the smallest cluster that breaks.
+    /// The cluster size, or `None` to look for the smallest cluster that fails.
     pub nodes: Option<usize>,
-    /// The kinds of faults to try, from [`kinds`](crate::kinds).
+    /// The kinds of faults to try, from [`fault_kinds`](crate::fault_kinds).
     pub kinds: Vec<FaultKind>,
-    /// The invariants to test, the most important one first. Those that do not apply to the protocol are left out.
+    /// The invariants to test, most important first. Those that don't apply to the protocol are skipped.
     pub invariants: Vec<Invariant>,
-    /// The longest duration of the search. It does not change the plan.
+    /// The wall-clock time limit. It doesn't affect the plan.
     pub budget: Duration,
-    /// Whether the search follows the whole plan after a find. Otherwise it only finishes the present stage.
+    /// Whether to continue with the whole plan after a finding, instead of stopping after the current stage.
     pub keep_going: bool,
-    /// Whether the user wants to end the search.
+    /// Polled to check whether the user has interrupted the search.
     pub interrupted: Interrupted,
 }
 
 /// The progress of a search.
 pub enum SearchEvent<'a> {
-    /// The share of the budget that has passed, and the time since the start.
+    /// The fraction of the budget used, and the elapsed time.
     Progress(f64, Duration),
-    /// A fault that breaks an invariant. It can still become smaller.
+    /// The description of a new finding, before shrinking.
     Found(&'a str),
 }
 
@@ -74,37 +76,39 @@ pub enum SearchEvent<'a> {
 struct FaultSearch<'a> {
     hunt: &'a Hunt<'a>,
     runner: TrialRunner<'a>,
-    /// By the position of the invariant, the smallest attempt that is proven to break it.
+    /// The smallest proven case for each violated invariant, keyed by the invariant's index.
     found: BTreeMap<usize, TestCase>,
-    /// Other single faults that break the same invariant as the worst find.
+    /// Other single faults that violate the same invariant as the worst finding.
     others: Vec<TestCase>,
-    begun: Instant,
+    started: Instant,
     on_event: &'a mut dyn FnMut(SearchEvent<'_>),
 }
 
-/// The first run, which has no fault.
+/// The outcome of the fault-free smoke test.
 struct FirstRun {
-    /// The sizes of clusters that can run.
+    /// The cluster sizes that the protocol supports.
     sizes: Vec<usize>,
-    /// `None` if the time was too short.
+    /// `None` if time ran out.
     outcome: Option<Result<VariantResult, Error>>,
 }
 
 impl Hunt<'_> {
-    /// Whether the runs with these conditions take long, because the nodes are a library or many.
+    /// Whether runs will be slow because they use an external library or a large cluster.
     pub fn is_slow(scenario: &Scenario, nodes: Option<usize>) -> bool {
         scenario.node.kind == NodeKind::Library || nodes > Some(QUICK_NODES_MAX)
     }
 
-    /// Searches, and calls `on_event` with the progress.
+    /// Runs the search, reporting progress to `on_event`.
     ///
     /// # Errors
     /// If the cluster cannot run without a fault, or if none of the invariants applies to it.
     pub fn run(&self, on_event: &mut dyn FnMut(SearchEvent<'_>)) -> Result<HuntReport, Error> {
         let scenario = self.conditions.clone().finish()?;
-        let begun = Instant::now();
-        let is_over = interrupt_at(begun + self.budget, &self.interrupted);
+        let started = Instant::now();
+        let is_over = interrupt_at(started + self.budget, &self.interrupted);
         let mut base = self.base(&scenario)?;
+
+        // The smoke test also reveals which invariants apply to the protocol.
         let FirstRun { sizes, outcome } = self.smoke_test(&base, &is_over)?;
         let mut invariants = self.invariants.clone();
         let mut failure = None;
@@ -112,7 +116,10 @@ impl Hunt<'_> {
             Some(Ok(run)) => {
                 invariants.retain(|invariant| invariant.applies(&run));
                 if invariants.is_empty() {
-                    let problem = format!("--invariants: none of these applies to {}", scenario.protocol);
+                    let problem = format!(
+                        "none of the `--invariants` apply to `{}`\nhint: omit the option to test all that do",
+                        scenario.protocol
+                    );
                     return Err(Error::BadInput(problem));
                 }
             }
@@ -123,6 +130,7 @@ impl Hunt<'_> {
             Some(Err(Error::Interrupted)) | None => {}
             Some(Err(error)) => return Err(error),
         }
+
         if scenario.node.kind == NodeKind::Library {
             invariants.insert(0, Invariant::Library);
         }
@@ -130,58 +138,64 @@ impl Hunt<'_> {
             // Add an early write, so that the nodes have data when the faults begin.
             base.add_write(EARLY_WRITE_TIME);
         }
-        let special = self.registry.special_nodes(&base.clone().finish()?);
+
+        let special_nodes = self.registry.special_nodes(&base.clone().finish()?);
         let fault_space = FaultSpace {
             kinds: self.kinds.clone(),
-            special: special.clone(),
+            special_nodes: special_nodes.clone(),
             is_slow: Self::is_slow(&scenario, self.nodes),
         };
         let stages = plan::stages(&fault_space, &scenario, &sizes, self.nodes.is_some());
-        info!(?sizes, invariants = invariants.len(), is_slow = fault_space.is_slow, "the search begins");
+        info!(?sizes, invariants = invariants.len(), is_slow = fault_space.is_slow, "starting search");
+
         let runner = TrialRunner {
             registry: self.registry,
             base: &base,
-            traits: scenario.node.traits,
-            special,
+            capabilities: scenario.node.capabilities,
+            special_nodes,
             invariants,
             is_over,
             tested: Vec::new(),
             hangs: BTreeMap::new(),
         };
         let mut search =
-            FaultSearch { hunt: self, runner, found: BTreeMap::new(), others: Vec::new(), begun, on_event };
+            FaultSearch { hunt: self, runner, found: BTreeMap::new(), others: Vec::new(), started, on_event };
+
         let fault_free = TestCase::new(sizes[0], Vec::new());
         let ended = match failure {
             Some(failure) => search.repeat_first_run(&fault_free, Error::Library(failure)),
-            None => search.follow(&stages),
+            None => search.run_stages(&stages),
         };
         search.report(ended, &stages, &fault_free)
     }
 
-    /// Runs the cluster once without a fault. Later attempts that cannot run are left out, so a wrong scenario must fail here.
+    /// Runs the cluster once without faults. Invalid cases are silently skipped later, so a bad scenario has
+    /// to be caught here.
     fn smoke_test(&self, base: &ScenarioBuilder, is_over: &Interrupted) -> Result<FirstRun, Error> {
         let mut sizes = self.nodes.map_or_else(|| NODES.to_vec(), |nodes| vec![nodes]);
-        let traits = base.clone().finish()?.node.traits;
+        let capabilities = base.clone().finish()?.node.capabilities;
         let experiment = loop {
             let fault_free = TestCase::new(sizes[0], Vec::new());
-            match rumormill_sim::simulated(fault_free.scenario(base, &traits)?, self.registry) {
+            match rumormill_sim::build_experiment(fault_free.scenario(base, &capabilities)?, self.registry) {
                 // Some protocols need more nodes than others.
                 Err(_) if sizes.len() > 1 => sizes.remove(0),
                 checked => break checked?,
             };
         };
+
         let mut outcome = None;
         simulate_each(&experiment.variants, is_over, |_, run| outcome = Some(run.map(|run| run.variant)));
         Ok(FirstRun { sizes, outcome })
     }
 
-    /// The conditions without faults.
+    /// The base scenario with its faults removed.
     fn base(&self, scenario: &Scenario) -> Result<ScenarioBuilder, Error> {
         let mut base = self.conditions.clone();
         base.set("on=sim")?;
         base.set_faults(&[])?;
+
         if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Threshold(_))) {
-            // Count only healthy nodes, because nodes that a fault hits cannot meet a threshold.
+            // Measure only healthy nodes, because faulty ones can't be expected to meet a threshold.
             base.set("workload.measured_nodes=healthy")?;
             if !scenario.has_writes() {
                 base.set("workload.writes_per_second=1")?;
@@ -192,11 +206,11 @@ impl Hunt<'_> {
 }
 
 impl FaultSearch<'_> {
-    /// Tests the stages until one of them has a find.
-    fn follow(&mut self, stages: &[Stage]) -> Result<(), Halt> {
+    /// Runs the stages, stopping after the first with a finding unless `keep_going` is set.
+    fn run_stages(&mut self, stages: &[Stage]) -> Result<(), StopReason> {
         for stage in stages {
             for step in stage {
-                match step.screens_for {
+                match step.requested_nodes {
                     Some(nodes) => self.screen(step, nodes)?,
                     None => self.examine(step)?,
                 }
@@ -205,94 +219,103 @@ impl FaultSearch<'_> {
                 break;
             }
         }
+
         if self.found.is_empty() {
-            self.examine_suspects()?;
+            self.retest_candidates()?;
         }
         self.compare_worst_finding()
     }
 
-    /// The library has failed in the first run, so no other invariant can be tested. It is a find if it fails again.
-    fn repeat_first_run(&mut self, fault_free: &TestCase, failure: Error) -> Result<(), Halt> {
-        // The first run had the first of these seeds.
-        self.runner.test(std::slice::from_ref(fault_free), Seeds::Rate, 1)?;
-        self.keep_crash(fault_free, Seeds::Rate)?;
+    /// Handles a library failure in the smoke test, which rules out testing any other invariant. The failure
+    /// becomes a finding if it reproduces.
+    fn repeat_first_run(&mut self, fault_free: &TestCase, failure: Error) -> Result<(), StopReason> {
+        // This uses the same seed as the smoke test.
+        self.runner.test(std::slice::from_ref(fault_free), RunPurpose::Rate, 1)?;
+        self.accept_crash(fault_free, RunPurpose::Rate)?;
         if self.found.is_empty() { Err(failure.into()) } else { Ok(()) }
     }
 
-    /// Tests a small cluster. For each invariant, repeats the first attempt that clearly breaks it with `nodes`
+    /// Screens cases in a small cluster, then reruns the most promising one for each invariant with `nodes`
     /// nodes.
-    fn screen(&mut self, step: &Step, nodes: usize) -> Result<(), Halt> {
-        self.runner.test(&step.cases, Seeds::Search, step.runs)?;
+    fn screen(&mut self, step: &CaseBatch, nodes: usize) -> Result<(), StopReason> {
+        self.runner.test(&step.cases, RunPurpose::Search, step.runs)?;
+
         for invariant in 0..self.runner.invariants.len() {
-            let hits = |case: &TestCase| self.runner.hits(case, invariant, Seeds::Search).hits;
-            let clear = step.cases.iter().find(|case| hits(case) > 1);
-            if let Some(case) = clear.or_else(|| step.cases.iter().find(|case| hits(case) > 0)) {
+            let violations =
+                |case: &TestCase| self.runner.violation_rate(case, invariant, RunPurpose::Search).violations;
+            let clear = step.cases.iter().find(|case| violations(case) > 1);
+            if let Some(case) = clear.or_else(|| step.cases.iter().find(|case| violations(case) > 0)) {
                 let wanted = TestCase { nodes, ..case.clone() };
                 if self.is_smaller(&wanted, invariant) {
-                    self.examine(&Step::new(step.subject, vec![wanted]))?;
+                    self.examine(&CaseBatch::new(step.subject, vec![wanted]))?;
                 }
             }
         }
         Ok(())
     }
 
-    /// Runs the attempts of a step a few times, and tests those that break an invariant.
-    fn examine(&mut self, step: &Step) -> Result<(), Halt> {
-        self.runner.test(&step.cases, Seeds::Search, step.runs)?;
+    /// Runs each of a step's cases a few times, and tries to prove those that fail.
+    fn examine(&mut self, step: &CaseBatch) -> Result<(), StopReason> {
+        self.runner.test(&step.cases, RunPurpose::Search, step.runs)?;
         for invariant in 0..self.runner.invariants.len() {
             for case in &step.cases {
-                if self.runner.hits(case, invariant, Seeds::Search).hits > 0 {
+                if self.runner.violation_rate(case, invariant, RunPurpose::Search).violations > 0 {
                     self.try_to_prove(case, invariant)?;
                 }
             }
         }
-        let elapsed = self.begun.elapsed();
+
+        let elapsed = self.started.elapsed();
         (self.on_event)(SearchEvent::Progress(elapsed.div_duration_f64(self.hunt.budget).min(1.0), elapsed));
         Ok(())
     }
 
-    /// Keeps an attempt if it breaks an invariant in enough runs, with as few checks as possible.
-    fn try_to_prove(&mut self, case: &TestCase, invariant: usize) -> Result<(), Halt> {
+    /// Accepts a case as a finding if it fails significantly often, using as few checks as possible.
+    fn try_to_prove(&mut self, case: &TestCase, invariant: usize) -> Result<(), StopReason> {
         if matches!(self.runner.invariants[invariant], Invariant::Library) {
-            self.keep_crash(case, Seeds::Search)?;
+            self.accept_crash(case, RunPurpose::Search)?;
         }
-        let ViolationRate { hits, runs } = self.runner.hits(case, invariant, Seeds::Search);
-        let is_clear = hits == runs && !self.found.contains_key(&invariant);
+
+        let ViolationRate { violations, runs } =
+            self.runner.violation_rate(case, invariant, RunPurpose::Search);
+        let is_clear = violations == runs && !self.found.contains_key(&invariant);
         for checks in self.runner.invariants[invariant].checks() {
             if !is_clear && self.runner.invariants[invariant].has_unrelated_check(checks) {
                 break;
             }
             let needed = TestCase { checks, ..case.clone() };
-            if self.is_smaller(&needed, invariant) && self.runner.proves(&needed, invariant, Effort::Usual)? {
-                return self.keep(needed, invariant);
+            if self.is_smaller(&needed, invariant)
+                && self.runner.is_proven_cause(&needed, invariant, SamplingEffort::Quick)?
+            {
+                return self.accept(needed, invariant);
             }
         }
         Ok(())
     }
 
-    /// Keeps the first attempt in which the library has crashed. One such run is enough, however rare it is.
-    fn keep_crash(&mut self, case: &TestCase, seeds: Seeds) -> Result<(), Halt> {
-        if !self.has_crashed(case, seeds) || self.found.contains_key(&LIBRARY_INDEX) {
+    /// Accepts the first case that crashed the library. A single crash is enough, however rare.
+    fn accept_crash(&mut self, case: &TestCase, purpose: RunPurpose) -> Result<(), StopReason> {
+        if !self.has_crashed(case, purpose) || self.found.contains_key(&LIBRARY_INDEX) {
             return Ok(());
         }
         self.found.insert(LIBRARY_INDEX, case.clone());
         let plain = TestCase { checks: Invariant::Library.checks()[0], ..case.clone() };
-        let is_plain = self.runner.proves(&plain, LIBRARY_INDEX, Effort::Usual)?;
-        self.keep(if is_plain { plain } else { case.clone() }, LIBRARY_INDEX)
+        let is_plain = self.runner.is_proven_cause(&plain, LIBRARY_INDEX, SamplingEffort::Quick)?;
+        self.accept(if is_plain { plain } else { case.clone() }, LIBRARY_INDEX)
     }
 
-    fn has_crashed(&self, case: &TestCase, seeds: Seeds) -> bool {
-        let mut failures = self.runner.runs(case, seeds).filter_map(|(_, run)| run.failure.as_ref());
-        failures.any(|failure| failure.kind != DriverFailureKind::Hang)
+    fn has_crashed(&self, case: &TestCase, purpose: RunPurpose) -> bool {
+        let mut failures = self.runner.runs(case, purpose).filter_map(|(_, run)| run.failure.as_ref());
+        failures.any(|failure| failure.kind != RuntimeFailureKind::Hang)
     }
 
-    /// Keeps a crash of the library that the search has not examined, because its step is not complete or was about
-    /// another invariant.
-    fn keep_unexamined_crash(&mut self) {
+    /// Accepts a library crash that was never examined, because its step was cut short or concerned another
+    /// invariant.
+    fn accept_unexamined_crash(&mut self) {
         let mut cases = self.runner.tested.iter().map(|tested| &tested.case);
         let crashed = cases.find(|case| {
             let has_size = self.hunt.nodes.is_none_or(|nodes| case.nodes == nodes);
-            has_size && Seeds::ALL.into_iter().any(|seeds| self.has_crashed(case, seeds))
+            has_size && RunPurpose::ALL.into_iter().any(|purpose| self.has_crashed(case, purpose))
         });
         if let Some(case) = crashed
             && !self.found.contains_key(&LIBRARY_INDEX)
@@ -302,20 +325,20 @@ impl FaultSearch<'_> {
         }
     }
 
-    /// Gives the attempts that broke an invariant most often a thorough test.
-    fn examine_suspects(&mut self) -> Result<(), Halt> {
+    /// Retests the most frequently failing cases with a larger sample.
+    fn retest_candidates(&mut self) -> Result<(), StopReason> {
         for invariant in 0..self.runner.invariants.len() {
-            for case in self.suspects(invariant) {
+            for case in self.candidates(invariant) {
                 if matches!(self.runner.invariants[invariant], Invariant::Library) {
-                    self.keep_crash(&case, Seeds::Search)?;
+                    self.accept_crash(&case, RunPurpose::Search)?;
                 }
                 let plain =
                     TestCase { checks: self.runner.invariants[invariant].checks()[0], ..case.clone() };
-                for suspect in [plain, case] {
+                for candidate in [plain, case] {
                     if !self.found.contains_key(&invariant)
-                        && self.runner.proves(&suspect, invariant, Effort::Thorough)?
+                        && self.runner.is_proven_cause(&candidate, invariant, SamplingEffort::Thorough)?
                     {
-                        self.keep(suspect, invariant)?;
+                        self.accept(candidate, invariant)?;
                     }
                 }
             }
@@ -323,48 +346,55 @@ impl FaultSearch<'_> {
         Ok(())
     }
 
-    /// The attempts of the wanted size whose runs broke an invariant most often.
-    fn suspects(&self, invariant: usize) -> Vec<TestCase> {
-        let mut suspects = Vec::new();
+    /// The cases of the requested cluster size that violated an invariant most often.
+    fn candidates(&self, invariant: usize) -> Vec<TestCase> {
+        let mut candidates = Vec::new();
         for TestedCase { case, .. } in &self.runner.tested {
-            let ViolationRate { hits, runs } = self.runner.hits(case, invariant, Seeds::Search);
-            if hits > 0 && self.hunt.nodes.is_none_or(|nodes| case.nodes == nodes) {
-                // One hit in a few runs says little, so each attempt counts as if it had further runs without one.
-                suspects.push((hits as f64 / (runs + SEEDS) as f64, case));
+            let ViolationRate { violations, runs } =
+                self.runner.violation_rate(case, invariant, RunPurpose::Search);
+            if violations > 0 && self.hunt.nodes.is_none_or(|nodes| case.nodes == nodes) {
+                // One failure in a few runs means little, so smooth the rate by adding clean runs.
+                candidates.push((violations as f64 / (runs + SEEDS) as f64, case));
             }
         }
-        suspects.sort_by(|(left, _), (right, _)| right.total_cmp(left));
-        suspects.into_iter().take(SUSPECTS).map(|(_, case)| case.clone()).collect()
+
+        candidates.sort_by(|(left, _), (right, _)| right.total_cmp(left));
+        candidates.into_iter().take(RETEST_CANDIDATES).map(|(_, case)| case.clone()).collect()
     }
 
-    /// Keeps a proven attempt, makes it smaller as long as it still breaks the invariant, and measures its rate. The
-    /// search can end at any step, so each smaller attempt replaces the find immediately.
-    fn keep(&mut self, mut case: TestCase, invariant: usize) -> Result<(), Halt> {
+    /// Records a proven case, shrinks it, and measures its violation rate. The search can stop at any moment,
+    /// so each smaller case replaces the finding immediately.
+    fn accept(&mut self, mut case: TestCase, invariant: usize) -> Result<(), StopReason> {
         self.found.insert(invariant, case.clone());
         let description = Counterexample { invariant, case: case.clone() }.description(&self.runner)?;
         (self.on_event)(SearchEvent::Found(&description));
+
         loop {
-            let simpler = simplifications(&case, &self.runner.special);
-            let Some(smaller) = self.keep_first_proven(simpler, invariant)? else { break };
+            let simpler = simplifications(&case, &self.runner.special_nodes);
+            let Some(smaller) = self.accept_first_proven(simpler, invariant)? else { break };
             case = smaller;
         }
         if self.hunt.nodes.is_none() {
-            case = self.keep_first_proven(smaller_clusters(&case), invariant)?.unwrap_or(case);
+            case = self.accept_first_proven(smaller_clusters(&case), invariant)?.unwrap_or(case);
         }
+
         self.runner.measure_rate(&case, invariant)
     }
 
-    /// Replaces the find by the first of these attempts that breaks the invariant too, and returns this attempt.
-    fn keep_first_proven(
+    /// Replaces the finding with the first of `cases` that also violates the invariant, and returns that
+    /// case.
+    fn accept_first_proven(
         &mut self,
         cases: Vec<TestCase>,
         invariant: usize,
-    ) -> Result<Option<TestCase>, Halt> {
-        let ViolationRate { hits, runs } = self.runner.hits(&self.found[&invariant], invariant, Seeds::Check);
-        // If the find itself depends on chance, a smaller one is likely to be rarer still.
-        let effort = if hits < runs { Effort::Patient } else { Effort::Usual };
+    ) -> Result<Option<TestCase>, StopReason> {
+        let ViolationRate { violations, runs } =
+            self.runner.violation_rate(&self.found[&invariant], invariant, RunPurpose::Check);
+        // If the finding is intermittent, a smaller case is likely to fail even less often.
+        let effort = if violations < runs { SamplingEffort::Standard } else { SamplingEffort::Quick };
+
         for case in cases {
-            if self.runner.proves(&case, invariant, effort)?
+            if self.runner.is_proven_cause(&case, invariant, effort)?
                 && self.runner.can_replace(&case, &self.found[&invariant], invariant)
             {
                 self.found.insert(invariant, case.clone());
@@ -374,38 +404,44 @@ impl FaultSearch<'_> {
         Ok(None)
     }
 
-    /// Tests the worst find with other durations, and collects other single faults that clearly break the same invariant.
-    fn compare_worst_finding(&mut self) -> Result<(), Halt> {
+    /// Measures the worst finding with other durations, and collects other single faults that reliably
+    /// violate the same invariant.
+    fn compare_worst_finding(&mut self) -> Result<(), StopReason> {
         let Some((&invariant, worst)) = self.found.first_key_value() else { return Ok(()) };
         let worst = worst.clone();
-        self.runner.test(&worst.durations(), Seeds::Rate, SEEDS)?;
+        self.runner.test(&worst.durations(), RunPurpose::Rate, SEEDS)?;
+
         let mut candidates: Vec<TestCase> = Vec::new();
         for TestedCase { case, .. } in &self.runner.tested {
-            let ViolationRate { hits, runs } = self.runner.hits(case, invariant, Seeds::Search);
+            let ViolationRate { violations, runs } =
+                self.runner.violation_rate(case, invariant, RunPurpose::Search);
             let is_single = matches!(&case.faults[..], [only] if !only.recurs())
                 && (case.nodes, case.age) == (worst.nodes, None);
-            if is_single && hits > 0 && hits == runs {
+            if is_single && violations > 0 && violations == runs {
                 candidates.push(TestCase { checks: worst.checks, ..case.clone() });
             }
         }
+
         candidates.sort_by_key(TestCase::size);
         for other in candidates {
             let is_new = self.others.iter().chain([&worst]).all(|known| !known.has_same_faults(&other));
-            if is_new && self.runner.confirms(&other, invariant, Seeds::Check, &[FEW_SEEDS])? {
+            if is_new
+                && self.runner.fails_more_than_baseline(&other, invariant, RunPurpose::Check, &[FEW_SEEDS])?
+            {
                 self.others.push(other);
             }
         }
         Ok(())
     }
 
-    /// Whether an attempt is smaller than the find for this invariant, or there is none.
+    /// Whether a case is smaller than the invariant's current finding, or there is none yet.
     fn is_smaller(&self, case: &TestCase, invariant: usize) -> bool {
         self.found
             .get(&invariant)
             .is_none_or(|found| self.size(case, invariant) < self.size(found, invariant))
     }
 
-    /// How large an attempt is. A check that is not about the invariant counts like a fault.
+    /// A sort key for a case's size, in which an unrelated check counts as one more fault.
     fn size(&self, case: &TestCase, invariant: usize) -> (usize, TestCaseSize) {
         let more = self.runner.invariants[invariant].has_unrelated_check(case.checks);
         (case.faults.len() + usize::from(more), case.size())
@@ -413,56 +449,62 @@ impl FaultSearch<'_> {
 
     fn report(
         mut self,
-        ended: Result<(), Halt>,
+        ended: Result<(), StopReason>,
         stages: &[Stage],
         fault_free: &TestCase,
     ) -> Result<HuntReport, Error> {
         let mut unfinished = None;
         match ended {
             Ok(()) => {}
-            Err(Halt::Early) => unfinished = Some(self.unfinished(stages, fault_free)),
-            Err(Halt::Hang(run)) => {
+            Err(StopReason::OutOfTimeOrInterrupted) => unfinished = Some(self.unfinished(stages, fault_free)),
+            Err(StopReason::Hang(run)) => {
                 self.found
                     .entry(LIBRARY_INDEX)
                     .or_insert_with(|| self.runner.tested[run.case_index].case.clone());
                 self.others.clear();
             }
-            Err(Halt::Failed(error)) => return Err(error),
+            Err(StopReason::Failed(error)) => return Err(error),
         }
-        self.keep_unexamined_crash();
+
+        self.accept_unexamined_crash();
         let found = self.found.into_iter().map(|(invariant, case)| Counterexample { invariant, case });
         let found: Vec<_> = found.collect();
         HuntReport::new(&self.runner, &found, &self.others, self.hunt.nodes, unfinished)
     }
 
-    /// The rest of the plan, and the time that all of it needs at the speed of the runs so far. `fault_free` is the
-    /// attempt of the first run.
-    fn unfinished(&self, stages: &[Stage], fault_free: &TestCase) -> Unfinished {
-        let traits = &self.runner.traits;
-        let mut finished_cost = fault_free.cost(traits);
-        let mut broken_cost = 0.0f64;
+    /// Lists the remaining work, and extrapolates the duration of a full search from the runs so far.
+    /// `fault_free` is the smoke test's case.
+    fn unfinished(&self, stages: &[Stage], fault_free: &TestCase) -> RemainingWork {
+        let capabilities = &self.runner.capabilities;
+        let mut finished_cost = fault_free.cost(capabilities);
+        let mut failing_cost = 0.0f64;
         for TestedCase { case, runs, .. } in &self.runner.tested {
-            finished_cost += runs.len() as f64 * case.cost(traits);
+            finished_cost += runs.len() as f64 * case.cost(capabilities);
             if runs.values().any(|run| run.violated.contains(&true)) {
-                broken_cost = broken_cost.max(case.cost(traits));
+                failing_cost = failing_cost.max(case.cost(capabilities));
             }
         }
-        let mut left = RUNS_PER_FINDING * broken_cost;
+
+        let mut remaining_cost = RUNS_PER_FINDING * failing_cost;
         let mut untried = Vec::new();
         for step in stages.iter().flatten() {
             for case in &step.cases {
-                let lacking = self.runner.missing_runs(case, step.runs);
-                left += lacking as f64 * case.cost(traits);
-                if lacking > 0 && !untried.contains(&step.subject) {
+                let missing = self.runner.missing_runs(case, step.runs);
+                remaining_cost += missing as f64 * case.cost(capabilities);
+                if missing > 0 && !untried.contains(&step.subject) {
                     untried.push(step.subject);
                 }
             }
         }
-        Unfinished { untried, needs: self.begun.elapsed().mul_f64(1.0 + left / finished_cost) }
+
+        RemainingWork {
+            untried,
+            estimated_duration: self.started.elapsed().mul_f64(1.0 + remaining_cost / finished_cost),
+        }
     }
 }
 
-/// An interruption by the user, or by the end of the time.
+/// Combines the user's interruption with a deadline.
 fn interrupt_at(deadline: Instant, interrupted: &Interrupted) -> Interrupted {
     let interrupted = Arc::clone(interrupted);
     Arc::new(move || interrupted() || Instant::now() > deadline)

@@ -1,4 +1,6 @@
-//! The reason why a step broke, with its evidence and its words.
+//! The possible causes of a failed step, and how they are displayed.
+//!
+//! A step is one measurement of a load test, at a fixed write rate.
 
 use std::fmt;
 
@@ -6,7 +8,7 @@ use rumormill_metrics::Busiest;
 use rumormill_protocol::units;
 use serde::{Deserialize, Serialize};
 
-/// The kind of a [`Cause`].
+/// The kind of a [`LimitCause`].
 #[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq, Serialize, Deserialize)]
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
@@ -15,17 +17,17 @@ pub enum Bottleneck {
     Link,
     /// The CPU of a simulated node.
     Cpu,
-    /// A rule of the protocol, such as an interval, a queue or the size of a packet.
+    /// A protocol limit, such as an interval, queue length or packet size.
     Protocol,
     /// A threshold on something other than latency.
     Threshold,
     /// The machine that runs the real nodes. The cluster itself may sustain more.
     Machine,
-    /// The generator of the writes. The cluster itself may sustain more.
+    /// The load generator. The cluster itself may sustain more.
     Generator,
     /// The process that records the events of all hosts. The cluster itself may sustain more.
     Coordinator,
-    /// The test could prove none of the others.
+    /// The diagnosis was inconclusive.
     Unknown,
     /// The test found no limit.
     None,
@@ -36,62 +38,62 @@ pub enum Bottleneck {
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
 pub enum Resource {
-    /// The link that sends.
+    /// The outbound link.
     Uplink,
-    /// The link that receives.
+    /// The inbound link.
     Downlink,
     /// The CPU of a simulated node.
     Cpu,
 }
 
-/// The reason why the cluster does not sustain more. Shares range from 0 to 1.
+/// Why the cluster can't sustain a higher rate. Fractions range from 0 to 1.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-pub enum Cause {
-    /// A resource of the nodes ran out.
+pub enum LimitCause {
+    /// A per-node resource was exhausted.
     Resource {
         /// The resource.
         resource: Resource,
-        /// The node that used most of it. Missing if only the links between zones have a rate.
+        /// The node with the highest utilization. `None` if only cross-zone links are rate-limited.
         busiest: Option<Busiest>,
-        /// Whether twice the resource has helped. Only virtual time can try that.
+        /// Whether a probe confirmed that doubling the resource helps. Probes require virtual time.
         is_tried: bool,
     },
-    /// Neither faster links nor a faster CPU kept the step.
+    /// Neither faster links nor a faster CPU made the step pass.
     Protocol,
     /// The cluster kept up, but failed a threshold.
     Threshold,
     /// The cluster kept up only because writes superseded each other.
     Superseded,
-    /// The machine of real nodes was full.
+    /// The machine running the nodes was saturated.
     Machine {
-        /// The name of the host. Missing for this machine.
+        /// The host name, or `None` for the local machine.
         host: Option<String>,
-        /// The use of its cores.
+        /// The machine's CPU utilization.
         busy_fraction: f64,
-        /// The delay of wake-ups, p99.
+        /// The p99 scheduler lag, in microseconds.
         lag_us: u64,
     },
     /// The generator fell behind.
     Generator {
-        /// The writes that it offered late, or gave up.
+        /// The number of writes that were issued late or dropped.
         late_writes: u64,
     },
-    /// The coordinator fell behind the events of the hosts.
+    /// The coordinator couldn't record the hosts' events fast enough.
     Coordinator {
-        /// The seconds that it needed for each second.
+        /// Processing time per second of the run. Can exceed 1.
         busy_fraction: f64,
     },
-    /// The harness spoiled each try of the step.
+    /// Harness or machine problems invalidated the step, and no retries were left.
     Invalidated {
-        /// The sentence of the verdict.
+        /// A human-readable description of the problem.
         reason: String,
     },
     /// The evidence fits several causes, or none.
     Unknown,
 }
 
-impl Cause {
+impl LimitCause {
     /// The value of `limited_by`.
     pub const fn bottleneck(&self) -> Bottleneck {
         match self {
@@ -109,7 +111,7 @@ impl Cause {
 }
 
 /// The bottleneck in the headline, with its evidence.
-impl fmt::Display for Cause {
+impl fmt::Display for LimitCause {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Resource { resource, busiest: Some(Busiest { node, fraction, .. }), .. } => {
@@ -132,7 +134,7 @@ impl fmt::Display for Cause {
             Self::Coordinator { busy_fraction } => {
                 write!(out, "coordinator ({busy_fraction:.1} s to record each second)")
             }
-            Self::Invalidated { .. } => out.write_str("unknown (the machine disturbed the next step)"),
+            Self::Invalidated { .. } => out.write_str("unknown (interference invalidated the next step)"),
             Self::Unknown => out.write_str("unknown"),
         }
     }

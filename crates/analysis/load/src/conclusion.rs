@@ -1,16 +1,18 @@
-//! Turns the steps of a variant into its row of the result.
+//! Summarizes a variant's steps as one result row.
+//!
+//! A step is one measurement of a load test, at a fixed write rate.
 
 use rumormill_harness::Variant;
 use rumormill_metrics::{Problem, VariantResult, Verdict, VerdictStatus};
 use rumormill_protocol::Unit;
 use rumormill_report::summary::{Check, Cluster, Point, Samples, Status, Value, is_sync_behind};
 
-use crate::{Bottleneck, Cause, ErrorCounts, LoadThresholds, VariantLoad, stepper::Stepper};
+use crate::{Bottleneck, ErrorCounts, LimitCause, LoadThresholds, VariantLoad, stepper::StepRunner};
 
 /// The threshold that every load test has implicitly. It appears only if no other one explains the failure.
 const SOME_RATE: &str = "sustained > 0";
 
-/// A tested variant.
+/// The outcome of load testing one variant.
 pub(crate) struct Conclusion {
     pub(crate) row: VariantLoad,
     /// The warnings at the reported rate, and the reason if the test ended early.
@@ -19,22 +21,22 @@ pub(crate) struct Conclusion {
     pub(crate) checks: Vec<(String, Check)>,
 }
 
-/// Concludes a test. `problems` are those that no step knows about.
+/// Builds the row for a variant. `problems` concern the test as a whole rather than a single step.
 pub(crate) fn conclude(
     variant: &Variant,
     point: &Point,
     changed_settings: &[String],
     thresholds: &LoadThresholds,
-    stepper: &Stepper,
+    stepper: &StepRunner,
     problems: Vec<Problem>,
 ) -> Conclusion {
-    let confirmed = stepper.search.answer();
+    let confirmed = stepper.search.sustained();
     let sustained =
         if stepper.is_finished() { confirmed } else { confirmed.or(stepper.search.best_so_far()) };
     let cause = stepper.cause();
-    let has_edge = !matches!(
+    let has_breaking_point = !matches!(
         cause,
-        None | Some(Cause::Superseded | Cause::Coordinator { .. } | Cause::Invalidated { .. })
+        None | Some(LimitCause::Superseded | LimitCause::Coordinator { .. } | LimitCause::Invalidated { .. })
     );
 
     // If no rate passes, the lowest one is reported, because its warnings may explain why.
@@ -48,12 +50,12 @@ pub(crate) fn conclude(
         .collect();
 
     // A load test saturates the machine on purpose, so a step's verdict doesn't invalidate the test.
-    let mut verdict: Verdict = problems.into_iter().chain(stepper.disturbance()).collect();
-    for diagnostic in reported.iter().rev().flat_map(|result| result.verdict.diagnostics()) {
-        if verdict.diagnostics().all(|known| !known.is_same_problem(diagnostic)) {
-            verdict.warnings.push(diagnostic.clone());
-        }
+    let mut verdict: Verdict = problems.into_iter().chain(stepper.interference_warning()).collect();
+    let mut step_verdict = Verdict::default();
+    for result in reported.iter().rev() {
+        step_verdict.merge(result.verdict.clone());
     }
+    verdict.merge_as_warnings(step_verdict);
 
     let mut codes = Vec::new();
     for diagnostic in verdict.diagnostics() {
@@ -72,13 +74,13 @@ pub(crate) fn conclude(
             .map(|result| Cluster::new(&variant.scenario.to_toml(), changed_settings, result)),
         backend: variant.backend.name(),
         sustained_writes_per_second: sustained.unwrap_or(0.0),
-        breaking_point: if has_edge { stepper.search.edge() } else { None },
+        breaking_point: if has_breaking_point { stepper.search.breaking_point() } else { None },
         confirmed: confirmed.is_some(),
         has_headline: stepper.is_finished()
             && confirmed.is_some()
             && reported.iter().all(|result| is_intact(result)),
         errors: error_counts(&reported),
-        limited_by: cause.as_ref().map_or(Bottleneck::None, Cause::bottleneck),
+        limited_by: cause.as_ref().map_or(Bottleneck::None, LimitCause::bottleneck),
         cause,
         steps: stepper.steps.clone(),
         probes: stepper.probes.clone(),
@@ -95,7 +97,7 @@ pub(crate) fn conclude(
 fn is_intact(step: &VariantResult) -> bool {
     step.verdict.status != VerdictStatus::Invalid
         && step.convergence.undelivered_writes == 0
-        && !step.content.is_damaged()
+        && !step.content.has_divergence_or_loss()
         && !step.verdict.diagnostics().any(|diagnostic| is_sync_behind(&diagnostic.code))
 }
 

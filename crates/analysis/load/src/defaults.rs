@@ -1,4 +1,4 @@
-//! The values that a load test uses if its scenario has none.
+//! Default scenario settings for load tests.
 
 use std::time::Duration;
 
@@ -7,31 +7,31 @@ use rumormill_scenario::{RUMORMILL, Scenario, ScenarioBuilder, ScenarioError, TY
 /// The size of a value in bytes.
 const WRITE_BYTES: usize = 1_000;
 
-/// The number of keys in the whole cluster. With fewer keys, more writes replace each other on their way.
+/// The cluster-wide key count. With fewer keys, more writes are superseded in flight.
 const KEYS: usize = 4_096;
 
-/// The size of the whole state of our own real nodes, in bytes. They reach much higher rates, so they need more keys.
+/// The cluster-wide state size for rumormill nodes in real time, which reach much higher rates and so need
+/// more keys.
 const REAL_STATE_BYTES: usize = 64_000_000;
 
-/// The number of keys if nodes exchange their whole state. A larger state would fill the default uplink without any writes.
+/// The key count for full-state sync. A larger state would saturate the default uplink even when idle.
 const FULL_STATE_KEYS: usize = 400;
 
-/// The bounds for the keys of one node.
 const KEYS_PER_NODE_MIN: usize = 8;
 const KEYS_PER_NODE_MAX: usize = 1_024;
 
-/// The first rate in writes per second.
+/// The starting rate, in writes per second.
 pub(crate) const FIRST_RATE: f64 = 10.0;
 
-/// The long step in virtual time, and with real nodes, whose users have to wait for it.
+/// The duration of a long step. It is shorter in real time, where the user has to wait it out.
 const SIMULATED_LONG_STEP: Duration = Duration::from_secs(30);
-pub(crate) const REAL_LONG_STEP: Duration = Duration::from_secs(15);
+pub(crate) const REAL_TIME_LONG_STEP: Duration = Duration::from_secs(15);
 
-/// The uplink of simulated nodes. A faster one needs more writes until it is full, and so a longer simulation.
+/// The simulated uplink rate. A faster link takes more writes to saturate, which slows the simulation.
 const SIMULATED_UPLINK: &str = "10mbit";
 
-/// Sets the keys that a load test needs and that no layer has set.
-/// `has_full_state` tells that a variant exchanges its whole state.
+/// Fills in load test defaults for the keys that are still unset. Pass `has_full_state` if any variant uses
+/// full-state sync.
 ///
 /// # Errors
 /// If the scenario is not valid.
@@ -39,11 +39,13 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
     if !builder.has_value_size() {
         builder.set_default_size(WRITE_BYTES)?;
     }
+
     let scenario = builder.clone().finish()?;
     let is_simulated = scenario.run.on.has_virtual_time();
     if scenario.workload.writes_per_second == 0.0 {
         builder.set(&format!("workload.writes_per_second={FIRST_RATE}"))?;
     }
+
     if !builder.has_state_size() {
         let cluster_keys = if has_full_state {
             FULL_STATE_KEYS
@@ -55,6 +57,7 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
         } else {
             KEYS
         };
+
         let writers = scenario.writers.nodes().len();
         let keys = cluster_keys.div_ceil(writers).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
         if writers < scenario.cluster.nodes && builder.get("cluster.owners").is_none() {
@@ -62,22 +65,27 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
         }
         builder.set(&format!("cluster.keys_per_node={keys}"))?;
     }
+
     if builder.get("phases.warm_up").is_none() {
         builder.set("phases.warm_up=2s")?;
     }
-    // The times of faults, joins and fixed writes must fit into the long step, so these scenarios keep the usual duration.
+    // Scheduled faults, joins and writes must fit in the long step, so don't shorten scenarios that have
+    // them.
     if builder.get("phases.measure").is_none()
         && scenario.stages.is_empty()
         && !crate::plan::has_events(&scenario)
     {
         builder.set(&format!(
             "phases.measure={}s",
-            if is_simulated { SIMULATED_LONG_STEP } else { REAL_LONG_STEP }.as_secs()
+            if is_simulated { SIMULATED_LONG_STEP } else { REAL_TIME_LONG_STEP }.as_secs()
         ))?;
     }
+
     if !is_simulated || has_limited_resource(&scenario) {
         return Ok(());
     }
+
+    // With unlimited links and CPUs, a simulated cluster would have no resource to saturate.
     let cpu_us = TYPICAL_CPU_PER_PACKET.as_micros() as u64;
     builder.set(&format!("network.rate={SIMULATED_UPLINK}"))?;
     builder.set(&format!("cluster.cpu_per_packet={cpu_us}us"))?;
@@ -89,7 +97,7 @@ fn has_limited_resource(scenario: &Scenario) -> bool {
     let network = &scenario.network;
     let zones = 0..scenario.zones.len();
     network.rate.bits_per_second.or(network.downlink_rate.bits_per_second).is_some()
-        || scenario.rates().next().is_some()
+        || scenario.group_link_rates().next().is_some()
         || zones.clone().any(|from| {
             zones.clone().any(|to| scenario.network_between(from, to).rate.bits_per_second.is_some())
         })

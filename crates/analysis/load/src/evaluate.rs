@@ -1,4 +1,6 @@
-//! Decides whether a step is kept.
+//! Decides whether a step passes.
+//!
+//! A step is one measurement of a load test, at a fixed write rate.
 
 use std::fmt;
 
@@ -7,26 +9,26 @@ use rumormill_protocol::{Unit, units};
 use rumormill_report::summary::Value;
 
 use crate::{
-    result::{LoadStep, StepTime, writes_per_second},
+    result::{LatencyPercentile, LoadStep, writes_per_second},
     search::NextStep,
 };
 
-/// The share of its deliveries that must arrive in a kept step.
+/// The fraction of deliveries that must arrive for a step to pass.
 const ARRIVED_MIN: f64 = 0.99;
 
-/// The largest share of a kept step's writes that the generator may give up.
+/// The maximum fraction of writes that the generator may drop in a passing step.
 const DROPPED_MAX: f64 = 0.01;
 
-/// The largest share of a kept step's deliveries that later writes may replace.
+/// The maximum fraction of deliveries that may be superseded in a passing step.
 pub(crate) const SUPERSEDED_MAX: f64 = 0.05;
 
-/// A reason why a step is broken.
+/// A reason why a step failed.
 #[derive(Clone, Debug)]
 pub(crate) enum StepFailure {
     Threshold { threshold: Threshold, value: Option<Value>, is_latency: bool },
     Backlog { delivered_per_second: f64 },
     Missing { arrived_fraction: f64 },
-    NotOffered { writes: u64 },
+    GeneratorBehind { writes: u64 },
     Superseded { fraction: f64 },
     Unrecorded,
 }
@@ -51,7 +53,7 @@ impl fmt::Display for StepFailure {
             Self::Missing { arrived_fraction } => {
                 write!(out, "only {} of deliveries arrived", units::percent(*arrived_fraction))
             }
-            Self::NotOffered { writes } => {
+            Self::GeneratorBehind { writes } => {
                 write!(out, "{} writes not offered on time", units::count(*writes))
             }
             Self::Unrecorded => out.write_str("coordinator overloaded"),
@@ -60,13 +62,14 @@ impl fmt::Display for StepFailure {
     }
 }
 
-/// The row of a finished step, in the boot with this number.
+/// Builds the result row for a finished step. `boot` counts cluster boots from 1.
 pub(crate) fn row(step: NextStep, boot: u32, result: &VariantResult, failures: &[StepFailure]) -> LoadStep {
     let throughput = result.throughput.unwrap_or_default();
     let utilization = &result.utilization;
     let convergence = &result.convergence.t100_us;
     let links = [utilization.uplink, utilization.downlink];
     let is_real = result.backend.is_some_and(|backend| !backend.has_virtual_time());
+
     LoadStep {
         offered_per_second: step.rate,
         delivered_per_second: throughput.delivered_per_second,
@@ -94,13 +97,14 @@ pub(crate) fn row(step: NextStep, boot: u32, result: &VariantResult, failures: &
     }
 }
 
-/// The reasons why a step is broken. Empty if it is kept.
+/// Returns the reasons why a step failed, or nothing if it passed.
 pub(crate) fn failures(step: NextStep, result: &VariantResult, thresholds: &[Threshold]) -> Vec<StepFailure> {
     let throughput = result.throughput.unwrap_or_default();
     let Throughput { delivered_per_second, arrived_fraction, superseded_fraction, .. } = throughput;
+
     let mut failures = Vec::new();
     for threshold in thresholds {
-        // Only the long step has faults, so only it has metrics such as detection.
+        // Only long steps include faults, so other steps may be missing metrics such as detection latency.
         if !threshold.is_met_by(result).unwrap_or(!step.is_long()) {
             let value = Value::read(threshold.metric(), result);
             let is_latency = threshold.metric().unit == Unit::Micros && value.is_some();
@@ -116,7 +120,7 @@ pub(crate) fn failures(step: NextStep, result: &VariantResult, thresholds: &[Thr
     }
     let writes = throughput.dropped_writes + result.convergence.unissued_writes;
     if writes as f64 > step.rate * result.measured_seconds * DROPPED_MAX {
-        failures.push(StepFailure::NotOffered { writes });
+        failures.push(StepFailure::GeneratorBehind { writes });
     }
     if superseded_fraction > SUPERSEDED_MAX {
         failures.push(StepFailure::Superseded { fraction: superseded_fraction });
@@ -127,9 +131,9 @@ pub(crate) fn failures(step: NextStep, result: &VariantResult, thresholds: &[Thr
     failures
 }
 
-/// A percentile of all writes, also of those that never reached all nodes. `None` without writes.
-pub(crate) fn percentile(summary: &Summary, pick: fn(&Summary) -> u64) -> Option<StepTime> {
+/// A latency percentile over all writes, including undelivered ones. `None` if there were no writes.
+pub(crate) fn percentile(summary: &Summary, pick: fn(&Summary) -> u64) -> Option<LatencyPercentile> {
     let us = pick(&summary.including_missing());
     (summary.count > 0 || summary.at_least.is_some())
-        .then(|| StepTime { us, is_lower_bound: summary.is_bound(us) })
+        .then(|| LatencyPercentile { us, is_lower_bound: summary.is_lower_bound(us) })
 }

@@ -1,9 +1,11 @@
-//! The load test: finds the highest rate of writes that a cluster sustains, and names its bottleneck. The crate prints nothing.
+//! Load testing: finds a cluster's maximum sustained write rate and its bottleneck.
 //!
-//! Read [`LoadTest`] first. It boots a cluster, and measures one *step* after the other. Each step is a whole run at
-//! one rate. `search` chooses the rates, `plan` makes the scenario of each step, and `evaluate` decides whether a step
-//! passes. `bottleneck` proves the [`Cause`], and `conclusion` makes a row of the steps. [`LoadResult`] is the content
-//! of `load.json`, and makes the table, the charts and the page.
+//! Start with [`LoadTest`], which measures a series of *steps*, each a complete run at one write rate.
+//! `search` chooses the rates, `plan` builds each step's scenario, and `evaluate` decides whether it passed.
+//! `bottleneck` then diagnoses the [`LimitCause`], and `conclusion` summarizes the steps as one row.
+//!
+//! [`LoadResult`] is saved as `load.json` and provides the tables, charts and HTML report. Printing is left
+//! to the caller.
 
 mod bottleneck;
 mod cause;
@@ -18,10 +20,11 @@ mod search;
 mod stepper;
 mod thresholds;
 
-pub use cause::{Bottleneck, Cause, Resource};
+pub use cause::{Bottleneck, LimitCause, Resource};
 pub use defaults::add_defaults;
 pub use load_test::{LoadOutcome, LoadTest};
 pub use result::{
-    ErrorCounts, LoadResult, LoadStep, Probe, ScaledResource, StepTime, VariantLoad, rate, writes_per_second,
+    ErrorCounts, LatencyPercentile, LoadResult, LoadStep, Probe, ScaledResource, VariantLoad, rate,
+    writes_per_second,
 };
 pub use thresholds::{LoadThresholds, RateThreshold};

@@ -1,4 +1,4 @@
-//! Runs the load test of each variant.
+//! Validates a load test and runs it for each variant.
 
 use std::{
     collections::BTreeSet,
@@ -6,29 +6,31 @@ use std::{
 };
 
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
-use rumormill_metrics::{Family, Problem, Threshold, Verdict};
+use rumormill_metrics::{MetricGroup, Problem, Threshold, Verdict};
 use rumormill_protocol::Unit;
 use rumormill_report::summary::{Invocation, Point, Status, ThresholdResult, merge_warnings, redact_setting};
-use rumormill_scenario::{Scenario, WRITES_PER_SECOND_MAX, changed};
+use rumormill_scenario::{Scenario, WRITES_PER_SECOND_MAX, changed_settings};
 
 use crate::{
     LoadThresholds, VariantLoad,
     conclusion::{Conclusion, conclude},
-    plan::{BootScenario, StepPlan, changes_cluster},
+    plan::{ReplayScenario, StepPlan, changes_cluster},
     result::{LoadResult, rate},
     search::{RATE_MIN, RateSearch},
-    stepper::Stepper,
+    stepper::StepRunner,
 };
 
-/// Settings that do not change the answer of a test, so its result does not list them.
-const WITHOUT_EFFECT: [&str; 4] =
+/// Settings that don't affect the sustained rate, and so are omitted from the result.
+const UNLISTED_SETTINGS: [&str; 4] =
     ["phases.crash_rounds=", "workload.writes_per_second=", "phases.warm_up=", "phases.cool_down="];
 
-/// A typical answer in writes per second, and the time of all steps as a number of long steps at this rate.
+/// For time estimates: a typical sustained rate in writes per second, and the cost of a whole search in long
+/// steps at that rate.
 const TYPICAL_RATE: f64 = 400.0;
 const TYPICAL_LONG_STEPS: f64 = 7.0;
 
-/// The load test of one sweep point. The rate of its scenario is the first rate, and the measured phase is the long step.
+/// The load test for one sweep point. The scenario's write rate is the starting rate, and its measured phase
+/// sets the duration of a long step.
 pub struct LoadTest {
     /// The scenario and its variants.
     pub experiment: Experiment,
@@ -36,7 +38,7 @@ pub struct LoadTest {
     pub point: Point,
     /// The thresholds of all rows.
     pub thresholds: LoadThresholds,
-    /// The last rate in writes per second. `None` means the highest rate that a scenario can have.
+    /// The highest rate to try, in writes per second. Defaults to the maximum that a scenario allows.
     pub max_rate: Option<f64>,
 }
 
@@ -44,8 +46,8 @@ pub struct LoadTest {
 pub struct LoadOutcome {
     /// The result.
     pub result: LoadResult,
-    /// For each variant of the result, the scenario file of each boot.
-    pub boots: Vec<Vec<String>>,
+    /// The replay scenarios as TOML, indexed by variant and boot.
+    pub replay_scenarios: Vec<Vec<String>>,
     /// The error that ended a variant early.
     pub failure: Option<Error>,
     /// The warnings of each row.
@@ -53,7 +55,7 @@ pub struct LoadOutcome {
 }
 
 impl LoadOutcome {
-    /// An outcome without rows, for a sweep that begins with `first`.
+    /// Creates an empty outcome for a sweep that starts with `first`.
     pub fn new(first: &LoadTest, invocation: Invocation, registry: &Registry) -> Self {
         let Scenario { name, run, cluster, workload, .. } = &first.experiment.scenario;
         let result = LoadResult {
@@ -70,7 +72,7 @@ impl LoadOutcome {
             finished: true,
             variants: Vec::new(),
         };
-        Self { result, boots: Vec::new(), failure: None, verdicts: Vec::new() }
+        Self { result, replay_scenarios: Vec::new(), failure: None, verdicts: Vec::new() }
     }
 
     fn add(&mut self, Conclusion { row, verdict, checks }: Conclusion, thresholds: &LoadThresholds) {
@@ -97,7 +99,7 @@ impl LoadOutcome {
 }
 
 impl LoadTest {
-    /// The estimated time of the test on the wall clock, in seconds. It assumes a typical answer.
+    /// Estimates the wall-clock time in seconds, assuming a typical sustained rate.
     pub fn wall_seconds(&self) -> f64 {
         let mut typical = self.experiment.clone();
         for variant in &mut typical.variants {
@@ -106,26 +108,35 @@ impl LoadTest {
         TYPICAL_LONG_STEPS * typical.wall_seconds().iter().sum::<f64>()
     }
 
-    /// Checks the test before anything starts.
+    /// Validates the test before anything starts.
     ///
     /// # Errors
-    /// If the rates contradict each other, the scenario has stages, a threshold needs a fault, or a variant cannot write.
+    /// If the rate range is invalid, the scenario has stages or hot keys, a threshold needs a fault that the
+    /// scenario doesn't have, or a variant doesn't support writes.
     pub fn check(&self) -> Result<(), Error> {
         let scenario = &self.experiment.scenario;
         let first_rate = scenario.workload.writes_per_second;
         let max_rate = self.last_rate();
         let needs_fault = |threshold: &&Threshold| {
             threshold.metric().unit == Unit::Micros
-                && matches!(threshold.metric().family, Family::Detection | Family::Faults | Family::Churn)
+                && matches!(
+                    threshold.metric().group,
+                    MetricGroup::Detection | MetricGroup::Faults | MetricGroup::Churn
+                )
         };
+
         let problem = if !scenario.stages.is_empty() {
-            "the scenario has [[stage]] tables, but load chooses its own rates: remove them, or use run"
+            "`load` chooses its own rates and cannot use `[[stage]]` tables\n\
+             hint: remove them, or use `rumormill run`"
                 .to_owned()
         } else if first_rate < RATE_MIN {
-            format!("--rate is {first_rate}, so a step has too few writes: give at least {RATE_MIN}")
+            format!(
+                "invalid value {first_rate} for `--rate`\n\
+                 hint: expected at least {RATE_MIN}, so that each step has enough writes"
+            )
         } else if !(first_rate..=WRITES_PER_SECOND_MAX).contains(&max_rate) {
             format!(
-                "--max-rate is {}: give a rate from the first rate of {} (--rate) to {}",
+                "invalid value {} for `--max-rate`\nhint: expected a rate between {} (`--rate`) and {}",
                 rate(max_rate),
                 rate(first_rate),
                 rate(WRITES_PER_SECOND_MAX)
@@ -134,23 +145,28 @@ impl LoadTest {
             && let Some(threshold) = self.thresholds.step.iter().find(needs_fault)
         {
             format!(
-                "the threshold \"{threshold}\" bounds a time after a fault, but the scenario has no fault: add --preset \
-                 crash, or leave it out"
+                "threshold `{threshold}` needs a fault, but the scenario has none\n\
+                 hint: add `--preset crash`, or remove the threshold"
             )
         } else if scenario.workload.hot_keys > 0 {
-            "workload.hot_keys limits the number of writes, so load cannot raise the rate: leave it out, or use run".to_owned()
+            "`workload.hot_keys` limits the write rate, so `load` cannot raise it\n\
+             hint: remove the key, or use `rumormill run`"
+                .to_owned()
         } else if let Some(variant) =
             self.experiment.variants.iter().find(|variant| !variant.scenario.has_writes())
         {
-            format!("{} cannot make writes, so it has no load test: choose another one", variant.name)
+            format!(
+                "cannot load test `{}` because it does not support writes\nhint: choose another protocol",
+                variant.name
+            )
         } else {
             return Ok(());
         };
         Err(Error::BadInput(problem))
     }
 
-    /// Tests one variant after the other, and adds its row to `outcome`. After an interruption or an error, a row has
-    /// the steps that finished before.
+    /// Tests the variants sequentially and appends their rows to `outcome`. After an interruption or error, a
+    /// row contains the steps completed so far.
     pub fn run(&self, outcome: &mut LoadOutcome, registry: &Registry, progress: &mut dyn Progress) {
         let changed_settings = self.changed_settings(registry);
         outcome.result.changed_settings.retain(|setting| changed_settings.contains(setting));
@@ -158,7 +174,7 @@ impl LoadTest {
         for variant in &self.experiment.variants {
             let thresholds = self.thresholds.select(&self.point, variant.name);
             let is_simulated = variant.backend.name().has_virtual_time();
-            // The saved scenarios of the steps only replay them, so they get no thresholds.
+            // Step scenarios are saved only for replay, so they carry no thresholds.
             let plan = StepPlan {
                 scenario: Scenario { thresholds: Vec::new(), ..variant.scenario.clone() },
                 is_simulated,
@@ -170,11 +186,11 @@ impl LoadTest {
             );
 
             let stepper =
-                Arc::new(Mutex::new(Stepper::new(variant.name, plan, search, thresholds.step.clone())));
+                Arc::new(Mutex::new(StepRunner::new(variant.name, plan, search, thresholds.step.clone())));
             let ended = step_through(variant, &stepper, progress);
-            let stepper = stepper.lock().expect("no thread panics with this lock");
+            let stepper = stepper.lock().expect("lock should not be poisoned");
 
-            let mut problems = Vec::from_iter(self.experiment.no_effect_warning(registry));
+            let mut problems = Vec::from_iter(self.experiment.unused_settings_warning(registry));
             match ended {
                 Ok(()) | Err(Error::Interrupted) if stepper.is_finished() => {}
                 Ok(()) | Err(Error::Interrupted) => problems.push(Problem::Interrupted),
@@ -188,17 +204,19 @@ impl LoadTest {
                 conclude(variant, &self.point, &changed_settings, &thresholds, &stepper, problems),
                 &thresholds,
             );
-            outcome.boots.push(stepper.boots.iter().filter_map(BootScenario::to_toml).collect());
+            outcome
+                .replay_scenarios
+                .push(stepper.replay_scenarios.iter().filter_map(ReplayScenario::to_toml).collect());
         }
     }
 
     fn changed_settings(&self, registry: &Registry) -> Vec<String> {
-        let mut settings = changed(&self.experiment.scenario_toml(), registry.protocols());
-        settings.retain(|setting| !WITHOUT_EFFECT.iter().any(|key| setting.starts_with(key)));
+        let mut settings = changed_settings(&self.experiment.scenario_toml(), registry.protocols());
+        settings.retain(|setting| !UNLISTED_SETTINGS.iter().any(|key| setting.starts_with(key)));
         settings.iter().map(|setting| redact_setting(setting)).collect()
     }
 
-    /// The scenario file that repeats the test. With several variants, it has only their common settings.
+    /// A scenario file that reproduces the test. With several variants, it has only their common settings.
     pub fn scenario_toml(&self) -> String {
         let settings = match &self.experiment.variants[..] {
             // The variant has the warm-up and the interval that were actually used.
@@ -206,7 +224,8 @@ impl LoadTest {
             _ => self.experiment.scenario.to_common_toml(),
         };
         format!(
-            "# The scenario of a load test, with its first rate. `rumormill run` measures another one with --rate.\n{settings}"
+            "# A load test scenario at its starting rate. Use `rumormill run --rate` to measure other \
+             rates.\n{settings}"
         )
     }
 
@@ -215,25 +234,26 @@ impl LoadTest {
     }
 }
 
-/// Boots the cluster of a variant as often as its steps need.
+/// Runs a variant's steps, booting a new cluster whenever one is needed.
 fn step_through(
     variant: &Variant,
-    stepper: &Arc<Mutex<Stepper>>,
+    stepper: &Arc<Mutex<StepRunner>>,
     progress: &mut dyn Progress,
 ) -> Result<(), Error> {
-    let next_cluster = || stepper.lock().expect("no thread panics with this lock").next_cluster();
+    let next_cluster = || stepper.lock().expect("lock should not be poisoned").next_cluster();
     while let Some(scenario) = next_cluster()
         && !progress.interrupted()
     {
         let stepped = Variant { scenario, steps: Some(Arc::clone(stepper) as _), ..variant.clone() };
         progress.begin(variant.name, 1, 1);
         let last = stepped.measure(progress)?;
+
         if last.variant.has_lost_host() && !progress.interrupted() {
             let reasons: Vec<_> =
                 last.variant.verdict.reasons.iter().map(|reason| reason.text.as_str()).collect();
             return Err(Error::Failed(reasons.join(" ")));
         }
-        stepper.lock().expect("no thread panics with this lock").end_cluster(last.variant);
+        stepper.lock().expect("lock should not be poisoned").end_cluster(last.variant);
     }
     Ok(())
 }

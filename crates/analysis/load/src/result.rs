@@ -1,4 +1,4 @@
-//! The result of a load test, and its texts, charts and files.
+//! Load test results, with their tables, charts and exports.
 
 mod chart;
 mod csv;
@@ -18,9 +18,9 @@ use rumormill_report::{
 use rumormill_scenario::BackendKind;
 use serde::{Deserialize, Serialize};
 
-use crate::{Bottleneck, Cause};
+use crate::{Bottleneck, LimitCause};
 
-/// The result of a load test, which is the content of `load.json`.
+/// The result of a load test, saved as `load.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LoadResult {
     /// When, how and where the test ran.
@@ -32,21 +32,21 @@ pub struct LoadResult {
     pub seed: u64,
     /// The worst status of any row.
     pub status: Status,
-    /// Number of nodes, in the first cell.
+    /// The cluster size at the first sweep point.
     pub nodes: u64,
-    /// Size of each written value in bytes, in the first cell.
+    /// The value size in bytes at the first sweep point.
     pub write_bytes: u64,
     /// The thresholds that define a passing step.
     pub step_thresholds: BTreeSet<String>,
     /// The outcome of every threshold at the reported rates.
     pub thresholds: Vec<ThresholdResult>,
-    /// The settings that differ from the defaults, without the rate of writes.
+    /// The non-default settings, excluding the write rate.
     pub changed_settings: Vec<String>,
     /// The warnings at the reported rates, one per code.
     pub warnings: Vec<Warning>,
-    /// Whether each variant has its answer. An interrupted test has only its finished steps.
+    /// Whether the search completed for every variant. An interrupted test contains only its finished steps.
     pub finished: bool,
-    /// The variants of each cell, in the requested order.
+    /// One row per sweep point and variant, in the requested order.
     pub variants: Vec<VariantLoad>,
 }
 
@@ -61,30 +61,31 @@ pub struct VariantLoad {
     pub status: Status,
     /// The warning codes at the reported rate: the sustained one, or the lowest if none passes.
     pub warnings: Vec<String>,
-    /// What was measured at the reported rate.
+    /// The cluster conditions at the reported rate.
     pub conditions: Option<Cluster>,
-    /// What went wrong at the reported rate.
+    /// The error counts at the reported rate.
     pub errors: ErrorCounts,
     /// Backend in which the nodes ran.
     pub backend: BackendKind,
-    /// A rate that holds, a little below the edge. 0 if no rate does.
+    /// The sustained rate, a safety margin below the breaking point. 0 if no rate passed.
     pub sustained_writes_per_second: f64,
-    /// The range in which the cluster breaks, in writes per second. No step broke up to the first rate, and no long
-    /// step was kept from the second on. Missing if the test found no limit.
+    /// The range containing the breaking point, in writes per second. No step failed at or below the lower
+    /// bound, and no long step passed above the upper bound. Absent if the test found no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub breaking_point: Option<[f64; 2]>,
-    /// Whether long steps met the thresholds at the sustained rate: one in real time, and three seeds in virtual time.
+    /// Whether long steps met the thresholds at the sustained rate: one in real time, and three seeds in
+    /// virtual time.
     pub confirmed: bool,
     /// The kind of `cause`.
     pub limited_by: Bottleneck,
-    /// The reason why the lowest broken step broke, with its evidence.
+    /// Why the step at the lowest failing rate failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cause: Option<Cause>,
-    /// Whether the rate is confirmed, and its steps are complete, lost no data and kept their sync interval.
+    pub cause: Option<LimitCause>,
+    /// Whether the rate is confirmed, and its steps are complete, lost no data and synced on schedule.
     pub has_headline: bool,
-    /// The steps in the order of time.
+    /// The steps in chronological order.
     pub steps: Vec<LoadStep>,
-    /// The runs that prove the cause in virtual time.
+    /// The diagnostic runs that identified the cause. Virtual time only.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub probes: Vec<Probe>,
 }
@@ -92,7 +93,7 @@ pub struct VariantLoad {
 /// Counts of lost or wrong data, summed over the steps at one rate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorCounts {
-    /// Writes that some node still lacked after the cool-down.
+    /// Writes that had not reached every node by the end of the cool-down.
     pub undelivered: u64,
     /// Keys that no live node has any more.
     pub lost_keys: u64,
@@ -102,73 +103,73 @@ pub struct ErrorCounts {
     pub false_positives: u64,
 }
 
-/// A repetition of the lowest broken step with more of a resource.
+/// A rerun of the lowest failing step with one resource doubled, to identify the bottleneck.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Probe {
-    /// The resource.
+    /// The resource that was doubled.
     pub scaled_resource: ScaledResource,
-    /// The scheduled writes per second in the whole cluster.
+    /// The cluster-wide offered rate, in writes per second.
     pub offered_per_second: f64,
-    /// Whether the cluster kept up, and met the thresholds of latency.
+    /// Whether the cluster kept up and met the latency thresholds.
     pub passed: bool,
-    /// The median time until all nodes had a write.
+    /// The median convergence latency, in microseconds.
     pub convergence_p50_us: u64,
 }
 
-/// Twice as much of a resource.
+/// The resource that a [`Probe`] doubles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ScaledResource {
-    /// All links have twice their rate.
+    /// All link rates are doubled.
     Link,
-    /// A packet needs half its CPU time.
+    /// The CPU time per packet is halved.
     Cpu,
 }
 
 impl fmt::Display for ScaledResource {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(if *self == Self::Link { "twice the link" } else { "half the CPU time" })
+        out.write_str(if *self == Self::Link { "twice the link rate" } else { "half the CPU time" })
     }
 }
 
-/// One rate of a load test. Shares range from 0 to 1.
+/// The measurements at one offered rate. Fractions range from 0 to 1.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LoadStep {
-    /// The scheduled writes per second in the whole cluster.
+    /// The cluster-wide offered rate, in writes per second.
     pub offered_per_second: f64,
-    /// The writes per second that arrived at their receivers. Superseded writes do not count.
+    /// The delivered rate in writes per second, excluding superseded writes.
     pub delivered_per_second: f64,
     /// Whether the step passed.
     pub passed: bool,
-    /// The reasons why the step is broken. Empty if it is kept.
+    /// Why the step failed. Empty if it passed.
     pub problems: Vec<String>,
-    /// The writes of the measured phase.
+    /// The number of writes in the measured phase.
     #[serde(default)]
     pub writes: u64,
-    /// The writes that some node still lacked after the cool-down.
+    /// Writes that had not reached every node by the end of the cool-down.
     #[serde(default)]
     pub lost_writes: u64,
-    /// Whether this is a long step, which confirms an answer and has the faults of the scenario.
+    /// Whether this is a long step, which confirms a rate and includes the scenario's faults.
     pub long: bool,
     /// Duration of the measured phase.
     pub seconds: f64,
-    /// Number of the cluster's boot, from 1.
+    /// The cluster boot in which the step ran, counted from 1.
     pub boot: u32,
-    /// Median time until all nodes have a write. Missing if no write was made.
-    pub convergence_p50: Option<StepTime>,
-    /// The 99th percentile of this time.
-    pub convergence_p99: Option<StepTime>,
-    /// Bytes that a node sends per second, the mean of all nodes.
+    /// The median convergence latency. Absent if no writes were issued.
+    pub convergence_p50: Option<LatencyPercentile>,
+    /// The p99 convergence latency.
+    pub convergence_p99: Option<LatencyPercentile>,
+    /// The mean outbound bandwidth per node.
     pub bandwidth_bytes_per_second: f64,
-    /// Share of the deliveries that arrived or were superseded.
+    /// The fraction of deliveries that arrived or were superseded.
     pub arrived_fraction: f64,
-    /// Share of the deliveries that a later write replaced on their way.
+    /// The fraction of deliveries superseded by a later write while in flight.
     pub superseded_fraction: f64,
-    /// Use of the busiest link. Missing if links have no limit.
+    /// The utilization of the busiest link. Absent if links are unlimited.
     pub link_utilization: Option<f64>,
-    /// Use of the busiest simulated CPU, or of the cores of the machine with real nodes.
+    /// The utilization of the busiest simulated CPU or, in real time, of the whole machine.
     pub cpu_utilization: Option<f64>,
-    /// Deliveries for each second of CPU time. Only real nodes have it.
+    /// Deliveries per second of CPU time. Real nodes only.
     pub deliveries_per_cpu_second: Option<f64>,
     /// Whether writes arrived more slowly than they were offered.
     pub backlog_grows: bool,
@@ -176,37 +177,37 @@ pub struct LoadStep {
     pub recovery_us: Option<u64>,
 }
 
-/// A percentile of the times of a step.
+/// A latency percentile of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StepTime {
+pub struct LatencyPercentile {
     /// The time in microseconds.
     pub us: u64,
-    /// Whether the true time is longer, because the step ended first.
+    /// Whether the step ended before the writes converged, so that the true latency is higher.
     pub is_lower_bound: bool,
 }
 
-impl fmt::Display for StepTime {
+impl fmt::Display for LatencyPercentile {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{}{}", if self.is_lower_bound { "> " } else { "" }, units::duration_us(self.us))
     }
 }
 
 impl LoadResult {
-    /// The name of the file with the result.
+    /// The result's file name.
     pub const NAME: &str = "load.json";
 
-    /// The name of the file with the charts.
+    /// The chart's file name.
     pub const CHART: &str = "load.svg";
 
-    /// The name of the file with a row for each step.
+    /// The file name of the per-step CSV export.
     pub const STEPS: &str = "steps.csv";
 
-    /// The result as the text of its file.
+    /// Serializes the result as pretty-printed JSON.
     pub fn json(&self) -> String {
-        serde_json::to_string_pretty(self).expect("all keys are texts") + "\n"
+        serde_json::to_string_pretty(self).expect("all keys are strings") + "\n"
     }
 
-    /// The files that are made from the result.
+    /// Renders the HTML, Markdown, CSV and SVG exports.
     pub fn exports(&self) -> Vec<Export> {
         let layout = self.layout();
         let details = html! {
@@ -233,7 +234,7 @@ impl LoadResult {
         Parameter::varied_by(self.variants.iter().map(|variant| &variant.point))
     }
 
-    /// The main chart as an SVG file. `title` replaces the headline. `None` without two steps.
+    /// Renders the main chart as SVG, with `title` replacing the headline. `None` with fewer than two steps.
     pub fn chart(&self, title: Option<&str>) -> Option<String> {
         let layout = self.layout();
         slide(&layout, title, &self.curve_chart()).or_else(|| slide(&layout, title, &self.step_charts()))
@@ -257,15 +258,15 @@ impl VariantLoad {
         matches!(
             self.limited_by,
             Bottleneck::Machine | Bottleneck::Generator | Bottleneck::Coordinator | Bottleneck::None
-        ) || matches!(self.cause, Some(Cause::Invalidated { .. }))
+        ) || matches!(self.cause, Some(LimitCause::Invalidated { .. }))
     }
 
-    /// The name with the point. It is unique in a result.
+    /// The variant name and sweep point, which together are unique within a result.
     pub fn label(&self) -> String {
         self.point.row_name(&self.name)
     }
 
-    /// One step for each rate, the lowest rate first. It is the last one with this rate.
+    /// The most recent step at each rate, in ascending order of rate.
     fn steps_by_rate(&self) -> Vec<&LoadStep> {
         let mut steps: Vec<_> = self.steps.iter().rev().collect();
         steps.sort_by(|left, right| left.offered_per_second.total_cmp(&right.offered_per_second));

@@ -1,6 +1,7 @@
-//! Leads the cluster of one variant from step to step.
+//! Drives one variant's cluster through the steps of a load test.
 //!
-//! In virtual time, each step has a new cluster, so no step depends on those before it. Real nodes stay while they recover.
+//! In virtual time, each step boots a fresh cluster, so steps are independent. In real time, the cluster is
+//! reused as long as it recovers between steps.
 
 use std::time::Duration;
 
@@ -10,41 +11,41 @@ use rumormill_scenario::Scenario;
 
 use crate::{
     bottleneck::{Diagnosis, FailedStep, invalidated_by, with_scaled_resource},
-    cause::Cause,
+    cause::LimitCause,
     evaluate::{StepFailure, failures, percentile, row},
-    plan::{BootScenario, StepPlan, changes_cluster, priming},
+    plan::{ReplayScenario, StepPlan, changes_cluster, priming_scenario},
     result::{LoadStep, Probe, ScaledResource, writes_per_second},
     search::{NextStep, RateSearch},
 };
 
-/// More steps than any search needs. The number only bounds the life of programs.
+/// A generous bound on the step count, used only to limit how long external programs may run.
 const STEPS_MAX: u32 = 64;
 
-/// A test repeats at most this many spoiled steps. On a busy machine, all steps are spoiled.
-const REPEATS_MAX: usize = 4;
+/// The maximum number of invalidated steps to retry, since a busy machine would invalidate all of them.
+const RETRIES_MAX: usize = 4;
 
-/// The state of the load test of one variant. It outlives the boots of the cluster.
-pub(crate) struct Stepper {
+/// The load test state for one variant, preserved across cluster boots.
+pub(crate) struct StepRunner {
     name: &'static str,
     plan: StepPlan,
     pub(crate) search: RateSearch,
     thresholds: Vec<Threshold>,
-    /// The running step. `None` for the first writes after a boot.
+    /// The running step, or `None` while a new cluster is being primed.
     running: Option<Trial>,
-    /// The time that a write needs to reach all nodes if the cluster keeps up.
+    /// The convergence latency when the cluster isn't overloaded.
     latency: Duration,
-    /// The finished steps in the order of time.
+    /// The finished steps in chronological order.
     pub(crate) steps: Vec<LoadStep>,
     /// The metrics of each of those steps.
     pub(crate) results: Vec<VariantResult>,
-    /// Whether the last measurement is the last of `steps`, rather than a probe or a disturbed step.
+    /// Whether the last measurement is the last of `steps`, rather than a probe or an invalidated step.
     ended_with_step: bool,
     failed_steps: Vec<FailedStep>,
     pub(crate) probes: Vec<Probe>,
-    /// The steps of each boot.
-    pub(crate) boots: Vec<BootScenario>,
-    /// The reason of each broken step that the harness has spoiled.
-    spoiled_reasons: Vec<String>,
+    /// One scenario per cluster start, which replays the steps that ran on that cluster.
+    pub(crate) replay_scenarios: Vec<ReplayScenario>,
+    /// One reason for each failed step that a harness or machine problem invalidated.
+    invalidation_reasons: Vec<String>,
 }
 
 /// A step of the search, or a probe.
@@ -54,7 +55,7 @@ struct Trial {
     scenario: Scenario,
 }
 
-impl Stepper {
+impl StepRunner {
     pub(crate) const fn new(
         name: &'static str,
         plan: StepPlan,
@@ -71,14 +72,14 @@ impl Stepper {
             steps: Vec::new(),
             failed_steps: Vec::new(),
             probes: Vec::new(),
-            boots: Vec::new(),
+            replay_scenarios: Vec::new(),
             results: Vec::new(),
             ended_with_step: false,
-            spoiled_reasons: Vec::new(),
+            invalidation_reasons: Vec::new(),
         }
     }
 
-    /// Whether the search has ended, and its cause is known.
+    /// Whether both the search and the bottleneck diagnosis are complete.
     pub(crate) fn is_finished(&self) -> bool {
         self.next_trial().is_none()
     }
@@ -94,14 +95,14 @@ impl Stepper {
         )
     }
 
-    /// The last broken step at the lowest broken rate.
+    /// The most recent failed step at the lowest failing rate.
     pub(crate) fn lowest_failed(&self) -> Option<&FailedStep> {
         let rate = self.search.lowest_failed()?;
         self.failed_steps.iter().rfind(|failed| failed.step.rate == rate)
     }
 
-    /// The reason why that step broke. `None` while probes are missing.
-    pub(crate) fn cause(&self) -> Option<Cause> {
+    /// Why the lowest failing step failed. `None` if no step failed or more probes are needed.
+    pub(crate) fn cause(&self) -> Option<LimitCause> {
         if let Diagnosis::Found(cause) = self.lowest_failed()?.diagnose(&self.probes) {
             Some(cause)
         } else {
@@ -109,14 +110,14 @@ impl Stepper {
         }
     }
 
-    /// The warning about steps that the machine disturbed, if there were any.
-    pub(crate) fn disturbance(&self) -> Option<Problem> {
-        let steps = self.spoiled_reasons.len();
-        let reason = self.spoiled_reasons.last()?.clone();
-        Some(Problem::DisturbedSteps { steps: steps as u64, repeated: steps.min(REPEATS_MAX) as u64, reason })
+    /// A warning about invalidated steps, if there were any.
+    pub(crate) fn interference_warning(&self) -> Option<Problem> {
+        let steps = self.invalidation_reasons.len();
+        let reason = self.invalidation_reasons.last()?.clone();
+        Some(Problem::DisturbedSteps { steps: steps as u64, repeated: steps.min(RETRIES_MAX) as u64, reason })
     }
 
-    /// Updates the last step with what a backend adds only when its cluster ends, such as a crashed program.
+    /// Updates the last step with details that a backend reports only at shutdown, such as a crashed program.
     pub(crate) fn end_cluster(&mut self, last: VariantResult) {
         if self.ended_with_step
             && let Some(result) = self.results.last_mut()
@@ -133,8 +134,9 @@ impl Stepper {
                 scenario: self.plan.step_scenario(step, self.latency),
             });
         }
+
         let failed = self.lowest_failed()?;
-        let Diagnosis::Needs(scaled_resource, rate) = failed.diagnose(&self.probes) else { return None };
+        let Diagnosis::NeedsProbe(scaled_resource, rate) = failed.diagnose(&self.probes) else { return None };
         let mut scenario = with_scaled_resource(&failed.scenario, scaled_resource);
         scenario.workload.writes_per_second = rate;
         Some(Trial {
@@ -144,7 +146,7 @@ impl Stepper {
         })
     }
 
-    /// Records a finished step. Returns whether the cluster can take another one.
+    /// Records a finished step and returns whether the cluster can be reused.
     fn record(
         &mut self,
         Trial { step, scaled_resource, scenario }: Trial,
@@ -152,11 +154,12 @@ impl Stepper {
         progress: &mut dyn Progress,
     ) -> bool {
         let failures = failures(step, result, &self.thresholds);
-        let row = row(step, self.boots.len() as u32, result, &failures);
+        let row = row(step, self.replay_scenarios.len() as u32, result, &failures);
         tracing::info!(variant = self.name, problems = ?row.problems, "{}", row.summary());
         progress.notify(&format!("{} at {}", self.label(scaled_resource), row.summary()));
+
         if let Some(scaled_resource) = scaled_resource {
-            // More resources help only against overload, so the probe ignores other breaches.
+            // Extra resources only relieve overload, so a probe ignores other failures.
             self.probes.push(Probe {
                 scaled_resource,
                 offered_per_second: step.rate,
@@ -165,22 +168,26 @@ impl Stepper {
             });
             return false;
         }
+
         let is_reusable = (row.passed || row.recovery_us.is_some())
             && !(self.plan.is_simulated || changes_cluster(&scenario));
         if !row.passed
             && let Some(reason) = invalidated_by(result)
         {
-            progress.notify(&format!("This step is spoiled. {reason}"));
-            self.spoiled_reasons.push(reason);
-            if self.spoiled_reasons.len() <= REPEATS_MAX {
+            progress.notify(&format!("This step is invalid. {reason}"));
+            self.invalidation_reasons.push(reason);
+            // Leaving the step unrecorded makes the search choose it again.
+            if self.invalidation_reasons.len() <= RETRIES_MAX {
                 return is_reusable && result.verdict.status != VerdictStatus::Invalid;
             }
         }
+
         if !row.passed {
             self.failed_steps.push(FailedStep { step, scenario, result: result.clone(), failures });
         } else if !self.plan.is_simulated {
             self.note_latency(result);
         }
+
         self.search.record(step, &row);
         self.steps.push(row);
         self.results.push(result.clone());
@@ -201,19 +208,19 @@ impl Stepper {
         }
     }
 
-    /// The first writes after a boot.
-    fn priming(&self) -> Scenario {
+    /// The low-rate scenario that runs right after a boot.
+    fn priming_scenario(&self) -> Scenario {
         let cluster = self.next_cluster().unwrap_or_else(|| self.plan.scenario.clone());
-        priming(&cluster, self.next_trial().map_or(f64::INFINITY, |trial| trial.step.rate))
+        priming_scenario(&cluster, self.next_trial().map_or(f64::INFINITY, |trial| trial.step.rate))
     }
 }
 
-impl Steps for Stepper {
+impl Steps for StepRunner {
     fn first(&mut self, progress: &mut dyn Progress) -> Scenario {
-        let priming = self.priming();
-        self.boots.push(BootScenario::new(&priming));
+        let priming = self.priming_scenario();
+        self.replay_scenarios.push(ReplayScenario::new(&priming));
         self.running = None;
-        progress.begin(&format!("{}, first writes", self.name), 1, 1);
+        progress.begin(&format!("{}, priming", self.name), 1, 1);
         priming
     }
 
@@ -222,12 +229,14 @@ impl Steps for Stepper {
         if progress.interrupted() || finished.has_lost_host() {
             return None;
         }
+
         let trial = self.running.take();
-        let scenario = trial.as_ref().map_or_else(|| self.priming(), |trial| trial.scenario.clone());
+        let scenario = trial.as_ref().map_or_else(|| self.priming_scenario(), |trial| trial.scenario.clone());
         let recovery_us = finished.throughput.and_then(|throughput| throughput.recovery_us);
-        self.boots
+        self.replay_scenarios
             .last_mut()?
             .add(&scenario, recovery_us.map_or(scenario.phases.cool_down, Duration::from_micros));
+
         match trial {
             Some(trial) => {
                 let is_reusable = self.record(trial, finished, progress);
@@ -238,8 +247,9 @@ impl Steps for Stepper {
             None if self.steps.is_empty() || self.plan.is_simulated => self.note_latency(finished),
             None => {}
         }
+
         let trial = self.next_trial()?;
-        let verb = if trial.step.is_long() && trial.scaled_resource.is_none() { "confirms" } else { "at" };
+        let verb = if trial.step.is_long() && trial.scaled_resource.is_none() { "confirming" } else { "at" };
         progress.begin(
             &format!("{} {verb} {}", self.label(trial.scaled_resource), writes_per_second(trial.step.rate)),
             1,

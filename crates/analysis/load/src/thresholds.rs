@@ -3,20 +3,20 @@
 use std::fmt;
 
 use rumormill_harness::Error;
-use rumormill_metrics::{Family, Selector, Threshold};
+use rumormill_metrics::{MetricGroup, Selector, Threshold};
 use rumormill_protocol::{Unit, parse_fraction, parse_number};
 use rumormill_report::summary::{Point, check_selector};
 
-/// Applies to every row that has no threshold on the latency of writes.
+/// Applies to every row that has no threshold on convergence latency.
 const DEFAULT_THRESHOLD: &str = "convergence-p99 <= 1s";
 const SUSTAINED: &str = "sustained";
 
 /// The thresholds of a load test.
 #[derive(Clone, Debug, Default)]
 pub struct LoadThresholds {
-    /// Those that each step must meet.
+    /// Thresholds that a step must meet to pass.
     pub step: Vec<Threshold>,
-    /// Those on the sustained rate.
+    /// Thresholds on the sustained rate.
     pub sustained: Vec<RateThreshold>,
 }
 
@@ -54,26 +54,26 @@ impl LoadThresholds {
 
     /// The thresholds of one row, including the default.
     pub(crate) fn select(&self, point: &Point, variant: &str) -> Self {
-        let mut own = self.clone();
-        own.step.retain(|threshold| point.is_selected(variant, threshold.selector()));
-        own.sustained.retain(|threshold| point.is_selected(variant, &threshold.selector));
+        let mut selected = self.clone();
+        selected.step.retain(|threshold| point.is_selected(variant, threshold.selector()));
+        selected.sustained.retain(|threshold| point.is_selected(variant, &threshold.selector));
 
-        if !own
+        if !selected
             .step
             .iter()
             .map(Threshold::metric)
-            .any(|metric| metric.family == Family::Convergence && metric.unit == Unit::Micros)
+            .any(|metric| metric.group == MetricGroup::Convergence && metric.unit == Unit::Micros)
         {
-            own.step.push(Threshold::parse(DEFAULT_THRESHOLD, false).expect("the default is valid"));
+            selected.step.push(Threshold::parse(DEFAULT_THRESHOLD, false).expect("the default is valid"));
         }
-        own
+        selected
     }
 }
 
 /// A minimum for the sustained rate, such as `sustained >= 200` or `sustained >= -10%`.
 #[derive(Clone, Debug)]
 pub struct RateThreshold {
-    /// The rows that are judged.
+    /// The rows to which the threshold applies.
     pub selector: Selector,
     bound: RateBound,
     /// Whether a rate equal to the bound fails.
@@ -92,12 +92,13 @@ impl RateThreshold {
     /// Parses a threshold. A change such as `-10%` needs `allows_change`.
     ///
     /// # Errors
-    /// If the text has another form.
+    /// If `text` is not a lower bound on `sustained`.
     pub fn parse(text: &str, allows_change: bool) -> Result<Self, Error> {
         Self::read(text.trim(), allows_change).ok_or_else(|| {
             let or_change = if allows_change { " or 'sustained >= -10%'" } else { "" };
             Error::BadInput(format!(
-                "the threshold \"{text}\" must give the lowest rate, such as 'sustained >= 200'{or_change}"
+                "invalid threshold `{text}`\n\
+                 hint: expected a minimum rate, such as 'sustained >= 200'{or_change}"
             ))
         })
     }
@@ -118,11 +119,11 @@ impl RateThreshold {
 
     /// Whether a rate passes. Only a relative threshold uses `old_rate`.
     pub fn accepts(&self, rate: f64, old_rate: f64) -> bool {
-        let least = match self.bound {
-            RateBound::WritesPerSecond(least) => least,
+        let minimum = match self.bound {
+            RateBound::WritesPerSecond(minimum) => minimum,
             RateBound::Change(change) => old_rate + old_rate * change,
         };
-        if self.is_strict { rate > least } else { rate >= least }
+        if self.is_strict { rate > minimum } else { rate >= minimum }
     }
 }
 
@@ -143,14 +144,17 @@ mod tests {
         let thresholds = LoadThresholds::parse(&texts).expect("valid thresholds");
 
         for (variant, expected) in [("delta", texts[1].as_str()), ("delta-tree", DEFAULT_THRESHOLD)] {
-            let own = thresholds.select(&Point::default(), variant);
-            assert_eq!(own.step.iter().map(Threshold::to_string).collect::<Vec<_>>(), [expected]);
-            assert_eq!([1_100.0, 1_200.0].map(|rate| own.sustained[0].accepts(rate, 0.0)), [false, true]);
+            let selected = thresholds.select(&Point::default(), variant);
+            assert_eq!(selected.step.iter().map(Threshold::to_string).collect::<Vec<_>>(), [expected]);
+            assert_eq!(
+                [1_100.0, 1_200.0].map(|rate| selected.sustained[0].accepts(rate, 0.0)),
+                [false, true]
+            );
         }
     }
 
     #[test]
-    fn only_a_comparison_can_bound_a_change() {
+    fn relative_thresholds_require_a_comparison() {
         let threshold = RateThreshold::parse("sustained >= -10%", true).expect("a valid threshold");
         assert_eq!([89.0, 90.0].map(|rate| threshold.accepts(rate, 100.0)), [false, true]);
         assert!(RateThreshold::parse("sustained >= -10%", false).is_err());

@@ -60,12 +60,12 @@ impl Estimate {
         })
     }
 
-    pub(crate) fn shown(&self, unit: Unit) -> String {
+    pub(crate) fn format_mean(&self, unit: Unit) -> String {
         Value { is_lower_bound: self.is_bound, ..Value::exact(self.interval.mean) }.show(unit)
     }
 
-    /// The ends of the interval, or `None` for a single run.
-    pub(crate) fn ends(&self, unit: Unit) -> Option<String> {
+    /// Formats the confidence interval, or returns `None` for a single run.
+    pub(crate) fn format_interval(&self, unit: Unit) -> Option<String> {
         self.is_repeated
             .then(|| format!("{} to {}", unit.show(self.interval.low), unit.show(self.interval.high)))
     }

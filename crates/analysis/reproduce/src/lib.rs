@@ -1,7 +1,8 @@
-//! Repeats published results. All runs are simulated.
+//! Reproduces published gossip results in the simulator.
 //!
-//! [`papers`] compares runs with the values of a publication. This takes minutes, so it passes each answer to a callback as
-//! soon as it exists. A [`Store`] keeps the measured metrics, or has earlier ones.
+//! [`papers`] runs a publication's scenario and compares the measurements with the published values. This
+//! takes minutes, so each result is passed to a callback as soon as it is ready. A [`ResultStore`] saves new
+//! measurements or loads earlier ones.
 
 mod estimate;
 mod interval;
@@ -9,5 +10,5 @@ pub mod papers;
 mod published;
 mod store;
 
-pub use published::{Agreement, Comparison, Paper, Published, Reproduction, agreeing};
-pub use store::Store;
+pub use published::{Agreement, Comparison, Paper, PublishedValue, Reproduction, agreement_summary};
+pub use store::ResultStore;

@@ -1,4 +1,4 @@
-//! Repeats published results, and compares them with the publications.
+//! Loads and runs the scenarios that reproduce publications.
 
 use std::path::Path;
 
@@ -12,88 +12,96 @@ use serde::Deserialize;
 use tracing::info;
 
 use crate::{
-    Store,
+    ResultStore,
     published::{Paper, Reproduction, papers_page},
     store::save,
 };
 
 /// The text below the title of docs/results/papers.md.
 const INTRODUCTION: &str = "\
-`rumormill reproduce NAME` repeats one of these results in the simulator, in at most 3 minutes on 2 cores.
-`scenarios/papers` has a file for each. \
-The interval is that of the mean over repetitions with different seeds. `within` means that
-the mean differs by at most the tolerance. `differs` means that it differs for the reason below the table.
+`rumormill reproduce NAME` reproduces one of these results in the simulator, which takes at most three minutes
+on two cores. The scenarios are in `scenarios/papers`. Intervals are 95% confidence intervals for the mean
+across seeds. A value is marked `within` if its mean is within the tolerance, and `differs` if it deviates for
+the reason given below the table.
 
-`rumormill reproduce --all --kept bench-results/papers --markdown` makes this page from kept runs.";
+This page is generated from saved results by
+`rumormill reproduce --all --kept bench-results/papers --markdown`.";
 
-/// A scenario file with a table `[paper]`.
+/// A scenario file with a `[paper]` table.
 struct PaperFile {
     name: String,
     text: String,
-    head: PaperHead,
+    header: PaperHeader,
 }
 
-/// The part of the file that is not only for the scenario.
+/// The keys that this crate reads from the file itself.
 #[derive(Deserialize)]
-struct PaperHead {
+struct PaperHeader {
     protocol: Option<String>,
     paper: Paper,
 }
 
 impl PaperFile {
     fn new(name: &str, text: &str) -> Result<Self, Error> {
-        let head = toml::from_str(text).map_err(|error| {
+        let header = toml::from_str(text).map_err(|error| {
             let offset = error.span().map_or(0, |span| span.start);
-            let why = error.message();
+            let reason = error.message();
             let line = 1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
-            Error::BadInput(format!("{name}, line {line}: {why}"))
+            Error::BadInput(format!("{name}, line {line}: {reason}"))
         })?;
-        Ok(Self { name: name.to_owned(), text: text.to_owned(), head })
+        Ok(Self { name: name.to_owned(), text: text.to_owned(), header })
     }
 
     fn find(name: &str) -> Result<Self, Error> {
         if let Some((_, text)) = PAPERS.iter().find(|(own, _)| *own == name) {
             return Self::new(name, text);
         }
+
         let path = Path::new(name);
         if path.extension().is_none_or(|extension| extension != "toml") {
             return Err(Error::BadInput(format!(
-                "{name} is no published result: rumormill reproduce lists them"
+                "unknown published result `{name}`\nhint: run `rumormill reproduce` to list them"
             )));
         }
-        let text = read_scenario(path).map_err(|why| Error::BadInput(format!("{name}: {why}")))?;
+
+        let text = read_scenario(path).map_err(|reason| Error::BadInput(format!("{name}: {reason}")))?;
         let Some(stem) = stem(path) else {
-            let problem = "the file name must not begin with a dot or contain control characters";
-            return Err(Error::BadInput(format!("{}: {problem}", name.escape_debug())));
+            return Err(Error::BadInput(format!(
+                "invalid file name `{}`\n\
+                 hint: the name must not begin with a dot or contain control characters",
+                name.escape_debug()
+            )));
         };
         Self::new(stem, &text)
     }
 
-    /// The feature that this program lacks.
+    /// The Cargo feature that the paper needs, if this build doesn't have it.
     fn missing_feature(&self, registry: &Registry) -> Option<&str> {
-        self.head.paper.feature.as_deref().filter(|feature| registry.protocols().find(feature).is_err())
+        self.header.paper.feature.as_deref().filter(|feature| registry.protocols().find(feature).is_err())
     }
 
     fn measure(&self, registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Summary, Error> {
         let mut builder = registry.builder();
-        info!("repeating {}", self.name);
+        info!("reproducing {}", self.name);
         builder.overlay(&self.text).with_context(|| self.name.clone()).map_err(Error::bad_input)?;
-        let series = builder.into_matrix()?;
-        let plan = Plan::new(&series, registry, rumormill_epidemic::simulate, |scenario| {
-            rumormill_sim::simulated(scenario, registry)
+        let matrix = builder.into_matrix()?;
+        let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
+            rumormill_sim::build_experiment(scenario, registry)
         })?;
-        // Check the metrics and cells first, because the runs take minutes.
-        self.head
+
+        // Validate metric names and sweep points up front, because the runs take minutes.
+        self.header
             .paper
             .compare(plan.collector().outline())
             .with_context(|| self.name.clone())
             .map_err(Error::bad_input)?;
-        rumormill_sweep::measure(&plan, self.head.paper.metrics(), progress)
+
+        rumormill_sweep::measure(&plan, self.header.paper.metrics(), progress)
     }
 }
 
-/// A built-in result.
-pub struct Listed {
+/// A built-in published result.
+pub struct BuiltInPaper {
     /// The name that [`reproduce`] takes.
     pub name: &'static str,
     /// The publication and its values.
@@ -103,23 +111,24 @@ pub struct Listed {
 /// All built-in results.
 ///
 /// # Errors
-/// If one of their files is damaged.
-pub fn list() -> Result<Vec<Listed>, Error> {
+/// If one of the embedded files fails to parse.
+pub fn list() -> Result<Vec<BuiltInPaper>, Error> {
     let mut list = Vec::new();
     for (name, text) in PAPERS {
-        list.push(Listed { name, paper: PaperFile::new(name, text)?.head.paper });
+        list.push(BuiltInPaper { name, paper: PaperFile::new(name, text)?.header.paper });
     }
     Ok(list)
 }
 
-/// Repeats the results with these names, or all that this program can measure if there are no names. A name can be a
-/// scenario file of the user. `on_result` receives each result as soon as it exists.
+/// Reproduces the named results or, if `names` is empty, all that this build supports. A name can also be the
+/// path of a scenario file. `on_result` is called as soon as each result is ready.
 ///
 /// # Errors
-/// If a name is unknown, the store cannot be used, a run or `on_result` fails, or the user interrupts the runs.
+/// If a name is unknown, the store cannot be used, a run or `on_result` fails, or the user interrupts the
+/// runs.
 pub fn reproduce(
     names: &[String],
-    store: &Store,
+    store: &ResultStore,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
     mut on_result: impl FnMut(&Reproduction) -> Result<(), Error>,
@@ -134,17 +143,19 @@ pub fn reproduce(
     for name in names {
         sources.push(PaperFile::find(name)?);
     }
+
     let mut results = Vec::new();
     let names: Vec<_> = sources.iter().map(|source| source.name.clone()).collect();
     let directories = store.directories(&names)?;
     for (source, directory) in sources.into_iter().zip(directories) {
         let Some(summary) = metrics(&source, wants_all, store, registry, progress)? else { continue };
-        let PaperFile { name, head: PaperHead { protocol, paper }, text } = source;
+        let PaperFile { name, header: PaperHeader { protocol, paper }, text } = source;
         let protocol = if summary.is_epidemic() {
             "epidemic".to_owned()
         } else {
             protocol.unwrap_or_else(|| RUMORMILL.to_owned())
         };
+
         let comparisons = paper.compare(&summary).map_err(Error::bad_input)?;
         let result = Reproduction { name, protocol, paper, comparisons };
         on_result(&result)?;
@@ -161,11 +172,12 @@ pub fn page(results: &[Reproduction]) -> String {
     papers_page(INTRODUCTION, results)
 }
 
-/// The metrics of a result: new ones, or kept ones. `None` if this program cannot measure it, and all are wanted.
+/// Loads or measures a paper's summary. If `wants_all` is set, a paper that this build doesn't support yields
+/// `None` instead of an error.
 fn metrics(
     source: &PaperFile,
     wants_all: bool,
-    store: &Store,
+    store: &ResultStore,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
 ) -> Result<Option<Summary>, Error> {
@@ -173,14 +185,17 @@ fn metrics(
     if let Some(summary) = store.load_saved(name, &source.text)? {
         return Ok(Some(summary));
     }
+
     if let Some(feature) = source.missing_feature(registry) {
-        let problem = format!("{name} needs a program that was built with --features {feature}");
+        let problem =
+            format!("`{name}` requires the `{feature}` feature\nhint: rebuild with `--features {feature}`");
         if !wants_all {
             return Err(Error::BadInput(problem));
         }
-        progress.warn(&format!("left out: {problem}"));
+        progress.warn(&format!("skipping `{name}`, which requires a build with `--features {feature}`"));
         return Ok(None);
     }
+
     let summary = source.measure(registry, progress)?;
     progress.clear();
     Ok(Some(summary))

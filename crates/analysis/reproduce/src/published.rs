@@ -21,56 +21,56 @@ use serde_json::Value;
 
 use crate::estimate::Estimate;
 
-/// A measured value can differ from the published one by this share, if the file names no other.
+/// The default tolerance, relative to the published value.
 const TOLERANCE: f64 = 0.1;
 
-/// The table `[paper]` of a scenario file. It says what a publication reports about this scenario.
+/// A scenario file's `[paper]` table, which describes what a publication reports for that scenario.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Paper {
     /// The finding of the publication, in one sentence.
     pub finding: String,
-    /// Authors, title, place and year.
+    /// Authors, title, venue and year.
     pub source: String,
     /// The table, figure or section with the values.
     pub section: String,
-    /// Address of the publication.
+    /// The publication's URL.
     pub link: String,
-    /// The feature of this program that the protocol needs.
+    /// The Cargo feature that the protocol requires.
     pub feature: Option<String>,
-    /// The settings that the publication leaves open, each with our choice.
+    /// Our assumptions about settings that the publication doesn't specify.
     #[serde(default)]
     pub open: Vec<String>,
     /// The published values.
-    pub published: Vec<Published>,
+    pub published: Vec<PublishedValue>,
 }
 
-/// A published value. It has `value`, `at_most` or `at_least`.
+/// A published value. Exactly one of `value`, `at_most` and `at_least` must be set.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Published {
+pub struct PublishedValue {
     /// Short name of the metric, as in `--threshold`.
     metric: String,
-    /// The values of the matrix to which it belongs.
+    /// The sweep point to which the value applies.
     #[serde(default, rename = "cell")]
     point: BTreeMap<String, Value>,
-    /// If set, the published value is a multiple of the same metric in this cell.
+    /// If set, the published value is a ratio to the same metric at this sweep point.
     relative_to: Option<BTreeMap<String, Value>>,
     value: Option<Value>,
     at_most: Option<Value>,
     at_least: Option<Value>,
-    /// The largest difference, as a share of the published value.
+    /// The accepted deviation, relative to the published value.
     tolerance: Option<f64>,
-    /// The value that we expect here, if it is outside the tolerance for a known reason.
+    /// The value we expect to measure, if it is outside the tolerance for a known reason.
     here: Option<Value>,
-    /// The reason for a tolerance above 10 %, or for `here`.
+    /// The justification for `here`, or for a tolerance above 10%.
     because: Option<String>,
 }
 
-/// A published value beside the measured one.
+/// A published value compared with our measurement.
 #[derive(Clone, Debug)]
 pub struct Comparison {
-    /// The cell of the matrix. Empty without a matrix.
+    /// The sweep point's label. Empty outside a sweep.
     point: String,
     label: String,
     published: String,
@@ -82,14 +82,14 @@ pub struct Comparison {
     pub agreement: Agreement,
 }
 
-/// Whether a measured value agrees with the published one. The order is from good to bad.
+/// How well a measurement agrees with the published value, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Agreement {
     /// The difference is within the tolerance.
     Within,
-    /// The difference is larger, and the file gives the reason.
+    /// The difference exceeds the tolerance for a documented reason.
     Explained,
-    /// The difference is larger, or there is no valid measurement.
+    /// The difference exceeds the tolerance without explanation, or there is no valid measurement.
     Outside,
 }
 
@@ -112,29 +112,29 @@ enum Target {
 }
 
 impl Target {
-    /// Whether a measured value agrees. A lower bound shows only that a value is large enough.
+    /// Whether a measurement meets the target. A lower bound can only satisfy `AtLeast`.
     fn is_met_by(self, measured: &Estimate, tolerance: f64) -> bool {
         let mean = measured.interval.mean;
         match self {
             Self::Near(value) => !measured.is_bound && (mean - value).abs() <= tolerance * value.abs(),
-            Self::AtMost(most) => !measured.is_bound && mean <= most,
-            Self::AtLeast(least) => mean >= least,
+            Self::AtMost(maximum) => !measured.is_bound && mean <= maximum,
+            Self::AtLeast(minimum) => mean >= minimum,
         }
     }
 }
 
-impl Published {
+impl PublishedValue {
     fn target(&self, unit: Unit) -> anyhow::Result<Target> {
         let (make, value): (fn(f64) -> Target, _) = match (&self.value, &self.at_most, &self.at_least) {
             (Some(value), None, None) => (Target::Near, value),
             (None, Some(value), None) => (Target::AtMost, value),
             (None, None, Some(value)) => (Target::AtLeast, value),
-            _ => bail!("give one of value, at_most and at_least"),
+            _ => bail!("expected exactly one of `value`, `at_most` and `at_least`"),
         };
         parse(value, unit).map(make)
     }
 
-    /// The metric in a cell, or its multiple of the metric in another cell.
+    /// The metric at this value's sweep point, divided by that at `relative_to` if set.
     fn measured_estimate(&self, summary: &Summary, metric: &Metric) -> Option<Estimate> {
         let point_estimate = estimate(summary, &self.point, metric)?;
         match &self.relative_to {
@@ -144,22 +144,31 @@ impl Published {
     }
 
     fn compare(&self, summary: &Summary) -> anyhow::Result<Comparison> {
-        let metric = Metric::find(&self.metric).context("there is no such metric")?;
+        let metric = Metric::find(&self.metric)
+            .context("unknown metric\nhint: use a name that `--threshold` accepts")?;
         for wanted in [Some(&self.point), self.relative_to.as_ref()].into_iter().flatten() {
-            if !summary.runs.iter().any(|run| fits(&run.point, wanted)) {
-                bail!("the matrix has no cell {}", point_label(wanted));
+            if !summary.runs.iter().any(|run| matches_point(&run.point, wanted)) {
+                bail!(
+                    "no sweep point matches `{}`\nhint: use keys and values from `[matrix]`",
+                    point_label(wanted)
+                );
             }
         }
+
         let unit = if self.relative_to.is_some() { Unit::Fraction } else { metric.unit };
         let target = self.target(unit)?;
         let tolerance = self.tolerance.unwrap_or(TOLERANCE);
         let here = self.here.as_ref().map(|here| parse(here, unit)).transpose()?;
         if tolerance > TOLERANCE && self.because.is_none() {
-            bail!("a tolerance of {} needs a reason in `because`", units::percent(tolerance));
+            bail!(
+                "a tolerance of {} exceeds the default\nhint: justify it in `because`",
+                units::percent(tolerance)
+            );
         }
         if here.is_some() && self.because.is_none() {
-            bail!("another value `here` needs a reason in `because`");
+            bail!("`here` is set without a reason\nhint: explain the difference in `because`");
         }
+
         let measured = self.measured_estimate(summary, &metric);
         let meets = |target: Target| measured.is_some_and(|measured| target.is_met_by(&measured, tolerance));
         let agreement = if meets(target) {
@@ -169,11 +178,12 @@ impl Published {
         } else {
             Agreement::Outside
         };
+
         let is_within_default_tolerance = agreement == Agreement::Within && tolerance <= TOLERANCE;
         let (published, within) = match target {
             Target::Near(value) => (unit.show(value), format!(" {}", units::percent(tolerance))),
-            Target::AtMost(most) => (format!("≤ {}", unit.show(most)), String::new()),
-            Target::AtLeast(least) => (format!("≥ {}", unit.show(least)), String::new()),
+            Target::AtMost(maximum) => (format!("≤ {}", unit.show(maximum)), String::new()),
+            Target::AtLeast(minimum) => (format!("≥ {}", unit.show(minimum)), String::new()),
         };
         let mut point = point_label(&self.point);
         if let Some(base) = &self.relative_to {
@@ -184,12 +194,13 @@ impl Published {
             Agreement::Explained => "differs".to_owned(),
             Agreement::Outside => format!("OUTSIDE{within}"),
         };
+
         Ok(Comparison {
             point,
             label: metric.label.clone(),
             published,
-            measured: measured.map_or_else(|| NO_VALUE.to_owned(), |measured| measured.shown(unit)),
-            interval: measured.and_then(|measured| measured.ends(unit)).unwrap_or_default(),
+            measured: measured.map_or_else(|| NO_VALUE.to_owned(), |measured| measured.format_mean(unit)),
+            interval: measured.and_then(|measured| measured.format_interval(unit)).unwrap_or_default(),
             verdict,
             because: if is_within_default_tolerance { None } else { self.because.clone() },
             agreement,
@@ -197,17 +208,17 @@ impl Published {
     }
 }
 
-/// The mean of a metric over all cells with these values. `None` if one of them has no valid run with the metric.
+/// The mean of a metric over all matching sweep points. `None` if any of them has no valid measurement.
 fn estimate(summary: &Summary, wanted: &BTreeMap<String, Value>, metric: &Metric) -> Option<Estimate> {
     let mut estimates = Vec::new();
-    for row in summary.rows.iter().filter(|row| fits(&row.point, wanted)) {
+    for row in summary.rows.iter().filter(|row| matches_point(&row.point, wanted)) {
         estimates.push(Estimate::new(summary.runs.iter().filter(|run| run.point == row.point), metric)?);
     }
     Estimate::mean(&estimates)
 }
 
-/// Whether a cell has all these values. Keys can be named by their last part.
-fn fits(point: &Point, wanted: &BTreeMap<String, Value>) -> bool {
+/// Whether a point has all the wanted values. Keys may be abbreviated to their last segment.
+fn matches_point(point: &Point, wanted: &BTreeMap<String, Value>) -> bool {
     wanted.iter().all(|(name, value)| point.find(name, &text(value)).is_some())
 }
 
@@ -226,7 +237,7 @@ fn text(value: &Value) -> String {
 }
 
 impl Paper {
-    /// The metrics of the published values. Unknown names are left out.
+    /// The metrics that have published values, skipping unknown names.
     pub fn metrics(&self) -> Vec<Metric> {
         self.published.iter().filter_map(|published| Metric::find(&published.metric)).collect()
     }
@@ -234,20 +245,21 @@ impl Paper {
     /// Compares all published values with the metrics of finished runs.
     ///
     /// # Errors
-    /// If a published value does not belong to a metric and a cell of these runs. This does not depend on whether the runs have
-    /// finished.
+    /// If a published value is malformed, or names an unknown metric or sweep point. This can be checked
+    /// before the runs have finished.
     pub fn compare(&self, summary: &Summary) -> anyhow::Result<Vec<Comparison>> {
         let mut comparisons = Vec::new();
         for published in &self.published {
             let compared = published.compare(summary);
-            let compared = compared.with_context(|| format!("paper.published, {}", published.metric))?;
+            let compared = compared
+                .with_context(|| format!("invalid `paper.published` entry for `{}`", published.metric))?;
             comparisons.push(compared);
         }
         Ok(comparisons)
     }
 }
 
-/// A repeated result.
+/// The outcome of reproducing one publication.
 #[derive(Clone, Debug)]
 pub struct Reproduction {
     /// Name of the result.
@@ -256,11 +268,11 @@ pub struct Reproduction {
     pub protocol: String,
     /// The publication.
     pub paper: Paper,
-    /// The published values beside the measured ones.
+    /// The published and measured values.
     pub comparisons: Vec<Comparison>,
 }
 
-const COLUMNS: [&str; 4] = ["published", "here", "95% interval", "verdict"];
+const COLUMNS: [&str; 4] = ["published", "measured", "95% interval", "verdict"];
 
 impl Reproduction {
     /// The worst agreement of all values.
@@ -268,7 +280,7 @@ impl Reproduction {
         self.comparisons.iter().map(|comparison| comparison.agreement).max().unwrap_or(Agreement::Outside)
     }
 
-    /// The comparison as a text for the terminal.
+    /// Renders the comparison for the terminal.
     pub fn text(&self) -> String {
         let Self { name, paper, comparisons, .. } = self;
         let mut table = Table::new("", COLUMNS);
@@ -280,42 +292,46 @@ impl Reproduction {
             }
             table.row(&comparison.label, comparison.cells());
         }
+
         let mut text = paragraph(&format!("{name}: "), &paper.finding);
         text += &paragraph("", &format!("{}, {}. {}", paper.source, paper.section, paper.link));
         text += &format!("\n{}\n", terminal::table(&table, rumormill_protocol::text::WIDTH));
+
         for reason in reasons(comparisons) {
-            text += &paragraph("Why: ", &reason);
+            text += &paragraph("Deviation: ", &reason);
         }
         for open in &paper.open {
-            text += &paragraph("Left open: ", open);
+            text += &paragraph("Assumption: ", open);
         }
         text
     }
 
-    /// The comparison as a section of a Markdown page.
+    /// Renders the comparison as a Markdown section.
     fn section(&self) -> String {
         let Self { name, paper, comparisons, .. } = self;
         let mut text = format!("## {}\n\n{}\n\n", escape(name), escape(&paper.finding));
         // Remove characters that would end the Markdown link. A valid URL has none of them.
         let link = paper.link.replace(|c: char| !c.is_ascii_graphic() || "<>()\"".contains(c), "");
         text += &format!("Source: [{}]({link}), {}.\n\n", escape(&paper.source), escape(&paper.section));
+
         let mut table = Table::new("", COLUMNS);
         for comparison in comparisons {
             table.row(&comparison.name(), comparison.cells());
         }
         text += &format!("{}\n", markdown::table(&table));
+
         for reason in reasons(comparisons) {
-            text += &format!("- Why: {}\n", escape(&reason));
+            text += &format!("- Deviation: {}\n", escape(&reason));
         }
         for open in &paper.open {
-            text += &format!("- Left open: {}\n", escape(open));
+            text += &format!("- Assumption: {}\n", escape(open));
         }
         text.trim_end().to_owned() + "\n"
     }
 }
 
-/// Counts the results that agree.
-pub fn agreeing(results: &[Reproduction]) -> String {
+/// Summarizes in one sentence how many results agree with their publications.
+pub fn agreement_summary(results: &[Reproduction]) -> String {
     let mut within = 0;
     let mut explained = 0;
     for result in results {
@@ -325,22 +341,25 @@ pub fn agreeing(results: &[Reproduction]) -> String {
             Agreement::Outside => {}
         }
     }
+
     let outside = results.len() - within - explained;
     format!(
-        "{within} of {} results are within their tolerance. {explained} differ for a stated reason, and {outside} without one.",
+        "{within} of {} results are within tolerance, {explained} differ for a stated reason, and \
+         {outside} without one.",
         results.len()
     )
 }
 
 /// A Markdown page with all results.
 pub(crate) fn papers_page(introduction: &str, results: &[Reproduction]) -> String {
-    let mut page = format!("# Published results\n\n{introduction}\n\n{}\n\n", agreeing(results));
+    let mut page = format!("# Published results\n\n{introduction}\n\n{}\n\n", agreement_summary(results));
     page += "| result | protocol | source | verdict |\n|---|---|---|---|\n";
     for result in results {
         let Reproduction { name, protocol, paper, .. } = result;
         let cells = vec![escape(protocol), escape(&paper.source), result.agreement().name().to_owned()];
         page += &line(&format!("[{name}](#{name})"), cells);
     }
+
     for result in results {
         page += &format!("\n{}", result.section());
     }
@@ -352,13 +371,13 @@ impl Comparison {
         [&self.published, &self.measured, &self.interval, &self.verdict].map(Clone::clone).into()
     }
 
-    /// The cell and the metric.
+    /// The metric's label, prefixed with the sweep point.
     fn name(&self) -> String {
         if self.point.is_empty() { self.label.clone() } else { format!("{}: {}", self.point, self.label) }
     }
 }
 
-/// The reasons for larger tolerances and differences, each once, with the values that they explain.
+/// The distinct reasons for deviations and wider tolerances, each prefixed with the values it explains.
 fn reasons(comparisons: &[Comparison]) -> Vec<String> {
     let mut reasons: Vec<(&String, Vec<String>)> = Vec::new();
     for comparison in comparisons {
@@ -368,6 +387,7 @@ fn reasons(comparisons: &[Comparison]) -> Vec<String> {
             None => reasons.push((because, vec![comparison.name()])),
         }
     }
+
     let mut texts = Vec::new();
     for (because, names) in reasons {
         let subject = if names.len() > 2 { format!("{} values", names.len()) } else { list(&names) };

@@ -1,68 +1,72 @@
-//! Measured metrics in directories, from which the pages can be made again.
+//! Saves and loads measurements, so that result pages can be regenerated without rerunning them.
 
 use std::path::{Path, PathBuf};
 
 use rumormill_harness::Error;
 use rumormill_report::Summary;
-use rumormill_sweep::files::{Existing, RunDirectory, confined, read_text_inside, result::SCENARIO, summary};
+use rumormill_sweep::files::{
+    OverwritePolicy, RunDirectory, confined, read_text_inside, result::SCENARIO, summary,
+};
 use toml::Table;
 
-/// The directories for metrics. Each result has its own directory below them.
+/// Where measurements are saved or loaded, with one subdirectory per result.
 #[derive(Clone, Debug, Default)]
-pub struct Store {
-    /// The directory for new metrics. `None` means that they are not written.
+pub struct ResultStore {
+    /// The directory for new measurements, or `None` to discard them.
     pub out: Option<PathBuf>,
     /// Whether new metrics replace earlier ones in `out`.
     pub overwrite: bool,
-    /// A directory that was `out` earlier. If it is set, its metrics are used and nothing is measured.
+    /// An earlier `out` directory to load results from instead of measuring them.
     pub saved: Option<PathBuf>,
 }
 
-impl Store {
-    /// Claims the directory of each result below --out, so that an unusable directory fails before the runs.
+impl ResultStore {
+    /// Claims each result's directory under `--out`, so that an unusable one is reported before any run
+    /// starts.
     pub(crate) fn directories(&self, names: &[String]) -> Result<Vec<Option<RunDirectory>>, Error> {
-        let existing = if self.overwrite { Existing::Overwrite } else { Existing::Reject };
+        let existing = if self.overwrite { OverwritePolicy::Overwrite } else { OverwritePolicy::Reject };
         let mut directories = Vec::new();
         for name in names {
-            let place = self
+            let path = self
                 .out
                 .as_ref()
-                .map(|home| confined::path(home, name))
+                .map(|root| confined::safe_join(root, name))
                 .transpose()
                 .map_err(Error::bad_input)?;
-            let claim = |place: PathBuf| RunDirectory::claim(Some(&place), existing, name);
-            directories.push(place.map(claim).transpose()?);
+            let claim = |path: PathBuf| RunDirectory::claim(Some(&path), existing, name);
+            directories.push(path.map(claim).transpose()?);
         }
         Ok(directories)
     }
 
-    /// The metrics of --kept for a result with this scenario file. `None` without --kept.
+    /// Loads a result from `--kept` and checks that it matches `scenario`. `None` without that option.
     pub(crate) fn load_saved(&self, name: &str, scenario: &str) -> Result<Option<Summary>, Error> {
-        let Some(home) = &self.saved else { return Ok(None) };
-        let place = confined::path(home, name).map_err(Error::bad_input)?;
-        let shown = place.display();
-        let summary = summary::read(&place).map_err(|why| Error::BadInput(format!("{shown}: {why}")))?;
+        let Some(root) = &self.saved else { return Ok(None) };
+        let path = confined::safe_join(root, name).map_err(Error::bad_input)?;
+        let shown = path.display();
+        let summary = summary::read(&path).map_err(|why| Error::BadInput(format!("{shown}: {why}")))?;
+
         let problem = match summary {
-            None => "no metrics",
-            Some(_) if !has_scenario(&place, scenario) => "the metrics of another scenario: measure it again",
+            None => "no saved result",
+            Some(_) if !has_scenario(&path, scenario) => "a result for a different scenario",
             summary => return Ok(summary),
         };
-        Err(Error::BadInput(format!("--kept: {shown} has {problem}")))
+        Err(Error::BadInput(format!("{shown} contains {problem}\nhint: omit `--kept` to measure it again")))
     }
 }
 
-/// Writes the metrics of a result, with its scenario file. [`Store::load_saved`] reads them.
+/// Saves a summary and its scenario file for [`ResultStore::load_saved`].
 pub(crate) fn save(directory: &RunDirectory, summary: &Summary, scenario: &str) -> Result<(), Error> {
     directory.write(Summary::FILE, summary.json().as_bytes())?;
     directory.write(SCENARIO, scenario.as_bytes())
 }
 
-/// Whether the metrics in a directory come from the settings of this scenario file.
-fn has_scenario(place: &Path, scenario: &str) -> bool {
-    settings(&read_text_inside(place, SCENARIO).unwrap_or_default()) == settings(scenario)
+/// Whether a saved result was measured with the same settings as `scenario`.
+fn has_scenario(path: &Path, scenario: &str) -> bool {
+    settings(&read_text_inside(path, SCENARIO).unwrap_or_default()) == settings(scenario)
 }
 
-/// The settings of the runs in a file, without the texts for readers. `None` if it is no valid TOML.
+/// Parses a scenario file, dropping the descriptive `[paper]` table. `None` if it isn't valid TOML.
 fn settings(text: &str) -> Option<Table> {
     let mut table: Table = toml::from_str(text).ok()?;
     table.remove("paper");

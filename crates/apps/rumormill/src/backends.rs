@@ -1,4 +1,4 @@
-//! The list of all backends. Turns the options of the command line into the backend of a variant.
+//! Selects and configures each variant's backend from the command-line options.
 
 pub(crate) mod fleet;
 #[cfg(all(feature = "programs", target_os = "linux"))]
@@ -22,12 +22,12 @@ use crate::{
 };
 use fleet::{FleetOptions, VERSION};
 
-/// The options that decide which real nodes fit on this machine.
+/// The options that affect how many real nodes fit on this machine.
 pub(crate) fn capacity(options: &BackendOptions) -> Capacity {
     Capacity { processes: options.processes.unwrap_or(1), force: options.force }
 }
 
-/// Creates backends with the options of the command line.
+/// Creates backends from the command-line options.
 #[derive(Clone, Copy)]
 pub(crate) struct Backends<'a> {
     pub(crate) options: &'a BackendOptions,
@@ -35,19 +35,19 @@ pub(crate) struct Backends<'a> {
 }
 
 impl Backends<'_> {
-    /// Creates the variant of a scenario on the backend that the scenario names.
+    /// Creates a variant that runs `scenario` on its configured backend.
     pub(crate) fn variant(self, scenario: &Scenario, registry: &Registry) -> Result<Variant, Error> {
         if scenario.run.on == BackendKind::Programs {
-            self.reject_foreign_recipe(scenario)?;
+            self.reject_untrusted_recipe(scenario)?;
             return programs::variant(scenario);
         }
         let factory = registry.named("protocol", &scenario.protocol)?;
         Ok(Variant::new(scenario.clone(), factory, self.backend(scenario)?))
     }
 
-    /// A recipe has shell commands, and users run scenarios of other people.
-    /// So only the command line can choose a file as the recipe.
-    fn reject_foreign_recipe(self, scenario: &Scenario) -> Result<(), Error> {
+    /// Rejects a recipe file that wasn't named on the command line, because recipes contain shell commands
+    /// and scenarios may be untrusted.
+    fn reject_untrusted_recipe(self, scenario: &Scenario) -> Result<(), Error> {
         let recipe = &scenario.protocol;
         let is_built_in = programs::built_in().any(|program| programs::protocol(program) == *recipe);
         if scenario.node.kind != NodeKind::Program
@@ -56,13 +56,15 @@ impl Backends<'_> {
         {
             return Ok(());
         }
+
         Err(Error::BadInput(format!(
-            "protocol is the recipe {recipe}, but a scenario cannot start commands: \
-             read this file, and give it to run --program or to --programs"
+            "a scenario cannot run the recipe `{recipe}`\n\
+             hint: recipes contain shell commands, so review the file and then pass it to `run --program` \
+             or `compare --programs`"
         )))
     }
 
-    /// The backend that a scenario names, for nodes of this program.
+    /// Creates the scenario's backend, for any protocol other than an external program.
     pub(crate) fn backend(self, scenario: &Scenario) -> Result<Arc<dyn Backend>, Error> {
         let BackendOptions { threads, force, .. } = *self.options;
         Ok(match scenario.run.on {
@@ -70,57 +72,60 @@ impl Backends<'_> {
             BackendKind::Local | BackendKind::Programs => match capacity(self.options) {
                 Capacity { processes: 1, force } => Arc::new(Local { force, threads: None }),
                 capacity => {
-                    Arc::new(Processes::new(capacity, VERSION, output::print_error, log::active_filter()))
+                    Arc::new(Processes::new(capacity, VERSION, output::print_note, log::active_filter()))
                 }
             },
             BackendKind::Fleet => Arc::new(self.fleet.fleet(&scenario.name, force)?),
         })
     }
 
-    /// Returns an error if an option belongs to a backend in which no variant runs.
-    pub(crate) fn reject_stray_options(self, variants: &[Variant]) -> Result<(), Error> {
+    /// Rejects options for a backend that none of the variants use.
+    pub(crate) fn reject_unused_options(self, variants: &[Variant]) -> Result<(), Error> {
         let used: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
         if !used.contains(&BackendKind::Sim)
             && let Some(option) = self.options.first_sim_option()
         {
-            return Err(Error::BadInput(format!("{option} is an option of the backend sim: add --on sim")));
+            return Err(Error::BadInput(format!(
+                "`{option}` only applies to simulations\nhint: add `--on sim`"
+            )));
         }
+
         if self.options.processes.is_some() && !used.contains(&BackendKind::Local) {
-            let problem = "--processes is an option of the backend local: add --on local";
+            let problem = "`--processes` only applies to the `local` backend\nhint: use `--on local`";
             return Err(Error::BadInput(problem.into()));
         }
         Ok(())
     }
 }
 
-/// Returns an error if an option of fleets is given for another backend.
+/// Rejects fleet options unless the backend is `fleet`.
 fn reject_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
     if backend != BackendKind::Fleet
         && let Some(option) = fleet.first_given()
     {
         return Err(Error::BadInput(format!(
-            "{option} is an option of the backend fleet, but the backend is {backend}: \
-             use --hosts or --engine, and no other backend"
+            "`{option}` only applies to the `fleet` backend, not to `{backend}`\n\
+             hint: remove `{option}`, or use `--on fleet` with `--hosts` or `--engine`"
         )));
     }
     Ok(())
 }
 
-/// A backend in the option `compare --backends`.
+/// A value of `compare --backends`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum BackendChoice {
-    /// Virtual time, with the fidelity of the scenario
+    /// Simulator, at the scenario's fidelity
     Sim,
-    /// Virtual time, with --fidelity message
+    /// Simulator, with --fidelity message
     SimMessage,
-    /// Virtual time, with --fidelity quic
+    /// Simulator, with --fidelity quic
     SimQuic,
     /// Real nodes in this process
     Local,
 }
 
 impl BackendChoice {
-    /// The name of the variant in this backend.
+    /// The label of the variant that runs on this backend.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Sim => "sim",

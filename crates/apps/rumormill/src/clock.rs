@@ -1,65 +1,74 @@
-//! Chooses the clock of real nodes. All runs of one command have the same one, and its kept scenario names it.
+//! Chooses the clock for nodes that are not simulated: the wall clock, or the stepped clock, a virtual clock
+//! that advances only when all nodes are idle.
+//!
+//! All runs of a command share one clock, which is recorded in the saved scenario.
 
 use rumormill_harness::Error;
 use rumormill_scenario::{Clock, Scenario, ScenarioBuilder};
 
 use crate::options::BackendOptions;
 
-/// The rule by which a command chooses the clock.
+/// Which clocks a command supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClockRule {
-    /// The stepped clock, unless the user names the other one.
-    Stepped,
-    /// Always real time, because of the named command or option.
-    Real(&'static str),
+pub(crate) enum ClockPolicy {
+    /// Defaults to the stepped clock, but allows either.
+    PreferStepped,
+    /// Requires the wall clock. The string names the responsible command or option in error messages.
+    RequireWallClock(&'static str),
 }
 
-/// Sets the key `clock` if it is missing. `has_real_variant` is true if a variant has real nodes,
-/// whatever backend the scenario names.
+/// Sets the `clock` key unless the user already has. Set `has_unsimulated_variant` for a comparison such as
+/// `--backends sim,local`, where one variant needs a clock even though the shared scenario selects the
+/// simulator.
 ///
 /// # Errors
-/// If the nodes cannot have the clock that the user names.
+/// If the requested clock isn't supported.
 pub(crate) fn choose(
-    rule: ClockRule,
-    has_real_variant: bool,
+    rule: ClockPolicy,
+    has_unsimulated_variant: bool,
     builder: &mut ScenarioBuilder,
     options: &BackendOptions,
 ) -> Result<(), Error> {
     let matrix = builder.clone().into_matrix()?;
     let scenarios = matrix.points.iter().map(|point| &point.scenario);
-    let real: Vec<_> = scenarios
-        .filter(|scenario| scenario.epidemic.is_none() && has_real_variant || scenario.clock().is_some())
+    let unsimulated: Vec<_> = scenarios
+        .filter(|scenario| {
+            scenario.epidemic.is_none() && has_unsimulated_variant || scenario.clock().is_some()
+        })
         .collect();
-    let Some(first) = real.first() else {
-        let problem = "--clock is an option of real nodes, and a simulation has virtual time: leave it out, or add --on local";
+    let Some(first) = unsimulated.first() else {
+        let problem = "`--clock` only applies to real nodes, not to simulations\n\
+            hint: remove `--clock`, or use `--on local`";
         return if options.clock.is_some() { Err(Error::BadInput(problem.into())) } else { Ok(()) };
     };
+
     let rule = if options.processes.is_some_and(|processes| processes > 1) {
-        ClockRule::Real("--processes")
-    } else if real.iter().any(|scenario| scenario.run.on.needs_real_time()) {
-        ClockRule::Real("this backend")
+        ClockPolicy::RequireWallClock("`--processes`")
+    } else if unsimulated.iter().any(|scenario| scenario.run.on.needs_real_time()) {
+        ClockPolicy::RequireWallClock("this backend")
     } else {
         rule
     };
     if first.has_explicit_clock {
-        return check_named(rule, &real);
+        return check_explicit(rule, &unsimulated);
     }
+
     let clock = match rule {
-        ClockRule::Real(_) => Clock::Real,
-        ClockRule::Stepped => Clock::Stepped,
+        ClockPolicy::RequireWallClock(_) => Clock::Real,
+        ClockPolicy::PreferStepped => Clock::Stepped,
     };
     Ok(builder.set(&format!("clock={clock}"))?)
 }
 
-fn check_named(rule: ClockRule, scenarios: &[&Scenario]) -> Result<(), Error> {
+fn check_explicit(rule: ClockPolicy, scenarios: &[&Scenario]) -> Result<(), Error> {
     let has = |clock| scenarios.iter().any(|scenario| scenario.run.clock == clock);
     let problem = match rule {
         _ if !has(Clock::Stepped) => return Ok(()),
-        ClockRule::Real(cause) => {
-            format!("clock is \"stepped\", but {cause} always uses real time: use --clock real")
+        ClockPolicy::RequireWallClock(cause) => {
+            format!("{cause} doesn't support the stepped clock\nhint: use `--clock real`")
         }
-        _ if has(Clock::Real) => "matrix.clock has both clocks, but all runs of one command have the same: \
-            repeat the command with --clock"
+        _ if has(Clock::Real) => "cannot sweep over `matrix.clock`, because all runs share one clock\n\
+            hint: run the command once for each `--clock`"
             .to_owned(),
         _ => return Ok(()),
     };

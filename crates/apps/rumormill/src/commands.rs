@@ -1,4 +1,4 @@
-//! The command line: the commands with their arguments. Each command has its own file.
+//! Parses the command line and dispatches to the subcommand modules.
 
 mod agent;
 mod check;
@@ -21,58 +21,41 @@ use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, 
 use rumormill_harness::{Error, Registry};
 
 use crate::{
-    exit_code::DONE,
+    exit_code::SUCCESS,
     terminal::{interruption, log, output},
 };
 
-/// The output of --version.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("RUMORMILL_COMMIT"), ")");
 
 const EXAMPLES: &str = "\
 Examples:
-  rumormill compare                          full state, deltas and digests side by side
-  rumormill load                             how many writes per second a cluster sustains
-  rumormill run --preset crash --nodes 200   how fast a dead node is noticed
-  rumormill hunt --protocol memberlist       the smallest fault that breaks a cluster
-  rumormill diff runs/before runs/after      whether a change made anything worse
+  rumormill compare                         Compare full-state, digest and delta gossip
+  rumormill load                            Find the maximum sustainable write rate
+  rumormill run --preset crash --nodes 200  Measure failure detection latency
+  rumormill hunt --protocol memberlist      Find the smallest fault that breaks a cluster
+  rumormill diff runs/before runs/after     Check a change for regressions
 
-rumormill COMMAND -h lists the main options of a command, and rumormill help COMMAND lists all.";
+Use `rumormill COMMAND -h` for a command's main options, or `--help` for all of them.";
 
-const MORE_EXAMPLES: &str = "\
-Examples:
-  rumormill compare
-  rumormill compare --nodes 10000 --on sim
-  rumormill load --nodes 200 --on sim
-  rumormill run --nodes 100 --duration 30s --rate 100
-  rumormill run --preset crash --nodes 200
-  rumormill run --preset writes --print > writes.toml
-  rumormill run writes.toml --set node.neighbors=12
-  rumormill run --preset crash --nodes 200 --hosts a,b,c
-  rumormill hunt --protocol memberlist --set node.preset=consul --nodes 50
-  rumormill diff runs/before runs/after
-  rumormill check --nodes 10000
-
+const DETAILS: &str = "\
 Exit codes:
-  0    the result is valid, and diff found no regression
-  1    diff found a regression, or a threshold failed
-       load found no rate that meets its thresholds
-       hunt found a fault that breaks the cluster
-       reproduce found a value outside its tolerance, and the file gives no reason
-  2    the input is wrong, or this machine is too small for the run
-  3    the result is not valid, or the command was interrupted
-       hunt is undecided
-  4    diff cannot compare the results
-  5    the run failed, for example because a disk was full
-  130  the run was interrupted twice, and there is no result
+  0    Success: the result is valid and all checks passed
+  1    A threshold failed, `diff` found a regression, `load` found no passing rate, `hunt` found a
+       bug, or `reproduce` found an unexplained deviation
+  2    Invalid input, or the run doesn't fit on this machine
+  3    The result is invalid, the command was interrupted, or `hunt` was undecided
+  4    `diff` cannot compare the results
+  5    The run failed, for example because the disk is full
+  130  Interrupted twice, so no result was saved
 
-Ctrl-C ends a run early. The result then contains the measurements so far, and is marked as not valid. Another Ctrl-C, at
-least 1 s later, ends the process immediately.";
+Ctrl-C stops a run early and saves the measurements so far, marked as invalid. Press it again after
+at least one second to exit immediately.";
 
-/// The commands by purpose.
+/// The command headings in the top-level help.
 const GROUPS: [(&str, &[&str]); 3] = [
     ("Measure", &["run", "compare", "load", "reproduce"]),
-    ("Understand", &["diff", "report", "hunt", "explain"]),
-    ("Look up", &["keys", "check", "completions"]),
+    ("Analyze", &["diff", "report", "hunt", "explain"]),
+    ("Utilities", &["keys", "check", "completions"]),
 ];
 
 const TEMPLATE: &str = "\
@@ -82,7 +65,7 @@ const TEMPLATE: &str = "\
 {before-help}Options:
 {options}{after-help}";
 
-/// The commands with their descriptions, by purpose.
+/// Renders the command list, because clap can't group subcommands under headings.
 fn groups() -> String {
     let parser = CliCommand::augment_subcommands(clap::Command::new("rumormill"));
     let mut text = String::new();
@@ -94,11 +77,12 @@ fn groups() -> String {
         }
         text.push('\n');
     }
+
     text.truncate(text.trim_end().len());
     text
 }
 
-/// Benchmark and load test for gossip protocols: bandwidth, convergence and detection
+/// Benchmark and load-test gossip protocols: bandwidth, convergence and failure detection
 #[derive(Debug, Parser)]
 #[command(
     name = "rumormill",
@@ -106,12 +90,12 @@ fn groups() -> String {
     help_template = TEMPLATE,
     before_help = groups(),
     after_help = EXAMPLES,
-    after_long_help = MORE_EXAMPLES,
+    after_long_help = long_help(EXAMPLES, DETAILS),
     subcommand_required = true
 )]
 pub(crate) struct Arguments {
-    /// Logs what happens to standard error, with -vv in more detail. RUST_LOG chooses single modules
-    #[arg(short, long, global = true, action = ArgAction::Count, display_order = 900)]
+    /// Log to stderr (-vv for more detail). Use RUST_LOG to filter by module
+    #[arg(short, long, global = true, action = ArgAction::Count, display_order = 900, hide_short_help = true)]
     verbose: u8,
     #[command(subcommand)]
     command: CliCommand,
@@ -119,45 +103,60 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
-    /// Compares replication by full state, deltas and digests, or several protocols
-    #[command(after_help = compare::EXAMPLES, after_long_help = compare::MORE_EXAMPLES)]
+    /// Compare sync strategies (full state, digests, deltas) or protocols
+    #[command(
+        after_help = compare::EXAMPLES,
+        after_long_help = long_help(compare::EXAMPLES, compare::DETAILS)
+    )]
     Compare(compare::CompareArgs),
-    /// Measures one scenario
-    #[command(after_help = run::EXAMPLES, after_long_help = run::MORE_EXAMPLES)]
+    /// Run a scenario and measure it
+    #[command(after_help = run::EXAMPLES, after_long_help = long_help(run::EXAMPLES, run::DETAILS))]
     Run(run::RunArgs),
-    /// Load test: finds the highest rate of writes that a cluster sustains, and its bottleneck
-    #[command(after_help = load::EXAMPLES, after_long_help = load::MORE_EXAMPLES)]
+    /// Find the highest write rate a cluster sustains, and its bottleneck
+    #[command(after_help = load::EXAMPLES, after_long_help = long_help(load::EXAMPLES, load::DETAILS))]
     Load(load::LoadArgs),
-    /// Compares two results, and ends with exit code 1 if anything became worse
-    #[command(after_help = diff::EXAMPLES)]
+    /// Compare two results and fail if there is a regression
+    #[command(after_help = diff::EXAMPLES, after_long_help = long_help(diff::EXAMPLES, diff::DETAILS))]
     Diff(diff::DiffArgs),
-    /// Finds the smallest fault that breaks a cluster
-    #[command(after_help = hunt::EXAMPLES, mut_arg("duration", hide))]
+    /// Search for the smallest fault that breaks a cluster
+    #[command(
+        after_help = hunt::EXAMPLES,
+        after_long_help = long_help(hunt::EXAMPLES, hunt::DETAILS),
+        mut_arg("duration", hide)
+    )]
     Hunt(hunt::HuntArgs),
-    /// Checks whether real nodes fit on this machine, or tries your recipe or library
-    #[command(after_help = check::EXAMPLES)]
+    /// Check that a cluster fits on this machine, or test a recipe or library
+    #[command(after_help = check::EXAMPLES, after_long_help = long_help(check::EXAMPLES, check::DETAILS))]
     Check(check::CheckArgs),
-    /// Tells why something went wrong in a result: which node did what, and which message caused it
-    #[command(after_help = explain::EXAMPLES)]
+    /// Trace an anomaly in a result back to the events that caused it
+    #[command(
+        after_help = explain::EXAMPLES,
+        after_long_help = long_help(explain::EXAMPLES, explain::DETAILS)
+    )]
     Explain(explain::ExplainArgs),
-    /// Prints or plots a saved result, or lists the results in runs/
-    #[command(after_help = report::EXAMPLES)]
+    /// Print or plot a saved result, or list the results in runs/
+    #[command(after_help = report::EXAMPLES, after_long_help = long_help(report::EXAMPLES, report::DETAILS))]
     Report(report::ReportArgs),
-    /// Repeats published results, and compares them with the publications
+    /// Reproduce results from published papers
     #[command(after_help = reproduce::EXAMPLES)]
     Reproduce(reproduce::ReproduceArgs),
-    /// Explains the keys of a scenario
+    /// List and describe scenario keys and metrics
     #[command(after_help = keys::EXAMPLES)]
     Keys(keys::KeysArgs),
-    /// Prints a completion script for a shell
+    /// Generate a shell completion script
     #[command(after_help = COMPLETIONS_EXAMPLES)]
     Completions(CompletionsArgs),
-    /// Runs some of the nodes for a coordinator, which starts this command itself
+    /// Host nodes on behalf of a coordinator (internal)
     #[command(hide = true)]
     Agent(agent::AgentArgs),
 }
 
-/// Hides a shared option whose value the command chooses itself. The command refuses it, and says what to use instead.
+fn long_help(examples: &str, details: &str) -> String {
+    format!("{examples}\n\n{details}")
+}
+
+/// Hides a shared option that a command doesn't support. It is still parsed, so that the command can reject
+/// it with a helpful hint.
 fn hide(option: clap::Arg) -> clap::Arg {
     option.hide(true)
 }
@@ -170,13 +169,13 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(crate) struct CompletionsArgs {
-    /// The shell
+    /// Target shell
     #[arg(value_name = "SHELL")]
     pub(crate) shell: clap_complete::Shell,
 }
 
 impl CliCommand {
-    /// The command lines that start libraries as all nodes. Only options name them, because a scenario can come from anybody.
+    /// The commands passed to `--library` or `--libraries`. Scenarios are untrusted and can't add any.
     fn libraries(&self) -> Vec<String> {
         let library = match self {
             Self::Compare(args) => return args.variants.libraries.clone(),
@@ -191,20 +190,23 @@ impl CliCommand {
     }
 }
 
-/// Reads a command line, and passes it to its command. Returns the exit code.
+/// Parses the command line, runs the subcommand and returns its exit code.
 pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Error> {
     let Arguments { verbose, command } = match read(line, registry)? {
         Request::Work(arguments) => *arguments,
-        Request::Text(text) => return output::print(&format!("{}\n", text.trim_end())).map(|()| DONE),
+        Request::Text(text) => return output::print(&format!("{}\n", text.trim_end())).map(|()| SUCCESS),
     };
+
     match &command {
         CliCommand::Agent(agent::AgentArgs { log: Some(filter), .. }) => log::start(filter),
         _ => log::start(&log::filter(verbose)),
     }
-    tracing::info!(version = VERSION, arguments = ?&line[1..], "rumormill starts");
+    tracing::info!(version = VERSION, arguments = ?&line[1..], "starting");
+
     let mut registry = registry.clone();
     registry.extend(rumormill_external::all(&command.libraries(), &interruption::flag()));
     let registry = &registry;
+
     match command {
         CliCommand::Compare(args) => compare::run(args, registry),
         CliCommand::Run(args) => run::run(args, registry),
@@ -216,8 +218,8 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
         CliCommand::Report(args) => report::run(&args),
         CliCommand::Reproduce(args) => reproduce::run(&args, registry),
         CliCommand::Agent(args) => agent::run(&args, registry),
-        CliCommand::Keys(args) => output::print(&keys::text(&args, registry.protocols())?).map(|()| DONE),
-        CliCommand::Completions(args) => output::print(&completions(args.shell, registry)).map(|()| DONE),
+        CliCommand::Keys(args) => output::print(&keys::text(&args, registry.protocols())?).map(|()| SUCCESS),
+        CliCommand::Completions(args) => output::print(&completions(args.shell, registry)).map(|()| SUCCESS),
     }
 }
 
@@ -225,14 +227,15 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
 #[derive(Debug)]
 enum Request {
     Work(Box<Arguments>),
-    /// The text of the help or of --version.
+    /// The output of `--help` or `--version`.
     Text(String),
 }
 
-/// Parses a command line. Its first word is the name of the program.
+/// Parses a command line, including the program name.
 fn read(line: &[OsString], registry: &Registry) -> Result<Request, Error> {
-    let mut parser = help::with_choices(Arguments::command(), registry);
+    let mut parser = help::decorate(Arguments::command(), registry);
     let matches = parser.try_get_matches_from_mut(line);
+
     match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => Ok(Request::Work(Box::new(arguments))),
         Err(error) => match error.kind() {
@@ -247,15 +250,14 @@ fn read(line: &[OsString], registry: &Registry) -> Result<Request, Error> {
     }
 }
 
-/// A completion script for a shell.
 fn completions(shell: clap_complete::Shell, registry: &Registry) -> String {
-    let mut parser = help::with_choices(Arguments::command(), registry);
+    let mut parser = help::decorate(Arguments::command(), registry);
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut parser, "rumormill", &mut script);
     String::from_utf8_lossy(&script).into_owned()
 }
 
-/// The command of a valid command line.
+/// Parses a command line that is known to be valid.
 #[cfg(test)]
 fn parse(line: &str) -> CliCommand {
     let line: Vec<_> = ["rumormill"].into_iter().chain(line.split_whitespace()).map(OsString::from).collect();
@@ -272,6 +274,23 @@ mod tests {
     #[test]
     fn the_command_line_definition_is_valid() {
         Arguments::command().debug_assert();
+    }
+
+    #[test]
+    fn short_help_fits_in_40_lines_of_100_columns() {
+        let registry = crate::standard_registry();
+        let parser = Arguments::command();
+
+        for name in parser.get_subcommands().map(clap::Command::get_name).chain([""]) {
+            let line: Vec<_> =
+                format!("rumormill {name} -h").split_whitespace().map(OsString::from).collect();
+            let Ok(Request::Text(help)) = read(&line, &registry) else { panic!("no help for {line:?}") };
+
+            assert!(help.lines().count() <= 40, "too long:\n{help}");
+            for row in help.lines() {
+                assert!(row.chars().count() <= 100, "too wide in `{name} -h`:\n{row}");
+            }
+        }
     }
 
     #[test]
@@ -304,7 +323,7 @@ mod tests {
             for name in commands.split(' ') {
                 let command = parser.find_subcommand(name).expect("a command");
                 for option in options.split(' ') {
-                    assert!(suggestions::has_option(command, option), "{name} lacks --{option}");
+                    assert!(suggestions::has_option(command, option), "{name} is missing --{option}");
                 }
             }
         }

@@ -4,20 +4,19 @@ use rumormill_harness::Error;
 use rumormill_report::Status;
 
 /// Success.
-pub(crate) const DONE: u8 = 0;
+pub(crate) const SUCCESS: u8 = 0;
 /// `diff` found a regression, or a threshold failed.
 pub(crate) const CHECK_FAILED: u8 = 1;
-/// The input is wrong, or this machine is too small for the run.
+/// The input is invalid, or the run doesn't fit on this machine.
 const BAD_INPUT: u8 = 2;
 /// The result is not valid, a search is undecided, or the user interrupted the command.
 pub(crate) const NOT_VALID: u8 = 3;
 /// The results cannot be compared, or have too few runs.
 pub(crate) const NOT_COMPARABLE: u8 = 4;
 
-/// The command failed after its start, for example because a disk was full.
+/// The command failed at run time, for example because the disk is full.
 pub(crate) const FAILED: u8 = 5;
 
-/// The exit code after a failure.
 pub(crate) const fn for_error(failure: &Error) -> u8 {
     match failure {
         Error::BadInput(_) => BAD_INPUT,
@@ -29,7 +28,7 @@ pub(crate) const fn for_error(failure: &Error) -> u8 {
 /// The exit code of a command that produced a result.
 pub(crate) const fn for_status(status: Status) -> u8 {
     match status {
-        Status::Ok | Status::Pass => DONE,
+        Status::Ok | Status::Pass => SUCCESS,
         Status::Fail => CHECK_FAILED,
         Status::Invalid => NOT_VALID,
     }

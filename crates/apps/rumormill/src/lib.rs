@@ -1,10 +1,10 @@
-//! The command line of rumormill, for a registry of protocols.
+//! The rumormill command-line interface, as a library.
 //!
-//! To measure your own protocol, fill a [`Registry`] and call [`run_command_line`].
+//! To benchmark your own protocol, add it to a [`Registry`] and call [`run_command_line`].
 //!
-//! `commands` has a file for each command, and `options` has the options that they share. The commands create
-//! experiments for the crate `rumormill-harness`, and `sweep` measures them and prints the outcome.
-//! `backends` lists where nodes can run. All input is checked before anything starts or is written.
+//! Each subcommand has a module in `commands`, with shared flags in `options`. A command validates its input,
+//! builds `rumormill-harness` experiments on one of the `backends`, and hands them to `sweep`, which runs
+//! them and prints the summary.
 
 use std::{
     panic,
@@ -38,31 +38,30 @@ pub use rumormill_protocol as protocol;
 pub use rumormill_scenario::{RUMORMILL, Scenario};
 pub use rumormill_sim::simulate;
 
-/// The registry of this program: all built-in protocols, and the fix for each name that is none.
+/// Returns a registry of the built-in protocols, with hints for names that are often mistaken for one.
 pub fn standard_registry() -> Registry {
     let mut registry = Registry::new([rumormill_node::all(), rumormill_models::all()]);
+
     if cfg!(not(feature = "iroh")) {
-        registry.explain("iroh", "use a program that was built with --features iroh".to_owned());
+        registry.add_unavailable_hint("iroh", "rebuild rumormill with `--features iroh`".to_owned());
     }
-    registry.explain(
+    registry.add_unavailable_hint(
         "swim",
-        format!(
-            "our own node \"{RUMORMILL}\" uses SWIM, and so do \"memberlist\" and \"foca\": \
-        choose one of them"
-        ),
+        format!("choose one of the SWIM implementations: `{RUMORMILL}`, `memberlist` or `foca`"),
     );
-    registry.explain(LIBRARY, "start your library with --library COMMAND".to_owned());
+    registry.add_unavailable_hint(LIBRARY, "start your library with `--library COMMAND`".to_owned());
     for program in backends::programs::built_in() {
-        registry.explain(program, format!("use --program {program}"));
+        registry.add_unavailable_hint(program, format!("use `--program {program}`, without `--on`"));
     }
     registry
 }
 
-/// Runs the command line of this process and returns its exit code.
+/// Parses the process's arguments, runs the command and prints any error to stderr.
 pub fn run_command_line(registry: &Registry) -> ExitCode {
     if backends::programs::serve_as_init() {
         return ExitCode::SUCCESS;
     }
+
     report_spawn_failures();
     let line: Vec<_> = std::env::args_os().collect();
     ExitCode::from(commands::dispatch(&line, registry).unwrap_or_else(|error| {
@@ -71,8 +70,8 @@ pub fn run_command_line(registry: &Registry) -> ExitCode {
     }))
 }
 
-/// Ends the process with an error message if the operating system refuses a thread.
-/// This needs a panic hook, because the standard library panics in this case, also inside dependencies.
+/// Exits with a regular error if the OS refuses to spawn a thread. This takes a panic hook because
+/// `thread::spawn` panics, including in dependencies.
 fn report_spawn_failures() {
     let previous_hook = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
@@ -82,7 +81,8 @@ fn report_spawn_failures() {
             .is_some_and(|text| text.starts_with("failed to spawn thread"))
         {
             output::print_error(
-                "cannot start a thread. Raise the limit of processes, with ulimit -u or that of the container",
+                "failed to spawn a thread\n\
+                 hint: raise the process limit with `ulimit -u`, or in the container's settings",
             );
             process::exit(exit_code::FAILED.into());
         }

@@ -1,3 +1,5 @@
+//! Connects a running experiment to the progress display, `--watch` and signal handling.
+
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -8,38 +10,38 @@ use rumormill_sweep::SweepProgress;
 
 use crate::{
     terminal::{Display, interruption, output},
-    watch::Live,
+    watch::WatchServer,
 };
 
-/// Shows a run on the terminal and on the page of --watch, and passes on interruptions.
+/// Forwards progress to the terminal and the `--watch` page, and interrupts to the run.
 pub(crate) struct Monitor {
     display: Display<std::io::Stderr>,
-    pub(crate) live: Option<Live>,
+    pub(crate) live: Option<WatchServer>,
     /// The directory of the current run.
     directory: PathBuf,
 }
 
 impl Monitor {
-    /// Starts to handle signals.
+    /// Creates the monitor and installs the signal handlers.
     pub(crate) fn open(quiet: bool) -> Result<Self, Error> {
         interruption::watch(quiet)?;
         Ok(Self { display: Display::stderr(quiet), live: None, directory: PathBuf::new() })
     }
 
-    /// Shows which fraction of a search is done.
+    /// Shows the completed fraction of a search.
     pub(crate) fn set_progress(&mut self, done: f64, elapsed: Duration) {
         self.display.set_progress(done, elapsed);
     }
 
-    /// Sets the directory for the logs of programs.
-    pub(crate) fn log_into(&mut self, directory: &Path) {
+    /// Sets the directory for program logs.
+    pub(crate) fn set_log_directory(&mut self, directory: &Path) {
         directory.clone_into(&mut self.directory);
     }
 }
 
 impl SweepProgress for Monitor {
     fn begin_run(&mut self, variant: &mut Variant, directory: &Path) {
-        self.log_into(directory);
+        self.set_log_directory(directory);
         if let Some(live) = &self.live {
             live.follow(variant);
         }
@@ -52,29 +54,29 @@ impl SweepProgress for Monitor {
     }
 
     fn batch_progress(&mut self, done: f64) {
-        self.display.hold(done);
+        self.display.pin_progress(done);
     }
 
     fn clear(&mut self) {
         self.display.clear();
     }
 
-    fn warn(&mut self, sentence: &str) {
-        output::print_error(sentence);
+    fn warn(&mut self, message: &str) {
+        output::print_warning(message);
     }
 
-    fn plan_progress(&mut self, end: f64) {
-        self.display.plan_progress(end);
+    fn set_next_run_end(&mut self, end: f64) {
+        self.display.set_next_run_end(end);
     }
 
-    fn expect_end_in(&mut self, left: Duration) {
-        self.display.expect_end_in(left);
+    fn set_time_remaining(&mut self, left: Duration) {
+        self.display.set_time_remaining(left);
     }
 }
 
 impl Progress for Monitor {
     fn phase(&mut self, phase: Phase, duration: Option<Duration>) {
-        tracing::info!(%phase, "a phase begins");
+        tracing::info!(%phase, "entering phase");
         self.display.phase(phase, duration);
         if let Some(live) = &self.live {
             live.phase(phase);
@@ -96,8 +98,8 @@ impl Progress for Monitor {
         interruption::is_requested()
     }
 
-    fn notify(&mut self, sentence: &str) {
-        self.display.notify(sentence);
+    fn notify(&mut self, message: &str) {
+        self.display.notify(message);
     }
 
     fn begin(&mut self, variant: &str, index: usize, variants: usize) {

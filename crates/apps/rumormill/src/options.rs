@@ -1,7 +1,7 @@
-//! The options that several commands share.
-//! An option has the same name and meaning in each command, because it is defined only here.
+//! Options shared between commands, defined once so that they mean the same everywhere.
 //!
-//! A command flattens the groups that it can use. [`RunOptions`] joins all of them for the commands that keep results of runs.
+//! Each command flattens the groups it supports. [`RunOptions`] combines all of them for `run`, `compare` and
+//! `load`.
 
 mod lists;
 mod scenario;
@@ -16,13 +16,13 @@ use rumormill_metrics::{Metric, Threshold};
 use rumormill_node::SyncStrategy;
 use rumormill_report::Detail;
 use rumormill_scenario::{Matrix, RUMORMILL, Scenario, ScenarioBuilder};
-use rumormill_sweep::files::Existing;
+use rumormill_sweep::files::OverwritePolicy;
 
 use crate::{junit::JunitOption, watch::WatchOption};
 pub(crate) use scenario::{ScenarioOptions, Source, new_builder, set_if_given};
 use values::count_up_to;
 
-const SIM_HEADING: &str = "Options of the backend sim";
+const SIM_HEADING: &str = "Simulator";
 
 /// The largest value of --processes.
 pub(crate) const PROCESSES_MAX: usize = 256;
@@ -30,38 +30,51 @@ pub(crate) const PROCESSES_MAX: usize = 256;
 /// The largest value of --threads and --jobs.
 const THREADS_MAX: usize = 1024;
 
-/// The place where the nodes run.
+/// Where and how the nodes run.
 #[derive(Debug, Default, Args)]
 pub(crate) struct BackendOptions {
-    /// Backend of the nodes: local (real nodes on this machine), sim (virtual time) or fleet (many hosts)
-    /// [default: local, or fleet with --hosts or --engine]
+    /// Backend: local (real nodes), sim or fleet [default: local]
+    ///
+    /// `local` runs real nodes on this machine, `sim` simulates them in virtual time, and `fleet` spreads
+    /// real nodes over many hosts. --hosts and --engine imply `fleet`.
     #[arg(long, alias = "backend", value_name = "BACKEND")]
     pub(crate) on: Option<String>,
-    /// The recipe of `run --program`, as a scenario names it.
+    /// The `protocol` value of the recipe passed to `run --program`.
     #[arg(skip)]
     pub(crate) recipe: Option<String>,
-    /// Clock of real nodes: real, or stepped, which waits for the nodes
-    /// [default: stepped, or real with programs, hosts or --processes] (clock)
+    /// Clock for real nodes
+    ///
+    /// The stepped clock advances only when all nodes are idle, so a slow machine doesn't distort latencies.
+    /// It is the default, except with programs, hosts or --processes. Sets `clock`.
     #[arg(long, hide_short_help = true, value_name = "real|stepped")]
     pub(crate) clock: Option<String>,
-    /// With --on local, number of processes among which the nodes are divided [default: 1]
+    /// Split local nodes across this many processes [default: 1]
     #[arg(long, hide_short_help = true, value_name = "P", value_parser = count_up_to(PROCESSES_MAX))]
     pub(crate) processes: Option<usize>,
-    /// Runs even if rumormill estimates that this machine is too slow, or has too little memory for a simulation
+    /// Run even if this machine looks too slow, or too short of memory for a simulation
     #[arg(long, hide_short_help = true)]
     pub(crate) force: bool,
-    /// Unit of simulation: message, or quic for single QUIC packets [default: message]
-    #[arg(long, hide_short_help = true, value_name = "WHAT", help_heading = SIM_HEADING)]
+    /// Simulate whole messages or individual QUIC packets [default: message]
+    #[arg(long, hide_short_help = true, value_name = "message|quic", help_heading = SIM_HEADING)]
     pub(crate) fidelity: Option<String>,
-    /// Number of threads [default: one per 500 nodes, at most one per core. On a busy machine, one thread continues alone]
-    #[arg(long, hide_short_help = true, value_name = "N", help_heading = SIM_HEADING, value_parser = count_up_to(THREADS_MAX))]
+    /// Threads per simulation
+    ///
+    /// Defaults to one per 500 nodes, up to one per core, and falls back to a single thread on a busy
+    /// machine.
+    #[arg(
+        long,
+        hide_short_help = true,
+        value_name = "N",
+        help_heading = SIM_HEADING,
+        value_parser = count_up_to(THREADS_MAX)
+    )]
     pub(crate) threads: Option<usize>,
     #[command(flatten)]
     pub(crate) parallel: JobsOption,
 }
 
 impl BackendOptions {
-    /// The first given option that only affects the simulator.
+    /// Returns the name of the first simulator-only option that was passed.
     pub(crate) const fn first_sim_option(&self) -> Option<&'static str> {
         match self {
             Self { fidelity: Some(_), .. } => Some("--fidelity"),
@@ -71,16 +84,16 @@ impl BackendOptions {
     }
 }
 
-/// The number of simulations at the same time.
 #[derive(Debug, Default, Args)]
 pub(crate) struct JobsOption {
-    /// Number of simulated or stepped runs at a time [default: one per core, fewer if memory is short]
+    /// Number of simulated or stepped runs to execute in parallel [default: one per core, fewer if memory is
+    /// short]
     #[arg(short, long, hide_short_help = true, value_name = "N", value_parser = count_up_to(THREADS_MAX))]
     pub(crate) jobs: Option<usize>,
 }
 
 impl JobsOption {
-    /// Limits all simulations of this process.
+    /// Applies the limit process-wide.
     pub(crate) fn apply(&self) {
         if let Some(jobs) = self.jobs {
             rumormill_harness::set_jobs(jobs);
@@ -88,32 +101,33 @@ impl JobsOption {
     }
 }
 
-/// The place of the result, and what the terminal shows.
+/// Where the result is saved and what is printed.
 #[derive(Debug, Default, Args)]
 pub(crate) struct OutputOptions {
-    /// Directory for the result [default: a new one in runs/]
+    /// Output directory [default: a new one in runs/]
     #[arg(short, long, alias = "output", value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// Prints the summary as JSON
+    /// Print the summary as JSON
     #[arg(long)]
     pub(crate) json: bool,
-    /// Shows no progress
+    /// Don't show progress
     #[arg(short, long, hide_short_help = true)]
     pub(crate) quiet: bool,
 }
 
-/// Shows the scenario instead of running it.
 #[derive(Debug, Default, Args)]
 pub(crate) struct PrintOption {
-    /// Prints the scenario as a file and runs nothing
+    /// Print the scenario as TOML and exit
     #[arg(long, hide_short_help = true, conflicts_with = "json")]
     pub(crate) print: bool,
 }
 
-/// The options of the commands that measure a scenario and keep its results.
+/// The options shared by `run`, `compare` and `load`.
 #[derive(Debug, Default, Args)]
 pub(crate) struct RunOptions {
-    /// Sync strategy of our node, or several to compare (node.sync)
+    /// Sync strategies to run, such as full,digest,delta
+    ///
+    /// Only applies to the `rumormill` protocol. Sets `node.sync`.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = values::sync_strategy)]
     pub(crate) sync: Vec<SyncStrategy>,
     #[command(flatten)]
@@ -122,30 +136,37 @@ pub(crate) struct RunOptions {
     pub(crate) scenario: ScenarioOptions,
     #[command(flatten)]
     pub(crate) backend: BackendOptions,
-    /// Price of 1 GB of traffic between zones, for the monthly cost (price_per_gb)
+    /// Price per GB of cross-zone traffic, used to estimate the monthly cost
+    ///
+    /// Sets `price_per_gb`.
     #[arg(long, hide_short_help = true, value_name = "PRICE", allow_negative_numbers = true)]
     pub(crate) price_per_gb: Option<String>,
-    /// Runs everything R times, each time with a different seed
-    /// [default: 3 for simulated or stepped runs of at most 300 nodes and 5 minutes, otherwise 1] (repetitions)
+    /// Repeat each run with R different seeds
+    ///
+    /// Defaults to 3 for simulated or stepped runs of up to 300 nodes and 5 minutes, and to 1 otherwise. Sets
+    /// `repetitions`.
     #[arg(long, alias = "runs", value_name = "R", allow_negative_numbers = true)]
     pub(crate) repetitions: Option<String>,
-    /// Fails (exit code 1) unless every row meets this threshold, such as 'detection-p99 <= 15s'; may be repeated
+    /// Fail unless this holds, such as 'detection-p99 <= 15s'
     ///
-    /// A selector restricts it to some rows, as in 'bandwidth{variant=delta} < 2kB/s'. Thresholds are saved with the
-    /// scenario, and rumormill keys metrics lists their metrics.
+    /// Exits with code 1 if any row misses the threshold. To check only some rows, add a selector, as in
+    /// 'bandwidth{variant=delta} < 2kB/s'. Thresholds may be repeated and are saved with the scenario. See
+    /// `rumormill keys metrics` for the metric names.
     #[arg(long = "threshold", value_name = "THRESHOLD")]
     pub(crate) thresholds: Vec<String>,
     #[command(flatten)]
     pub(crate) junit: JunitOption,
     #[command(flatten)]
     pub(crate) output: OutputOptions,
-    /// Prints every metric after the summary
-    #[arg(long)]
+    /// Print every metric after the summary
+    #[arg(long, hide_short_help = true)]
     pub(crate) all_metrics: bool,
-    /// Replaces an existing result in the directory of --out. Your own files stay, but not your changes to its files
+    /// Replace an existing result in --out
+    ///
+    /// Unrelated files are preserved, but edits to the result's own files are lost.
     #[arg(long, hide_short_help = true, conflicts_with = "resume")]
     pub(crate) overwrite: bool,
-    /// Reuses the finished runs in the directory of --out, also after extending a list or raising --repetitions
+    /// Reuse the finished runs in --out, even after extending a sweep or raising --repetitions
     #[arg(long, hide_short_help = true, requires = "out")]
     pub(crate) resume: bool,
     #[command(flatten)]
@@ -155,16 +176,18 @@ pub(crate) struct RunOptions {
 }
 
 impl RunOptions {
-    /// The source with all options applied. `protocols` names the protocols that the user chose.
+    /// Loads the scenario and applies all options to it. `protocols` are those selected by the user.
     pub(crate) fn builder(
         &self,
         protocols: &[String],
         registry: &Registry,
     ) -> Result<ScenarioBuilder, Error> {
         self.reject_misplaced_values()?;
+
         let mut builder = new_builder(registry);
         self.source.apply(&mut builder)?;
         builder.compare(protocols)?;
+
         for (option, key, value) in [
             ("--on", "on", &self.backend.on),
             ("--fidelity", "fidelity", &self.backend.fidelity),
@@ -174,6 +197,7 @@ impl RunOptions {
         ] {
             set_if_given(&mut builder, option, key, value.as_deref())?;
         }
+
         self.scenario.apply_with_lists(&mut builder)?;
         self.apply_sync(&mut builder)?;
         for threshold in &self.thresholds {
@@ -184,7 +208,7 @@ impl RunOptions {
 
     /// Turns a list of `node.sync` values into variants, as if `--sync` had named them.
     pub(crate) fn adopt_sync_list(&mut self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
-        let names = builder.take_list("node.sync");
+        let names = builder.take_axis("node.sync");
         self.sync.extend(names.iter().filter_map(|name| SyncStrategy::named(name)));
         set_if_given(builder, "--sync", "node.sync", names.first().map(String::as_str))
     }
@@ -192,53 +216,58 @@ impl RunOptions {
     /// Records the compared strategies in a matrix, so that its saved scenario repeats all of them.
     pub(crate) fn save_sync_list(&self, matrix: &mut Matrix) {
         if self.sync.len() > 1 {
-            matrix.restore_list("node.sync", &self.sync.iter().map(|sync| sync.name()).collect::<Vec<_>>());
+            matrix.restore_axis("node.sync", &self.sync.iter().map(|sync| sync.name()).collect::<Vec<_>>());
         }
     }
 
-    /// Gives the scenario the first strategy of `--sync`. Each further one becomes a variant of that scenario.
+    /// Gives the scenario the first strategy of `--sync`. Each further one becomes a variant of that
+    /// scenario.
     fn apply_sync(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         let Some(first) = self.sync.first() else { return Ok(()) };
         if self.scenario.sets("node.sync") {
             return Err(Error::BadInput(
-                "--sync and --set node.sync set the same key: use only one".to_owned(),
+                "`--sync` cannot be used with `--set node.sync`\n\
+                 hint: they set the same key, so remove one of them"
+                    .to_owned(),
             ));
         }
 
         let protocols = builder.protocol_names();
         if !protocols.is_empty() && protocols.iter().all(|name| name != RUMORMILL) {
             return Err(Error::BadInput(format!(
-                "--sync applies only to the protocol {RUMORMILL}, not to {}: leave it out",
+                "`--sync` doesn't apply to the `{}` protocol\n\
+                 hint: remove `--sync`, or use `--protocol {RUMORMILL}`",
                 protocols[0]
             )));
         }
         set_if_given(builder, "--sync", "node.sync", Some(first.name()))
     }
 
-    /// Returns an error for values that belong to another option. The errors of the scenario would not name it.
+    /// Catches values that were meant for another option, which scenario validation couldn't point to.
     fn reject_misplaced_values(&self) -> Result<(), Error> {
         let port = self.source.file.as_ref().and_then(|file| file.to_str()?.parse::<u16>().ok());
         if self.watch.watch.is_some()
             && let Some(port) = port
         {
             return Err(Error::BadInput(format!(
-                "--watch takes its port after an equals sign: use --watch={port}"
+                "`--watch` requires an equals sign before its port\nhint: use `--watch={port}`"
             )));
         }
+
         if let Some(backends) = self.backend.on.as_ref().filter(|on| on.contains(',')) {
             return Err(Error::BadInput(format!(
-                "--on takes one backend: use compare --backends {backends}"
+                "`--on` accepts only one backend\nhint: use `compare --backends {backends}`"
             )));
         }
         Ok(())
     }
 
-    /// The treatment of an earlier result.
-    pub(crate) const fn existing_policy(&self) -> Existing {
+    /// What to do if the output directory already contains a result.
+    pub(crate) const fn existing_policy(&self) -> OverwritePolicy {
         match (self.overwrite, self.resume) {
-            (true, _) => Existing::Overwrite,
-            (false, true) => Existing::Resume,
-            (false, false) => Existing::Reject,
+            (true, _) => OverwritePolicy::Overwrite,
+            (false, true) => OverwritePolicy::Resume,
+            (false, false) => OverwritePolicy::Reject,
         }
     }
 
@@ -253,13 +282,14 @@ pub(crate) fn thresholds(texts: &[String], allows_change: bool) -> Result<Vec<Th
     texts.iter().map(|text| Threshold::parse(text, allows_change).map_err(Error::bad_input)).collect()
 }
 
-/// The metrics that an option names.
+/// Looks up the metric names passed to `option`.
 pub(crate) fn metrics(option: &str, names: &[String]) -> Result<Vec<Metric>, Error> {
     let mut metrics = Vec::new();
     for name in names {
         let Some(metric) = Metric::find(name) else {
             return Err(Error::BadInput(format!(
-                "{option} {name}: give names of metrics, such as bandwidth,detection; rumormill keys metrics lists all"
+                "unknown metric `{name}` for `{option}`\n\
+                 hint: expected a name such as `bandwidth`; `rumormill keys metrics` lists them all"
             )));
         };
         metrics.push(metric);
@@ -267,9 +297,11 @@ pub(crate) fn metrics(option: &str, names: &[String]) -> Result<Vec<Metric>, Err
     Ok(metrics)
 }
 
-/// Returns an error if the user gave a shared option whose value the command chooses itself.
+/// Rejects a shared option that the command doesn't support, if it was passed.
 pub(crate) fn reject_option<T>(option: &str, value: Option<T>, hint: &str) -> Result<(), Error> {
-    value.map_or(Ok(()), |_| Err(Error::BadInput(format!("{option} cannot be set, because {hint}"))))
+    value.map_or(Ok(()), |_| {
+        Err(Error::BadInput(format!("this command doesn't support `{option}`\nhint: {hint}")))
+    })
 }
 
 /// Returns an error if the scenario is an epidemic and the command needs a cluster.
@@ -277,6 +309,8 @@ pub(crate) fn reject_epidemic(scenario: &Scenario, command: &str) -> Result<(), 
     if scenario.epidemic.is_none() {
         return Ok(());
     }
-    let problem = format!("spread makes the scenario an epidemic, and {command} is for clusters: use run");
+    let problem = format!(
+        "`{command}` doesn't support epidemic scenarios (those that set `spread`)\nhint: use `rumormill run`"
+    );
     Err(Error::BadInput(problem))
 }

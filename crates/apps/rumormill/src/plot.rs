@@ -1,4 +1,4 @@
-//! Charts in the format that the name of their file asks for.
+//! Saves charts as SVG, PDF or PNG, depending on the file extension.
 
 use std::{
     io::Write,
@@ -7,17 +7,20 @@ use std::{
 };
 
 use rumormill_harness::Error;
-use rumormill_sweep::files::{unusable, write};
+use rumormill_sweep::files::{user_path_error, write};
 
-/// The program of librsvg that converts an SVG chart.
+/// librsvg's command-line converter.
 const CONVERTER: &str = "rsvg-convert";
 
-/// Checks that the name of a file ends in `.svg`, `.pdf` or `.png`, and returns this extension.
+/// Returns the lowercase extension, which must be `svg`, `pdf` or `png`.
 pub(crate) fn check_chart_name(file: &Path) -> Result<String, Error> {
     let extension =
         file.extension().and_then(|extension| extension.to_str()).unwrap_or_default().to_lowercase();
     if !["svg", "pdf", "png"].contains(&extension.as_str()) {
-        let problem = format!("--plot {}: the name must end in .svg, .pdf or .png", file.display());
+        let problem = format!(
+            "invalid value `{}` for `--plot`\nhint: expected a file name ending in .svg, .pdf or .png",
+            file.display()
+        );
         return Err(Error::BadInput(problem));
     }
     Ok(extension)
@@ -27,10 +30,11 @@ pub(crate) fn check_chart_name(file: &Path) -> Result<String, Error> {
 pub(crate) fn save_chart(file: &Path, svg: &str) -> Result<(), Error> {
     let extension = check_chart_name(file)?;
     let content = if extension == "svg" { svg.as_bytes().to_vec() } else { convert_svg(svg, &extension)? };
-    write(file, &content).map_err(|error| unusable(&format!("cannot write {}", file.display()), &error))
+    write(file, &content)
+        .map_err(|error| user_path_error(&format!("failed to write {}", file.display()), &error))
 }
 
-/// Converts an SVG chart to `pdf` or `png`. A PNG has twice the size, so that it is sharp on slides.
+/// Converts an SVG chart to `pdf` or `png`. PNGs are rendered at 2× so that they look sharp on slides.
 fn convert_svg(svg: &str, format: &str) -> Result<Vec<u8>, Error> {
     let zoom = if format == "png" { "--zoom=2" } else { "--zoom=1" };
     let started = Command::new(CONVERTER)
@@ -41,15 +45,18 @@ fn convert_svg(svg: &str, format: &str) -> Result<Vec<u8>, Error> {
         .spawn();
     let mut converter = started.map_err(|_| {
         Error::BadInput(format!(
-            "--plot: a {format} file needs the program {CONVERTER}. Install it (apt install librsvg2-bin), or \
-             choose a file name that ends in .svg"
+            "saving a .{format} plot requires `{CONVERTER}`\n\
+             hint: install it (`apt install librsvg2-bin`), or save the plot as .svg"
         ))
     })?;
-    // The converter reads the whole chart before it writes.
+
+    // This can't deadlock, because the converter reads all of its input before writing.
     let sent = converter.stdin.take().map_or(Ok(()), |mut stdin| stdin.write_all(svg.as_bytes()));
     let output = sent.and_then(|()| converter.wait_with_output());
     match output {
         Ok(output) if output.status.success() => Ok(output.stdout),
-        _ => Err(Error::Failed(format!("{CONVERTER} could not make a {format} file"))),
+        _ => Err(Error::Failed(format!(
+            "`{CONVERTER}` failed to create the .{format} file\nhint: save the plot as .svg instead"
+        ))),
     }
 }

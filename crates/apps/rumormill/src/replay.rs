@@ -1,4 +1,4 @@
-//! Simulates a saved run again.
+//! Loads a saved run's scenario for replay in the simulator.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use rumormill_metrics::VariantResult;
 use rumormill_scenario::Scenario;
 use rumormill_sweep::files::{read_text_inside, result::SCENARIO};
 
-/// The scenario of a variant, in virtual time.
+/// Reads the scenario in `directory` and switches it to the `sim` backend.
 ///
 /// # Errors
 /// If the directory has no valid scenario.
@@ -17,13 +17,15 @@ pub(crate) fn scenario(
     registry: &Registry,
 ) -> Result<Scenario, Error> {
     if variant.is_library() && registry.protocols().find(&variant.protocol).is_err() {
-        // Never run a command from a result file, because the file may come from somebody else.
+        // Result files are untrusted, so never run a command that comes from one.
         let command = variant.model_of.as_deref().unwrap_or("COMMAND");
         let problem = format!(
-            "the result names the command that started its nodes. If you trust it, add --library {command:?} to start it again"
+            "replaying this result requires its library\n\
+             hint: if you trust the recorded command, add `--library {command:?}`"
         );
         return Err(Error::BadInput(problem));
     }
+
     let mut builder = registry.builder();
     builder
         .overlay(&read_text_inside(directory, SCENARIO).map_err(|error| {

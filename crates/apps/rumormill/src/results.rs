@@ -1,4 +1,4 @@
-//! Finds and reads the saved results that a command's arguments name.
+//! Locates and loads saved results for `report`, `diff` and `explain`.
 
 use std::path::{Path, PathBuf};
 
@@ -19,31 +19,37 @@ pub(crate) fn directory<'a>(path: &'a Path, command: &str) -> Result<&'a Path, E
     let name = path.display();
     if rumormill_load::files::find(path).is_some() {
         return Err(Error::BadInput(format!(
-            "{name} is a load test, but {command} expects a run: \
-             repeat its steps with rumormill run and one of its files *-boot-1.toml"
+            "`{name}` is a load test, but `{command}` expects a run\n\
+             hint: replay its steps by passing one of its *-boot-1.toml files to `rumormill run`"
         )));
     }
+
     if path.is_dir() {
         return Ok(path);
     }
     if !path.exists() {
         return Err(Error::BadInput(format!(
-            "{name} does not exist: give {command} the directory of a run, such as one in runs/"
+            "`{name}` does not exist\n\
+             hint: `{command}` expects a result directory; `rumormill report` lists those in runs/"
         )));
     }
+
     let parent = path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
     if path.ends_with(RESULT) || path.ends_with(Summary::FILE) {
         return Ok(parent);
     }
+
     let mut hint = if parent.join(RESULT).exists() || parent.join(Summary::FILE).exists() {
-        format!("give {}", parent.display())
+        format!("pass `{}` instead", parent.display())
     } else {
-        "rumormill run makes one in runs/".to_owned()
+        "create one with `rumormill run`".to_owned()
     };
     if path.extension().is_some_and(|extension| extension == "html") {
-        hint += ", or open this page in a browser";
+        hint += ", or open the file in a browser";
     }
-    Err(Error::BadInput(format!("{name} is a file, but {command} expects the directory of a run: {hint}")))
+    Err(Error::BadInput(format!(
+        "`{name}` is a file, but `{command}` expects a result directory\nhint: {hint}"
+    )))
 }
 
 /// The runs of a saved result, without their histograms and time series.
@@ -62,18 +68,19 @@ pub(crate) struct SavedRun {
 
 /// Reads the runs of a whole result, or a single run. `path` is a directory or its main JSON file.
 pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
-    let home = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
-    let summary = if path.is_dir() || path.ends_with(Summary::FILE) { read_summary(home)? } else { None };
+    let result_dir = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
+    let summary =
+        if path.is_dir() || path.ends_with(Summary::FILE) { read_summary(result_dir)? } else { None };
     let Some(summary) = summary else {
         let measurement = read_run(&if path.is_dir() { path.join(RESULT) } else { path.to_owned() })?;
-        let run = SavedRun { directory: home.to_owned(), point: Point::default(), measurement };
+        let run = SavedRun { directory: result_dir.to_owned(), point: Point::default(), measurement };
         return Ok(SavedRuns { runs: vec![run], is_complete: true });
     };
 
     let is_complete = summary.runs.iter().all(|run| run.verdict.is_some());
     let mut runs = Vec::new();
     for run in summary.runs {
-        let directory = home.join(run.directory);
+        let directory = result_dir.join(run.directory);
         if directory.join(RESULT).exists() {
             runs.push(SavedRun {
                 measurement: read_run(&directory.join(RESULT))?,
@@ -82,26 +89,33 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
             });
         }
     }
+
     if runs.is_empty() {
-        return Err(Error::BadInput(format!("{} holds no finished run", path.display())));
+        return Err(Error::BadInput(format!(
+            "`{}` contains no finished runs\nhint: rerun the original command with `--resume`",
+            path.display()
+        )));
     }
     Ok(SavedRuns { runs, is_complete })
 }
 
-/// Reads a summary with the data for its charts, as far as that still exists. A single run gets a summary of its own.
-pub(crate) fn read_report(home: &Path) -> Result<Report, Error> {
-    let Some(summary) = read_summary(home)? else { return read_recorded_run(home).map(Report::from) };
+/// Reads a summary and whatever chart data still exists. A single run is summarized on the fly.
+pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
+    let Some(summary) = read_summary(result_dir)? else {
+        return read_recorded_run(result_dir).map(Report::from);
+    };
     let mut report = Report { summary, ..Report::default() };
     if report.summary.is_sweep() {
         return Ok(report);
     }
 
     for stem in report.summary.stems() {
-        let histograms = read_histograms(&stem, &|name| confined::read_if_present(home, name));
-        report.histograms.push(histograms.map_err(|error| unreadable(home, &error))?);
+        let histograms = read_histograms(&stem, &|name| confined::read_if_present(result_dir, name));
+        report.histograms.push(histograms.map_err(|error| unreadable(result_dir, &error))?);
     }
+
     for run in report.summary.runs.iter().filter(|run| run.repetition == 1) {
-        let directory = home.join(&run.directory);
+        let directory = result_dir.join(&run.directory);
         if directory.join(RESULT).exists() {
             report.first_runs.push(read_recorded_run(&directory)?);
         }
@@ -109,14 +123,15 @@ pub(crate) fn read_report(home: &Path) -> Result<Report, Error> {
     Ok(report)
 }
 
-fn read_summary(home: &Path) -> Result<Option<Summary>, Error> {
-    summary::read(home).map_err(|error| unreadable(home, &error))
+fn read_summary(result_dir: &Path) -> Result<Option<Summary>, Error> {
+    summary::read(result_dir).map_err(|error| unreadable(result_dir, &error))
 }
 
 fn read_run(file: &Path) -> Result<Measurement, Error> {
     result::read(file).map_err(|problem| {
         Error::BadInput(format!(
-            "{}: {problem}; give the directory of a result or of one of its runs",
+            "{}: {problem}\n\
+             hint: expected a result directory or one of its runs; `rumormill report` lists those in runs/",
             file.display()
         ))
     })

@@ -1,4 +1,4 @@
-//! The HTTP server for the page with a run. Only programs on this machine reach it.
+//! The loopback-only HTTP server behind `--watch`.
 
 use std::{
     convert::Infallible,
@@ -28,20 +28,19 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use crate::terminal::output;
 
-/// The time that a page has to read the end of a run.
+/// How long browsers get to finish reading at shutdown.
 const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Chunks queued for one browser. A slow browser blocks only the thread that feeds it.
 const QUEUED_CHUNKS_MAX: usize = 16;
 
-/// The page runs only the scripts of this server, and reaches no other site.
+/// Content Security Policy that confines the page to this server.
 const POLICY: &str = "default-src 'self'; img-src 'self' data:; \
     base-uri 'none'; frame-ancestors 'none'";
 
-/// A running server. It ends when it is dropped.
+/// A running server, which shuts down when dropped.
 #[derive(Debug)]
 pub(crate) struct Server {
-    /// The address of the page.
     pub(crate) url: String,
     stop: Option<watch::Sender<()>>,
     thread: Option<JoinHandle<io::Result<()>>>,
@@ -52,7 +51,8 @@ impl Server {
     pub(crate) fn open(port: u16, routes: Router) -> Result<Self, Error> {
         Self::start(port, routes).map_err(|error| {
             Error::BadInput(format!(
-                "cannot use port {port} for the page: {error}; choose another one, or 0 for any free port"
+                "failed to listen on port {port}: {error}\n\
+                 hint: choose another port, or pass `--watch` without one to use any free port"
             ))
         })
     }
@@ -61,11 +61,13 @@ impl Server {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         listener.set_nonblocking(true)?;
         let url = format!("http://{}/", listener.local_addr()?);
-        tracing::info!(url, "serves the page");
+        tracing::info!(url, "listening");
+
         let routes = routes
             .route("/", get(|| file(Path("index.html".to_owned()))))
             .route("/{name}", get(file))
             .layer(middleware::from_fn(guard));
+
         let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
         let (stop, stopped) = watch::channel(());
         let thread = thread::Builder::new().name("server".to_owned()).spawn(move || {
@@ -78,13 +80,14 @@ impl Server {
                 }
             })
         });
+
         Ok(Self { url, stop: Some(stop), thread: Some(thread?) })
     }
 
-    /// Opens the page in the user's browser, if somebody looks at this terminal.
+    /// Opens the page in a browser if the session is interactive.
     pub(crate) fn show(&self) {
         if io::stderr().is_terminal() {
-            // Without a browser, the user still has the address.
+            // The URL has been printed, so a failure is harmless.
             let _ = open::that_detached(&self.url);
         }
     }
@@ -94,7 +97,7 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.stop.take();
         if let Some(Ok(Err(error))) = self.thread.take().map(JoinHandle::join) {
-            output::print_error(&format!("the server of the page failed: {error}"));
+            output::print_warning(&format!("the `--watch` server failed: {error}"));
         }
     }
 }
@@ -108,7 +111,7 @@ async fn file(Path(name): Path<String>) -> Response {
     let Some((_, content)) = SITE.iter().find(|(file, _)| *file == name) else {
         return StatusCode::NOT_FOUND.into_response();
     };
-    let kind = match name.rsplit_once('.').map_or("", |(_, ending)| ending) {
+    let kind = match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
         "js" => "text/javascript; charset=utf-8",
         "css" => "text/css; charset=utf-8",
         _ => "text/html; charset=utf-8",
@@ -116,23 +119,23 @@ async fn file(Path(name): Path<String>) -> Response {
     ([(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, "no-cache")], *content).into_response()
 }
 
-/// Refuses requests that another web page makes the user's browser send. No other page can show this one in a frame.
+/// Rejects cross-origin requests and forbids framing.
 async fn guard(request: Request, next: Next) -> Response {
-    let mut response = if is_from_here(request.headers()) {
+    let mut response = if is_local_origin(request.headers()) {
         next.run(request).await
     } else {
-        tracing::info!(path = request.uri().path(), "refused a request from another origin");
-        (StatusCode::FORBIDDEN, "only this machine and this page have access\n").into_response()
+        tracing::info!(path = request.uri().path(), "rejected a request from another origin");
+        (StatusCode::FORBIDDEN, "only same-origin requests from localhost are allowed\n").into_response()
     };
+
     for (name, value) in [(header::CONTENT_SECURITY_POLICY, POLICY), (header::X_FRAME_OPTIONS, "DENY")] {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
 }
 
-/// Checks the headers `Origin` and `Host`. A page of another site has another origin.
-/// With DNS rebinding, such a page has the same origin, but its host is not this machine's name.
-fn is_from_here(headers: &HeaderMap) -> bool {
+/// Checks `Origin` to block cross-site requests, and `Host` to block DNS rebinding.
+fn is_local_origin(headers: &HeaderMap) -> bool {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
     let host = text(header::HOST).unwrap_or_default();
     let name = host.split_once(':').map_or(host, |(name, _)| name);
@@ -140,22 +143,22 @@ fn is_from_here(headers: &HeaderMap) -> bool {
     ["127.0.0.1", "localhost"].contains(&name) && is_same_origin
 }
 
-/// Sends lines of JSON to a page. Each is a message for `Replay` in `crates/apps/web/site/replay.js`.
-pub(crate) struct Lines(mpsc::Sender<Result<Vec<u8>, Infallible>>);
+/// Streams JSON Lines to a browser, where `Replay` in `crates/apps/web/site/replay.js` consumes them.
+pub(crate) struct JsonLinesSender(mpsc::Sender<Result<Vec<u8>, Infallible>>);
 
-/// The page has stopped reading.
-pub(crate) struct Gone;
+/// The browser closed the connection.
+pub(crate) struct Disconnected;
 
-impl Lines {
-    /// Creates the sender, and the answer to the page.
-    pub(crate) fn answer() -> (Self, Response) {
+impl JsonLinesSender {
+    /// Creates a sender and the streaming response that it feeds.
+    pub(crate) fn channel() -> (Self, Response) {
         let (sender, receiver) = mpsc::channel(QUEUED_CHUNKS_MAX);
         (Self(sender), Body::from_stream(ReceiverStream::new(receiver)).into_response())
     }
 
-    /// Sends a part of a file whose lines are messages.
-    pub(crate) fn send_bytes(&self, part: &[u8]) -> Result<(), Gone> {
-        self.0.blocking_send(Ok(part.to_vec())).map_err(|_| Gone)
+    /// Sends a chunk, which need not end at a line boundary.
+    pub(crate) fn send_bytes(&self, part: &[u8]) -> Result<(), Disconnected> {
+        self.0.blocking_send(Ok(part.to_vec())).map_err(|_| Disconnected)
     }
 }
 
@@ -163,21 +166,21 @@ impl Lines {
 mod tests {
     use super::*;
 
-    fn are_from_here(all: &[(header::HeaderName, &'static str)]) -> bool {
+    fn is_allowed(all: &[(header::HeaderName, &'static str)]) -> bool {
         let mut headers = HeaderMap::new();
         for (name, value) in all {
             headers.insert(name, HeaderValue::from_static(value));
         }
-        is_from_here(&headers)
+        is_local_origin(&headers)
     }
 
     #[test]
-    fn other_pages_have_no_access() {
-        assert!(are_from_here(&[(header::HOST, "127.0.0.1:9464")]));
-        assert!(are_from_here(&[(header::HOST, "localhost:80"), (header::ORIGIN, "http://localhost:80")]));
-        assert!(!are_from_here(&[(header::HOST, "localhost:80"), (header::ORIGIN, "https://example.com")]));
-        assert!(!are_from_here(&[(header::HOST, "localhost:80"), (header::ORIGIN, "http://localhost:81")]));
-        assert!(!are_from_here(&[(header::HOST, "example.com:9464")]));
-        assert!(!are_from_here(&[]));
+    fn cross_origin_requests_are_rejected() {
+        assert!(is_allowed(&[(header::HOST, "127.0.0.1:9464")]));
+        assert!(is_allowed(&[(header::HOST, "localhost:80"), (header::ORIGIN, "http://localhost:80")]));
+        assert!(!is_allowed(&[(header::HOST, "localhost:80"), (header::ORIGIN, "https://example.com")]));
+        assert!(!is_allowed(&[(header::HOST, "localhost:80"), (header::ORIGIN, "http://localhost:81")]));
+        assert!(!is_allowed(&[(header::HOST, "example.com:9464")]));
+        assert!(!is_allowed(&[]));
     }
 }

@@ -4,26 +4,26 @@ use std::path::Path;
 
 use rumormill_harness::{Error, Progress, Variant};
 use rumormill_load::LoadThresholds;
-use rumormill_report::{HTML, Layout, Summary, summary::Reference};
+use rumormill_report::{HTML, Layout, Summary, summary::RatioVariants};
 use rumormill_sweep::{Destination, Outcome, Plan};
 
 use crate::{
     backends::programs, exit_code, invocation, monitor::Monitor, options::RunOptions, terminal::output,
-    watch::Live,
+    watch::WatchServer,
 };
 
-/// The question that the tool was built for: how much more does full-state gossip cost than delta gossip?
-const REFERENCE: Reference = Reference { baseline: "delta", headline: ["full", "delta"] };
+/// Ratios use delta gossip as their baseline, and the headline compares full-state gossip with it.
+const REFERENCE: RatioVariants = RatioVariants { baseline: "delta", headline: ["full", "delta"] };
 
 /// Runs everything that hasn't finished yet, prints the summary, and returns the exit code.
 pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Result<u8, Error> {
-    // A load test's saved scenario also works with `run`, which has no sustained rate to judge.
+    // A load test's saved scenario also works with `run`, which has no sustained rate to check.
     crate::options::thresholds(&options.thresholds, false)?;
     let thresholds = LoadThresholds::parse(&plan.scenario().thresholds)?;
     plan.set_thresholds(thresholds.step)?;
     plan.invocation = invocation::current();
     plan.reference = Some(REFERENCE);
-    // The page of --watch shows one run.
+    // `--watch` can only follow one run at a time.
     plan.jobs = if options.watch.watch.is_some() { Some(1) } else { options.backend.parallel.jobs };
 
     options.junit.check()?;
@@ -34,7 +34,7 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
     }
     tracing::debug!(jobs = ?plan.jobs, "the input is valid");
     for threshold in &thresholds.sustained {
-        output::print_error(&format!("ignoring the threshold \"{threshold}\", which only load can judge"));
+        output::print_warning(&format!("ignoring threshold `{threshold}`, which only applies to `load`"));
     }
 
     let mut monitor = Monitor::open(options.output.quiet)?;
@@ -54,11 +54,12 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
         let hints = directory.map(|directory| hints(&report.summary, &directory, destination.path()));
         output::print_summary(&layout, hints.unwrap_or_default(), location)?;
     }
+
     options.junit.write(&layout)?;
     failure.map_or(Ok(exit_code::for_status(layout.status)), Err)
 }
 
-/// The text after the status of a result in this directory.
+/// The report path that is printed after the status.
 pub(crate) fn location(directory: Option<&Path>) -> String {
     directory.map_or_else(
         || "(the result could not be saved)".to_owned(),
@@ -78,12 +79,13 @@ pub(crate) fn hints(summary: &Summary, directory: &Path, requested: &Path) -> Ve
     hints
 }
 
-/// Starts the page of --watch.
-fn open_page(plan: &Plan<'_>, port: u16) -> Result<Live, Error> {
-    let live = Live::open(port, &plan.scenario().name)?;
-    output::print_error(&format!("the page of this run is {}", live.server().url));
+/// Starts the `--watch` server.
+fn open_page(plan: &Plan<'_>, port: u16) -> Result<WatchServer, Error> {
+    let live = WatchServer::open(port, &plan.scenario().name)?;
+    output::print_note(&format!("watch this run at {}", live.server().url));
 
-    // A new browser would end with the sandbox of the programs. A simulation can end before the browser shows it.
+    // A browser launched inside the program sandbox would be killed with it, and a simulation may finish
+    // before a browser starts.
     let is_real = |variant: &Variant| !variant.backend.name().has_virtual_time();
     if !plan.variants().any(Variant::has_programs) && plan.variants().any(is_real) {
         live.server().show();

@@ -1,4 +1,4 @@
-//! The terminal: output, progress, the log, and signals such as Ctrl-C.
+//! Terminal I/O: results, diagnostics, progress, logging and signal handling.
 
 pub(crate) mod interruption;
 mod live;

@@ -1,4 +1,5 @@
-//! The options that choose the variants of an experiment: sync strategies, protocols, programs, libraries or backends.
+//! Builds the variants to compare: sync strategies, built-in protocols, external programs such as Serf,
+//! third-party gossip libraries, or backends.
 
 mod strategies;
 
@@ -11,18 +12,20 @@ use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
 
 use crate::{
     backends::{BackendChoice, Backends, programs},
-    clock::{self, ClockRule},
+    clock::{self, ClockPolicy},
     options::RunOptions,
     warm_up,
 };
 
-/// The variants that run side by side. The singular names of `run`, such as --protocol, work too.
+/// Selects the variants to run side by side. The singular flags of `run` are accepted as aliases.
 #[derive(Debug, Default, Args)]
 pub(crate) struct VariantOptions {
-    /// Compares protocols
+    /// Protocols to compare, such as rumormill,foca
     #[arg(long, alias = "protocol", value_name = "NAME,...", value_delimiter = ',')]
     pub(crate) protocols: Vec<String>,
-    /// Compares programs that run as nodes, also with --protocols. Takes recipe files, and built-in recipes
+    /// Unmodified programs to compare, such as serf,chitchat
+    ///
+    /// Accepts recipe files and the names of built-in recipes. Can be combined with --protocols.
     #[arg(
         long,
         alias = "program",
@@ -31,7 +34,9 @@ pub(crate) struct VariantOptions {
         conflicts_with = "backends"
     )]
     pub(crate) programs: Vec<String>,
-    /// Commands that start libraries as all nodes, such as ./my-library. Can be combined with --protocols, in virtual time
+    /// Your own libraries to compare, such as ./my-library
+    ///
+    /// Each command hosts all nodes in virtual time. Can be combined with --protocols.
     #[arg(
         long,
         alias = "library",
@@ -40,7 +45,7 @@ pub(crate) struct VariantOptions {
         conflicts_with_all = ["backends", "programs", "on"]
     )]
     pub(crate) libraries: Vec<String>,
-    /// Compares one protocol in several backends
+    /// Compare one protocol across several backends
     #[arg(
         long,
         value_name = "BACKEND,...",
@@ -60,11 +65,11 @@ impl VariantOptions {
             && self.backends.is_empty()
     }
 
-    /// The keys that all variants have in common. Changes `options` to the backend that the variants need.
+    /// Builds the scenario shared by all variants, and switches `options` to the backend they need.
     pub(crate) fn builder(
         &self,
         options: &mut RunOptions,
-        clock_rule: ClockRule,
+        clock_rule: ClockPolicy,
         registry: &Registry,
     ) -> Result<ScenarioBuilder, Error> {
         if let Some(name) = self
@@ -72,40 +77,48 @@ impl VariantOptions {
             .iter()
             .find(|name| registry.protocols().find(name).is_err() && SyncStrategy::named(name).is_some())
         {
-            return Err(Error::BadInput(format!("{name} is a sync strategy, not a protocol: use --sync")));
+            return Err(Error::BadInput(format!(
+                "`{name}` is a sync strategy, not a protocol\nhint: use `--sync {name}`"
+            )));
         }
         if options.sync.len() > 1 && !self.is_empty() {
-            let problem = "several --sync strategies can't be compared together with protocols, programs, \
-                libraries or backends: name one strategy, or leave the others out";
+            let problem = "cannot compare sync strategies together with protocols, programs, libraries or \
+                backends\n\
+                hint: pass a single strategy to `--sync`, or compare only strategies";
             return Err(Error::BadInput(problem.to_owned()));
         }
-        // With --backends, the scenario gets the default latency of virtual time, which then applies in all of them.
+
+        // With `--backends`, this gives every backend the simulator's default latency.
         if !self.backends.is_empty() || !self.libraries.is_empty() {
             options.backend.on = Some(BackendChoice::Sim.name().to_owned());
         }
+
         let mut names = self.protocol_names(registry);
         if !self.programs.is_empty() {
             let on = options.backend.on.take();
             programs::set_options(options);
             if !names.is_empty() {
-                // Programs have their own backend, so the option --on applies to the protocols.
+                // Programs have their own backend, so `--on` only applies to the protocols.
                 options.backend.on = on;
             }
         }
         names.extend(self.programs.iter().map(|program| programs::protocol(program)));
+
         let mut builder = options.builder(&names, registry)?;
         if self.is_empty() {
             options.adopt_sync_list(&mut builder)?;
         }
 
-        let clock_rule = if self.programs.is_empty() { clock_rule } else { ClockRule::Real("--programs") };
-        let has_real_variant = !self.programs.is_empty() || self.backends.contains(&BackendChoice::Local);
-        clock::choose(clock_rule, has_real_variant, &mut builder, &options.backend)?;
+        let clock_rule =
+            if self.programs.is_empty() { clock_rule } else { ClockPolicy::RequireWallClock("`--programs`") };
+        let has_unsimulated_variant =
+            !self.programs.is_empty() || self.backends.contains(&BackendChoice::Local);
+        clock::choose(clock_rule, has_unsimulated_variant, &mut builder, &options.backend)?;
         Ok(builder)
     }
 
-    /// Creates the chosen variants of a scenario from [`Self::builder`].
-    /// Without a choice, this is one variant with the protocol of the scenario.
+    /// Creates the selected variants of a scenario from [`Self::builder`], defaulting to a single variant
+    /// with the scenario's protocol.
     pub(crate) fn create(
         &self,
         sync: &[SyncStrategy],
@@ -123,22 +136,23 @@ impl VariantOptions {
             reject_duplicates("--sync", sync.iter())?;
             strategies::variants(sync, scenario, &backends.backend(scenario)?, registry)?
         };
-        backends.reject_stray_options(&variants)?;
+
+        backends.reject_unused_options(&variants)?;
         variants.iter_mut().for_each(warm_up::apply);
         Ok(variants)
     }
 
     /// Turns a list of `protocol` values into variants, as if `--protocols` had named them.
     pub(crate) fn adopt_protocol_list(&mut self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
-        self.protocols = builder.take_list("protocol");
+        self.protocols = builder.take_axis("protocol");
         Ok(builder.compare(&self.protocols)?)
     }
 
-    /// Records the compared protocols in a matrix, so that its saved scenario repeats all of them. Programs and
-    /// libraries can't be recorded, because a scenario never starts a command.
+    /// Records the compared protocols in a matrix, so that its saved scenario repeats all of them. Programs
+    /// and libraries can't be recorded, because a scenario never starts a command.
     pub(crate) fn save_protocol_list(&self, matrix: &mut Matrix) {
         if self.protocols.len() > 1 && self.programs.is_empty() && self.libraries.is_empty() {
-            matrix.restore_list("protocol", &self.protocols.iter().map(String::as_str).collect::<Vec<_>>());
+            matrix.restore_axis("protocol", &self.protocols.iter().map(String::as_str).collect::<Vec<_>>());
         }
     }
 
@@ -170,17 +184,19 @@ impl VariantOptions {
             variants.push(variant);
         }
         reject_duplicates("--protocols", variants.iter().map(|variant| variant.name))?;
+
         let protocol_count = variants.len();
         for program in &self.programs {
             let recipe = programs::protocol(program);
             let variant = programs::variant(&with_protocol(scenario, &recipe, registry)?)?;
-            // A protocol that simulates a program can have its name.
+            // A simulated protocol may have the same name as the program it imitates, such as `cassandra`.
             let is_simulated = variants[..protocol_count].iter().any(|other| other.name == variant.name);
             let name = if is_simulated { format!("{}-program", variant.name).leak() } else { variant.name };
             variants.push(Variant { name, ..variant });
         }
         reject_duplicates("--programs", variants.iter().map(|variant| variant.name))?;
-        // A program can need a longer warm-up. The other variants then wait as long.
+
+        // Programs may need a longer warm-up. Give it to all variants to keep the comparison fair.
         let warm_up =
             variants.iter().map(|variant| variant.scenario.phases.warm_up).max().unwrap_or_default();
         for variant in &mut variants {
@@ -201,16 +217,20 @@ impl VariantOptions {
             [only] => registry.named("--protocols", only)?,
             several => {
                 return Err(Error::BadInput(format!(
-                    "--backends takes one protocol to several backends, but --protocols names {}",
+                    "`--backends` requires a single protocol, but {} were given\n\
+                     hint: pass one name to `--protocols`",
                     several.len()
                 )));
             }
         };
         if self.backends.len() < 2 {
             return Err(Error::BadInput(
-                "--backends names one backend, but takes two at least, such as sim,local".into(),
+                "`--backends` requires at least two backends\n\
+                 hint: pass a list such as `sim,local`, or use `--on` for a single backend"
+                    .into(),
             ));
         }
+
         let mut variants = Vec::new();
         for choice in &self.backends {
             let mut scenario = scenario.clone();
@@ -225,7 +245,8 @@ impl VariantOptions {
 
 /// A short name of a library: `gossip` for `python3 ./gossip.py --fast`.
 fn library_name(command: &str) -> String {
-    // The name is published with the result, so it must not come from an option's value, which may be a secret.
+    // The name is published with the result, so it must not come from an option's value, which may be a
+    // secret.
     let words: Vec<_> = command.split_whitespace().filter(|word| !word.contains('=')).collect();
     let is_operand = |&index: &usize| {
         let is_value = index > 0 && words[index - 1].starts_with('-') && !Path::new(words[index]).is_file();
@@ -247,7 +268,9 @@ fn reject_duplicates<T: PartialEq + Display>(
     let mut seen = Vec::new();
     for name in names {
         if seen.contains(&name) {
-            return Err(Error::BadInput(format!("{option} names {name} twice")));
+            return Err(Error::BadInput(format!(
+                "duplicate value `{name}` for `{option}`\nhint: list each one only once"
+            )));
         }
         seen.push(name);
     }

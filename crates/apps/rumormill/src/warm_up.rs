@@ -10,14 +10,14 @@ use rumormill_scenario::Scenario;
 /// The longest warm-up, unless the scenario asks for more.
 const WARM_UP_MAX: Duration = Duration::from_secs(300);
 
-/// Settles the warm-up of a variant, and warns if even the longest is too short.
+/// Resolves a variant's warm-up, and warns if even the maximum is too short.
 pub(crate) fn apply(variant: &mut Variant) {
-    settle(&mut variant.scenario);
+    resolve(&mut variant.scenario);
     variant.warnings.extend(too_short(&variant.scenario));
 }
 
-/// Lengthens a default warm-up until the traffic of our node is steady, and makes it final.
-pub(crate) fn settle(scenario: &mut Scenario) {
+/// Extends a default warm-up until our node reaches steady state, and marks it as fixed.
+pub(crate) fn resolve(scenario: &mut Scenario) {
     let was_fixed = std::mem::replace(&mut scenario.has_fixed_warm_up, true);
     if was_fixed || !scenario.node.is::<NodeSettings>() {
         return;
@@ -26,9 +26,10 @@ pub(crate) fn settle(scenario: &mut Scenario) {
     let mut needed = time_until_steady(scenario);
     let burst_interval = scenario.workload.burst_interval;
     if !burst_interval.is_zero() {
-        // The bursts of the warm-up then have the size and the rhythm of the measured ones.
+        // Round up to whole burst intervals, so that warm-up bursts match the measured ones.
         needed = burst_interval.mul_f64(needed.div_duration_f64(burst_interval).ceil());
     }
+
     let warm_up = &mut scenario.phases.warm_up;
     *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
 }
@@ -45,12 +46,13 @@ fn too_short(scenario: &Scenario) -> Option<Problem> {
 /// The time from the start of the writes until traffic and stale reads are steady.
 fn time_until_steady(scenario: &Scenario) -> Duration {
     let writes_per_second = scenario.workload.writes_per_second;
-    // A phase without a write has nothing to wait for.
+    // Without writes, there is nothing to wait for.
     if scenario.peak_writes_per_second() * scenario.phases.measure.as_secs_f64() < 0.5
         || writes_per_second == 0.0
     {
         return Duration::ZERO;
     }
+
     let settings = scenario.groups.iter().map(|group| &group.node).chain([&scenario.node]);
     let configs = settings.map(|node| Config::from(&node.read::<NodeSettings>()));
     configs.map(|config| config.warm_up(scenario.cluster.nodes, writes_per_second)).max().unwrap_or_default()

@@ -18,7 +18,7 @@ use rumormill_web::{Part, Watch};
 
 use crate::{
     options::values,
-    server::{Gone, Lines, Server},
+    server::{Disconnected, JsonLinesSender, Server},
     terminal::output,
 };
 
@@ -35,8 +35,9 @@ const READ_BUFFER_BYTES: usize = 1 << 16;
 /// Options for live metrics.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct WatchOption {
-    /// Shows the run in a web page as it happens. Only this machine reaches the page.
-    /// PORT/metrics has live metrics for Prometheus [default: any free port]
+    /// Serve a live view of the run on localhost
+    ///
+    /// Prometheus metrics are available at /metrics. Uses any free port by default.
     #[arg(
         long,
         value_name = "PORT",
@@ -48,21 +49,21 @@ pub(crate) struct WatchOption {
     pub(crate) watch: Option<u16>,
 }
 
-/// The page of a run. It ends when this is dropped.
-pub(crate) struct Live {
+/// The live view of a run. Dropping it stops the server.
+pub(crate) struct WatchServer {
     watch: Watch,
-    shown: Shown,
+    state: SharedState,
     spool: Option<Spool>,
     scenario: String,
-    /// The last field, because the server waits for pages that still read the end of the run.
+    /// Declared last so that it is dropped last, because it waits for browsers to finish reading.
     server: Server,
 }
 
-/// The data for the server.
+/// State shared with the server's request handlers.
 #[derive(Clone, Default)]
-struct Shown(Arc<Mutex<WatchedVariant>>);
+struct SharedState(Arc<Mutex<WatchedVariant>>);
 
-/// The variant that runs now.
+/// The currently running variant.
 #[derive(Default)]
 struct WatchedVariant {
     name: String,
@@ -71,32 +72,30 @@ struct WatchedVariant {
     is_over: bool,
     /// The file that its [`Spool`] writes to.
     changes: Option<Arc<File>>,
-    /// Live metrics in the format of Prometheus.
+    /// Live metrics in the Prometheus text format.
     metrics: String,
 }
 
-/// Buffers a variant's changes in an unnamed temporary file, so that each browser can read them from the start and at
-/// its own pace without adding to the memory usage we measure.
+/// Buffers a variant's changes in an unnamed temporary file, so that each browser can read them from the
+/// start and at its own pace without adding to the memory usage we measure.
 struct Spool {
     file: Arc<File>,
-    /// The bytes that still fit.
     bytes_left: usize,
 }
 
-impl Live {
+impl WatchServer {
     /// Starts the server.
     pub(crate) fn open(port: u16, scenario: &str) -> Result<Self, Error> {
-        let shown = Shown::default();
-        let server = Server::open(port, shown.routes())?;
-        Ok(Self { watch: Watch::default(), shown, spool: None, scenario: scenario.to_owned(), server })
+        let state = SharedState::default();
+        let server = Server::open(port, state.routes())?;
+        Ok(Self { watch: Watch::default(), state, spool: None, scenario: scenario.to_owned(), server })
     }
 
-    /// The address of the page.
     pub(crate) const fn server(&self) -> &Server {
         &self.server
     }
 
-    /// Shows the cluster of a variant on this page.
+    /// Attaches the view to a variant's cluster.
     pub(crate) fn follow(&self, variant: &mut Variant) {
         self.watch.follow(variant);
     }
@@ -106,15 +105,16 @@ impl Live {
         self.finish();
         match tempfile::tempfile() {
             Ok(file) => self.spool = Some(Spool { file: Arc::new(file), bytes_left: SPOOL_BYTES_MAX }),
-            Err(error) => output::print_error(&format!(
-                "--watch cannot show {variant}: failed to create a temporary file: {error}; check TMPDIR"
+            Err(error) => output::print_warning(&format!(
+                "`--watch` cannot show {variant}: failed to create a temporary file: {error}\n\
+                 hint: check that `TMPDIR` is writable"
             )),
         }
 
-        let mut shown = self.shown.lock();
-        *shown = WatchedVariant {
+        let mut state = self.state.lock();
+        *state = WatchedVariant {
             name: variant.to_owned(),
-            sequence_number: shown.sequence_number + 1,
+            sequence_number: state.sequence_number + 1,
             changes: self.spool.as_ref().map(|spool| Arc::clone(&spool.file)),
             ..WatchedVariant::default()
         };
@@ -125,7 +125,7 @@ impl Live {
         let rest = self.watch.rest();
         self.publish(&rest);
         self.spool = None;
-        self.shown.lock().is_over = true;
+        self.state.lock().is_over = true;
     }
 
     pub(crate) fn phase(&self, phase: Phase) {
@@ -136,15 +136,15 @@ impl Live {
     pub(crate) fn tick(&mut self, snapshot: &LiveStatus) {
         let part = self.watch.tick(snapshot);
         self.publish(&part);
-        let mut shown = self.shown.lock();
-        shown.metrics = exposition(&self.scenario, &shown.name, snapshot);
+        let mut state = self.state.lock();
+        state.metrics = exposition(&self.scenario, &state.name, snapshot);
     }
 
     fn publish(&mut self, part: &Part) {
         if let Some(spool) = &mut self.spool
             && let Err(why) = spool.add(part)
         {
-            output::print_error(&format!("the page does not show the rest of this variant: {why}"));
+            output::print_warning(&format!("`--watch` stopped updating for this variant: {why}"));
             self.spool = None;
         }
     }
@@ -153,12 +153,12 @@ impl Live {
 impl Spool {
     fn add(&mut self, part: &Part) -> anyhow::Result<()> {
         let line = serde_json::to_string(part)? + "\n";
-        self.bytes_left = self.bytes_left.checked_sub(line.len()).context("it keeps at most 50 MB")?;
+        self.bytes_left = self.bytes_left.checked_sub(line.len()).context("the 50 MB buffer is full")?;
         Ok(self.file.write_all(line.as_bytes())?)
     }
 }
 
-impl Shown {
+impl SharedState {
     fn lock(&self) -> MutexGuard<'_, WatchedVariant> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -178,24 +178,26 @@ impl Shown {
             )
     }
 
-    /// Answers with the changes of this variant, until it ends.
+    /// Streams the current variant's changes until it finishes.
     fn follow(&self) -> Response {
-        let (lines, answer) = Lines::answer();
-        let shown = self.clone();
-        // The page asks for the next variant after the end of the answer.
-        thread::spawn(move || shown.send(&lines));
-        answer
+        let (lines, response) = JsonLinesSender::channel();
+        let state = self.clone();
+        // The page requests the next variant once this response ends.
+        thread::spawn(move || state.send(&lines));
+        response
     }
 
-    fn send(&self, lines: &Lines) -> Result<(), Gone> {
+    fn send(&self, lines: &JsonLinesSender) -> Result<(), Disconnected> {
         let (number, changes) = {
             let variant = self.lock();
             (variant.sequence_number, variant.changes.clone())
         };
         let Some(file) = changes else { return Ok(()) };
+
         let mut part = vec![0; READ_BUFFER_BYTES];
         let mut offset = 0;
         loop {
+            // Check before reading, so that data written just before the end isn't missed.
             let is_over = {
                 let variant = self.lock();
                 variant.is_over || variant.sequence_number != number
@@ -222,6 +224,7 @@ fn exposition(scenario: &str, variant: &str, snapshot: &LiveStatus) -> String {
         let is_current = f64::from(u8::from(snapshot.phase == phase));
         exposition.add("rumormill_phase", "1 for the current phase, 0 for others.", &labels, is_current);
     }
+
     for (name, help, value) in [
         (
             "rumormill_phase_seconds",
@@ -230,24 +233,24 @@ fn exposition(scenario: &str, variant: &str, snapshot: &LiveStatus) -> String {
         ),
         (
             "rumormill_left_seconds",
-            "Longest remaining time of the run, in cluster time.",
+            "Upper bound on the remaining run time, in cluster time.",
             snapshot.left.map(|left| left.as_secs_f64()),
         ),
         ("rumormill_nodes_up", "Nodes that have not crashed.", Some(snapshot.nodes_up as f64)),
         (
             "rumormill_nodes_agreed",
-            "Nodes that know exactly the live members.",
-            Some(snapshot.nodes_agreed as f64),
+            "Nodes whose membership view matches the set of live nodes.",
+            Some(snapshot.nodes_with_full_membership as f64),
         ),
-        ("rumormill_links_up", "Established connections.", Some(snapshot.links_up as f64)),
+        ("rumormill_links_up", "Established connections.", Some(snapshot.open_connections as f64)),
         (
             "rumormill_live_wire_bytes_per_node_per_second",
-            "Bytes on the wire that a live node sent per second, since the last update.",
+            "Wire bytes sent per live node per second since the last update.",
             Some(snapshot.wire_bytes_per_node_per_second),
         ),
         (
             "rumormill_live_scheduler_lag_seconds",
-            "How late nodes woke up since the last update, 99th percentile.",
+            "99th percentile of scheduler lag since the last update.",
             Some(snapshot.lag_p99_us as f64 / 1e6),
         ),
     ] {

@@ -4,9 +4,9 @@
 //! [`SITE`] contains the page that draws them.
 
 mod changes;
-mod opinions;
 mod outline;
 mod site;
+mod statuses;
 #[cfg(test)]
 mod tests;
 mod watch;

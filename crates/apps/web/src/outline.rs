@@ -1,3 +1,5 @@
+//! The static description of a scenario that the page receives first.
+
 use rumormill_scenario::{Clock, FaultKind, Scenario};
 use serde::Serialize;
 
@@ -5,17 +7,17 @@ use serde::Serialize;
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Outline {
     measure_ms: f64,
-    cuts: Vec<Cut>,
-    /// The names of the zones, and for each node the position of its zone among them. Empty without zones.
+    cuts: Vec<Partition>,
+    /// Zone names, indexed by the entries of `zone_of_nodes`. Both are empty without zones.
     zones: Vec<String>,
     zone_of_nodes: Vec<u8>,
-    /// Whether the nodes are real.
+    /// Whether the run uses the real clock.
     real_time: bool,
 }
 
-/// A partition. The times count from the start of the measured phase.
+/// Times are relative to the start of the measured phase.
 #[derive(Clone, Debug, Serialize)]
-struct Cut {
+struct Partition {
     from_ms: f64,
     until_ms: Option<f64>,
     /// The nodes on one side.
@@ -26,12 +28,13 @@ impl Outline {
     pub(crate) fn new(scenario: &Scenario) -> Self {
         let mut cuts = Vec::new();
         for fault in scenario.plan.faults.iter().filter(|fault| fault.kind == FaultKind::Partition) {
-            cuts.push(Cut {
+            cuts.push(Partition {
                 from_ms: fault.at.as_secs_f64() * 1e3,
                 until_ms: fault.end().map(|end| end.as_secs_f64() * 1e3),
-                nodes: fault.apart.as_ref().unwrap_or(&fault.nodes).iter().map(|node| node.0).collect(),
+                nodes: fault.first_side.as_ref().unwrap_or(&fault.nodes).iter().map(|node| node.0).collect(),
             });
         }
+
         Self {
             measure_ms: scenario.phases.measure.as_secs_f64() * 1e3,
             cuts,

@@ -1,4 +1,6 @@
-/// The files of the page, by name.
+//! The page's embedded assets.
+
+/// The name and contents of each file.
 pub static SITE: [(&str, &str); 10] = [
     ("clock.js", include_str!("../site/clock.js")),
     ("metrics.js", include_str!("../site/metrics.js")),

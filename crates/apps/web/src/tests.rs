@@ -1,6 +1,8 @@
+//! End-to-end tests of the update stream, using simulated runs.
+
 use std::time::Duration;
 
-use rumormill_harness::{Experiment, LiveStatus, Phase, Progress, Registry, Silent};
+use rumormill_harness::{Experiment, LiveStatus, NoProgress, Phase, Progress, Registry};
 
 use crate::{
     Part, Watch,
@@ -42,7 +44,7 @@ fn experiment(scenario: &str) -> Experiment {
     let mut builder = registry.builder();
     builder.overlay(scenario).expect("known keys");
     let scenario = builder.finish().expect("a valid scenario");
-    rumormill_sim::simulated(scenario, &registry).expect("a valid experiment")
+    rumormill_sim::build_experiment(scenario, &registry).expect("a valid experiment")
 }
 
 fn parts(scenario: &str) -> Vec<Part> {
@@ -63,25 +65,27 @@ fn updates_with_kind(changes: &[PageUpdate], kind: UpdateKind) -> Vec<PageUpdate
 }
 
 #[test]
-fn the_page_sees_a_write_and_a_crash_reach_everybody() {
+fn the_page_sees_a_write_and_a_crash_reach_all_nodes() {
     let seen = changes(SCENARIO);
     assert!(seen.is_sorted_by_key(|change| change.at));
     let began = seen.iter().find(|change| change.kind == UpdateKind::Measured).expect("it is measured").at;
     assert_eq!(updates_with_kind(&seen, UpdateKind::Started).len(), 20);
+
     let writes = updates_with_kind(&seen, UpdateKind::Wrote);
     assert_eq!((writes.len(), writes[0].at - began), (1, 1_000));
     assert_eq!(updates_with_kind(&seen, UpdateKind::Received).len(), 19);
+
     let crashes = updates_with_kind(&seen, UpdateKind::Stopped);
     assert_eq!((crashes.len(), crashes[0].at - began, crashes[0].node), (1, 2_000, 7));
     let dead = updates_with_kind(&seen, UpdateKind::Dead);
     assert_eq!(dead.last().map(|change| (change.node, change.value)), Some((7, 19)));
 }
 
-/// The page shows zones side by side, and a line beside the nodes of a cut.
 #[test]
-fn the_outline_has_zones_and_cuts() {
-    let cut = SCENARIO.replace("\"crash\", nodes = [7]", "\"partition\", nodes = [7, 9], for = \"3s\"");
-    let parts = parts(&format!("topology = \"three-zones\"\n{cut}"));
+fn the_outline_has_zones_and_partitions() {
+    let partitioned =
+        SCENARIO.replace("\"crash\", nodes = [7]", "\"partition\", nodes = [7, 9], for = \"3s\"");
+    let parts = parts(&format!("topology = \"three-zones\"\n{partitioned}"));
     let outline = serde_json::to_value(&parts[0].outline).expect("plain data");
     assert_eq!(outline["zones"], serde_json::json!(["a", "b", "c"]));
     assert_eq!(outline["zone_of_nodes"].as_array().map(Vec::len), Some(20));
@@ -107,7 +111,7 @@ fn a_new_fault_does_not_change_the_past() {
 #[test]
 fn watching_does_not_change_a_run() {
     let mut experiment = experiment(SCENARIO);
-    let (alone, _) = experiment.measure(0, &registry(), &mut Silent).expect("it runs");
+    let (alone, _) = experiment.measure(0, &registry(), &mut NoProgress).expect("it runs");
 
     let mut viewer = Viewer::default();
     viewer.watch.follow(&mut experiment.variants[0]);

@@ -1,3 +1,5 @@
+//! The observer that streams a run to the live page.
+
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -16,32 +18,32 @@ use crate::{
 /// Events of real nodes can arrive this much later than they happened.
 const EVENT_DELAY_MAX: Duration = Duration::from_millis(500);
 
-/// Collects the changes of a cluster for a page. The run does not notice it.
+/// Collects a cluster's updates for the page without affecting the run.
 #[derive(Clone, Default)]
 pub struct Watch {
     watched: Arc<Mutex<Watched>>,
 }
 
-/// The cluster that runs now.
+/// State of the cluster that is currently running.
 #[derive(Default)]
 struct Watched {
     changes: PageUpdates,
     now: Time,
     /// How much later events can arrive.
     lateness: Duration,
-    /// Set until the page has it.
+    /// Sent with the first part.
     outline: Option<Outline>,
 }
 
-/// The next part of a run.
+/// A batch of updates for the page.
 #[derive(Debug, Serialize)]
 pub struct Part {
-    /// The scenario of a run that has just begun.
+    /// Present only in a run's first part.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) outline: Option<Outline>,
-    /// The time since the run began, in milliseconds. There will be no more changes before it.
+    /// Run time in milliseconds up to which the updates are complete.
     until: u32,
-    /// The changes since the last part, in the order of time.
+    /// Updates since the previous part, in chronological order.
     pub(crate) changes: Vec<PageUpdate>,
 }
 
@@ -55,7 +57,7 @@ impl Watch {
         self.watched.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes the begin of a phase.
+    /// Records the start of a phase.
     pub fn phase(&self, phase: Phase) {
         if phase == Phase::Measure {
             let mut watched = self.lock();
@@ -77,7 +79,7 @@ impl Watch {
         watched.take_part(until)
     }
 
-    /// Returns the rest of a run that has ended.
+    /// Returns the remaining updates after the run has ended.
     pub fn rest(&self) -> Part {
         let mut watched = self.lock();
         let now = watched.now;
@@ -97,7 +99,7 @@ fn earlier(time: Time, by: Duration) -> Time {
 }
 
 impl Observer for Watch {
-    fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster) {
+    fn on_launch(&self, scenario: &Scenario, cluster: &mut dyn Cluster) {
         let lateness = if cluster.capabilities().is_real_time() { EVENT_DELAY_MAX } else { Duration::ZERO };
         let outline = Some(Outline::new(scenario));
         *self.lock() = Watched { outline, lateness, ..Watched::default() };
@@ -111,7 +113,7 @@ impl Observer for Watch {
         self.lock().changes.record_event(event);
     }
 
-    fn advanced(&self, now: Time, _cluster: &mut dyn Cluster) {
+    fn on_advance(&self, now: Time, _cluster: &mut dyn Cluster) {
         let mut watched = self.lock();
         watched.now = now;
         let until = earlier(now, watched.lateness);

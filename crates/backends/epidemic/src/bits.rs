@@ -1,18 +1,19 @@
+//! A compact set of node IDs.
+
 use fixedbitset::{Block, FixedBitSet};
 
-/// A set of nodes with one bit each, which counts its nodes. A set of a million nodes fits into a level 2 cache.
+/// A bit set that tracks its length. A million nodes fit in the L2 cache.
 pub(crate) struct BitSet {
     bits: FixedBitSet,
     count: u32,
 }
 
 impl BitSet {
-    /// An empty set for nodes with numbers below `nodes`.
+    /// Creates an empty set for IDs below `nodes`.
     pub(crate) fn new(nodes: u32) -> Self {
         Self { bits: FixedBitSet::with_capacity(nodes as usize), count: 0 }
     }
 
-    /// The number of nodes in the set.
     pub(crate) const fn count(&self) -> u32 {
         self.count
     }
@@ -24,12 +25,13 @@ impl BitSet {
 
     /// Adds a node. Returns whether it was new.
     pub(crate) fn insert(&mut self, node: u32) -> bool {
-        // Do not replace this with an unconditional insertion and `count += u32::from(is_new)`. In optimised
+        // Do not replace this with an unconditional insertion and `count += u32::from(is_new)`. In optimized
         // builds, rustc 1.95 (LLVM 22) drops that addition if a second insertion depends on the result of the
         // first.
         if self.contains(node) {
             return false;
         }
+
         self.bits.insert(node as usize);
         self.count += 1;
         true
@@ -50,8 +52,8 @@ impl BitSet {
         self.bits.as_slice().len()
     }
 
-    /// The nodes of one word in ascending order. Unlike `FixedBitSet::ones`, this does not borrow the set, so the caller can
-    /// change it meanwhile.
+    /// Iterates over one word's nodes in ascending order. Unlike `FixedBitSet::ones`, this doesn't borrow the
+    /// set, so the caller can modify it while iterating.
     pub(crate) fn word(&self, index: usize) -> impl Iterator<Item = u32> + use<> {
         let mut word = self.bits.as_slice()[index];
         let first = index as u32 * Block::BITS;
@@ -88,6 +90,7 @@ mod tests {
             }
             assert_eq!(bits.contains(node), insert);
         }
+
         assert_eq!(bits.count() as usize, set.len());
         let listed: Vec<_> = (0..bits.words()).flat_map(|word| bits.word(word)).collect();
         assert_eq!(listed, set.into_iter().collect::<Vec<_>>());

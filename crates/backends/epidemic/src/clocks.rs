@@ -1,15 +1,17 @@
+//! Timing models that decide when nodes call each other.
+
 use rand::Rng;
 use rumormill_protocol::Random;
-use rumormill_scenario::Calls;
+use rumormill_scenario::CallSchedule;
 
 use crate::{population::Population, targets::random_below};
 
 /// Lets nodes call each other until the epidemic has ended.
-pub(crate) fn run(calls: Calls, population: &mut Population<'_>, random: &mut Random) {
+pub(crate) fn run(calls: CallSchedule, population: &mut Population<'_>, random: &mut Random) {
     match calls {
-        Calls::Rounds => rounds(population, random),
-        Calls::Poisson => poisson(population, random),
-        Calls::Periodic => periodic(population, random),
+        CallSchedule::Rounds => rounds(population, random),
+        CallSchedule::Poisson => poisson(population, random),
+        CallSchedule::Periodic => periodic(population, random),
     }
 }
 
@@ -23,7 +25,7 @@ fn rounds(population: &mut Population<'_>, random: &mut Random) {
     }
 }
 
-/// All clocks together form one Poisson process. Each event belongs to a random node.
+/// Independent Poisson clocks superpose into one Poisson process whose events go to uniformly random nodes.
 fn poisson(population: &mut Population<'_>, random: &mut Random) {
     let nodes = population.nodes();
     let mut now = 0.0;
@@ -34,8 +36,7 @@ fn poisson(population: &mut Population<'_>, random: &mut Random) {
     }
 }
 
-/// Nodes are numbered in the order of their phases. This does not change the statistics, because all random
-/// choices treat nodes equally.
+/// Nodes tick in ID order. Since they are interchangeable, sorting their phases doesn't bias the result.
 fn periodic(population: &mut Population<'_>, random: &mut Random) {
     let phases = phases(population.nodes(), random);
     let mut period = 0.0;
@@ -51,7 +52,7 @@ fn periodic(population: &mut Population<'_>, random: &mut Random) {
 }
 
 fn tick(node: u32, now: f64, population: &mut Population<'_>, random: &mut Random) {
-    if !population.has_cause_to_call(node) {
+    if !population.should_call(node) {
         return;
     }
     population.call(node, random);
@@ -59,8 +60,8 @@ fn tick(node: u32, now: f64, population: &mut Population<'_>, random: &mut Rando
     population.advance(now);
 }
 
-/// Uniformly distributed phases between 0 and 1, in ascending order. They are the arrivals of a Poisson
-/// process, scaled by the time of the next arrival.
+/// Draws sorted uniform phases in 0..1 without sorting, by normalizing the arrival times of a Poisson
+/// process.
 fn phases(nodes: u32, random: &mut Random) -> Vec<f64> {
     let mut sum = 0.0;
     let mut phases: Vec<f64> = (0..nodes)
@@ -69,6 +70,7 @@ fn phases(nodes: u32, random: &mut Random) -> Vec<f64> {
             sum
         })
         .collect();
+
     sum += exponential(random);
     for phase in &mut phases {
         *phase /= sum;
@@ -79,7 +81,7 @@ fn phases(nodes: u32, random: &mut Random) -> Vec<f64> {
 /// The time until the next event of a Poisson process with rate 1.
 fn exponential(random: &mut Random) -> f64 {
     const UNIT: f64 = 1.0 / (1u64 << 53) as f64;
-    // Greater than 0 and at most 1, so that the logarithm exists.
-    let chance = ((random.next_u64() >> 11) + 1) as f64 * UNIT;
-    -chance.ln()
+    // Draw from (0, 1] to keep the logarithm finite.
+    let uniform = ((random.next_u64() >> 11) + 1) as f64 * UNIT;
+    -uniform.ln()
 }

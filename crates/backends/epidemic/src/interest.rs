@@ -1,11 +1,13 @@
+//! Rules by which nodes lose interest in a rumor (Demers et al., 1987).
+
 use rumormill_protocol::Random;
-use rumormill_scenario::Stop;
+use rumormill_scenario::StopRule;
 
 use crate::{bits::BitSet, targets::random_below};
 
-/// The state for nodes that can stop spreading the rumor.
-pub(crate) struct Interest {
-    stop: Stop,
+/// Per-node state of the stop rule.
+pub(crate) struct StopRuleState {
+    stop: StopRule,
     k: u32,
     /// The nodes that sent a copy in their current cycle, and the nodes that sent a useful one.
     sent: BitSet,
@@ -14,12 +16,13 @@ pub(crate) struct Interest {
     counts: Vec<u32>,
 }
 
-impl Interest {
+impl StopRuleState {
     /// `None` if nodes never stop.
-    pub(crate) fn new(nodes: u32, stop: Stop, k: u32) -> Option<Self> {
-        if stop == Stop::Never {
+    pub(crate) fn new(nodes: u32, stop: StopRule, k: u32) -> Option<Self> {
+        if stop == StopRule::Never {
             return None;
         }
+
         let observed = if stop.is_feedback() { nodes } else { 0 };
         let counted = if stop.is_counter() { nodes as usize } else { 0 };
         let sent = BitSet::new(observed);
@@ -38,7 +41,7 @@ impl Interest {
         }
     }
 
-    /// Ends a cycle of a node that spreads the rumor. Returns whether the node stops.
+    /// Ends a spreading node's cycle and returns whether it loses interest.
     pub(crate) fn end_cycle(&mut self, node: u32, random: &mut Random) -> bool {
         if self.stop.is_feedback() {
             let sent = self.sent.remove(node);
@@ -50,6 +53,7 @@ impl Interest {
                 return false;
             }
         }
+
         if !self.stop.is_counter() {
             return random_below(self.k, random) == 0;
         }

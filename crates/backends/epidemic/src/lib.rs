@@ -1,8 +1,8 @@
-//! Simulates a rumor among up to millions of nodes that can all reach each other. Published results about
-//! gossip use this model.
+//! Simulates rumor spreading on a complete graph, the model behind most published results on gossip. It
+//! scales to millions of nodes.
 //!
-//! Read [`Epidemic`] first, which has the rules. [`Trajectory`] is the result of one repetition, and [`Theory`]
-//! has the values from the literature. [`simulate`] runs a scenario.
+//! [`Epidemic`] defines the rules, [`Trajectory`] is the outcome of one repetition, and [`Theory`] holds the
+//! analytical predictions. Use [`simulate`] to run a scenario.
 
 mod bits;
 mod clocks;

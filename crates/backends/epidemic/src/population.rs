@@ -1,34 +1,36 @@
+//! The state of all nodes during one epidemic.
+
 use rumormill_protocol::Random;
 use rumormill_scenario::Spread;
 
 use crate::{
     Epidemic, Trajectory,
     bits::BitSet,
-    interest::Interest,
-    targets::{Targets, random_below},
+    interest::StopRuleState,
+    targets::{TargetSampler, random_below},
     trajectory::Arrivals,
 };
 
-/// Number of calls between two checks for an interruption. So many calls take some milliseconds.
+/// Calls between checks for an interruption, which amounts to a few milliseconds.
 const CALLS_BETWEEN_CHECKS: u32 = 1 << 18;
 
-/// The nodes that know the rumor, and those that spread it. Changes take effect with [`Self::advance`], so
-/// all calls before it see the same state.
+/// Tracks which nodes are informed and which are still spreading the rumor. Nodes only become informed in
+/// [`Self::advance`], so all calls in a round see the same state.
 pub(crate) struct Population<'a> {
     nodes: u32,
     spread: Spread,
-    targets: Targets,
-    knowing: BitSet,
+    targets: TargetSampler,
+    informed: BitSet,
     spreading: BitSet,
     /// The rule for stopping. `None` if nodes never stop.
-    interest: Option<Interest>,
+    interest: Option<StopRuleState>,
     /// Nodes that got a useful copy since the last call of `advance`. A node can appear several times.
-    detector_warm_up: Vec<u32>,
+    newly_informed: Vec<u32>,
     copies: u64,
     arrivals: Arrivals,
     is_interrupted: &'a dyn Fn() -> bool,
     calls_until_check: u32,
-    is_given_up: bool,
+    is_aborted: bool,
 }
 
 impl<'a> Population<'a> {
@@ -42,19 +44,20 @@ impl<'a> Population<'a> {
         let mut population = Self {
             nodes,
             spread: epidemic.spread,
-            targets: Targets::new(nodes, epidemic.fanout),
-            knowing: BitSet::new(nodes),
+            targets: TargetSampler::new(nodes, epidemic.fanout),
+            informed: BitSet::new(nodes),
             spreading: BitSet::new(nodes),
-            interest: Interest::new(nodes, epidemic.stop, epidemic.k),
-            detector_warm_up: Vec::new(),
+            interest: StopRuleState::new(nodes, epidemic.stop, epidemic.k),
+            newly_informed: Vec::new(),
             copies: 0,
             arrivals: Arrivals::new(nodes),
             is_interrupted,
             calls_until_check: 0,
-            is_given_up: false,
+            is_aborted: false,
         };
+
         let source = random_below(nodes, random);
-        population.knowing.insert(source);
+        population.informed.insert(source);
         population.spreading.insert(source);
         population.arrivals.record_arrivals(0.0, 1, 0);
         population
@@ -67,11 +70,11 @@ impl<'a> Population<'a> {
     /// Whether the epidemic has ended. If nodes never stop, this is when all know the rumor. Otherwise it is
     /// when all have stopped. An interrupted epidemic has also ended.
     pub(crate) const fn is_over(&self) -> bool {
-        let is_at_its_end = match self.interest {
-            None => self.knowing.count() == self.nodes,
+        let is_finished = match self.interest {
+            None => self.informed.count() == self.nodes,
             Some(_) => self.spreading.count() == 0,
         };
-        is_at_its_end || self.is_given_up
+        is_finished || self.is_aborted
     }
 
     /// Counts calls, and regularly checks for an interruption.
@@ -81,17 +84,17 @@ impl<'a> Population<'a> {
             Some(left) => self.calls_until_check = left,
             None => {
                 self.calls_until_check = CALLS_BETWEEN_CHECKS;
-                self.is_given_up |= (self.is_interrupted)();
+                self.is_aborted |= (self.is_interrupted)();
             }
         }
     }
 
     /// Whether a call of this node could transfer a copy.
-    pub(crate) fn has_cause_to_call(&self, node: u32) -> bool {
+    pub(crate) fn should_call(&self, node: u32) -> bool {
         self.spread != Spread::Push || self.spreading.contains(node)
     }
 
-    /// All nodes whose calls could transfer a copy make their calls.
+    /// Runs one round of calls, skipping nodes whose calls can't transfer anything.
     pub(crate) fn call_all(&mut self, random: &mut Random) {
         if self.spread != Spread::Push {
             for node in 0..self.nodes {
@@ -99,6 +102,7 @@ impl<'a> Population<'a> {
             }
             return;
         }
+
         for word in 0..self.spreading.words() {
             for node in self.spreading.word(word) {
                 self.call(node, random);
@@ -110,16 +114,17 @@ impl<'a> Population<'a> {
     #[inline(always)]
     pub(crate) fn call(&mut self, caller: u32, random: &mut Random) {
         self.count_calls(self.targets.drawn().len() as u32);
-        if self.is_given_up {
+        if self.is_aborted {
             return;
         }
+
         self.targets.draw(caller, random);
         for index in 0..self.targets.drawn().len() {
-            let called = self.targets.drawn()[index];
+            let callee = self.targets.drawn()[index];
             match self.spread {
-                Spread::Push => self.send(caller, called),
-                Spread::PushPull if self.spreading.contains(caller) => self.send(caller, called),
-                Spread::Pull | Spread::PushPull => self.send(called, caller),
+                Spread::Push => self.send(caller, callee),
+                Spread::PushPull if self.spreading.contains(caller) => self.send(caller, callee),
+                Spread::Pull | Spread::PushPull => self.send(callee, caller),
             }
         }
     }
@@ -130,10 +135,11 @@ impl<'a> Population<'a> {
         if !self.spreading.contains(sender) {
             return;
         }
+
         self.copies += 1;
-        let needed = !self.knowing.contains(recipient);
+        let needed = !self.informed.contains(recipient);
         if needed {
-            self.detector_warm_up.push(recipient);
+            self.newly_informed.push(recipient);
         }
         if let Some(interest) = &mut self.interest {
             interest.record_copy(sender, needed);
@@ -160,22 +166,23 @@ impl<'a> Population<'a> {
         }
     }
 
-    /// Applies all changes at the time `now`, in rounds.
+    /// Informs the nodes that received a copy. `now` is in rounds.
     pub(crate) fn advance(&mut self, now: f64) {
-        if self.detector_warm_up.is_empty() {
+        if self.newly_informed.is_empty() {
             return;
         }
-        let before = self.knowing.count();
-        for node in self.detector_warm_up.drain(..) {
-            if self.knowing.insert(node) {
+
+        let before = self.informed.count();
+        for node in self.newly_informed.drain(..) {
+            if self.informed.insert(node) {
                 self.spreading.insert(node);
             }
         }
-        self.arrivals.record_arrivals(now, self.knowing.count() - before, self.copies);
+        self.arrivals.record_arrivals(now, self.informed.count() - before, self.copies);
     }
 
     /// The result. `None` after an interruption.
     pub(crate) fn into_trajectory(self) -> Option<Trajectory> {
-        (!self.is_given_up).then(|| self.arrivals.into_trajectory(self.copies))
+        (!self.is_aborted).then(|| self.arrivals.into_trajectory(self.copies))
     }
 }

@@ -4,7 +4,7 @@ use rumormill_harness::{Progress, environment, repeat};
 use rumormill_metrics::{
     EpidemicResult, EpidemicRun, EpidemicTheory, Problem, Rounds, SCHEMA_VERSION, StandardErrors, mean,
 };
-use rumormill_scenario::{EpidemicSettings, Scenario, Spread, Stop};
+use rumormill_scenario::{EpidemicSettings, Scenario, Spread, StopRule};
 
 use crate::{Epidemic, Trajectory};
 
@@ -18,10 +18,10 @@ pub fn simulate(scenario: &Scenario, progress: &mut dyn Progress) -> EpidemicRun
     let seed = scenario.run.seed;
 
     let epidemic = Epidemic::new(settings, nodes);
-    let courses = repeat(settings.repetitions, progress, |number, interrupted| {
-        epidemic.repetition_unless(seed, number, interrupted)
+    let trajectories = repeat(settings.repetitions, progress, |number, interrupted| {
+        epidemic.interruptible_repetition(seed, number, interrupted)
     });
-    let is_interrupted = (courses.len() as u64) < settings.repetitions;
+    let is_interrupted = (trajectories.len() as u64) < settings.repetitions;
 
     EpidemicRun {
         schema_version: SCHEMA_VERSION,
@@ -31,42 +31,45 @@ pub fn simulate(scenario: &Scenario, progress: &mut dyn Progress) -> EpidemicRun
         environment: environment(),
         verdict: is_interrupted.then_some(Problem::Interrupted).into_iter().collect(),
         nodes: u64::from(nodes),
-        epidemic: report(settings, nodes, &courses),
+        epidemic: report(settings, nodes, &trajectories),
     }
 }
 
-fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Trajectory]) -> EpidemicResult {
+fn report(settings: &EpidemicSettings, nodes: u32, trajectories: &[Trajectory]) -> EpidemicResult {
     let EpidemicSettings { spread, fanout, calls, stop, k, .. } = *settings;
-    let stops = stop != Stop::Never;
+    let stops = stop != StopRule::Never;
+
     let (copies_per_node, copies_error) =
-        mean_fraction(courses, nodes, |trajectory| trajectory.copies_until_last);
-    let (traffic, traffic_error) = mean_fraction(courses, nodes, |trajectory| trajectory.copies);
+        mean_fraction(trajectories, nodes, |trajectory| trajectory.copies_until_last);
+    let (traffic, traffic_error) = mean_fraction(trajectories, nodes, |trajectory| trajectory.copies);
     // Count the nodes instead of subtracting from 1, which would leave a rounding error.
     let (residue, residue_error) =
-        mean_fraction(courses, nodes, |trajectory| u64::from(nodes - trajectory.informed_nodes));
+        mean_fraction(trajectories, nodes, |trajectory| u64::from(nodes - trajectory.informed_nodes));
     let complete: Vec<f64> =
-        courses.iter().map(|trajectory| f64::from(trajectory.informed_nodes == nodes)).collect();
+        trajectories.iter().map(|trajectory| f64::from(trajectory.informed_nodes == nodes)).collect();
     let (complete, complete_error) = mean(&complete);
+
     let mut theory = theory(settings, nodes);
     theory.residue_of_traffic = (stops && spread == Spread::Push).then(|| (-traffic).exp());
+
     EpidemicResult {
         spread: spread.name().to_owned(),
         fanout: u64::from(fanout),
         calls: calls.name().to_owned(),
         stop: stop.name().to_owned(),
         k: stops.then_some(u64::from(k)),
-        repetitions: courses.len() as u64,
-        rounds_to_50: rounds(courses, |trajectory| trajectory.reached[0]),
-        rounds_to_90: rounds(courses, |trajectory| trajectory.reached[1]),
-        rounds_to_99: rounds(courses, |trajectory| trajectory.reached[2]),
-        rounds_to_100: rounds(courses, |trajectory| trajectory.reached[3]),
-        rounds_to_last: rounds(courses, |trajectory| {
+        repetitions: trajectories.len() as u64,
+        rounds_to_50: rounds(trajectories, |trajectory| trajectory.reached[0]),
+        rounds_to_90: rounds(trajectories, |trajectory| trajectory.reached[1]),
+        rounds_to_99: rounds(trajectories, |trajectory| trajectory.reached[2]),
+        rounds_to_100: rounds(trajectories, |trajectory| trajectory.reached[3]),
+        rounds_to_last: rounds(trajectories, |trajectory| {
             (trajectory.informed_nodes > 1).then_some(trajectory.last_arrival)
         }),
-        rounds_to_learn: rounds(courses, |trajectory| {
+        rounds_to_learn: rounds(trajectories, |trajectory| {
             (trajectory.informed_nodes > 1).then_some(trajectory.mean_arrival)
         }),
-        known_by_round: known_by_round(nodes, courses),
+        known_by_round: known_by_round(nodes, trajectories),
         copies_per_node,
         residue,
         traffic,
@@ -81,25 +84,31 @@ fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Trajectory]) -> Ep
     }
 }
 
-/// The mean of a count by number of nodes, and its standard error.
-fn mean_fraction(courses: &[Trajectory], nodes: u32, count: impl Fn(&Trajectory) -> u64) -> (f64, f64) {
-    mean(&courses.iter().map(|trajectory| count(trajectory) as f64 / f64::from(nodes)).collect::<Vec<_>>())
+/// Returns the mean of `count` divided by `nodes`, and its standard error.
+fn mean_fraction(trajectories: &[Trajectory], nodes: u32, count: impl Fn(&Trajectory) -> u64) -> (f64, f64) {
+    mean(
+        &trajectories
+            .iter()
+            .map(|trajectory| count(trajectory) as f64 / f64::from(nodes))
+            .collect::<Vec<_>>(),
+    )
 }
 
-fn rounds(courses: &[Trajectory], time: fn(&Trajectory) -> Option<f64>) -> Rounds {
-    Rounds::over(courses.iter().filter_map(time).collect())
+fn rounds(trajectories: &[Trajectory], time: fn(&Trajectory) -> Option<f64>) -> Rounds {
+    Rounds::over(trajectories.iter().filter_map(time).collect())
 }
 
-/// The mean share of informed nodes by round. A repetition that has ended keeps its last value.
-fn known_by_round(nodes: u32, courses: &[Trajectory]) -> Vec<f64> {
-    let rounds = courses.iter().map(|trajectory| trajectory.by_round.len()).max().unwrap_or(0);
+/// The mean fraction of informed nodes by round. A repetition that has ended keeps its last value.
+fn known_by_round(nodes: u32, trajectories: &[Trajectory]) -> Vec<f64> {
+    let rounds = trajectories.iter().map(|trajectory| trajectory.by_round.len()).max().unwrap_or(0);
     let mut known = vec![0.0; rounds];
-    for trajectory in courses {
+    for trajectory in trajectories {
         for (round, known) in known.iter_mut().enumerate() {
             *known += f64::from(*trajectory.by_round.get(round).unwrap_or(&trajectory.informed_nodes));
         }
     }
-    let all = f64::from(nodes) * courses.len() as f64;
+
+    let all = f64::from(nodes) * trajectories.len() as f64;
     known.into_iter().map(|known| known / all).collect()
 }
 

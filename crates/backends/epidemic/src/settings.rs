@@ -1,9 +1,11 @@
-use rumormill_protocol::{Purpose, generator, mix, stream};
-use rumormill_scenario::{Calls, EpidemicSettings, NODES_MAX, Spread, Stop};
+//! The parameters of an epidemic.
+
+use rumormill_protocol::{RandomStream, derive_seed, mix, seeded_rng};
+use rumormill_scenario::{CallSchedule, EpidemicSettings, NODES_MAX, Spread, StopRule};
 
 use crate::{Trajectory, clocks, population::Population};
 
-/// A rumor that one random node knows, and the rules for spreading it.
+/// The rules for spreading a rumor that starts at one random node.
 ///
 /// Every node can call all others, and no message is lost. At each tick of its clock, a node calls `fanout`
 /// different nodes. Each call transfers at most one copy of the rumor:
@@ -14,7 +16,7 @@ use crate::{Trajectory, clocks, population::Population};
 /// * In `push-pull`, the caller sends a copy if it spreads the rumor. Otherwise the called node does, if it
 ///   spreads the rumor.
 ///
-/// A node spreads the rumor from when it learns it until it stops. See [`Stop`].
+/// A node spreads the rumor from when it learns it until it stops. See [`StopRule`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Epidemic {
     /// Number of nodes, from 2 to [`NODES_MAX`].
@@ -24,9 +26,9 @@ pub struct Epidemic {
     /// Number of other nodes that a node calls per tick, from 1 to all of them.
     pub fanout: u32,
     /// When nodes call others.
-    pub calls: Calls,
+    pub calls: CallSchedule,
     /// When nodes stop spreading the rumor.
-    pub stop: Stop,
+    pub stop: StopRule,
     /// Parameter k of the stop rule, at least 1. Has no effect with `never`.
     pub k: u32,
 }
@@ -38,13 +40,12 @@ impl Epidemic {
         Self { nodes, spread, fanout, calls, stop, k }
     }
 
-    /// Runs one repetition. The result depends only on the seed of the run and the number. Repetitions are
-    /// independent of each other.
+    /// Runs one independent repetition. The result depends only on `run_seed` and `number`.
     ///
     /// # Panics
     /// If a field is out of range.
     pub fn repetition(&self, run_seed: u64, number: u64) -> Trajectory {
-        self.repetition_unless(run_seed, number, &|| false).expect("there is no interruption")
+        self.interruptible_repetition(run_seed, number, &|| false).expect("there is no interruption")
     }
 
     /// Like [`repetition`](Self::repetition), but can be interrupted. A repetition can take hours, so it
@@ -52,7 +53,7 @@ impl Epidemic {
     ///
     /// # Panics
     /// If a field is out of range.
-    pub fn repetition_unless(
+    pub fn interruptible_repetition(
         &self,
         run_seed: u64,
         number: u64,
@@ -64,8 +65,9 @@ impl Epidemic {
             "the fanout must be between 1 and the number of other nodes"
         );
         assert!(self.k >= 1, "k must be at least 1");
-        let seed = mix(stream(run_seed, Purpose::Protocol, None) ^ number);
-        let mut random = generator(seed);
+
+        let seed = mix(derive_seed(run_seed, RandomStream::Protocol, None) ^ number);
+        let mut random = seeded_rng(seed);
         let mut population = Population::new(self, &mut random, is_interrupted);
         clocks::run(self.calls, &mut population, &mut random);
         population.into_trajectory()

@@ -1,17 +1,19 @@
+//! Random peer selection.
+
 use rand::Rng;
 use rumormill_protocol::Random;
 
 use crate::bits::BitSet;
 
-/// Selects the nodes that a node calls. They are different, and all choices have the same probability.
-pub(crate) struct Targets {
+/// Samples a caller's targets uniformly, without replacement.
+pub(crate) struct TargetSampler {
     nodes: u32,
     drawn: Vec<u32>,
     /// The selected nodes as a set, for a fanout above 1. Empty between selections.
     drawn_set: BitSet,
 }
 
-impl Targets {
+impl TargetSampler {
     pub(crate) fn new(nodes: u32, fanout: u32) -> Self {
         Self {
             nodes,
@@ -20,7 +22,7 @@ impl Targets {
         }
     }
 
-    /// Makes a new selection.
+    /// Draws a new set of targets for `caller`.
     #[inline(always)]
     pub(crate) fn draw(&mut self, caller: u32, random: &mut Random) {
         match &mut self.drawn[..] {
@@ -31,26 +33,27 @@ impl Targets {
 
     /// Floyd's algorithm. It needs only one random number per target, even if most nodes are selected.
     fn draw_several(&mut self, caller: u32, random: &mut Random) {
-        let first_last = self.nodes - 1 - self.drawn.len() as u32;
-        for (target, last) in self.drawn.iter_mut().zip(first_last..) {
+        let start = self.nodes - 1 - self.drawn.len() as u32;
+        for (target, last) in self.drawn.iter_mut().zip(start..) {
             let drawn = random_below(last + 1, random);
             *target = if self.drawn_set.contains(drawn) { last } else { drawn };
             self.drawn_set.insert(*target);
         }
+
         for target in &mut self.drawn {
             self.drawn_set.remove(*target);
             *target = other_than(caller, *target);
         }
     }
 
-    /// The last selection.
+    /// The targets chosen by the most recent [`draw`](Self::draw).
     #[inline(always)]
     pub(crate) fn drawn(&self) -> &[u32] {
         &self.drawn
     }
 }
 
-/// The node with this number, if the caller is left out of the numbering.
+/// Maps an index among the other nodes to a node ID by skipping `caller`.
 #[inline(always)]
 fn other_than(caller: u32, number: u32) -> u32 {
     number + u32::from(number >= caller)
@@ -66,28 +69,27 @@ pub(crate) fn random_below(limit: u32, random: &mut Random) -> u32 {
 mod tests {
     use std::collections::BTreeMap;
 
-    use rumormill_protocol::generator;
+    use rumormill_protocol::seeded_rng;
 
     use super::*;
 
     #[test]
     fn all_choices_of_targets_have_the_same_probability() {
         for (fanout, choices) in [(1, 5), (2, 10), (3, 10), (4, 5), (5, 1)] {
-            let mut targets = Targets::new(6, fanout);
-            let mut random = generator(7);
+            let mut targets = TargetSampler::new(6, fanout);
+            let mut random = seeded_rng(7);
             let mut seen = BTreeMap::<Vec<u32>, f64>::new();
             for _ in 0..10_000 * choices {
                 targets.draw(2, &mut random);
                 let mut choice = targets.drawn().to_vec();
                 choice.sort_unstable();
                 choice.dedup();
-                assert!(
-                    choice.len() == fanout as usize
-                        && !choice.contains(&2)
-                        && choice.iter().all(|&node| node < 6)
-                );
+                assert_eq!(choice.len(), fanout as usize);
+                assert!(!choice.contains(&2));
+                assert!(choice.iter().all(|&node| node < 6));
                 *seen.entry(choice).or_default() += 1.0;
             }
+
             assert_eq!(seen.len(), choices);
             // The counts have a binomial distribution with a mean of 10,000 and a standard deviation below
             // 100.

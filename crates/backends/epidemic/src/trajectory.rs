@@ -1,10 +1,12 @@
-/// The shares of nodes, in percent, for which a [`Trajectory`] has times.
+//! Records how far a rumor has spread over time.
+
+/// The percentages of informed nodes at which a [`Trajectory`] records the time.
 pub const MILESTONES_PERCENT: [u32; 4] = [50, 90, 99, 100];
 
 /// Maximum length of `by_round` in a [`Trajectory`]. The other fields also cover later rounds.
 const ROUNDS_MAX: usize = 1_000;
 
-/// The result of one repetition. Times are in rounds since the source learnt the rumor. With synchronous
+/// The result of one repetition. Times are in rounds since the source learned the rumor. With synchronous
 /// rounds, nodes that learn it in the first round do so at time 1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Trajectory {
@@ -21,9 +23,9 @@ pub struct Trajectory {
     pub copies_until_last: u64,
     /// Copies of the rumor sent until the end.
     pub copies: u64,
-    /// Mean time at which nodes learnt the rumor. 0 if no node did.
+    /// Mean time at which nodes learned the rumor. 0 if no node did.
     pub mean_arrival: f64,
-    /// Time at which the last node learnt the rumor. 0 if no node did.
+    /// Time at which the last node learned the rumor. 0 if no node did.
     pub last_arrival: f64,
 }
 
@@ -59,13 +61,16 @@ impl Arrivals {
         while self.by_round.len() < ROUNDS_MAX.min(round + 1) {
             self.by_round.push(self.informed_nodes);
         }
+
         self.informed_nodes += count;
         if let Some(known) = self.by_round.get_mut(round) {
             *known = self.informed_nodes;
         }
+
         self.copies_until_last = copies;
         self.sum += now * f64::from(count);
         self.last = now;
+
         for (reached, &wanted) in self.reached.iter_mut().zip(&self.wanted) {
             if self.informed_nodes >= wanted {
                 reached.get_or_insert(now);
@@ -87,7 +92,7 @@ impl Arrivals {
     }
 }
 
-/// The smallest number of nodes that is at least this share.
+/// Returns `percent` percent of `nodes`, rounded up.
 pub(crate) fn fraction(nodes: u32, percent: u32) -> u32 {
     (u64::from(nodes) * u64::from(percent)).div_ceil(100) as u32
 }
@@ -103,8 +108,9 @@ mod tests {
         arrivals.record_arrivals(1.0, 2, 3);
         arrivals.record_arrivals(2.0, 1, 6);
         arrivals.record_arrivals(3.5, 2, 10);
+
         let trajectory = arrivals.into_trajectory(17);
-        // Half of 7 nodes are 4, and 90 % are 7.
+        // Of 7 nodes, 50% rounds up to 4 and 90% to 7.
         assert_eq!(trajectory.reached, [Some(2.0), None, None, None]);
         assert_eq!((trajectory.informed_nodes, trajectory.copies_until_last, trajectory.copies), (6, 10, 17));
         assert_eq!((trajectory.mean_arrival, trajectory.last_arrival), (11.0 / 5.0, 3.5));

@@ -1,3 +1,5 @@
+//! The agent: a process that runs a range of nodes on behalf of the coordinator.
+
 use std::{
     io::{BufReader, Read, Write},
     net::SocketAddr,
@@ -14,7 +16,7 @@ use tracing::{debug, info};
 use crate::{
     frame,
     last_input::LastInput,
-    message::{AgentRequest, Reply, Setup},
+    message::{AgentRequest, AgentSetup, Reply},
     spawn,
 };
 
@@ -25,85 +27,84 @@ mod running;
 mod server;
 
 pub use address::Interface;
-pub use hosting::LocalHosting;
+pub use hosting::LocalNodeHost;
 
 use rumormill_net::tls::real::Authority;
 use server::AgentServer;
 
-/// Interval at which an agent checks its connection.
+/// How often the agent checks that the coordinator is still there.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The longest time between two reports of events.
+/// Maximum interval between event reports.
 const REPORT_INTERVAL_NS: u64 = 200_000_000;
 
-/// Settings of an agent.
+/// Agent configuration.
 #[derive(Clone, Debug)]
 pub struct AgentOptions {
     /// Name, version and commit of this program.
     pub version: String,
-    /// The agent ends after this time without any input.
-    pub silence_max: Duration,
-    /// For tests: the clock of the agent is ahead by this time.
+    /// The agent exits if it hears nothing from the coordinator for this long.
+    pub idle_timeout: Duration,
+    /// Artificial clock offset, for tests.
     pub clock_ahead: Duration,
 }
 
 /// Starts nodes in an agent's process.
-pub trait Hosting {
+pub trait NodeHost {
     /// The protocols that the agent can run.
     fn protocols(&self) -> &Protocols;
 
-    /// Checks that this machine can run the agent's share of the nodes.
+    /// Checks that this machine can run the agent's nodes.
     ///
     /// # Errors
-    /// If it lacks a resource, with a fix.
-    fn check(&self, setup: &Setup, scenario: &Scenario) -> anyhow::Result<()>;
+    /// Fails if a resource is insufficient.
+    fn check(&self, setup: &AgentSetup, scenario: &Scenario) -> anyhow::Result<()>;
 
-    /// Takes the sockets of the nodes, and returns the addresses of the nodes.
+    /// Takes ownership of the nodes' sockets and returns their addresses.
     ///
     /// # Errors
-    /// If the protocol is unknown.
+    /// Fails if the protocol is unknown.
     fn prepare(
         &mut self,
-        setup: &Setup,
+        setup: &AgentSetup,
         scenario: &Scenario,
         sockets: BoundSockets,
     ) -> anyhow::Result<Vec<SocketAddr>>;
 
-    /// Starts the nodes as a cluster. Node numbers are those of the whole fleet.
+    /// Starts the nodes as a cluster, using fleet-wide node IDs.
     ///
     /// # Errors
-    /// If the nodes were not prepared, or cannot start.
-    fn launch(&mut self, launch: Launch) -> anyhow::Result<Box<dyn Cluster>>;
+    /// Fails if the nodes were not prepared or cannot start.
+    fn launch(&mut self, launch: LaunchParams) -> anyhow::Result<Box<dyn Cluster>>;
 }
 
-/// The data that is needed to start nodes.
-pub struct Launch {
-    /// Addresses of all nodes of the cluster.
+/// Cluster-wide data that an agent needs to start its nodes.
+pub struct LaunchParams {
+    /// The address of every node in the cluster, indexed by node ID.
     pub address_book: Vec<SocketAddr>,
-    /// Certificate authority of the nodes.
+    /// The certificate authority that all nodes trust.
     pub authority: Authority,
 }
 
-/// The reason why an agent ends early.
+/// Why an agent exited before the end of the run.
 #[derive(Debug, Error)]
 pub enum AgentError {
-    /// The connection has ended, or the coordinator is silent.
-    #[error("the connection to the coordinator was lost")]
+    /// The connection was closed or timed out.
+    #[error("lost the connection to the coordinator")]
     Lost,
-    /// The operating system refused a thread.
+    /// A thread could not be spawned.
     #[error(transparent)]
     Start(#[from] ClusterError),
 }
 
-/// Runs a share of the nodes for one run, and returns when the run has ended. `input` and `output` are connected with the
-/// coordinator.
+/// Serves the coordinator on `input` and `output` until it ends the run.
 ///
 /// # Errors
-/// If the connection ends, or if the coordinator is silent for too long.
-/// Threads can then still wait for `input` or `output`, so the caller should end the process.
+/// Fails if the connection closes or times out. Threads may still be blocked on `input` or `output`
+/// afterward, so the caller should exit the process.
 pub fn serve(
     options: &AgentOptions,
-    hosting: &mut dyn Hosting,
+    hosting: &mut dyn NodeHost,
     input: impl Read + Send + 'static,
     output: impl Write + Send + 'static,
 ) -> Result<(), AgentError> {
@@ -111,12 +112,14 @@ pub fn serve(
     let last_input = LastInput::now();
     let (requests, inbox) = mpsc::channel();
     let (replies, outbox) = mpsc::channel();
-    let input = last_input.listen(input);
+
+    let input = last_input.watch(input);
     let pongs = replies.clone();
     let version = options.version.clone();
     spawn(move || receive(input, clock, &requests, &pongs))?;
     spawn(move || send(output, &version, &outbox))?;
-    info!(version = options.version, "the agent waits for its coordinator");
+
+    info!(version = options.version, "waiting for the coordinator");
     let mut agent = AgentServer::new(clock, hosting, replies);
     loop {
         match inbox.recv_timeout(agent.next_due().map_or(CHECK_INTERVAL, |due| due.min(CHECK_INTERVAL))) {
@@ -125,9 +128,9 @@ pub fn serve(
                 return Ok(());
             }
             Ok(request) => agent.handle_request(request),
-            Err(RecvTimeoutError::Timeout) if last_input.silence() < options.silence_max => {}
+            Err(RecvTimeoutError::Timeout) if last_input.silence() < options.idle_timeout => {}
             Err(error) => {
-                debug!(%error, silence = ?last_input.silence(), "no request arrives");
+                debug!(%error, silence = ?last_input.silence(), "no request received");
                 return Err(AgentError::Lost);
             }
         }
@@ -135,7 +138,7 @@ pub fn serve(
     }
 }
 
-/// The clock of an agent. It starts with the host's wall clock and then advances steadily.
+/// A monotonic clock, initialized from the host's wall clock.
 #[derive(Clone, Copy, Debug)]
 struct AgentClock {
     base: Instant,
@@ -148,12 +151,12 @@ impl AgentClock {
     }
 }
 
-/// The time since 1970.
+/// Time since the Unix epoch.
 pub(crate) fn wall_clock() -> Duration {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
 }
 
-/// Answers pings, and passes on all other requests, until the connection or the agent ends.
+/// Answers pings and forwards all other requests until the connection closes or the agent exits.
 fn receive(input: impl Read, clock: AgentClock, requests: &Sender<AgentRequest>, pongs: &Sender<Reply>) {
     let mut input = BufReader::new(input);
     while let Ok(request) = frame::read(&mut input) {
@@ -169,13 +172,16 @@ fn receive(input: impl Read, clock: AgentClock, requests: &Sender<AgentRequest>,
     }
 }
 
-/// Sends all replies. Nothing is sent before the first ping, because `kubectl` connects a pod's output only when the pod runs.
+/// Writes replies to the coordinator.
+///
+/// Nothing is sent before the first ping, because `kubectl` attaches to a pod's output only once it is
+/// running.
 fn send(mut output: impl Write, version: &str, replies: &Receiver<Reply>) {
     let mut has_sent_opening = false;
     for reply in replies {
         let opened = if has_sent_opening { Ok(()) } else { frame::open(&mut output, version) };
         if opened.and_then(|()| frame::write(&mut output, &reply)).is_err() {
-            // The connection has ended, so the other thread ends as well.
+            // The connection is closed, which the reader thread will notice too.
             return;
         }
         has_sent_opening = true;

@@ -1,4 +1,6 @@
-//! The backends with agents: [`Fleet`] on many hosts, and [`Processes`] on this machine.
+//! The agent-based backends: [`Fleet`] for multiple hosts and [`Processes`] for this machine.
+//!
+//! An agent is a process that runs some of the nodes on behalf of the coordinator, which controls the run.
 
 use std::{env, fmt, rc::Rc, sync::Arc, time::Duration};
 
@@ -13,21 +15,21 @@ use rumormill_scenario::{BackendKind, Scenario};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AgentStart, FleetCluster, FleetSpec, Interface, Launcher,
-    launcher::{AgentCommand, PodRun},
+    AgentSpawner, FleetCluster, FleetSpec, Interface, Launcher, join_errors,
+    launcher::{AgentCommand, PodGuard},
     random_number,
     upload::OwnExecutable,
 };
 
-/// The longest wait for agents on this machine.
+/// Startup timeout for agents on this machine.
 const LOCAL_WAIT: Duration = Duration::from_secs(60);
 
-/// File descriptors of the coordinator for the pipes of one agent.
+/// One pipe each for stdin, stdout and stderr.
 const DESCRIPTORS_PER_AGENT: u64 = 3;
-/// All other file descriptors of the coordinator.
+/// File descriptors that the coordinator needs for everything else.
 const OWN_DESCRIPTORS: u64 = 24;
 
-/// The time that the coordinator's recording thread needs for a write. Measured on a Xeon with 2 GHz.
+/// CPU time for the coordinator to record one write, measured on a 2 GHz Xeon.
 const SECONDS_PER_WRITE: f64 = 4e-6;
 /// The additional time for each delivery of the write.
 const SECONDS_PER_DELIVERY: f64 = 1e-6;
@@ -35,31 +37,31 @@ const SECONDS_PER_DELIVERY: f64 = 1e-6;
 /// The options that each agent applies to its host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostOptions {
-    /// The UDP ports of the nodes and the test packets. `None` lets the kernel choose.
+    /// UDP ports for nodes and probes. `None` lets the kernel choose.
     pub ports: Option<PortRange>,
-    /// The network of the nodes. `None` means that of the route to the coordinator.
+    /// The network that nodes use. Defaults to the one that leads to the coordinator.
     pub interface: Option<Interface>,
-    /// Whether to ignore estimates of the host's limits.
+    /// Run even if the host is estimated to be too small.
     pub force: bool,
 }
 
-/// The backend `fleet`: agents run the nodes.
+/// The `fleet` backend, which distributes the nodes across agents.
 #[derive(Clone, Debug)]
 pub struct Fleet {
     /// Starts the agents.
     pub launcher: Launcher,
-    /// The path of rumormill on the agents' hosts. `None` means the one in their `PATH`.
-    /// Over ssh, a host that lacks this very program then gets a copy.
+    /// Path to rumormill on the agents' hosts. `None` searches their `PATH` and, over ssh, uploads this
+    /// executable to hosts that don't have it.
     pub program: Option<String>,
-    /// The options of the hosts.
+    /// Options applied on every host.
     pub host: HostOptions,
-    /// The longest wait for the agents.
+    /// How long to wait for the agents to start.
     pub wait: Duration,
-    /// Name, version and commit of this program, as `--version` prints them. Agents must have the same.
+    /// The output of `--version`, which every agent must match.
     pub version: &'static str,
-    /// Receives the messages of the agents, line by line.
+    /// Receives the agents' log output, line by line.
     pub log: fn(&str),
-    /// Selects what the agents log, in the syntax of `RUST_LOG`. `None` means nothing.
+    /// The agents' log filter, in `RUST_LOG` syntax. `None` disables logging.
     pub log_filter: Option<String>,
 }
 
@@ -77,11 +79,14 @@ impl Fleet {
         if self.host.force || scenario.peak_writes_per_second() <= recordable_writes_per_second(scenario) {
             return Ok(());
         }
-        Err(Error::BadInput(format!("{}: lower --rate, or add --force to try it", recording_limit(scenario))))
+        Err(Error::BadInput(format!(
+            "{}\nhint: lower `--rate`, or pass `--force` to run anyway",
+            recording_limit(scenario)
+        )))
     }
 
-    /// The number of threads per agent. 0 lets each agent decide. Processes on this machine share the number
-    /// of threads that one process would use.
+    /// Threads per agent, or 0 to let each agent decide. Local agents split the threads that a single process
+    /// would use.
     fn shards(&self, nodes: usize, cores: usize) -> u32 {
         if self.is_local() {
             (threads(nodes, cores) / self.launcher.agents().max(1)).max(1) as u32
@@ -90,10 +95,10 @@ impl Fleet {
         }
     }
 
-    /// The commands that start the agents, one per line.
+    /// Returns the commands that would start the agents, one per line.
     ///
     /// # Errors
-    /// If hosts can ask for this program, and its file cannot be read.
+    /// Fails if this executable may have to be uploaded but cannot be read.
     pub fn dry_run(&self) -> Result<String, Error> {
         let commands = self.commands(self.own_executable()?.as_ref(), random_number() as u32);
         Ok(commands.iter().map(|command| format!("{command}\n")).collect())
@@ -107,19 +112,22 @@ impl Fleet {
             return Ok(());
         };
         Err(Error::BadInput(format!(
-            "the pipes to {agents} processes take {needed} file descriptors, but this process may open {limit}: \
-             raise the hard limit of ulimit -n, or use fewer processes"
+            "{agents} agent processes need {needed} file descriptors, but the limit is {limit}\n\
+             hint: raise the hard limit (`ulimit -n`), or use fewer processes"
         )))
     }
 
-    /// This program, if hosts can ask for it.
+    /// Returns this executable if hosts may request an upload.
     fn own_executable(&self) -> Result<Option<OwnExecutable>, Error> {
         let is_offered = self.program.is_none() && self.has_logins();
         if !is_offered {
             return Ok(None);
         }
         OwnExecutable::read().map(Some).map_err(|error| {
-            Error::Failed(format!("cannot read this program for the hosts: {error}. Use --agent-program"))
+            Error::Failed(format!(
+                "cannot read this executable to upload it: {error}\n\
+                 hint: install rumormill on the hosts and pass `--agent-program PATH`"
+            ))
         })
     }
 
@@ -127,7 +135,7 @@ impl Fleet {
         let named = self.program.as_deref().unwrap_or("rumormill");
         let program = match own_executable {
             Some(own_executable) => own_executable.command(self.version),
-            // The empty line shows that the login has ended, even if the program starts much later.
+            // The empty line signals that the login succeeded, even if the program is slow to start.
             None if self.has_logins() => {
                 ["sh", "-c", r#"echo; exec "$0" "$@""#, named].map(str::to_owned).into()
             }
@@ -136,12 +144,12 @@ impl Fleet {
         self.launcher.commands(&program, self.log_filter.as_deref(), run)
     }
 
-    /// Starts the agents, waits until they answer, and measures their cluster.
+    /// Starts the agents and measures the variant on their cluster.
     fn measure(
         &self,
         variant: &Variant,
         run: u32,
-        pods: Option<Rc<PodRun>>,
+        pods: Option<Rc<PodGuard>>,
         progress: &mut dyn Progress,
     ) -> Result<MeasuredVariant, Error> {
         let nodes = variant.scenario.total_nodes();
@@ -154,25 +162,28 @@ impl Fleet {
             nodes,
             host: (!self.is_local()).then(|| self.host.clone()),
             wait: self.wait,
-            will_never_start: Box::new(move || pods.as_deref().is_some_and(PodRun::will_never_start)),
+            will_never_start: Box::new(move || pods.as_deref().is_some_and(PodGuard::will_never_start)),
             interrupted: progress.interruption(),
             log: self.log,
         };
+
         let own_executable = self.own_executable()?.map(Arc::new);
         let mut agents = Vec::new();
         for command in self.commands(own_executable.as_deref(), run) {
             let program = own_executable.clone();
             let name = command.name.clone();
-            agents.push(AgentStart {
+            agents.push(AgentSpawner {
                 name,
-                is_login: self.has_logins(),
+                uses_ssh_login: self.has_logins(),
                 start: Box::new(move || command.start(program.clone(), spec.log)),
             });
         }
-        let notify = &mut |sentence: &str| progress.notify(&format!("{}: {sentence}", variant.name));
+
+        let notify = &mut |message: &str| progress.notify(&format!("{}: {message}", variant.name));
         if variant.steps.is_some() && !self.is_local() {
             notify(&recording_limit(&variant.scenario));
         }
+
         let cluster = FleetCluster::launch(agents, &spec, notify)?;
         variant.drive(Box::new(cluster), progress)
     }
@@ -185,7 +196,7 @@ fn recordable_writes_per_second(scenario: &Scenario) -> f64 {
 fn recording_limit(scenario: &Scenario) -> String {
     let writes = units::significant(recordable_writes_per_second(scenario));
     format!(
-        "the coordinator can record about {writes} writes/s of {} nodes",
+        "the coordinator can record at most about {writes} writes/s with {} nodes",
         units::count(scenario.cluster.nodes as u64)
     )
 }
@@ -207,20 +218,23 @@ impl Backend for Fleet {
         BackendKind::Fleet
     }
 
-    fn has_own_options(&self) -> bool {
+    fn needs_cli_options(&self) -> bool {
         true
     }
 
-    /// Each agent checks its own machine when it has started.
+    /// Checks only the coordinator's side. Each agent checks its own host at startup.
     fn check(&self, variant: &Variant) -> Result<(), Error> {
         let agents = self.launcher.agents();
         check_processes(agents, variant.scenario.cluster.nodes)?;
         self.check_descriptors()?;
         self.check_recording(&variant.scenario)?;
+
         let needed = variant.scenario.total_nodes().div_ceil(agents.max(1)) + SpareSockets::COUNT;
         match self.host.ports.filter(|ports| ports.count() < needed) {
             Some(ports) => Err(Error::BadInput(format!(
-                "--ports {ports} has {} ports, but each agent needs {needed} (one per node and {} more): give a wider range",
+                "`--ports {ports}` has {} ports, but each agent needs {needed} (one per node plus \
+                 {})\n\
+                 hint: use a wider port range",
                 ports.count(),
                 SpareSockets::COUNT
             ))),
@@ -234,15 +248,17 @@ impl Backend for Fleet {
         let Launcher::Kubernetes(pods) = &self.launcher else {
             return self.measure(variant, run, None, progress);
         };
+
         let pods =
-            Rc::new(PodRun::begin(pods, run, progress.interruption(), self.log).map_err(Error::failed)?);
+            Rc::new(PodGuard::begin(pods, run, progress.interruption(), self.log).map_err(Error::failed)?);
         match self.measure(variant, run, Some(pods.clone()), progress) {
-            Err(Error::Failed(why)) => Err(Error::Failed(
-                pods.explanation().map_or_else(|| why.clone(), |more| format!("{why}. {more}")),
-            )),
+            Err(Error::Failed(why)) => Err(Error::Failed(match pods.explanation() {
+                Some(explanation) => join_errors(&[why, explanation]),
+                None => why,
+            })),
             Ok(measured) if measured.variant.has_lost_host() => {
-                if let Some(sentence) = pods.explanation() {
-                    (self.log)(&sentence);
+                if let Some(explanation) = pods.explanation() {
+                    (self.log)(&explanation);
                 }
                 Ok(measured)
             }
@@ -251,7 +267,7 @@ impl Backend for Fleet {
     }
 }
 
-/// The backend `local` with several processes. It is a fleet whose agents share this machine.
+/// The multi-process `local` backend: a fleet whose agents all run on this machine.
 #[derive(Clone, Debug)]
 pub struct Processes {
     capacity: Capacity,
@@ -259,8 +275,8 @@ pub struct Processes {
 }
 
 impl Processes {
-    /// Creates a backend with `capacity.processes` agents. Each is a copy of the running program.
-    /// `version`, `log` and `log_filter` are those of [`Fleet`].
+    /// Creates a backend that runs `capacity.processes` copies of this executable as agents. See [`Fleet`]
+    /// for the other arguments.
     pub fn new(capacity: Capacity, version: &'static str, log: fn(&str), log_filter: Option<String>) -> Self {
         let program = env::current_exe().ok().map(|path| path.display().to_string());
         let launcher = Launcher::Local(capacity.processes);
@@ -290,7 +306,7 @@ impl Backend for Processes {
         BackendKind::Local
     }
 
-    fn has_own_options(&self) -> bool {
+    fn needs_cli_options(&self) -> bool {
         true
     }
 

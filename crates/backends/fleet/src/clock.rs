@@ -1,38 +1,39 @@
+//! NTP-style clock offset estimation.
+
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_harness::{Stall, StallMonitor};
 use rumormill_protocol::Time;
 use serde::{Deserialize, Serialize};
 
-/// The drift between two clocks that is always assumed, in parts per million. Crystals have up to 50 each.
+/// Baseline drift assumed between two clocks, in parts per million. Each crystal can be off by 50.
 const DRIFT_PPM: u64 = 100;
 
-/// Pings show only a lower bound of the drift, so the error bound multiplies it by this factor.
+/// Safety factor for the observed drift, because pings only give a lower bound.
 const PROVEN_DRIFT_FACTOR: u64 = 2;
 
-/// Each ping lowers the proven drift by one part in this number.
+/// Each ping decays the observed drift by one part in this many.
 const DRIFT_DECAY_PARTS: u64 = 64;
 
-/// A smaller change of the offset is drift, and no stopped clock.
+/// Smaller offset changes are attributed to drift rather than to a stopped clock.
 const JUMP_NS_MIN: u64 = 100_000_000;
 
-/// The longest round trip that can show a stopped clock. Longer ones are too inexact.
-const JUDGED_ROUND_TRIP_NS: u64 = 400_000_000;
+/// Slower pings are too imprecise to detect jumps or drift.
+const USABLE_ROUND_TRIP_NS_MAX: u64 = 400_000_000;
 
-/// Maximum number of remembered pings, about one minute.
+/// About one minute of pings.
 const SAMPLES_MAX: usize = 256;
 
-/// Estimates the offset of another clock by pings.
+/// Estimates the offset of a remote clock from pings.
 ///
-/// The other clock is read at some time within the round trip, so the error is at most half of the round
-/// trip. The shortest round trip gives the best estimate. Its error grows with time, because clocks drift.
+/// The remote clock is read at some point during the round trip, so the error is at most half the RTT. The
+/// fastest ping gives the best estimate, but its error grows with age because the clocks drift.
 ///
-/// The clock of a suspended machine may stand still. The offset then jumps by the time of the suspension. The
-/// estimate notices the jump, and reports it.
+/// A suspended machine's clock may stop, which makes the offset jump. Such jumps are reported as stalls.
 #[derive(Debug, Default)]
 pub(crate) struct OffsetEstimator {
     samples: VecDeque<PingSample>,
-    /// The least drift that explains all samples, in parts per million.
+    /// The smallest drift consistent with the samples, in parts per million.
     proven_drift_ppm: u64,
     jumps: StallMonitor,
 }
@@ -55,37 +56,41 @@ pub(crate) struct OffsetEstimate {
 }
 
 impl OffsetEstimator {
-    /// Adds a ping. `sent_ns` and `received_ns` are times of our clock, and `theirs_ns` is the time of the
-    /// answer on the other clock.
+    /// Records a ping. `sent_ns` and `received_ns` are local times, and `theirs_ns` is the remote timestamp
+    /// in the response.
     pub(crate) fn add(&mut self, sent_ns: u64, theirs_ns: u64, received_ns: u64) {
         if received_ns < sent_ns {
             return;
         }
+
         let at_ns = sent_ns.midpoint(received_ns);
         let offset_ns = theirs_ns.wrapping_sub(at_ns).cast_signed();
         let round_trip_ns = received_ns - sent_ns;
-        if round_trip_ns <= JUDGED_ROUND_TRIP_NS
+
+        if round_trip_ns <= USABLE_ROUND_TRIP_NS_MAX
             && let Some(known) = self.estimate(at_ns)
         {
             let jump_ns = offset_ns.abs_diff(known.offset_ns);
             // The round trips and the drift cannot explain this difference, so a clock has stopped.
             if jump_ns > JUMP_NS_MIN.max(known.uncertainty_ns + round_trip_ns.div_ceil(2)) {
                 let began = Time(self.samples.back().map_or(at_ns, |last| last.at_ns));
-                self.jumps.note(Stall { began, lasted: Duration::from_nanos(jump_ns) });
+                self.jumps.record(Stall { began, lasted: Duration::from_nanos(jump_ns) });
                 self.samples.clear();
             }
         }
-        if round_trip_ns <= JUDGED_ROUND_TRIP_NS {
+
+        if round_trip_ns <= USABLE_ROUND_TRIP_NS_MAX {
             let drifts = self.samples.iter().map(|earlier| {
                 let unexplained_ns = offset_ns
                     .abs_diff(earlier.offset_ns)
                     .saturating_sub(round_trip_ns.midpoint(earlier.round_trip_ns) + 1);
                 unexplained_ns.saturating_mul(1_000_000) / at_ns.abs_diff(earlier.at_ns).max(1)
             });
-            // A slow ping proves nothing, so the known drift fades slowly.
+            // Decay slowly, because an imprecise ping is no evidence that the drift is gone.
             let faded_ppm = self.proven_drift_ppm * (DRIFT_DECAY_PARTS - 1) / DRIFT_DECAY_PARTS;
             self.proven_drift_ppm = drifts.fold(faded_ppm, u64::max).min(1_000_000);
         }
+
         if self.samples.len() == SAMPLES_MAX {
             self.samples.pop_front();
         }
@@ -125,12 +130,14 @@ mod tests {
         let theirs = |ns: u64| ns + 250_000_000 + ns * 30 / 1_000_000;
         let mut clock = OffsetEstimator::default();
         assert_eq!(clock.estimate(0), None);
+
         let mut random = 1_u64;
         for ping in 0..1_000_u64 {
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            let [there, back] = [random >> 50, (random >> 30) & 0x3fff].map(|way| 20_000 + way * 100);
+            let [there, back] = [random >> 50, (random >> 30) & 0x3fff].map(|one_way| 20_000 + one_way * 100);
             let sent = ping * 250_000_000;
             clock.add(sent, theirs(sent + there), sent + there + back);
+
             let now = sent + there + back + 100_000_000;
             let estimate = clock.estimate(now).expect("pings were added");
             let truth = (theirs(now) - now).cast_signed();
@@ -146,8 +153,9 @@ mod tests {
             let mut clock = OffsetEstimator::default();
             for ping in 0..400 {
                 let sent = ping * 250_000_000;
-                let way = if ping % 8 < 2 { 30_000 } else { 300_000 };
-                clock.add(sent, sent + way + ahead_ns(sent), sent + 2 * way);
+                let one_way = if ping % 8 < 2 { 30_000 } else { 300_000 };
+                clock.add(sent, sent + one_way + ahead_ns(sent), sent + 2 * one_way);
+
                 let now = sent + 240_000_000;
                 let estimate = clock.estimate(now).expect("pings were added");
                 assert!(
@@ -157,36 +165,40 @@ mod tests {
                     "{ping}: {estimate:?}"
                 );
             }
+
             assert!(clock.stalls().is_empty());
         }
     }
 
     #[test]
-    fn a_clock_that_stopped_with_its_machine_is_a_stall() {
+    fn a_suspended_machine_is_reported_as_a_stall() {
         let ms = 1_000_000_u64;
         let mut clock = OffsetEstimator::default();
         // The other machine is suspended from 1,010 ms to 4,010 ms, during a ping.
         let theirs = |ns: u64| ns - ns.saturating_sub(1_010 * ms).min(3_000 * ms);
         for sent in (0..8_000).step_by(250).map(|at| at * ms) {
-            let stands_still = (1_010 * ms..4_010 * ms).contains(&(sent + 10 * ms));
-            let answered = if stands_still { 4_010 * ms } else { sent + 10 * ms };
+            let is_suspended = (1_010 * ms..4_010 * ms).contains(&(sent + 10 * ms));
+            let answered = if is_suspended { 4_010 * ms } else { sent + 10 * ms };
             clock.add(sent, theirs(answered), answered + 10 * ms);
         }
+
         let [stall] = clock.stalls() else { panic!("one stall: {:?}", clock.stalls()) };
         assert!(stall.lasted.abs_diff(Duration::from_secs(3)) < Duration::from_millis(200), "{stall:?}");
         assert_eq!(clock.estimate(8_000 * ms).map(|known| known.offset_ns), Some(-3_000_000_000));
     }
 
     #[test]
-    fn the_shortest_round_trip_counts_until_it_is_old() {
+    fn the_estimate_uses_the_fastest_recent_ping() {
         let mut clock = OffsetEstimator::default();
         clock.add(0, 1_000_050, 100);
         clock.add(1_000, 1_009_000, 11_000);
         let estimate = clock.estimate(11_000).expect("pings were added");
         assert_eq!((estimate.offset_ns, estimate.uncertainty_ns), (1_000_000, 50 + 1));
+
         clock.add(1_000_000_000, 1_001_000_000 + 1_500, 1_000_003_000);
         assert_eq!(clock.estimate(1_000_003_000).map(|estimate| estimate.round_trip_ns), Some(3_000));
+
         clock.add(9, 9, 8);
-        assert_eq!(clock.len(), 3, "an answer before its ping is ignored");
+        assert_eq!(clock.len(), 3, "a response before its ping is ignored");
     }
 }

@@ -1,3 +1,5 @@
+//! The coordinator, which presents all agents to the harness as a single [`Cluster`].
+
 use std::{
     collections::{BTreeMap, VecDeque},
     net::SocketAddr,
@@ -7,8 +9,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, BootTimes, Capabilities, Cluster, ClusterError, ContentQuery, ContentReport, CounterSnapshot,
-    Inspection, Interrupted, OUTAGE_MAX, ProgressSample, RemoteCluster, TimedEvent,
+    Action, BootTimes, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted,
+    OUTAGE_MAX, ProgressSample, RemoteCluster, StateQuery, StateReport, TimedEvent,
 };
 use rumormill_metrics::{ClockOffset, FleetResult, MachineUsage};
 use rumormill_protocol::{IpVersion, NodeId, Time};
@@ -16,7 +18,7 @@ use tracing::{debug, info};
 
 use crate::{
     HostOptions,
-    location::Location,
+    location::ProcessLocation,
     message::{Query, QueryId, QueryResponse},
 };
 
@@ -30,49 +32,47 @@ mod reachability;
 mod round;
 mod start;
 
-use link::AgentLink;
+use link::AgentHandle;
 use merge::merge;
-use queries::{Purpose, SampleTimes};
+use queries::{QueryPurpose, SampleTimes};
 
-/// The longest silence of an agent after the user has interrupted the run. A busy agent still answers pings.
+/// Idle timeout after an interrupt. It can be short because even a busy agent answers pings.
 const SILENCE_MAX_INTERRUPTED: Duration = Duration::from_secs(1);
 
-/// The longest wait for an answer after the user has interrupted the run.
 const INTERRUPTED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Interval at which the shutdown checks whether the agents have ended.
 const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The settings of a fleet.
+/// Configuration for a [`FleetCluster`].
 pub struct FleetSpec {
-    /// Name, version and commit of this program. Agents must have the same.
+    /// The name, version and commit of this build, which every agent must match.
     pub version: String,
     /// Name of the protocol.
     pub protocol: String,
-    /// The complete scenario as a file.
+    /// The resolved scenario as TOML.
     pub scenario: String,
-    /// The values of the scenario. Agents need the content of a file for the state of the boot.
+    /// The scenario's value source. Agents need a file's contents to build the initial state.
     pub values: rumormill_scenario::Values,
-    /// Number of threads on which an agent runs its nodes. 0 selects it automatically.
+    /// Node threads per agent, or 0 for automatic.
     pub shards: u32,
     /// Number of nodes in the whole fleet.
     pub nodes: usize,
-    /// The options of the agents' hosts. `None` if all agents run on this machine. Their nodes then use the loopback interface.
+    /// Host options, or `None` if all agents run on this machine and use the loopback interface.
     pub host: Option<HostOptions>,
-    /// The longest wait for the agents before the run.
+    /// How long to wait for the agents to start.
     pub wait: Duration,
-    /// Whether an agent will never start. The coordinator asks every few seconds while it waits for them.
+    /// Polled every few seconds during startup. Returning `true` aborts the launch.
     pub will_never_start: Box<dyn Fn() -> bool>,
     /// Whether the user has interrupted the run.
     pub interrupted: Interrupted,
-    /// Receives each line that a host prints, with its name.
+    /// Receives each line that a host prints, prefixed with the host's name.
     pub log: fn(&str),
 }
 
 /// Decides how long to wait for silent agents.
 struct WaitPolicy {
     interrupted: Interrupted,
-    /// Whether all nodes were started. If the user interrupts the run before that, there is no result.
+    /// Before the launch, an interrupt leaves no result worth waiting for.
     is_launched: bool,
 }
 
@@ -81,7 +81,7 @@ impl WaitPolicy {
         if (self.interrupted)() { INTERRUPTED_RESPONSE_TIMEOUT } else { connection::RESPONSE_TIMEOUT }
     }
 
-    fn silence_max(&self) -> Duration {
+    fn idle_timeout(&self) -> Duration {
         match ((self.interrupted)(), self.is_launched) {
             (false, _) => OUTAGE_MAX,
             (true, true) => SILENCE_MAX_INTERRUPTED,
@@ -95,59 +95,57 @@ pub(crate) fn lock<T>(guarded: &Mutex<T>) -> MutexGuard<'_, T> {
     guarded.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A cluster whose nodes run in agents. Each agent has a contiguous range of nodes, and all ranges have about
-/// the same size.
+/// A cluster whose nodes are split across agents in contiguous ranges of about equal size.
 ///
-/// Agents stamp events with their own clocks, and the coordinator corrects them by the measured offset.
-/// The clock of the run is that of the first agent if the agents send test packets to each other,
-/// and otherwise that of the coordinator.
+/// Agents timestamp events with their own clocks, and the coordinator converts them to the run clock. That is
+/// the first agent's clock if the agents probe each other, and the coordinator's otherwise.
 pub struct FleetCluster {
     epoch: Instant,
     /// Time of the epoch on this host's wall clock.
     began_ns: i64,
-    /// The first agent's clock minus that of the run. `None` if the run has the coordinator's clock.
+    /// The first agent's clock minus the run clock, or `None` if the run uses the coordinator's.
     reference_offset_ns: Option<i64>,
     addresses: Vec<SocketAddr>,
-    agents: Vec<AgentLink>,
+    agents: Vec<AgentHandle>,
     capabilities: Capabilities,
-    /// How long a message needs to reach any agent, with a reserve.
+    /// Time for a message to reach any agent, including a safety margin.
     latency: Duration,
     /// The time to which the cluster has advanced. All reports until then have arrived.
     now: Time,
-    /// The start of the present warm-up.
+    /// Start of the current warm-up.
     started_at: Time,
-    /// The questions of the timetable that were not sent yet.
+    /// Scheduled queries that have not been sent yet.
     planned: VecDeque<(Time, Query)>,
-    /// The questions that were sent, and whose answers were not used yet.
-    orders: BTreeMap<QueryId, Purpose>,
-    orders_sent: u64,
+    /// Sent queries whose responses have not been consumed yet.
+    pending_queries: BTreeMap<QueryId, QueryPurpose>,
+    queries_sent: u64,
     sample_times: SampleTimes,
-    /// The last look, with its time.
+    /// The latest progress sample.
     sample: Option<(Time, ProgressSample)>,
-    /// The time for which the coordinator has waited for reports.
+    /// Total time spent waiting for reports.
     slept: Duration,
-    /// The start of the measured phase, and the time for which the coordinator had worked until then.
+    /// The start of the measured phase, and the coordinator's busy time at that point.
     recording_began: (Time, Duration),
     coordinator_busy_fraction: f64,
-    here: Location,
+    here: ProcessLocation,
     wait_policy: WaitPolicy,
 }
 
 impl FleetCluster {
-    fn note_clocks(&mut self) {
+    fn record_clocks(&mut self) {
         let now = self.own_clock_ns();
         for link in self.agents.iter_mut().filter(|link| !link.result.lost) {
             if let Some(estimate) = link.estimate(now) {
                 let offset = ClockOffset {
                     at_us: (now / 1_000).cast_signed(),
-                    // Our clock starts with the run, but an agent's clock with 1970.
+                    // Our clock counts from the start of the run, the agent's from the Unix epoch.
                     offset_us: estimate.offset_ns.saturating_sub(self.began_ns) / 1_000,
                     uncertainty_us: estimate.uncertainty_ns.div_ceil(1_000),
                     round_trip_us: estimate.round_trip_ns.div_ceil(1_000),
                 };
                 debug!(
                     offset.offset_us,
-                    offset.uncertainty_us, offset.round_trip_us, "the clock of {}", link.name
+                    offset.uncertainty_us, offset.round_trip_us, "clock offset of {}", link.name
                 );
                 link.result.clock.push(offset);
             }
@@ -194,7 +192,7 @@ impl Cluster for FleetCluster {
         while !self.poll_reports(until) {}
         if !self.has_lost_agent() {
             self.now = self.now.max(until);
-            self.pass_queries();
+            self.retire_queries();
         }
         Ok(())
     }
@@ -207,12 +205,12 @@ impl Cluster for FleetCluster {
         Some(self)
     }
 
-    fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
         self.queue_action(Some(at), node, action)
     }
 
     fn boot_times(&mut self) -> Result<Vec<BootTimes>, ClusterError> {
-        let answers = self.ask(Query::BootTimes, |link, answer| match answer {
+        let responses = self.ask(Query::BootTimes, |link, response| match response {
             QueryResponse::BootTimes(all) if all.is_empty() || all.len() == link.nodes.len() => {
                 let in_run_time = |stamps: BootTimes| BootTimes {
                     knew_all_at: stamps.knew_all_at.map(|at| link.run_time(at)),
@@ -222,17 +220,18 @@ impl Cluster for FleetCluster {
             }
             _ => None,
         })?;
-        // Without the stamps of one agent, the others would be at wrong positions.
-        Ok(answers.into_iter().collect::<Option<Vec<_>>>().unwrap_or_default().concat())
+
+        // The result is indexed by node, so it is unusable if any agent is missing.
+        Ok(responses.into_iter().collect::<Option<Vec<_>>>().unwrap_or_default().concat())
     }
 
     fn begin_usage(&mut self) {
         self.recording_began = (self.now, self.busy_time());
-        self.note_clocks();
-        // The next call reports agents that cannot answer.
-        let _ = self.ask(Query::BeginUsage, |link, answer| {
+        self.record_clocks();
+        // A failed agent is reported by the next call.
+        let _ = self.ask(Query::BeginUsage, |link, response| {
             link.lag_at_start = link.lag.clone();
-            matches!(answer, QueryResponse::BeginUsage).then_some(())
+            matches!(response, QueryResponse::BeginUsage).then_some(())
         });
     }
 
@@ -240,20 +239,23 @@ impl Cluster for FleetCluster {
         let (began, busy_before) = self.recording_began;
         self.coordinator_busy_fraction = self.busy_time().saturating_sub(busy_before).as_secs_f64()
             / (self.now - began).as_secs_f64().max(1.0);
-        self.note_clocks();
-        let read = |link: &mut AgentLink, answer| {
-            let QueryResponse::EndUsage(encoding) = answer else { return None };
+        self.record_clocks();
+
+        let read = |link: &mut AgentHandle, response| {
+            let QueryResponse::EndUsage(encoding) = response else { return None };
             link.result.scheduler_lag_us = link.lag.since(&link.lag_at_start).summary();
             link.result.load = encoding.read()?;
             Some((link.location.machine.clone(), link.result.load))
         };
-        // The next call reports agents that cannot answer.
-        let Ok(answers) = self.ask(Query::EndUsage, read) else { return own };
-        let mut reports: Vec<_> = answers.into_iter().flatten().collect();
+        // A failed agent is reported by the next call.
+        let Ok(responses) = self.ask(Query::EndUsage, read) else { return own };
+
+        let mut reports: Vec<_> = responses.into_iter().flatten().collect();
         // The coordinator only matters to nodes on its own machine.
         if reports.iter().any(|(machine, _)| *machine == self.here.machine) {
             reports.push((self.here.machine.clone(), own));
         }
+
         self.exclude_own_usage(&reports);
         merge(&reports)
     }
@@ -268,9 +270,9 @@ impl Cluster for FleetCluster {
         let id = self.await_responses(Query::Snapshot)?;
         let parts = self.take_snapshots(id);
         for (link, part) in self.agents.iter_mut().zip(&parts) {
-            link.note_snapshot(part, self.started_at);
+            link.record_snapshot(part, self.started_at);
         }
-        Ok(self.sum_up(parts))
+        Ok(self.merge_snapshots(parts))
     }
 
     fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
@@ -281,49 +283,51 @@ impl Cluster for FleetCluster {
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
-        let answers = self.ask(Query::SentBytes(ip), |link, answer| match answer {
+        let responses = self.ask(Query::SentBytes(ip), |link, response| match response {
             QueryResponse::SentBytes(sent) if sent.len() == link.nodes.len() => Some(sent),
             _ => None,
         })?;
-        // After a loss, each agent keeps the bytes of its last snapshot.
-        let by_agent = self.agents.iter().zip(answers);
+
+        // If an agent was lost, fall back to the last snapshots.
+        let by_agent = self.agents.iter().zip(responses);
         Ok(by_agent
-            .flat_map(|(link, sent)| sent.unwrap_or_else(|| link.reached.sent_wire_bytes(ip)))
+            .flat_map(|(link, sent)| sent.unwrap_or_else(|| link.current_snapshot.sent_wire_bytes(ip)))
             .collect())
     }
 
-    fn content(&mut self, query: &ContentQuery) -> Result<ContentReport, ClusterError> {
-        let answers = self.ask(Query::Content(query.clone()), |link, answer| match answer {
-            QueryResponse::Content(report) if report.nodes.len() <= link.nodes.len() => Some(report),
+    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, ClusterError> {
+        let responses = self.ask(Query::State(query.clone()), |link, response| match response {
+            QueryResponse::State(report) if report.nodes.len() <= link.nodes.len() => Some(report),
             _ => None,
         })?;
-        Ok(answers.into_iter().flatten().collect())
+        Ok(responses.into_iter().flatten().collect())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
         let query = Query::Inspect { members: members.to_vec(), writers: writers.to_vec() };
-        let answers = self.ask(query, |link, answer| {
-            let QueryResponse::Inspect(encoding) = answer else { return None };
+        let responses = self.ask(query, |link, response| {
+            let QueryResponse::Inspect(encoding) = response else { return None };
             let inspections = encoding.read(link.nodes.len(), members.len(), writers.len())?;
             inspections
                 .iter()
                 .all(|inspection| link.nodes.contains(&inspection.node.index()))
                 .then_some(inspections)
         })?;
-        Ok(answers.into_iter().flatten().flatten().collect())
+        Ok(responses.into_iter().flatten().flatten().collect())
     }
 
     fn fleet(&mut self) -> Option<FleetResult> {
-        self.note_clocks();
+        self.record_clocks();
         Some(self.end_round())
     }
 
-    /// Waits until all agents have ended. Processes that are left, such as that of a silent agent, end with their link.
+    /// Waits for the agents to exit. Any remaining process is killed when its link is dropped.
     fn shut_down(mut self: Box<Self>) {
-        info!("ending the agents");
+        info!("stopping the agents");
         for link in &mut self.agents {
             link.connection.end();
         }
+
         let begun = Instant::now();
         while begun.elapsed() < self.wait_policy.response_timeout()
             && self

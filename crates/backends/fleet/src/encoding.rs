@@ -1,12 +1,11 @@
-//! Compact encodings of the lab's data for the control connection. An event takes about 3 bytes. The counters of a node
-//! take about 30.
+//! Compact encodings for the control connection: about 3 bytes per event and 30 per node snapshot.
 
 mod actions;
 mod events;
 mod inspections;
 mod snapshot;
 
-pub(crate) use actions::{Actions, EncodedActions};
+pub(crate) use actions::{ActionBatch, EncodedActions};
 pub(crate) use events::{EVENTS_MAX, EncodedEvents};
 pub(crate) use inspections::EncodedInspections;
 pub(crate) use snapshot::{EncodedSnapshot, SnapshotReader, SnapshotWriter};

@@ -1,5 +1,5 @@
-//! Messages on a stream of bytes. Each has a length of four bytes before its content, and a line end after it. `srun`
-//! holds back output that does not end a line.
+//! Message framing: a 4-byte length, the postcard payload, and a newline. The newline is needed because
+//! `srun` line-buffers output.
 
 use std::{
     fmt::Display,
@@ -11,7 +11,6 @@ use serde::{Serialize, de::DeserializeOwned};
 /// Maximum length of a message. The longest one is an inspection of thousands of nodes.
 const BYTES_MAX: usize = 64 << 20;
 
-/// Size of the length before each message.
 const LENGTH_BYTES: usize = 4;
 
 /// Maximum length of a line before the first message. Longer lines are split.
@@ -20,7 +19,7 @@ pub(crate) const LINE_BYTES_MAX: u64 = 4 << 10;
 /// Maximum number of lines before the first message.
 const LINES_MAX: usize = 1_000;
 
-/// The beginning of an agent's first line. The agent's version follows.
+/// Prefix of an agent's first line, followed by its version.
 const OPENING: &str = "\0rumormill agent: ";
 
 const LINE_END: u8 = b'\n';
@@ -29,8 +28,9 @@ pub(crate) fn write(stream: &mut impl Write, message: &impl Serialize) -> io::Re
     let mut bytes = postcard::to_extend(message, vec![0; LENGTH_BYTES]).map_err(invalid_data_error)?;
     let length = bytes.len() - LENGTH_BYTES;
     if length > BYTES_MAX {
-        return Err(invalid_data_error(format!("a message of {length} bytes is too long")));
+        return Err(invalid_data_error(format!("{length} bytes exceed the size limit")));
     }
+
     bytes[..LENGTH_BYTES].copy_from_slice(&(length as u32).to_be_bytes());
     bytes.push(LINE_END);
     stream.write_all(&bytes)?;
@@ -51,14 +51,16 @@ pub(crate) fn read_bytes(stream: &mut impl Read, bytes_max: usize) -> io::Result
     stream.read_exact(&mut length).map_err(|_| eof_error())?;
     let length = u32::from_be_bytes(length) as usize;
     if length > bytes_max.min(BYTES_MAX) {
-        return Err(invalid_data_error("it is not a message"));
+        return Err(invalid_data_error("the length prefix exceeds the size limit"));
     }
-    // The buffer grows with the data, so a wrong length takes no memory.
+
+    // Grow the buffer as data arrives, so that a bogus length can't force a large allocation.
     let mut bytes = Vec::new();
     stream.by_ref().take(length as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() <= length {
         return Err(eof_error());
     }
+
     bytes.pop();
     Ok(bytes)
 }
@@ -68,13 +70,14 @@ pub(crate) fn open(stream: &mut impl Write, version: &str) -> io::Result<()> {
     stream.write_all(format!("{OPENING}{version}\n").as_bytes())
 }
 
-/// Reads the line that precedes an agent's messages, and returns the agent's version. A host can print other text before,
-/// such as the greeting of a shell. `log` receives its lines.
-pub(crate) fn read_opening(stream: &mut impl BufRead, log: impl Fn(&str)) -> io::Result<String> {
+/// Reads an agent's opening line and returns its version. Earlier output, such as a login banner, goes to
+/// `log`.
+pub(crate) fn read_greeting(stream: &mut impl BufRead, log: impl Fn(&str)) -> io::Result<String> {
     read_marked_line(stream, OPENING, log)
 }
 
-/// Reads lines until one has the mark, and returns the text after the mark. `log` receives all text before it.
+/// Reads up to the first line containing `mark` and returns the rest of that line. Earlier text goes to
+/// `log`.
 pub(crate) fn read_marked_line(
     stream: &mut impl BufRead,
     mark: &str,
@@ -86,6 +89,7 @@ pub(crate) fn read_marked_line(
         if line.is_empty() {
             return Err(eof_error());
         }
+
         let line = String::from_utf8_lossy(&line);
         let (text, marked) = line.split_once(mark).map_or((&*line, None), |(text, rest)| (text, Some(rest)));
         if !text.trim().is_empty() {
@@ -95,15 +99,19 @@ pub(crate) fn read_marked_line(
             return Ok(marked.trim_end().to_owned());
         }
     }
-    Err(io::Error::other("its host prints text without end"))
+
+    Err(io::Error::other(
+        "the host printed too much output before the agent started\n\
+         hint: check its shell startup files",
+    ))
 }
 
 fn eof_error() -> io::Error {
-    io::Error::new(ErrorKind::UnexpectedEof, "its connection has ended")
+    io::Error::new(ErrorKind::UnexpectedEof, "connection closed")
 }
 
 fn invalid_data_error(why: impl Display) -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, format!("a message is not valid: {why}"))
+    io::Error::new(ErrorKind::InvalidData, format!("invalid message: {why}"))
 }
 
 #[cfg(test)]
@@ -113,15 +121,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_before_the_first_message_is_no_message() {
+    fn text_before_the_first_message_is_logged() {
         let mut stream = b"Welcome to web-3\n\nYou have mail.".to_vec();
-        open(&mut stream, "rumormill 1").expect("a vector takes everything");
+        open(&mut stream, "rumormill 1").expect("writing to a Vec succeeds");
         for message in ["one", "two\n", ""] {
-            write(&mut stream, &message).expect("a vector takes everything");
+            write(&mut stream, &message).expect("writing to a Vec succeeds");
         }
+
         let mut stream = stream.as_slice();
         let logged = RefCell::new(Vec::new());
-        let version = read_opening(&mut stream, |line| logged.borrow_mut().push(line.to_owned()));
+        let version = read_greeting(&mut stream, |line| logged.borrow_mut().push(line.to_owned()));
         assert_eq!(version.expect("an agent"), "rumormill 1");
         assert_eq!(logged.into_inner(), ["Welcome to web-3", "You have mail."]);
         assert_eq!([(); 3].map(|()| read::<String>(&mut stream).expect("a message")), ["one", "two\n", ""]);
@@ -129,14 +138,16 @@ mod tests {
     }
 
     #[test]
-    fn text_and_cut_messages_are_errors() {
+    fn text_and_truncated_messages_are_errors() {
         let kind = |mut bytes: &[u8]| read::<String>(&mut bytes).map_err(|error| error.kind());
         assert_eq!(kind(b"hello\n"), Err(ErrorKind::InvalidData), "its length would be 1.7 GB");
-        let mut cut = Vec::new();
-        write(&mut cut, &"one").expect("a vector takes everything");
-        cut.pop();
-        assert_eq!(kind(&cut), Err(ErrorKind::UnexpectedEof));
-        assert!(read_opening(&mut io::BufReader::new(io::repeat(b'x')), |_| ()).is_err());
-        assert!(read_opening(&mut b"Permission denied\n".as_slice(), |_| ()).is_err());
+
+        let mut truncated = Vec::new();
+        write(&mut truncated, &"one").expect("writing to a Vec succeeds");
+        truncated.pop();
+        assert_eq!(kind(&truncated), Err(ErrorKind::UnexpectedEof));
+
+        assert!(read_greeting(&mut io::BufReader::new(io::repeat(b'x')), |_| ()).is_err());
+        assert!(read_greeting(&mut b"Permission denied\n".as_slice(), |_| ()).is_err());
     }
 }

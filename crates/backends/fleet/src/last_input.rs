@@ -1,3 +1,5 @@
+//! Idle tracking for a connection.
+
 use std::{
     io::{self, Read},
     sync::{Arc, Mutex},
@@ -20,13 +22,13 @@ impl LastInput {
         lock(&self.0).elapsed()
     }
 
-    /// Notes all data of a stream. Parts of a long message count too.
-    pub(crate) fn listen<R: Read>(&self, stream: R) -> WatchedStream<R> {
+    /// Wraps `stream` so that every read counts as activity, even in the middle of a message.
+    pub(crate) fn watch<R: Read>(&self, stream: R) -> WatchedStream<R> {
         WatchedStream { stream, last_input: self.clone() }
     }
 }
 
-/// A stream whose data is noted.
+/// A reader that updates a [`LastInput`].
 pub(crate) struct WatchedStream<R> {
     stream: R,
     last_input: LastInput,

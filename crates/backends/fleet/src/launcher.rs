@@ -1,3 +1,7 @@
+//! Builds the commands that start agents locally, over ssh, on Slurm or on Kubernetes.
+//!
+//! An agent is a process that runs some of the nodes on behalf of the coordinator, which controls the run.
+
 use std::{
     env,
     fmt::{self, Display, Formatter},
@@ -24,13 +28,13 @@ mod pod_template;
 mod yaml;
 
 pub use kubernetes::Pods;
-pub(crate) use pod_run::PodRun;
+pub(crate) use pod_run::PodGuard;
 pub use pod_template::PodTemplate;
 
-/// A way to start agents. Each of its commands starts one agent, and connects standard input and output with it.
+/// How to start agents. Each agent gets one command, whose stdin and stdout carry the control connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Launcher {
-    /// This number of processes on this machine.
+    /// Runs this many processes on this machine.
     Local(usize),
     /// OpenSSH starts an agent on each host.
     Ssh {
@@ -60,9 +64,10 @@ impl Launcher {
         }
     }
 
-    /// The commands that start the agents. `program` is the command that starts rumormill on their hosts.
-    /// `log_filter` becomes a command-line option, because `ssh` and `kubectl` do not pass on the environment.
-    /// `run` distinguishes the pods of this run from others.
+    /// Returns one command per agent.
+    ///
+    /// `program` starts rumormill on a host, and `run` distinguishes this run's pods. `log_filter` is passed
+    /// as an option because `ssh` and `kubectl` don't forward the environment.
     pub(crate) fn commands(
         &self,
         program: &[String],
@@ -72,6 +77,7 @@ impl Launcher {
         let log = log_filter.map(|filter| format!("--log={filter}"));
         let agent: Vec<_> =
             program.iter().map(String::as_str).chain(["agent"]).chain(log.as_deref()).collect();
+
         match self {
             Self::Local(agents) => {
                 (1..=*agents).map(|number| command(format!("process {number}"), agent.clone())).collect()
@@ -90,15 +96,16 @@ impl Launcher {
     }
 }
 
-/// Nobody can answer prompts, an unreachable host must be reported soon, and no ssh may stay in the background.
+/// Never prompt, fail fast on unreachable hosts, and leave no ssh in the background.
 const SSH_UNATTENDED: [&str; 5] =
     ["-T", "-oBatchMode=yes", "-oConnectTimeout=10", "-oControlPersist=no", "-oRemoteCommand=none"];
 
-/// A host gets no way into the user's machine, whatever the configuration says. `-k` keeps the tickets of Kerberos here.
+/// Denies hosts any access to the user's machine, regardless of the ssh configuration. `-k` disables Kerberos
+/// ticket delegation.
 const SSH_NO_FORWARDING: [&str; 5] =
     ["-oForwardAgent=no", "-oForwardX11=no", "-oClearAllForwardings=yes", "-oTunnel=no", "-k"];
 
-/// The seconds between two checks of a silent connection by ssh.
+/// The ssh keep-alive interval.
 const SSH_ALIVE_SECONDS: u64 = 10;
 
 fn ssh(agent: &[&str], host: &str, config: Option<&str>) -> AgentCommand {
@@ -106,6 +113,7 @@ fn ssh(agent: &[&str], host: &str, config: Option<&str>) -> AgentCommand {
     let count = format!("-oServerAliveCountMax={}", OUTAGE_MAX.as_secs() / SSH_ALIVE_SECONDS);
     let (destination, port) = split_port(host);
     let agent = line(agent.iter().copied());
+
     let mut words = vec!["ssh"];
     words.extend(config.into_iter().chain(SSH_UNATTENDED).chain(SSH_NO_FORWARDING));
     words.extend(port.into_iter().flat_map(|port| ["-p", port]));
@@ -131,7 +139,7 @@ fn srun(agent: &[&str], number: usize, has_job: bool, options: &[String]) -> Age
     command(format!("Slurm node {}", number + 1), words.chain(["--"]).chain(agent.iter().copied()))
 }
 
-/// A command that starts one agent. `Display` shows it as a line for a shell.
+/// A command that starts one agent. `Display` formats it as a shell command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AgentCommand {
     /// Name of the agent's host for messages.
@@ -144,11 +152,8 @@ fn command<'a>(name: String, words: impl IntoIterator<Item = &'a str>) -> AgentC
 }
 
 impl AgentCommand {
-    /// Starts the agent. `log` receives the lines that it prints to standard error, with the name of its host.
-    /// The host can ask for `program`.
-    ///
-    /// # Errors
-    /// If the command cannot be started.
+    /// Spawns the command. `log` receives its stderr lines, prefixed with the host name, and `program` is
+    /// uploaded if the host requests it.
     pub(crate) fn start(
         &self,
         program: Option<Arc<OwnExecutable>>,
@@ -160,22 +165,23 @@ impl AgentCommand {
         let mut child =
             command.process_group(0).spawn().map_err(|error| cannot_start(&self.words[0], &error))?;
         info!(host = self.name, pid = child.id(), "started {self}");
-        let input = child.stdin.take().expect("it is piped");
-        let output = child.stdout.take().expect("it is piped");
+
+        let input = child.stdin.take().expect("stdio was configured as piped");
+        let output = child.stdout.take().expect("stdio was configured as piped");
         let process = Some(AgentProcess::new(child, self.name.clone(), program, log)?);
         Ok(AgentPipe { input: Box::new(input), output: Box::new(output), process })
     }
 }
 
-/// The error of a process that did not start, with a fix.
+/// Describes a spawn failure, with a hint for the common causes.
 fn cannot_start(program: &str, error: &io::Error) -> anyhow::Error {
-    let fix = match Errno::from_io_error(error) {
-        Some(Errno::MFILE) => ". Raise ulimit -n, or use fewer agents",
-        Some(Errno::AGAIN) => ". Raise the limit of processes with ulimit -u, or use fewer agents",
-        Some(Errno::NOENT) => ". Install it, or add it to the PATH",
+    let hint = match Errno::from_io_error(error) {
+        Some(Errno::MFILE) => "\nhint: raise the open file limit (`ulimit -n`), or use fewer agents",
+        Some(Errno::AGAIN) => "\nhint: raise the process limit (`ulimit -u`), or use fewer agents",
+        Some(Errno::NOENT) => "\nhint: install it, or add it to `PATH`",
         _ => "",
     };
-    anyhow!("cannot start {program}: {error}{fix}")
+    anyhow!("cannot start `{program}`: {error}{hint}")
 }
 
 impl Display for AgentCommand {

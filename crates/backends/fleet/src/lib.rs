@@ -1,15 +1,13 @@
-//! Runs one cluster in several processes, on one or several hosts.
+//! Runs a cluster across several processes ([`Processes`]) or hosts ([`Fleet`]).
 //!
-//! [`Fleet`] and [`Processes`] are the backends.
+//! The coordinator starts agents with a [`Launcher`] and talks to them over stdin and stdout. Each agent runs
+//! a range of nodes (see [`serve`]), and [`FleetCluster`] presents them to the harness as one cluster.
+//! Actions and queries are sent ahead of time and executed on schedule, so the latency between coordinator
+//! and agents doesn't affect any metric. Agents also probe each other to detect firewalls, measure packet
+//! loss and estimate clock offsets.
 //!
-//! A coordinator starts agents with a [`Launcher`], and talks to them over their standard input and output.
-//! Each agent runs a share of the nodes, see [`serve`]. The [`FleetCluster`] behaves like any other cluster.
-//! Its agents get actions and questions ahead, and carry them out on time. They send events and answers to the
-//! coordinator, which records them. So the distance between both changes no metric.
-//! Between each other, the agents send test packets, which find firewalls and loss, and compare their clocks.
-//!
-//! Each end has a thread that reads and one that writes, so a broken connection blocks nobody. The coordinator's pings
-//! compare the clocks, and show both ends that the connection works.
+//! Both ends use dedicated reader and writer threads, so a stalled connection blocks nothing else. The
+//! coordinator's pings serve as both clock samples and keep-alives.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -31,14 +29,14 @@ mod message;
 mod pipe;
 mod upload;
 
-pub use agent::{AgentError, AgentOptions, Hosting, Interface, Launch, LocalHosting, serve};
+pub use agent::{AgentError, AgentOptions, Interface, LaunchParams, LocalNodeHost, NodeHost, serve};
 pub use backend::{Fleet, HostOptions, Processes};
 pub use cluster::{FleetCluster, FleetSpec};
 pub use launcher::{Launcher, PodTemplate, Pods};
-pub use message::Setup;
-pub use pipe::{AgentPipe, AgentStart};
+pub use message::AgentSetup;
+pub use pipe::{AgentPipe, AgentSpawner};
 
-/// Starts a thread. Fails if the operating system refuses it.
+/// Like [`thread::spawn`], but returns an error instead of panicking.
 fn spawn<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<thread::JoinHandle<T>, ClusterError> {
@@ -48,4 +46,30 @@ fn spawn<T: Send + 'static>(
 /// A number that differs between runs.
 fn random_number() -> u64 {
     RandomState::new().hash_one(())
+}
+
+/// Joins several errors into one message, followed by their distinct hints.
+fn join_errors(errors: &[String]) -> String {
+    let mut messages = Vec::new();
+    let mut all_hints = Vec::new();
+    for error in errors {
+        let (message, hints) = rumormill_protocol::split_hints(error);
+        messages.push(message);
+        if !all_hints.contains(&hints) {
+            all_hints.push(hints);
+        }
+    }
+
+    messages.join("; ") + &all_hints.concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn joined_errors_end_with_their_distinct_hints() {
+        let errors = ["a\nhint: x", "b", "c\nhint: x", "d\nhint: y"].map(str::to_owned);
+        assert_eq!(join_errors(&errors), "a; b; c; d\nhint: x\nhint: y");
+    }
 }

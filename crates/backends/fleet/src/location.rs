@@ -1,10 +1,12 @@
+//! Identifies which processes share a machine or a network namespace.
+
 use std::fs;
 
 use serde::{Deserialize, Serialize};
 
-/// The host and the network of a process. Values that cannot be read are empty.
+/// Where a process is running. Fields that cannot be read are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Location {
+pub(crate) struct ProcessLocation {
     /// Host name.
     pub(crate) host: String,
     /// Identifies the machine. Equal for all processes under the same kernel.
@@ -13,7 +15,7 @@ pub(crate) struct Location {
     pub(crate) network: String,
 }
 
-impl Location {
+impl ProcessLocation {
     pub(crate) fn current() -> Self {
         let host = kernel_value("hostname");
         let machine = kernel_value("random/boot_id");
@@ -23,7 +25,7 @@ impl Location {
     }
 }
 
-/// A value below `/proc/sys/kernel`. Empty if it cannot be read.
+/// Reads a file under `/proc/sys/kernel`, or returns an empty string.
 fn kernel_value(name: &str) -> String {
     let text = fs::read_to_string(format!("/proc/sys/kernel/{name}")).unwrap_or_default();
     text.trim().to_owned()

@@ -1,8 +1,10 @@
-//! The messages between coordinator and agents.
+//! The control protocol between the coordinator and its agents.
+//!
+//! An agent is a process that runs some of the nodes on behalf of the coordinator, which controls the run.
 
 use std::net::SocketAddr;
 
-use rumormill_harness::{BootTimes, Capabilities, ContentQuery, ContentReport};
+use rumormill_harness::{BootTimes, Capabilities, StateQuery, StateReport};
 use rumormill_metrics::{HostEnvironment, MachineUsage};
 use rumormill_net::tls::real::SerializedAuthority;
 use rumormill_protocol::{IpVersion, NodeId, Time, Value};
@@ -12,79 +14,81 @@ use crate::{
     HostOptions,
     clock::OffsetEstimate,
     encoding::{EncodedActions, EncodedInspections, EncodedSnapshot},
-    location::Location,
+    location::ProcessLocation,
 };
 
 /// The nodes that an agent runs, and their settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Setup {
+pub struct AgentSetup {
     /// Name of the protocol.
     pub protocol: String,
-    /// The complete scenario as a file.
+    /// The resolved scenario as TOML.
     pub scenario: String,
     /// Number of node threads. 0 selects it automatically.
     pub shards: u32,
-    /// Number of the first node.
+    /// ID of the agent's first node.
     pub first: u32,
     /// Number of nodes.
     pub nodes: u32,
     /// Number of agents in the fleet.
     pub agents: u32,
-    /// The options of the agent's host. `None` if all agents run on the coordinator's machine,
-    /// which has checked it. Nodes then use the loopback interface.
+    /// Host options. `None` if all agents run on the coordinator's machine, in which case they skip the
+    /// capacity check and use the loopback interface.
     pub host: Option<HostOptions>,
 }
 
-/// The coordinator's requests. A request has a reply only if its comment mentions one.
+/// A request from the coordinator.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum AgentRequest {
-    /// The reply has the same time, and the time on the agent's clock. The time is missing before the run begins. This is the
-    /// first request, so it must be the first variant in all versions.
+    /// Carries the send time once the run has begun, which [`Reply::Pong`] echoes. Pings precede the version
+    /// check, so this must remain the first variant.
     Ping(Option<u64>),
-    /// The next values of the user's file. They come before the scenario, and the reply confirms them.
+    /// A chunk of the `--values` file, sent before the scenario and acknowledged by
+    /// [`Reply::ValuesReceived`].
     Values(Vec<Value>),
-    /// The reply has the addresses of the nodes.
-    Prepare(Setup),
-    /// The agent begins to send test packets. The reply says which ones of the others are missing.
+    /// Binds the sockets. Answered by [`Reply::Prepared`] or [`Reply::Rejected`].
+    Prepare(AgentSetup),
+    /// Starts probing the other agents. Answered by [`Reply::Probed`].
     Probe(ProbePlan),
-    /// The reply describes the sockets and the cryptography. Reports follow it.
+    /// Starts the nodes. Answered by [`Reply::Launched`], followed by a stream of reports.
     Launch {
         address_book: Vec<SocketAddr>,
-        seal: SerializedAuthority,
+        authority: SerializedAuthority,
     },
     Act(EncodedActions),
-    /// The agent answers at this time of the reference clock, or of its own clock if it knows none. 0 means immediately.
+    /// Answered at `due_ns` on the reference clock, or on the agent's own if it has no reference. 0 means
+    /// immediately.
     Query {
         id: QueryId,
         due_ns: u64,
         query: Query,
     },
-    /// The agent stops its nodes and ends.
+    /// Stops the nodes and exits.
     End,
 }
 
-/// The agents that send test packets to each other. The first one has the reference clock.
+/// The agents that probe each other. The first one provides the reference clock.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct ProbePlan {
-    /// Tells the packets of this run from others.
+    /// Distinguishes this run's packets from stray ones.
     pub(crate) token: u64,
-    /// The position of the receiving agent in `listeners`.
+    /// The recipient's index in `listeners`.
     pub(crate) own_index: usize,
-    pub(crate) listeners: Vec<Listeners>,
+    pub(crate) listeners: Vec<ProbeAddresses>,
 }
 
-/// The addresses at which an agent receives test packets: its lowest and its highest port.
-pub(crate) type Listeners = [SocketAddr; 2];
+/// The addresses on which an agent receives probes: its lowest and highest ports.
+pub(crate) type ProbeAddresses = [SocketAddr; 2];
 
-/// Names one question to all agents.
+/// Identifies a query across all agents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct QueryId {
-    /// The due time on the clock of the run.
+    /// The due time on the run clock.
     pub(crate) at: Time,
     pub(crate) number: u64,
 }
 
-/// Each question has the [`QueryResponse`] of the same name.
+/// A query, answered by the [`QueryResponse`] variant of the same name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Query {
     Snapshot,
@@ -98,19 +102,19 @@ pub(crate) enum Query {
         members: Vec<NodeId>,
         writers: Vec<NodeId>,
     },
-    Content(ContentQuery),
-    /// A measurement has ended. Later test packets and delays belong to the next one.
+    State(StateQuery),
+    /// Ends a measurement. Later probes and delays count toward the next one.
     EndRound,
-    /// Asks for the test packets that arrived from the round which has ended.
+    /// Requests the number of probes received in the round that just ended.
     ProbesReceived,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum QueryResponse {
     Snapshot(EncodedSnapshot),
-    /// Has the usage of the last second.
+    /// Includes machine usage over roughly the last second.
     ProgressSample(EncodedSnapshot, UsageJson),
-    /// The question came too late for its time.
+    /// The query arrived too long after its due time.
     MissedSample,
     /// The bytes that each node has sent, with headers.
     SentBytes(Vec<u64>),
@@ -118,19 +122,19 @@ pub(crate) enum QueryResponse {
     EndUsage(UsageJson),
     BootTimes(Vec<BootTimes>),
     Inspect(EncodedInspections),
-    Content(ContentReport),
+    State(StateReport),
     EndRound {
-        /// The entries of the histogram of the delays of commands.
+        /// Histogram entries for how late commands ran.
         commands_late_us: Vec<(u64, u64)>,
         faults_late_us_max: u64,
-        /// The test packets to each agent. Empty if there are none.
+        /// Probes sent to each agent. Empty if probing is off.
         probes_sent: Vec<u64>,
     },
-    /// The test packets from each agent.
+    /// Probes received from each agent.
     ProbesReceived(Vec<u64>),
 }
 
-/// A [`MachineUsage`] as JSON. It leaves out missing fields, which the encoding of the messages cannot do.
+/// A [`MachineUsage`] as JSON, because it skips absent fields, which postcard doesn't support.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct UsageJson(String);
 
@@ -139,7 +143,7 @@ impl UsageJson {
         serde_json::to_string(report).map(Self)
     }
 
-    /// `None` if the form is not valid.
+    /// Returns `None` if the JSON is invalid.
     pub(crate) fn read(&self) -> Option<MachineUsage> {
         serde_json::from_str(&self.0).ok()
     }
@@ -151,12 +155,12 @@ pub(crate) enum Reply {
         sent_ns: Option<u64>,
         clock_ns: u64,
     },
-    GotValues,
+    ValuesReceived,
     Prepared {
-        location: Location,
+        location: ProcessLocation,
         environment: Option<Box<HostEnvironment>>,
         addresses: Vec<SocketAddr>,
-        listeners: Option<Listeners>,
+        listeners: Option<ProbeAddresses>,
     },
     Probed {
         /// The agents whose packets did not arrive, each with the port to which it sent them.
@@ -165,16 +169,16 @@ pub(crate) enum Reply {
     },
     Launched(Capabilities),
     Report {
-        /// An encoded [`EncodedEvents`](crate::encoding::EncodedEvents). The decoded form takes much more memory.
+        /// A serialized [`EncodedEvents`](crate::encoding::EncodedEvents), decoded lazily to save memory.
         events: Vec<u8>,
         /// All events until this time of the agent's clock have been sent. `None` if more parts follow.
         until_ns: Option<u64>,
-        /// The reference clock minus that of the agent. `None` without test packets.
+        /// The reference clock minus the agent's. `None` if probing is off.
         reference: Option<OffsetEstimate>,
     },
     QueryResponse(QueryId, QueryResponse),
-    /// A sentence with the reason why the agent failed.
+    /// The agent failed with this error.
     Failed(String),
-    /// A sentence that names the resource which the host lacks.
+    /// The host failed the capacity check with this error.
     Rejected(String),
 }

@@ -1,3 +1,7 @@
+//! An agent's stdio pipes and the child process behind them.
+//!
+//! An agent is a process that runs some of the nodes on behalf of the coordinator, which controls the run.
+
 use std::{
     io::{self, BufRead, BufReader, Read, Write},
     process::{Child, ExitStatus},
@@ -12,21 +16,20 @@ use tracing::debug;
 
 use crate::{frame::LINE_BYTES_MAX, spawn, upload::OwnExecutable};
 
-/// The time in which a process must end after SIGTERM.
+/// Grace period between SIGTERM and SIGKILL.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Interval at which the coordinator checks whether the process has ended.
 const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The coordinator shows at most this much of a host's standard error.
 const LOG_BYTES_MAX: u64 = 16 << 20;
 
-/// The way to start one agent.
-pub struct AgentStart {
+/// How to start one agent.
+pub struct AgentSpawner {
     /// Name of the agent's host for messages.
     pub name: String,
-    /// Whether the start is a login over ssh. Only few of them run at a time, and a failed one is repeated.
-    pub is_login: bool,
+    /// Whether starting involves an ssh login. Logins are throttled and retried.
+    pub uses_ssh_login: bool,
     /// Starts the agent.
     pub start: Box<dyn FnMut() -> anyhow::Result<AgentPipe>>,
 }
@@ -37,61 +40,64 @@ pub struct AgentPipe {
     pub input: Box<dyn Write + Send>,
     /// The agent's standard output.
     pub output: Box<dyn Read + Send>,
-    /// The process that connects both with the agent. `None` if the agent runs in this process.
+    /// The process behind the pipes, or `None` if the agent runs in this process.
     pub process: Option<AgentProcess>,
 }
 
-/// The process that starts an agent, such as `ssh`. It ends with this value.
+/// A launcher process such as `ssh`, terminated on drop.
 pub struct AgentProcess {
     child: Child,
     /// Name of the agent's host.
     host: String,
-    /// Passes on the lines of its standard error, and returns the last one.
+    /// The thread running [`forward_stderr`].
     log: Option<JoinHandle<String>>,
-    /// The program that the host can ask for before the agent starts.
+    /// The executable to upload if the host requests it.
     pub(crate) program: Option<Arc<OwnExecutable>>,
 }
 
 impl AgentProcess {
-    /// `log` receives each line that the process or its agent prints to standard error, with the name of the host.
+    /// Forwards the child's stderr to `log`, prefixing each line with the host name.
     pub(crate) fn new(
         mut child: Child,
         name: String,
         program: Option<Arc<OwnExecutable>>,
         log: fn(&str),
     ) -> Result<Self, ClusterError> {
-        let errors = child.stderr.take().expect("it is piped");
+        let errors = child.stderr.take().expect("stdio was configured as piped");
         let mut process = Self { child, host: name.clone(), log: None, program };
-        process.log = Some(spawn(move || pass_on(errors, |line| log(&format!("{name}: {line}"))))?);
+        process.log = Some(spawn(move || forward_stderr(errors, |line| log(&format!("{name}: {line}"))))?);
         Ok(process)
     }
 
-    /// Ends the process, and returns the last line of its standard error. That can say why the agent has failed.
+    /// Stops the process and returns its last stderr line that is not a hint, which usually explains a
+    /// failure.
     pub(crate) fn finish(&mut self) -> String {
         self.terminate();
+
         let log = self.log.take();
         let begun = Instant::now();
         while self.poll_exit().is_none() || log.as_ref().is_some_and(|log| !log.is_finished()) {
             if begun.elapsed() > END_TIMEOUT {
-                debug!(host = self.host, "killing a process that does not end");
+                debug!(host = self.host, "killing an agent process that ignored SIGTERM");
                 kill_group(&mut self.child);
                 return String::new();
             }
             thread::sleep(EXIT_CHECK_INTERVAL);
         }
-        debug!(host = self.host, status = ?self.child.try_wait(), "the process of an agent has ended");
+
+        debug!(host = self.host, status = ?self.child.try_wait(), "agent process exited");
         log.and_then(|log| log.join().ok()).unwrap_or_default()
     }
 
-    /// The exit status, if the process has ended.
+    /// Returns the exit status if the process has exited.
     pub(crate) fn poll_exit(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
-    /// Tells the process to end. `srun` then releases its nodes.
+    /// Sends SIGTERM, which gives `srun` a chance to release its nodes.
     pub(crate) fn terminate(&mut self) {
         if self.poll_exit().is_none() {
-            // This fails if the process has just ended.
+            // The process may have just exited.
             let _ = kill_process(Pid::from_child(&self.child), Signal::TERM);
         }
     }
@@ -105,27 +111,38 @@ impl Drop for AgentProcess {
 
 /// Kills a child that has its own process group, with all its children.
 pub(crate) fn kill_group(child: &mut Child) {
-    // Both fail if the processes have just ended.
+    // The processes may have just exited.
     let _ = kill_process_group(Pid::from_child(child), Signal::KILL);
     let _ = child.wait();
 }
 
-/// Passes on the beginning of each line, up to a limit, and reads the stream to its end. Returns the last line.
-fn pass_on(mut stream: impl Read, log: impl Fn(&str)) -> String {
+/// Reads `stream` to EOF and logs its lines, truncating long lines and excessive output.
+///
+/// Returns the last line that is not a hint, because a failing agent prints its hints after the error.
+fn forward_stderr(mut stream: impl Read, log: impl Fn(&str)) -> String {
     let mut shown = BufReader::new(stream.by_ref().take(LOG_BYTES_MAX));
     let mut last = String::new();
     let mut line = Vec::new();
     while let Ok(1..) = shown.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line) {
-        // ssh ends its lines with a carriage return, which must not get into the log.
-        String::from_utf8_lossy(&line).trim_end().clone_into(&mut last);
-        log(&last);
+        // Trim the carriage return that ssh appends.
+        let text = String::from_utf8_lossy(&line);
+        let text = text.trim_end();
+        log(text);
+
+        // The label may be wrapped in color codes.
+        let is_hint = text.split_whitespace().next().is_some_and(|label| label.contains("hint:"));
+        if !is_hint {
+            text.clone_into(&mut last);
+        }
+
         if !line.ends_with(b"\n") && shown.skip_until(b'\n').is_err() {
             break;
         }
         line.clear();
     }
+
     if let Ok(bytes @ 1..) = io::copy(&mut stream, &mut io::sink()) {
-        log(&format!("{bytes} further bytes are not shown"));
+        log(&format!("{bytes} more bytes omitted"));
     }
     last
 }
@@ -135,8 +152,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_without_end_is_cut() {
-        let last = pass_on(io::repeat(b'x').take(400_000_000), |line| assert!(line.len() <= 4_096));
+    fn an_endless_line_is_truncated() {
+        let last = forward_stderr(io::repeat(b'x').take(400_000_000), |line| assert!(line.len() <= 4_096));
         assert_eq!(last.len(), 4_096);
+    }
+
+    #[test]
+    fn the_error_is_returned_rather_than_its_hints() {
+        for stderr in ["banner\nerror: a\n", "banner\r\nerror: a\r\nhint: b\r\nhint: c\r\n"] {
+            assert_eq!(forward_stderr(stderr.as_bytes(), |_| ()), "error: a");
+        }
     }
 }

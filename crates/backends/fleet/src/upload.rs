@@ -1,5 +1,6 @@
-//! Brings the coordinator's own program to a host that lacks it.
-//! A script on the host asks for it over the connection of the agent.
+//! Uploads the coordinator's executable to hosts that don't have it.
+//!
+//! A bootstrap script (`upload.sh`) runs on the host and requests the upload over the control connection.
 
 use std::{
     collections::BTreeMap,
@@ -22,42 +23,41 @@ use crate::{cluster::lock, frame};
 
 const SCRIPT: &str = include_str!("upload.sh");
 
-/// The beginning of the script's lines for the coordinator.
+/// Prefix of the script's messages to the coordinator.
 const MARK: &str = "rumormill start: ";
 
-/// The advice for the user if no copy works.
-const INSTALL: &str = "install the same version of rumormill there, and name it with --agent-program PATH";
+/// The hint for hosts where uploading doesn't work.
+const INSTALL: &str = "install the same rumormill version on the host and pass `--agent-program PATH`";
 
-/// The number of hosts that get their copy at the same time. More would only fill the queue of a slow uplink.
-const COPIES_AT_ONCE: usize = 4;
+/// More concurrent uploads would only queue up on a slow uplink.
+const CONCURRENT_UPLOADS_MAX: usize = 4;
 
-/// This level takes a few seconds for the program.
+/// Compresses the executable in a few seconds.
 const ZSTD_LEVEL: i32 = 12;
 
-/// The program is read and sent in parts of this size.
-const PART_BYTES: usize = 1 << 16;
+const CHUNK_BYTES: usize = 1 << 16;
 
-/// The running program.
+/// The running executable.
 #[derive(Debug, Default)]
 pub(crate) struct OwnExecutable {
     path: PathBuf,
-    /// Its SHA-256 in hexadecimal digits.
+    /// Hex-encoded SHA-256.
     pub(crate) hash: String,
-    /// The compressed program, by the name of the command that unpacks it on the host.
+    /// Cache of compressed copies, keyed by the host's decompression command.
     packed: Mutex<BTreeMap<String, Arc<[u8]>>>,
-    /// The number of copies that are on their way.
+    /// Number of uploads in progress.
     copies: Mutex<usize>,
     copy_ended: Condvar,
 }
 
-/// The state of the copy for one host.
+/// Progress of the upload to one host.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct CopyProgress {
+pub(crate) struct UploadProgress {
     pub(crate) sent_bytes: usize,
     pub(crate) total_bytes: usize,
 }
 
-/// The right to send a copy.
+/// A slot for one concurrent upload, released on drop.
 struct UploadPermit<'a>(&'a OwnExecutable);
 
 impl Drop for UploadPermit<'_> {
@@ -67,28 +67,30 @@ impl Drop for UploadPermit<'_> {
     }
 }
 
-/// The reason why a host cannot run the coordinator's program.
+/// Why a host cannot run the coordinator's executable.
 #[derive(Debug, Error)]
 pub(crate) enum UploadError {
     #[error(
-        "the host lacks this version of rumormill. It runs {0}, but this program is built for {OS} {ARCH}: {INSTALL}"
+        "cannot upload rumormill: the host runs {0}, but this build is for {OS} {ARCH}\n\
+         hint: {INSTALL}"
     )]
     OtherPlatform(String),
     #[error(
-        "the host lacks this version of rumormill, and has neither sha256sum nor shasum to check a copy: {INSTALL}"
+        "cannot upload rumormill: the host has neither `sha256sum` nor `shasum` to verify it\n\
+         hint: {INSTALL}"
     )]
     NoHashProgram,
-    #[error(
-        "the host lacks this version of rumormill, and cannot write a copy to ~/.cache or /tmp: {INSTALL}"
-    )]
+    #[error("cannot upload rumormill: neither ~/.cache nor /tmp is writable\nhint: {INSTALL}")]
     NoDirectory,
     #[error(
-        "the copy of rumormill in {0} has a wrong hash, so the disk may be full: free space there, or {INSTALL}"
+        "the executable uploaded to {0} has the wrong hash\n\
+         hint: check that the disk isn't full, or {INSTALL}"
     )]
     Damaged(String),
     #[error(
-        "the copy of rumormill cannot run there: {0}. If the host lacks libraries, use the static program of a release as the \
-         coordinator. If the directory forbids programs (noexec), {INSTALL}"
+        "cannot run the uploaded executable: {0}\n\
+         hint: if libraries are missing, use a static release binary as the coordinator\n\
+         hint: if the directory is mounted `noexec`, {INSTALL}"
     )]
     CannotRun(String),
     #[error(transparent)]
@@ -96,38 +98,40 @@ pub(crate) enum UploadError {
 }
 
 impl OwnExecutable {
-    /// Finds the file of this process, and computes its hash.
+    /// Locates and hashes the running executable.
     pub(crate) fn read() -> io::Result<Self> {
-        // On Linux, this link still has the running program after a new build has replaced the file.
+        // On Linux, this link stays valid even if a rebuild replaces the file.
         let path = if OS == "linux" { "/proc/self/exe".into() } else { env::current_exe()? };
+
         let mut hash = Context::new(&SHA256);
         let mut file = File::open(&path)?;
-        let mut part = vec![0; PART_BYTES];
-        while let length @ 1.. = file.read(&mut part)? {
-            hash.update(&part[..length]);
+        let mut chunk = vec![0; CHUNK_BYTES];
+        while let length @ 1.. = file.read(&mut chunk)? {
+            hash.update(&chunk[..length]);
         }
+
         let hash = hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
         Ok(Self { path, hash, ..Self::default() })
     }
 
-    /// The command that starts this version on a host. The arguments of the program follow it.
-    /// `version` is the output of `--version`.
+    /// Returns the bootstrap command, to which the caller appends rumormill's arguments. `version` is the
+    /// output of `--version`.
     pub(crate) fn command(&self, version: &str) -> Vec<String> {
         let lines: Vec<_> = SCRIPT.lines().map(str::trim).filter(|line| !line.starts_with('#')).collect();
         ["sh", "-c", &lines.join(" "), "sh", version, &self.hash].map(str::to_owned).into()
     }
 
-    /// Answers the script until it starts the agent. `log` receives other lines of the host.
-    /// `progress` is called while a copy leaves.
+    /// Serves the script's requests until it starts the agent. `log` receives the host's other output, and
+    /// `progress` is called during an upload.
     pub(crate) fn deliver(
         &self,
         input: &mut impl Write,
         output: &mut impl BufRead,
         log: impl Fn(&str),
-        progress: impl Fn(CopyProgress),
+        progress: impl Fn(UploadProgress),
     ) -> Result<(), UploadError> {
         let mut knows_platform = false;
-        let mut turn = None;
+        let mut permit = None;
         loop {
             let line = frame::read_marked_line(output, MARK, &log)?;
             let (word, detail) = line.split_once(' ').unwrap_or((&line, ""));
@@ -137,19 +141,20 @@ impl OwnExecutable {
                     knows_platform = true;
                     input.write_all(if is_own_platform(detail) { b"own\n" } else { b"other\n" })?;
                 }
-                "send" if turn.is_none() => {
+                "send" if permit.is_none() => {
                     let packed = self.packed_for(detail)?;
-                    let mut copy = CopyProgress { sent_bytes: 0, total_bytes: packed.len() };
+                    let mut copy = UploadProgress { sent_bytes: 0, total_bytes: packed.len() };
                     progress(copy);
-                    turn = Some(self.acquire_permit());
-                    info!(bytes = packed.len(), hash = self.hash, "sending the program");
+
+                    permit = Some(self.acquire_permit());
+                    info!(bytes = packed.len(), hash = self.hash, "uploading the executable");
                     writeln!(input, "{}", packed.len())?;
-                    for part in packed.chunks(PART_BYTES) {
-                        // If the host takes no more, its next line has the reason.
-                        if input.write_all(part).is_err() {
+                    for chunk in packed.chunks(CHUNK_BYTES) {
+                        // If the host stops reading, its next line says why.
+                        if input.write_all(chunk).is_err() {
                             break;
                         }
-                        copy.sent_bytes += part.len();
+                        copy.sent_bytes += chunk.len();
                         progress(copy);
                     }
                 }
@@ -162,12 +167,13 @@ impl OwnExecutable {
         }
     }
 
-    /// The program in the format that `unpacker` reads.
+    /// Returns the executable compressed for `unpacker`.
     fn packed_for(&self, unpacker: &str) -> io::Result<Arc<[u8]>> {
         let mut known = lock(&self.packed);
         if let Some(packed) = known.get(unpacker) {
             return Ok(Arc::clone(packed));
         }
+
         let plain = fs::read(&self.path)?;
         let packed = match unpacker {
             "zstd" => zstd::bulk::compress(&plain, ZSTD_LEVEL)?,
@@ -177,13 +183,15 @@ impl OwnExecutable {
                 packed
             }
             "cat" => plain,
-            _ => return Err(io::Error::other("the host asks for an unknown format")),
+            _ => return Err(io::Error::other("the host requested an unknown compression format")),
         };
+
         Ok(Arc::clone(known.entry(unpacker.to_owned()).or_insert(packed.into())))
     }
 
     fn acquire_permit(&self) -> UploadPermit<'_> {
-        let copies = self.copy_ended.wait_while(lock(&self.copies), |copies| *copies >= COPIES_AT_ONCE);
+        let copies =
+            self.copy_ended.wait_while(lock(&self.copies), |copies| *copies >= CONCURRENT_UPLOADS_MAX);
         *copies.unwrap_or_else(PoisonError::into_inner) += 1;
         UploadPermit(self)
     }
@@ -211,11 +219,12 @@ mod tests {
 
     use super::*;
 
-    /// A shell script as the program. The hash comes from `sha256sum`.
+    /// Creates a shell script that stands in for the executable.
     fn program(home: &Path, text: &str) -> OwnExecutable {
         let path = home.join("program");
-        fs::write(&path, text).expect("it can be written");
-        let sum = Command::new("sha256sum").arg(&path).output().expect("there is a sha256sum").stdout;
+        fs::write(&path, text).expect("file should be writable");
+        let sum =
+            Command::new("sha256sum").arg(&path).output().expect("sha256sum should be installed").stdout;
         OwnExecutable {
             path,
             hash: String::from_utf8_lossy(&sum[..64]).into_owned(),
@@ -229,9 +238,11 @@ mod tests {
         let mut command = Command::new(&words[0]);
         command.args(&words[1..]).arg("agent").env("XDG_CACHE_HOME", home).env("TMPDIR", home);
         command.env("PATH", format!("{}:{}", home.display(), env::var("PATH").unwrap_or_default()));
+
         let mut script = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-        let mut input = script.stdin.take().expect("it is piped");
-        let mut output = BufReader::new(script.stdout.take().expect("it is piped"));
+        let mut input = script.stdin.take().expect("stdio was configured as piped");
+        let mut output = BufReader::new(script.stdout.take().expect("stdio was configured as piped"));
+
         let was_sent = Cell::new(false);
         let delivered = program.deliver(&mut input, &mut output, |_| (), |_| was_sent.set(true));
         drop(input);
@@ -241,15 +252,17 @@ mod tests {
     }
 
     #[test]
-    fn a_host_gets_one_private_copy_and_a_new_one_if_that_was_changed() {
+    fn the_upload_is_cached_privately_and_replaced_if_modified() {
         let home = tempfile::tempdir().expect("a temporary directory");
         let program = program(home.path(), "#!/bin/sh\necho \"$1\"\n");
-        let started = || start(home.path(), &program).expect("it can run");
+        let started = || start(home.path(), &program).expect("executable should run");
         assert_eq!([started(), started()], [(true, "agent\n".into()), (false, "agent\n".into())]);
+
         let cache = home.path().join("rumormill-agent");
-        assert_eq!(fs::metadata(&cache).expect("it was made").permissions().mode() & 0o777, 0o700);
+        assert_eq!(fs::metadata(&cache).expect("path should exist").permissions().mode() & 0o777, 0o700);
+
         fs::write(cache.join(&program.hash).join("rumormill"), "#!/bin/sh\necho foreign\n")
-            .expect("it can be written");
+            .expect("file should be writable");
         assert_eq!(started(), (true, "agent\n".into()));
     }
 
@@ -258,31 +271,35 @@ mod tests {
         // A file that this process had open for writing can still be busy in the child of another thread.
         let mut shell = Command::new("sh");
         shell.args(["-c", "printf '#!/bin/sh\\n%s\\n' \"$1\" >$0; chmod +x $0", name, script]);
-        assert!(shell.current_dir(home).status().expect("there is a shell").success());
+        assert!(shell.current_dir(home).status().expect("shell should start").success());
     }
 
     #[test]
-    fn a_program_with_the_same_version_runs_only_on_another_platform() {
+    fn an_installed_binary_is_used_only_if_platforms_differ() {
         let home = tempfile::tempdir().expect("a temporary directory");
         let program = program(home.path(), "#!/bin/sh\necho own\n");
         install(home.path(), "rumormill", "echo rumormill 0");
-        assert_eq!(start(home.path(), &program).expect("it can run"), (true, "own\n".into()));
+        assert_eq!(start(home.path(), &program).expect("executable should run"), (true, "own\n".into()));
         install(home.path(), "uname", "echo SunOS sparc");
-        assert_eq!(start(home.path(), &program).expect("it can run"), (false, "rumormill 0\n".into()));
+        assert_eq!(
+            start(home.path(), &program).expect("executable should run"),
+            (false, "rumormill 0\n".into())
+        );
     }
 
-    /// The attacker acts at the worst moments: while the directory is made, and after the hash was checked.
+    /// The attacker strikes at the worst moments: when the directory is created, and after the hash check.
     #[test]
-    fn a_link_in_place_of_the_directory_leads_to_no_other_program() {
+    fn a_symlinked_upload_directory_cannot_substitute_the_binary() {
         for (tool, moment) in [("mkdir", "[ $2 = rumormill-agent ]"), ("mv", "true")] {
             let home = tempfile::tempdir().expect("a temporary directory");
             let program = program(home.path(), "#!/bin/sh\necho own\n");
             let foreign = home.path().join("foreign").join(&program.hash);
-            fs::create_dir_all(&foreign).expect("it can be made");
+            fs::create_dir_all(&foreign).expect("path should be creatable");
             install(&foreign, "rumormill", "echo foreign");
             let attack = "cd $TMPDIR; /bin/mv rumormill-agent old; ln -s foreign rumormill-agent";
             install(home.path(), tool, &format!("/bin/{tool} \"$@\"; if {moment}; then {attack}; fi"));
-            assert_eq!(start(home.path(), &program).expect("it can run"), (true, "own\n".into()));
+
+            assert_eq!(start(home.path(), &program).expect("executable should run"), (true, "own\n".into()));
             assert!(home.path().join("rumormill-agent").is_symlink(), "the attack took place");
             assert!(fs::read_to_string(foreign.join("rumormill")).is_ok_and(|text| text.contains("foreign")));
         }
@@ -292,21 +309,21 @@ mod tests {
     fn a_copy_that_is_damaged_or_cannot_run_is_reported() {
         let home = tempfile::tempdir().expect("a temporary directory");
         let broken = program(home.path(), "#!/bin/sh\necho GLIBC_9 not found >&2\nexit 1\n");
-        let reason = |program| start(home.path(), program).expect_err("it cannot run").to_string();
-        assert!(
-            reason(&broken).contains("cannot run there: GLIBC_9 not found (exit code 1). "),
-            "{}",
-            reason(&broken)
-        );
+        let error = start(home.path(), &broken).expect_err("execution should fail");
+        let UploadError::CannotRun(output) = error else { panic!("{error:?}") };
+        assert_eq!(output, "GLIBC_9 not found (exit code 1)");
+
         let damaged =
             OwnExecutable { hash: "0".repeat(64), path: broken.path.clone(), ..OwnExecutable::default() };
-        assert!(reason(&damaged).contains("has a wrong hash"), "{}", reason(&damaged));
+        let result = start(home.path(), &damaged);
+        assert!(matches!(result, Err(UploadError::Damaged(_))), "{result:?}");
+
         let other = broken.deliver(
             &mut Vec::new(),
             &mut b"rumormill start: other-platform SunOS sparc\n".as_slice(),
             |_| (),
             |_| (),
         );
-        assert!(other.is_err_and(|error| error.to_string().contains("It runs SunOS sparc")));
+        assert!(matches!(other, Err(UploadError::OtherPlatform(platform)) if platform == "SunOS sparc"));
     }
 }

@@ -1,34 +1,39 @@
-# Starts an agent on a host, and first asks for the program if the host lacks it. delivery.rs sends this script as one line without the
-# comments. So each line ends with a semicolon or a keyword. The login shell can be of any kind, so there are no single quotes or backslashes.
+# Starts an agent on a host, first requesting the executable if it is missing. upload.rs strips the comments
+# and joins the lines, so every statement needs its semicolon. The login shell is unknown, so avoid single
+# quotes and backslashes.
 version=$1 hash=$2; shift 2; set -f; umask 077;
 say() { echo "rumormill start: $*"; };
 sum() { { sha256sum || shasum -a 256; } <"$1" 2>/dev/null | cut -c 1-64; };
 say platform "$(uname -sm)"; read -r platform || exit 1;
-# A program for another processor has another hash, so only its version can be compared.
+# A build for another platform has a different hash, so only its version can be compared.
 if [ "$platform" = other ]; then
-    [ "$(rumormill --version 2>/dev/null </dev/null)" = "$version" ] || { say other-platform "$(uname -sm)"; exit 1; };
+    [ "$(rumormill --version 2>/dev/null </dev/null)" = "$version" ] ||
+        { say other-platform "$(uname -sm)"; exit 1; };
     say ready; exec rumormill "$@";
 fi;
 [ -n "$(sum /dev/null)" ] || { say no-hash; exit 1; };
 file=$(command -v rumormill);
 if [ -f "$file" ] && [ "$(sum "$file")" = "$hash" ]; then say ready; exec "$file" "$@"; fi;
-# Another user can put a directory or a link into /tmp at any time. So the script enters the directory, checks where it is, and from then on
-# uses only relative paths. The pwd of a shell would answer from memory.
+# Another user can plant a directory or symlink in /tmp at any time, so enter the directory, verify where we
+# are, and use only relative paths afterward. `env` bypasses the shell's cached pwd.
 enter() {
     mkdir -p "$1" && cd -P "$1" && parent=$(env pwd -P) && mkdir -p "$2" && cd -P "./$2" &&
-    [ "$(env pwd -P)" = "${parent%/}/$2" ] && [ -O . ] && chmod 700 . && mkdir -p "$hash" && [ -O "$hash" ] && touch "$hash";
+    [ "$(env pwd -P)" = "${parent%/}/$2" ] && [ -O . ] && chmod 700 . &&
+    mkdir -p "$hash" && [ -O "$hash" ] && touch "$hash";
 };
-{ enter "${XDG_CACHE_HOME:-$HOME/.cache}" rumormill-agent || enter "${TMPDIR:-/tmp}" "rumormill-agent-$(id -u)"; } 2>/dev/null ||
+{ enter "${XDG_CACHE_HOME:-$HOME/.cache}" rumormill-agent ||
+    enter "${TMPDIR:-/tmp}" "rumormill-agent-$(id -u)"; } 2>/dev/null ||
     { say no-directory; exit 1; };
 file=./$hash/rumormill;
 if [ -f "$file" ] && [ "$(sum "$file")" = "$hash" ]; then :; else
     find . -mindepth 1 -maxdepth 1 -type d -mtime +7 -exec rm -rf {} + 2>/dev/null;
-    # Hosts can share their home directory, so the file gets its name only when it is complete.
+    # Hosts may share a home directory, so rename the file into place only once it is complete.
     part=$(mktemp "$file.XXXXXX") || { say no-directory; exit 1; };
     for unpack in "zstd -d" "gzip -d" cat; do command -v "${unpack% *}" >/dev/null && break; done;
     say send "${unpack% *}";
     read -r size && head -c "$size" | $unpack >"$part";
-    [ "$(sum "$part")" = "$hash" ] && chmod 700 "$part" && mv -f "$part" "$file" || { rm -f "$part"; say damaged "$PWD"; exit 1; };
+    [ "$(sum "$part")" = "$hash" ] && chmod 700 "$part" && mv -f "$part" "$file" ||
+        { rm -f "$part"; say damaged "$PWD"; exit 1; };
 fi;
 answer=$("$file" --version 2>&1 </dev/null) || { say failed $answer "(exit code $?)"; exit 1; };
 say ready; exec "$file" "$@"

@@ -1,19 +1,20 @@
-//! The backend `local`: real nodes in this process.
+//! The [`Backend`] implementation for a single process.
 
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Demand, Error, MeasuredVariant, Progress, Variant, cores, raise_descriptor_limit, usable_cores,
+    Backend, Error, MeasuredVariant, Progress, ResourceDemand, Variant, cores, raise_descriptor_limit,
+    usable_cores,
 };
 use rumormill_metrics::IntervalAdjustment;
 use rumormill_scenario::{BackendKind, Clock};
 
 use crate::{Capacity, LocalCluster, LocalSpec, spec::stepped_threads};
 
-/// The backend `local`: real nodes in this process.
+/// The `local` backend, which runs real nodes in this process.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Local {
-    /// Whether to ignore estimates of this machine's limits.
+    /// Run even if this machine is estimated to be too small.
     pub force: bool,
     /// The number of threads with the stepped clock. `None` means automatic.
     pub threads: Option<usize>,
@@ -44,13 +45,13 @@ impl Backend for Local {
         self.capacity().interval_adjustment(variant)
     }
 
-    fn demand(&self, variant: &Variant) -> Option<Demand> {
+    fn demand(&self, variant: &Variant) -> Option<ResourceDemand> {
         if variant.scenario.run.clock == Clock::Real {
             return None;
         }
 
         let needs = self.capacity().needs(variant).ok()?;
-        Some(Demand {
+        Some(ResourceDemand {
             threads: stepped_threads(variant.scenario.total_nodes(), cores()),
             memory_bytes: needs.memory_bytes,
             sockets: needs.ports,
@@ -76,6 +77,7 @@ impl Backend for Local {
         {
             spec.shards = threads;
         }
+
         variant.drive(Box::new(LocalCluster::launch(spec)?), progress)
     }
 }

@@ -1,4 +1,4 @@
-//! Moves several packets to or from the kernel with one system call.
+//! Batched UDP I/O using `recvmmsg` and generic segmentation and receive offload (GSO and GRO).
 
 use std::{
     io::{self, IoSliceMut},
@@ -13,17 +13,17 @@ use rumormill_net::MAX_PACKET_BYTES;
 const FULL_PACKET_BYTES: usize = MAX_PACKET_BYTES as usize;
 
 /// The number of datagrams that one call reads.
-pub(crate) const SLOTS: usize = if BATCH_SIZE < 16 { BATCH_SIZE } else { 16 };
-/// The room for one datagram. With receive offload, a datagram is a whole train.
+pub(crate) const RECEIVE_BATCH_SIZE: usize = if BATCH_SIZE < 16 { BATCH_SIZE } else { 16 };
+/// Buffer size per datagram. With GRO, one datagram holds a whole GSO batch.
 const SLOT_BYTES: usize = 1 << 16;
 
-/// The maximum number of packets in a train. They must fit into a UDP datagram of 64 kB.
+/// A batch must fit in a 64 kB UDP datagram.
 const GSO_SEGMENTS_MAX: usize = 48;
 
 /// The bit that marks the long header of QUIC's handshake packets (RFC 9000, section 17.2).
 const LONG_HEADER: u8 = 0x80;
 
-/// The socket of a node, with offloads switched on.
+/// A node's socket, with offloads enabled.
 pub(crate) struct NodeSocket {
     pub(crate) socket: UdpSocket,
     pub(crate) address: SocketAddr,
@@ -34,7 +34,9 @@ impl NodeSocket {
     pub(crate) fn new(socket: UdpSocket) -> io::Result<Self> {
         let offloads = UdpSocketState::new((&socket).into())?;
         let address = socket.local_addr()?;
-        // A network card would merge packets that no node has counted as a train. The kernel would then count their drops as one.
+
+        // With GRO, a NIC would coalesce packets that were sent separately, and the kernel would count
+        // dropping them as a single drop.
         #[cfg(target_os = "linux")]
         if !address.ip().is_loopback() && offloads.gro_segments() > 1 {
             nix::sys::socket::setsockopt(&socket, nix::sys::socket::sockopt::UdpGroSegment, &false)?;
@@ -42,9 +44,9 @@ impl NodeSocket {
         Ok(Self { socket, address, offloads })
     }
 
-    /// The maximum length of a train to this address.
+    /// Returns the maximum number of packets per batch to `destination`.
     ///
-    /// Only the loopback interface gets trains. It counts each one as one packet, whereas network cards differ.
+    /// GSO is only used on loopback, which reliably counts a batch as one packet. NICs vary.
     fn gso_segment_limit(&self, destination: SocketAddr) -> usize {
         let stays_on_host = destination.ip().is_loopback() || destination.ip() == self.address.ip();
         if stays_on_host { self.offloads.max_gso_segments().min(GSO_SEGMENTS_MAX) } else { 1 }
@@ -57,29 +59,33 @@ impl AsRawFd for NodeSocket {
     }
 }
 
-/// The buffers into which all nodes of a shard read.
-pub(crate) struct Inbox {
+/// Receive buffers shared by all nodes of a shard.
+pub(crate) struct ReceiveBuffers {
     bytes: Box<[u8]>,
-    datagrams: [RecvMeta; SLOTS],
+    datagrams: [RecvMeta; RECEIVE_BATCH_SIZE],
     filled: usize,
 }
 
-impl Inbox {
+impl ReceiveBuffers {
     pub(crate) fn new() -> Self {
-        Self { bytes: vec![0; SLOTS * SLOT_BYTES].into(), datagrams: [RecvMeta::default(); SLOTS], filled: 0 }
+        Self {
+            bytes: vec![0; RECEIVE_BATCH_SIZE * SLOT_BYTES].into(),
+            datagrams: [RecvMeta::default(); RECEIVE_BATCH_SIZE],
+            filled: 0,
+        }
     }
 
-    /// Replaces the content with the datagrams that wait in a socket. Returns whether more may wait.
+    /// Replaces the contents with datagrams read from the socket. Returns whether more may be queued.
     pub(crate) fn fill(&mut self, from: &NodeSocket) -> bool {
         let mut slots = self.bytes.chunks_exact_mut(SLOT_BYTES);
-        let mut buffers: [IoSliceMut<'_>; SLOTS] =
+        let mut buffers: [IoSliceMut<'_>; RECEIVE_BATCH_SIZE] =
             std::array::from_fn(|_| IoSliceMut::new(slots.next().unwrap_or_default()));
         self.filled =
             from.offloads.recv((&from.socket).into(), &mut buffers, &mut self.datagrams).unwrap_or(0);
-        self.filled == SLOTS
+        self.filled == RECEIVE_BATCH_SIZE
     }
 
-    /// Passes on the packets that wait in a socket, with at most `batches_max` calls.
+    /// Delivers the socket's queued packets, using at most `batches_max` system calls.
     pub(crate) fn read(
         &mut self,
         from: &NodeSocket,
@@ -95,7 +101,7 @@ impl Inbox {
         }
     }
 
-    /// Passes on each packet with the address of its sender.
+    /// Calls `deliver` with each packet and its source address.
     pub(crate) fn for_each_packet(&self, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
         for (datagram, slot) in self.datagrams[..self.filled].iter().zip(self.bytes.chunks_exact(SLOT_BYTES))
         {
@@ -108,8 +114,7 @@ impl Inbox {
     }
 }
 
-/// Consecutive packets of one node to one address, which cross the kernel together (segmentation offload).
-/// All but the last one are full.
+/// Consecutive packets to one address, sent with a single system call. All but the last are full-sized.
 #[derive(Default)]
 pub(crate) struct GsoBatch {
     destination: Option<SocketAddr>,
@@ -117,11 +122,11 @@ pub(crate) struct GsoBatch {
     packets: usize,
 }
 
-/// The kernel's answer to a train.
+/// The result of sending a [`GsoBatch`].
 pub(crate) enum SendOutcome {
-    /// It took all packets. It does not count `offloaded_packets` of them, nor their headers.
+    /// All packets were sent. The kernel's counters miss `offloaded_packets` of them and their headers.
     Accepted { offloaded_packets: u64 },
-    /// It refused all packets.
+    /// No packet was sent.
     Refused { destination: SocketAddr, packet_bytes: Vec<usize> },
 }
 
@@ -134,10 +139,11 @@ impl GsoBatch {
         self.bytes.len()
     }
 
-    /// Whether a packet to this address can follow the present ones.
-    /// The answer to a long foreign datagram can be too long for that.
+    /// Whether `packet` can be appended. A response to an oversized datagram from outside the cluster may be
+    /// too long.
     pub(crate) fn has_room(&self, socket: &NodeSocket, destination: SocketAddr, packet: &[u8]) -> bool {
-        // Handshakes gain nothing from trains. Without them, the kernel counts each packet of a quiet cluster.
+        // Handshakes gain nothing from GSO, and excluding them keeps the kernel's packet count exact for an
+        // idle cluster.
         self.destination == Some(destination)
             && packet.len() <= FULL_PACKET_BYTES
             && self.bytes.len() == self.packets * FULL_PACKET_BYTES
@@ -145,18 +151,19 @@ impl GsoBatch {
             && self.packets < socket.gso_segment_limit(destination)
     }
 
-    /// Adds a packet. The train must be empty or [have room](Self::has_room).
+    /// Appends a packet. The batch must be empty or [have room](Self::has_room).
     pub(crate) fn push(&mut self, destination: SocketAddr, packet: &[u8]) {
         self.packets += 1;
         self.destination = Some(destination);
         self.bytes.extend_from_slice(packet);
     }
 
-    /// Gives the packets to the kernel. Returns `None` if there were none.
+    /// Sends and clears the batch. Returns `None` if it was empty.
     pub(crate) fn send_batch(&mut self, from: &NodeSocket) -> Option<SendOutcome> {
         let destination = self.destination.take()?;
         let is_single = std::mem::take(&mut self.packets) == 1;
         let packets = self.bytes.chunks(if is_single { usize::MAX } else { FULL_PACKET_BYTES });
+
         let outcome = if is_single {
             from.socket.send_to(&self.bytes, destination).map(drop)
         } else {
@@ -165,12 +172,13 @@ impl GsoBatch {
                 Transmit { destination, ecn: None, contents: &self.bytes, segment_size, src_ip: None };
             from.offloads.try_send((&from.socket).into(), &transmit)
         };
-        let departure = match outcome {
+
+        let send_outcome = match outcome {
             Ok(()) => SendOutcome::Accepted { offloaded_packets: packets.len() as u64 - 1 },
             Err(_) => SendOutcome::Refused { destination, packet_bytes: packets.map(<[u8]>::len).collect() },
         };
         self.bytes.clear();
-        Some(departure)
+        Some(send_outcome)
     }
 }
 
@@ -185,11 +193,12 @@ mod tests {
             .expect("a UDP socket")
     }
 
-    /// Sends full, short and too long packets. Returns them.
+    /// Sends and returns a mix of full, short and oversized packets.
     fn send_packets(sender: &NodeSocket, destination: SocketAddr) -> Vec<Vec<u8>> {
         let lengths =
             [FULL_PACKET_BYTES, FULL_PACKET_BYTES, 40, FULL_PACKET_BYTES, 2 * FULL_PACKET_BYTES, 40, 40];
         let packets: Vec<_> = (1..).zip(lengths).map(|(byte, length)| vec![byte; length]).collect();
+
         let mut gso_batch = GsoBatch::default();
         for packet in &packets {
             if !gso_batch.has_room(sender, destination, packet) {
@@ -202,10 +211,10 @@ mod tests {
     }
 
     #[test]
-    fn an_ordinary_socket_receives_a_train_as_single_packets() {
+    fn an_ordinary_socket_receives_a_gso_batch_as_single_packets() {
         let receiver = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
         receiver.set_read_timeout(Some(Duration::from_secs(60))).expect("a valid timeout");
-        for packet in send_packets(&socket(), receiver.local_addr().expect("it is bound")) {
+        for packet in send_packets(&socket(), receiver.local_addr().expect("socket should be bound")) {
             let mut buffer = [0; 4_096];
             let length = receiver.recv(&mut buffer).expect("the packet arrives");
             assert_eq!(buffer[..length], packet);
@@ -213,11 +222,12 @@ mod tests {
     }
 
     #[test]
-    fn the_inbox_splits_a_train_into_its_packets() {
+    fn the_inbox_splits_a_gso_batch_into_packets() {
         let sender = socket();
         let receiver = socket();
         let sent = send_packets(&sender, receiver.address);
-        let mut inbox = Inbox::new();
+
+        let mut inbox = ReceiveBuffers::new();
         let mut received = Vec::new();
         while received.len() < sent.len() {
             inbox.fill(&receiver);
@@ -226,6 +236,7 @@ mod tests {
                 received.push(packet.to_vec());
             });
         }
+
         assert_eq!(received, sent);
     }
 }

@@ -1,50 +1,52 @@
+//! Binds the nodes' sockets ahead of launch.
+
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
 use rumormill_harness::ClusterError;
 
 use crate::{
     batch::NodeSocket,
-    socket::{Binder, Buffers, PortRange},
+    socket::{Binder, BufferSizes, PortRange},
 };
 
-/// Bound sockets for nodes that do not exist yet. So all nodes can learn the addresses of the others before
-/// they start.
+/// Sockets that are bound before their nodes exist, so that every node knows all addresses at startup.
 pub struct BoundSockets {
     pub(crate) sockets: Vec<NodeSocket>,
     pub(crate) addresses: Vec<SocketAddr>,
-    pub(crate) buffers: Buffers,
+    pub(crate) buffers: BufferSizes,
 }
 
-/// Three sockets beside those of the nodes, with which an agent tests the network. They do not block.
+/// Extra nonblocking sockets that an agent uses to probe the network.
 pub struct SpareSockets {
-    /// Its port is below those of all nodes.
+    /// Bound below all node ports.
     pub lowest: UdpSocket,
-    /// Its port is above those of all nodes.
+    /// Bound above all node ports.
     pub highest: UdpSocket,
-    /// Its port is between the other two.
+    /// Bound between the other two.
     pub inner: UdpSocket,
 }
 
 impl SpareSockets {
-    /// The number of ports that they take.
+    /// Number of spare sockets.
     pub const COUNT: usize = 3;
 }
 
 impl BoundSockets {
-    /// Binds a socket for each node to its own port at an address of this host. If a loopback address of IPv4
-    /// has no free port, the next addresses are used as well. Without `ports`, the kernel chooses them.
+    /// Binds one socket per node on `address`, using ephemeral ports unless `ports` is given. If an IPv4
+    /// loopback address runs out of ports, the following addresses are used too.
     ///
     /// # Errors
-    /// If the operating system refuses a socket.
+    /// Fails if a socket cannot be created or bound.
     pub fn bind(nodes: usize, address: IpAddr, ports: Option<PortRange>) -> Result<Self, ClusterError> {
         let (sockets, buffers) = open(nodes, address, ports)?;
         Self::from_sockets(sockets, buffers)
     }
 
-    /// Like [`bind`](Self::bind), with spare sockets. A firewall that opens the ports of those also opens the ports of all nodes.
+    /// Like [`bind`](Self::bind), plus spare sockets that bracket the nodes' ports, so that probing them
+    /// tests a firewall's whole port range.
     ///
     /// # Errors
-    /// If the operating system refuses a socket.
+    /// Fails if a socket cannot be created or bound.
     pub fn bind_with_spares(
         nodes: usize,
         address: IpAddr,
@@ -57,11 +59,11 @@ impl BoundSockets {
         Ok((Self::from_sockets(sockets, buffers)?, SpareSockets { lowest, highest, inner }))
     }
 
-    fn from_sockets(sockets: Vec<PlainSocket>, buffers: Buffers) -> Result<Self, ClusterError> {
+    fn from_sockets(sockets: Vec<PlainSocket>, buffers: BufferSizes) -> Result<Self, ClusterError> {
         let addresses = sockets.iter().map(|plain| plain.address).collect();
         let sockets: Result<_, _> = sockets.into_iter().map(|plain| NodeSocket::new(plain.socket)).collect();
         let sockets =
-            sockets.map_err(|error| ClusterError::system("set the options of a UDP socket", error))?;
+            sockets.map_err(|error| ClusterError::system("cannot set UDP socket options", error))?;
         Ok(Self { sockets, addresses, buffers })
     }
 
@@ -77,25 +79,32 @@ struct PlainSocket {
     address: SocketAddr,
 }
 
-/// Returns the sockets, and the buffers that the kernel granted.
+/// Returns the sockets and the buffer sizes that the kernel granted.
 fn open(
     count: usize,
     address: IpAddr,
     ports: Option<PortRange>,
-) -> Result<(Vec<PlainSocket>, Buffers), ClusterError> {
+) -> Result<(Vec<PlainSocket>, BufferSizes), ClusterError> {
     let mut sockets = Vec::new();
-    let mut buffers = Buffers { receive: 0, send: 0 };
+    let mut buffers = BufferSizes { receive: 0, send: 0 };
     let mut binder = Binder::new(address, ports);
     for node in 0..count {
         let (socket, address, granted) = binder.bind().map_err(|error| {
             let what = "(each node needs one file descriptor and port)";
-            ClusterError::system(format!("open the UDP socket of node {node} {what}"), error)
+            ClusterError::system(format!("cannot open the UDP socket of node {node} {what}"), error)
         })?;
         sockets.push(PlainSocket { socket, address });
         buffers = granted;
     }
-    let Buffers { receive, send } = buffers;
-    tracing::debug!(nodes = count, %address, receive_buffer_bytes = receive, send_buffer_bytes = send, "bound the sockets");
+
+    let BufferSizes { receive, send } = buffers;
+    tracing::debug!(
+        nodes = count,
+        %address,
+        receive_buffer_bytes = receive,
+        send_buffer_bytes = send,
+        "bound the sockets"
+    );
     Ok((sockets, buffers))
 }
 

@@ -1,4 +1,6 @@
 //! Checks whether this machine can run a cluster of real nodes. Used by `check` and before each run.
+//!
+//! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
 use humantime::format_duration;
 use rumormill_harness::{
@@ -14,7 +16,7 @@ use crate::{
     socket::{BUFFER_BYTES, addresses},
 };
 
-/// Clock sources that need microseconds per read. A fast one needs nanoseconds.
+/// Clock sources that take microseconds rather than nanoseconds to read.
 const SLOW_CLOCKS: [&str; 2] = ["hpet", "acpi_pm"];
 
 /// One resource: what the cluster needs, what the machine has, and a fix.
@@ -22,20 +24,20 @@ const SLOW_CLOCKS: [&str; 2] = ["hpet", "acpi_pm"];
 pub struct ResourceCheck {
     /// The name of the resource.
     pub resource: &'static str,
-    /// The need of the cluster, with its unit.
+    /// The required amount, with its unit.
     pub needed: String,
-    /// The amount that the machine has, with its unit.
+    /// The available amount, with its unit.
     pub available: String,
-    /// Whether the amount is enough.
+    /// Whether the available amount covers the requirement.
     pub verdict: CapacityRating,
     /// A command or option that solves the problem, if there is one.
     pub fix: Option<String>,
-    /// The error message if the run is refused.
+    /// The error message if the run is rejected.
     #[serde(skip)]
     rejection: String,
 }
 
-/// The result of comparing need and availability, from good to bad.
+/// How well a resource covers the requirement, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CapacityRating {
@@ -57,24 +59,24 @@ impl CapacityRating {
         !matches!(self, Self::LikelyInsufficient | Self::Insufficient)
     }
 
-    /// The grade in a table.
+    /// The label shown in the `check` table.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Fits => "fits",
             Self::Unknown => "unknown",
             Self::Tight => "tight",
-            Self::LikelyInsufficient => "too little, by estimate",
-            Self::Insufficient => "too little",
+            Self::LikelyInsufficient => "likely insufficient",
+            Self::Insufficient => "insufficient",
         }
     }
 }
 
-/// Compares clusters of real nodes with this machine.
+/// Checks a cluster's resource requirements against this machine.
 #[derive(Clone, Copy, Debug)]
 pub struct Capacity {
     /// The number of processes among which the nodes are divided.
     pub processes: usize,
-    /// Whether to ignore estimates of this machine's limits.
+    /// Run even if this machine is estimated to be too small.
     pub force: bool,
 }
 
@@ -82,7 +84,7 @@ impl Capacity {
     /// Checks that a variant fits on this machine.
     ///
     /// # Errors
-    /// If it needs more than the machine has, with a fix.
+    /// Fails if a resource is insufficient.
     pub fn check(&self, variant: &Variant) -> Result<(), Error> {
         let scenario = &variant.scenario;
         check_processes(self.processes, scenario.cluster.nodes)?;
@@ -94,11 +96,12 @@ impl Capacity {
         ))
     }
 
-    /// The longer interval for full state or digests that this machine can keep up with. `None` if the requested one is possible.
+    /// Returns a longer sync interval if this machine can't sustain the requested one.
     pub fn interval_adjustment(&self, variant: &Variant) -> Option<IntervalAdjustment> {
         if self.force {
             return None;
         }
+
         let scenario = &variant.scenario;
         let footprint = variant.factory.as_ref()?.footprint(scenario);
         full_state::interval_adjustment(
@@ -114,12 +117,12 @@ impl Capacity {
         Ok(ResourceEstimate::new(&variant.scenario, &footprint, self.processes, self.packet_cost()))
     }
 
-    /// The CPU time of a packet on this machine. With `force`, the estimate decides nothing, so it is not measured.
+    /// Returns the per-packet CPU cost. `force` ignores estimates, so it skips the calibration.
     pub(crate) fn packet_cost(&self) -> PacketCost {
         if self.force { PacketCost::REFERENCE } else { PacketCost::current() }
     }
 
-    /// Compares the need of a scenario with a machine, one row per resource.
+    /// Compares a scenario's requirements with `machine`, one row per resource.
     pub fn examine(
         &self,
         scenario: &Scenario,
@@ -134,13 +137,16 @@ impl Capacity {
             ipv6(scenario, machine),
             memory(scenario, &needs, machine),
         ];
-        // The stepped clock waits for a slow machine, and fills no buffer.
+
+        // The stepped clock waits for a slow machine and never overflows a socket buffer.
         if scenario.run.clock == Clock::Stepped {
             return rows;
         }
+
         rows.push(swap(machine));
         rows.push(cores(scenario, &needs, machine));
-        // The interval of full state changes the result, so it must not follow the noise of the measurement.
+        // Round the cost, because the sync interval affects the result and must not vary with calibration
+        // noise.
         rows.extend(state(scenario, footprint, machine, cost.rounded()));
         rows.push(buffer("receive buffer", "net.core.rmem_max", machine.receive_buffer_max_bytes));
         rows.push(buffer("send buffer", "net.core.wmem_max", machine.send_buffer_max_bytes));
@@ -154,6 +160,7 @@ impl Capacity {
             row.verdict == CapacityRating::Insufficient
                 || row.verdict == CapacityRating::LikelyInsufficient && !self.force
         });
+
         // Report definite limits before estimates.
         match rows.into_iter().rev().max_by_key(|row| row.verdict) {
             Some(row) => Err(Error::BadInput(row.rejection)),
@@ -171,13 +178,14 @@ pub fn check_processes(processes: usize, nodes: usize) -> Result<(), Error> {
         return Ok(());
     }
     Err(Error::BadInput(format!(
-        "cluster.nodes is {nodes}, but there are {processes} processes: each needs at least one node"
+        "`cluster.nodes` is {nodes}, but each of the {processes} processes needs at least one node\n\
+         hint: use more nodes or fewer processes"
     )))
 }
 
 fn row(resource: &'static str, needed: String, available: Option<String>) -> ResourceCheck {
     let verdict = if available.is_some() { CapacityRating::Fits } else { CapacityRating::Unknown };
-    let available = available.unwrap_or_else(|| "not known".to_owned());
+    let available = available.unwrap_or_else(|| "unknown".to_owned());
     ResourceCheck { resource, needed, available, verdict, fix: None, rejection: String::new() }
 }
 
@@ -195,20 +203,23 @@ fn descriptors(
     });
     let row = row("file descriptors", units::count(needed), limit);
     let Some(limit) = machine.descriptors.filter(|&limit| limit < needed) else { return row };
+
     let nodes_per_process = limit.saturating_sub(SPARE_DESCRIPTORS);
     let fits = nodes_per_process.saturating_mul(processes as u64);
     let fix = format!("sudo prlimit --pid $$ --nofile={needed}:{needed}");
     let spread = match nodes.checked_div(nodes_per_process) {
-        Some(_) => format!("spread them with --processes {}, ", nodes.div_ceil(nodes_per_process)),
-        // A process cannot even open the descriptors that it needs without nodes, so more processes do not help.
+        Some(_) => format!("spread the nodes with `--processes {}`, ", nodes.div_ceil(nodes_per_process)),
+        // The limit is too low even without nodes, so more processes wouldn't help.
         None => String::new(),
     };
-    let per_process = if processes > 1 { "of each process " } else { "" };
+    let per_process = if processes > 1 { "per process " } else { "" };
+
     ResourceCheck {
         verdict: CapacityRating::Insufficient,
         rejection: format!(
-            "{}, which takes {} file descriptors {per_process}(one per node and {SPARE_DESCRIPTORS} more), but a process may \
-             open {}: at most {} nodes fit; {spread}raise the limit of this shell with {fix}, or use --on sim",
+            "{}, which needs {} file descriptors {per_process}(one per node plus \
+             {SPARE_DESCRIPTORS}), but the limit is {}, so at most {} nodes fit\n\
+             hint: {spread}raise this shell's limit with `{fix}`, or use `--on sim`",
             describe_size(scenario),
             units::count(needed),
             units::count(limit),
@@ -224,12 +235,13 @@ fn ports(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> 
     let all = machine.ports.map(|ports| ports * u64::from(addresses));
     let row = row("UDP ports", units::count(needs.ports), all.map(units::count));
     let Some(all) = all.filter(|&all| all < needs.ports) else { return row };
+
     let fix = "sudo sysctl -w net.ipv4.ip_local_port_range=\"1024 65535\"";
     ResourceCheck {
         verdict: CapacityRating::Insufficient,
         rejection: format!(
-            "{}, which needs as many UDP ports, but the system provides only {} on {addresses} address{}: no more nodes fit; \
-             widen the range with {fix}, or use --on sim",
+            "{}, which needs one UDP port per node, but there are only {} on {addresses} address{}\n\
+             hint: widen the port range with `{fix}`, or use `--on sim`",
             describe_size(scenario),
             units::count(all),
             if addresses == 1 { "" } else { "es" },
@@ -246,12 +258,13 @@ fn ipv6(scenario: &Scenario, machine: &Resources) -> ResourceCheck {
     if !needed || machine.ipv6 != Some(false) {
         return row;
     }
+
     let fix = "sudo sysctl -w net.ipv6.conf.lo.disable_ipv6=0";
     ResourceCheck {
         verdict: CapacityRating::Insufficient,
         rejection: format!(
-            "network.ip is 6, but this machine has no IPv6 on its loopback interface: switch it on with {fix}, give 4, or \
-             use --on sim"
+            "`network.ip` is 6, but IPv6 is disabled on the loopback interface\n\
+             hint: enable it with `{fix}`, or use `--set network.ip=4` or `--on sim`"
         ),
         fix: Some(fix.to_owned()),
         ..row
@@ -267,19 +280,20 @@ fn memory(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) ->
     let available = machine.memory_available_bytes.map(|bytes| units::bytes(bytes as f64));
     let row = row("memory", units::bytes(needed), available);
     let Some(available) = machine.memory_available_bytes else { return row };
+
     let usable = available as f64 * MEMORY_FRACTION;
     if needed <= usable {
         return row;
     }
-    // Assumes that memory grows linearly with the number of nodes. If it grows faster, fewer nodes need even less,
-    // so the stated number fits.
+
+    // Assume that memory is linear in the cluster size. If it grows faster, the suggestion is conservative.
     let fits = scale_down(scenario.total_nodes(), usable / needed);
     let fix = format!("--nodes {fits}, or --on sim");
     ResourceCheck {
         verdict: CapacityRating::Insufficient,
         rejection: format!(
-            "{}, which needs about {} of memory, but {} are available and {} of them usable: about {fits} nodes fit; \
-             free memory, or use {fix}",
+            "{}, which needs about {} of memory, but only {} is available ({} usable)\n\
+             hint: free some memory, or use `--nodes {fits}` or `--on sim`",
             describe_size(scenario),
             units::bytes(needed),
             units::bytes(available as f64),
@@ -304,11 +318,13 @@ fn cores(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> 
         let row = row("cores", "not estimated".into(), Some(machine.cores.to_string()));
         return ResourceCheck { verdict: CapacityRating::Unknown, ..row };
     };
+
     let fraction = needed / machine.cores;
     let row = row("cores", units::significant(needed), Some(machine.cores.to_string()));
     if fraction <= BUSY_WARNING_FRACTION {
         return row;
     }
+
     let nodes = scenario.cluster.nodes;
     let fitting_nodes = scale_down(nodes, BUSY_WARNING_FRACTION / fraction);
     let fix = match fitting_rate(scenario, needs, machine.cores * BUSY_WARNING_FRACTION) {
@@ -322,6 +338,7 @@ fn cores(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> 
     if fraction <= BUSY_SATURATED_FRACTION {
         return ResourceCheck { verdict: CapacityRating::Tight, fix: Some(fix), ..row };
     }
+
     let workload = &scenario.workload;
     let writes = if needs.writes.cores(workload.writes_per_second) > 0.0 {
         let size = units::bytes(workload.write_bytes as f64);
@@ -332,8 +349,9 @@ fn cores(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> 
     ResourceCheck {
         verdict: CapacityRating::LikelyInsufficient,
         rejection: format!(
-            "cluster.nodes is {nodes}{writes}, which keeps about {} cores busy with these settings, but this machine has {} \
-             and they should be at most {} busy: use {fix}, or try it with --force",
+            "`cluster.nodes` is {nodes}{writes}, which needs about {} cores, but this machine has \
+             {} and should stay below {} utilization\n\
+             hint: use {fix}; --force runs it anyway",
             units::significant(needed),
             machine.cores,
             units::percent(BUSY_WARNING_FRACTION),
@@ -343,20 +361,21 @@ fn cores(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> 
     }
 }
 
-/// The writes per second at which the nodes need `usable_cores`, rounded down to two significant digits.
-/// `None` if the nodes need more without any writes.
+/// Returns the write rate that `usable_cores` can sustain, rounded down to two significant digits, or `None`
+/// if even an idle cluster needs more.
 fn fitting_rate(scenario: &Scenario, needs: &ResourceEstimate, usable_cores: f64) -> Option<f64> {
     let write_cores = needs.writes.cores(scenario.workload.writes_per_second);
     let left = usable_cores - (needs.cores? - write_cores);
     if left <= 0.0 || write_cores == 0.0 {
         return None;
     }
+
     let thousandths = (needs.writes.writes_per_second(left) * 1_000.0) as usize;
     let rate = scale_down(thousandths, 1.0) as f64 / 1_000.0;
     if rate > 0.0 { Some(rate) } else { None }
 }
 
-/// The traffic of full state or digests, if the protocol sends them periodically.
+/// Checks the periodic full-state or digest traffic, if the protocol has any.
 fn state(
     scenario: &Scenario,
     footprint: &Footprint,
@@ -365,13 +384,14 @@ fn state(
 ) -> Option<ResourceCheck> {
     let exchange = footprint.state_exchange.as_ref()?;
     let needed = full_state::bytes_per_second(exchange);
-    let carried = full_state::carried_bytes_per_second(scenario, footprint, machine.cores, cost);
-    let row = row(exchange.name, units::bytes_per_second(needed), Some(units::bytes_per_second(carried)));
+    let sustainable = full_state::sustainable_bytes_per_second(scenario, footprint, machine.cores, cost);
+    let row = row(exchange.name, units::bytes_per_second(needed), Some(units::bytes_per_second(sustainable)));
     let Some(interval_adjustment) = full_state::interval_adjustment(scenario, footprint, machine.cores, cost)
     else {
         return Some(row);
     };
-    let interval = format_duration(full_state::used_interval(&interval_adjustment));
+
+    let interval = format_duration(full_state::sustainable_interval(&interval_adjustment));
     Some(ResourceCheck {
         verdict: CapacityRating::LikelyInsufficient,
         fix: Some(format!(
@@ -403,6 +423,7 @@ fn clock(machine: &Resources) -> ResourceCheck {
     if !machine.clock_source.as_deref().is_some_and(|clock| SLOW_CLOCKS.contains(&clock)) {
         return row;
     }
+
     let faster = machine.clock_sources.iter().find(|clock| !SLOW_CLOCKS.contains(&clock.as_str()));
     let fix = faster.map(|clock| {
         format!("echo {clock} | sudo tee /sys/devices/system/clocksource/clocksource0/current_clocksource")
@@ -465,20 +486,26 @@ mod tests {
     }
 
     #[test]
-    fn each_missing_resource_is_refused_with_a_fix() {
+    fn each_missing_resource_is_rejected_with_a_hint() {
         let tight = |change: fn(&mut Resources)| {
             let mut changed = machine();
             change(&mut changed);
-            rejection(&["cluster.nodes=10000"], true, &changed).expect("it does not fit")
+            rejection(&["cluster.nodes=10000"], true, &changed).expect("capacity check should fail")
         };
-        let sentence = tight(|machine| machine.descriptors = Some(10_063));
-        assert!(sentence.contains("prlimit --pid $$ --nofile=10064:10064"), "{sentence}");
-        assert!(sentence.contains("at most 9,999 nodes fit; spread them with --processes 2"), "{sentence}");
-        let sentence = tight(|machine| machine.ports = Some(39));
-        assert!(sentence.contains("9,906 on 254 addresses"), "{sentence}");
+
+        let error = tight(|machine| machine.descriptors = Some(10_063));
+        assert!(error.contains("prlimit --pid $$ --nofile=10064:10064"), "{error}");
+        assert!(error.contains("9,999"), "{error}");
+        assert!(error.contains("--processes 2"), "{error}");
+
+        let error = tight(|machine| machine.ports = Some(39));
+        assert!(error.contains("9,906"), "{error}");
+        assert!(error.contains("254"), "{error}");
+
         // The cluster needs about 2.1 GB, and 0.9 of 1 GiB is usable.
-        let sentence = tight(|machine| machine.memory_available_bytes = Some(1 << 30));
-        assert!(sentence.contains("about 4600 nodes fit"), "{sentence}");
+        let error = tight(|machine| machine.memory_available_bytes = Some(1 << 30));
+        assert!(error.contains("--nodes 4600"), "{error}");
+
         assert_eq!(rejection(&["cluster.nodes=10000"], false, &machine()), None);
         let unknown = Resources { cores: 2.0, ..Resources::default() };
         assert_eq!(rejection(&["cluster.nodes=10000"], false, &unknown), None);
@@ -487,50 +514,57 @@ mod tests {
     #[test]
     fn ipv6_has_one_loopback_address_or_none() {
         let six = ["cluster.nodes=30000", "network.ip=6"];
-        let sentence = rejection(&six, true, &Resources { descriptors: Some(u64::MAX), ..machine() });
-        assert!(sentence.is_some_and(|sentence| sentence.contains("28,232 on 1 address: no more")));
+        let error = rejection(&six, true, &Resources { descriptors: Some(u64::MAX), ..machine() });
+        assert!(error.is_some_and(|error| error.contains("28,232")));
+
         let without = Resources { ipv6: Some(false), ..machine() };
         assert_eq!(rejection(&["network.ip=4"], false, &without), None);
-        let sentence = rejection(&["network.ip=6"], true, &without).expect("it is not there");
-        assert!(sentence.starts_with("network.ip is 6, but this machine has no IPv6"), "{sentence}");
+        let error = rejection(&["network.ip=6"], true, &without).expect("missing IPv6 should be rejected");
+        assert!(error.contains("`network.ip`"), "{error}");
+        assert!(error.contains("disable_ipv6=0"), "{error}");
         assert_eq!(rejection(&["network.ip=6"], false, &machine()), None);
     }
 
     #[test]
-    fn force_ignores_estimates_but_no_limits() {
+    fn force_overrides_estimates_but_not_hard_limits() {
         let fast = ["cluster.nodes=10000", "node.protocol_period=100ms", "node.probe_timeout=50ms"];
-        let sentence = rejection(&fast, false, &machine()).expect("too fast");
-        assert!(sentence.contains("9.30 cores") && sentence.contains("--force"), "{sentence}");
+        let error = rejection(&fast, false, &machine()).expect("rate should exceed capacity");
+        assert!(error.contains("9.30 cores"), "{error}");
+        assert!(error.contains("--force"), "{error}");
         assert_eq!(rejection(&fast, true, &machine()), None);
+
         let both = Resources { descriptors: Some(100), ..machine() };
-        assert!(rejection(&fast, false, &both).is_some_and(|sentence| sentence.contains("file descriptors")));
+        assert!(rejection(&fast, false, &both).is_some_and(|error| error.contains("--nofile")));
     }
 
     #[test]
-    fn too_many_writes_are_refused_with_a_rate_that_fits() {
+    fn the_write_rate_error_suggests_a_rate_that_fits() {
         let size = "workload.write_bytes=1000";
-        let sentence =
-            rejection(&["workload.writes_per_second=3000", size], false, &machine()).expect("too many");
-        // 1.29 cores are left for writes. Batches take 100 × 150 × 50 µs of them, and each write 100 × (5 µs + 7.2 µs).
-        assert!(
-            sentence.contains("3000 writes/s of 1.00 kB") && sentence.contains("use --rate 440,"),
-            "{sentence}"
-        );
+        let error = rejection(&["workload.writes_per_second=3000", size], false, &machine())
+            .expect("capacity should be exceeded");
+        // 1.29 cores are left for writes. Batches take 100 × 150 × 50 µs of them, and each write 100 × (5 µs
+        // + 7.2 µs).
+        for part in ["3000 writes/s", "1.00 kB", "--rate 440,"] {
+            assert!(error.contains(part), "{error}");
+        }
+
         let fits = |size| {
             let rows = examine(&["workload.writes_per_second=440", size], &machine());
             rows.iter().all(|row| row.verdict == CapacityRating::Fits)
         };
-        assert!(fits(size) && !fits("workload.write_bytes=10000"));
+        assert!(fits(size));
+        assert!(!fits("workload.write_bytes=10000"));
     }
 
     #[test]
-    fn tight_resources_have_a_fix_and_are_not_refused() {
+    fn tight_resources_have_a_fix_and_are_not_rejected() {
         let machine = Resources {
             receive_buffer_max_bytes: Some(212_992),
             swapped_out_bytes: Some(1 << 20),
             clock_source: Some("hpet".into()),
             ..machine()
         };
+
         let rows = examine(&["cluster.nodes=15000"], &machine);
         let fixes: Vec<_> = rows
             .iter()
@@ -540,6 +574,7 @@ mod tests {
         let [Some(swap), Some(cores), Some(buffer), Some(clock)] = fixes.as_slice() else {
             panic!("{rows:?}")
         };
+
         assert_eq!(swap, "sudo swapoff -a && sudo swapon -a");
         assert!(cores.starts_with("--nodes 13000"), "{cores}");
         assert_eq!(buffer, "sudo sysctl -w net.core.rmem_max=1048576");

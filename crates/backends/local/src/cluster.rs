@@ -1,3 +1,5 @@
+//! The [`Cluster`] implementation for the nodes in this process.
+
 use std::{
     net::SocketAddr,
     sync::{
@@ -10,12 +12,12 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_harness::{
-    Action, BootTimes, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface,
+    Action, BootTimes, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter,
     NodeProgress, ProgressSample, TimedEvent,
 };
 use rumormill_metrics::{Histogram, MachineUsage, Optimization};
 use rumormill_net::{
-    ContentQuery, ContentReport, Credentials, QuicTemplate, TrafficCounters,
+    Credentials, QuicTemplate, StateQuery, StateReport, TrafficCounters,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
     transport,
 };
@@ -24,80 +26,84 @@ use rumormill_scenario::Clock;
 
 use crate::{
     bound_sockets::BoundSockets,
-    kernel::{KernelWatch, ledger},
+    kernel::{KernelCounterReader, ledger},
     node::LocalNode,
     query::Fold,
     real_time::RealTimeShards,
-    shards::{ClusterContext, NodeLocation, ShardCounters, ShardRequest, Shards, lost},
-    socket::Buffers,
+    shards::{ClusterContext, NodeLocation, ShardCounters, ShardRequest, Shards, shard_panicked},
+    socket::BufferSizes,
     spec::LocalSpec,
     stepped::SteppedShards,
 };
 
-/// A cluster of nodes in this process. Each node has its own UDP socket, QUIC endpoint and certificate. The
-/// nodes are distributed over threads, called shards.
+/// A cluster of nodes in this process, each with its own UDP socket, QUIC endpoint and certificate. Nodes are
+/// grouped into shards, and each shard runs on one thread.
 ///
-/// Actions take effect immediately, but nodes wait to dial while their shard has many dials in progress.
+/// Actions take effect immediately, but dials are throttled per shard.
 ///
-/// The modelled network and network faults act at the sender, before the kernel. Packets in flight arrive even if their
-/// sender is paused or crashes. A restarted node has the same network conditions.
+/// The network model and network faults are applied at the sender, before packets reach the kernel. Packets
+/// in flight are delivered even if their sender pauses or crashes, and network conditions persist across
+/// restarts.
 pub struct LocalCluster {
     clock: Clock,
     context: Arc<ClusterContext>,
     addresses: Vec<SocketAddr>,
     authority: Authority,
-    buffers: Buffers,
+    buffers: BufferSizes,
     shards: Box<dyn Shards>,
     /// The CPU time of all nodes when the measured phase began.
     cpu_time_before: Option<Duration>,
     /// The same for the helper threads of the stepped clock.
     helper_cpu_time_before: Duration,
-    watch: KernelWatch,
+    watch: KernelCounterReader,
     optimizations: Vec<Optimization>,
 }
 
-/// The nodes of one process in a cluster that spans several processes. Node numbers are those of the whole
-/// cluster, and begin at `first` in this process. [`LocalCluster`] reports only the nodes of this process.
+/// One process's part of a multi-process cluster. Node IDs are global, but [`LocalCluster`] reports only on
+/// the nodes in this process.
 pub struct NodeAssignment {
-    /// Number of the first node.
+    /// ID of the first node in this process.
     pub first: NodeId,
-    /// The sockets of the nodes.
+    /// One socket per local node.
     pub sockets: BoundSockets,
-    /// Certificate authority of all nodes.
+    /// The certificate authority that all nodes trust.
     pub authority: Authority,
-    /// Addresses of all nodes of the cluster, in the order of their numbers.
+    /// The address of every node in the cluster, indexed by node ID.
     pub address_book: Vec<SocketAddr>,
 }
 
 impl LocalCluster {
-    /// Binds the sockets, creates the certificates and starts all nodes. The nodes are idle until they get
-    /// commands. The time of the cluster begins after the certificates are ready.
+    /// Binds sockets, creates certificates and starts the nodes, which stay idle until they receive commands.
+    /// The cluster's clock starts once the certificates are ready.
     ///
     /// # Errors
-    /// If the operating system refuses a socket or a thread, or if a certificate cannot be created.
+    /// Fails if a socket, thread or certificate cannot be created.
     pub fn launch(spec: LocalSpec) -> Result<Self, ClusterError> {
         let authority = Authority::new()
-            .map_err(|error| ClusterError::system("make the certificate authority", error))?;
+            .map_err(|error| ClusterError::system("cannot create the certificate authority", error))?;
         let sockets = BoundSockets::bind(spec.nodes, spec.network.ip.loopback(), None)?;
         let address_book = sockets.addresses.clone();
         Self::launch_assigned(spec, NodeAssignment { first: NodeId(0), sockets, authority, address_book })
     }
 
-    /// Starts the nodes of one process in a larger cluster. `spec.nodes` is their number.
-    /// Only a whole cluster can have the stepped clock.
+    /// Starts `spec.nodes` nodes as part of a larger cluster. The stepped clock requires the assignment to
+    /// cover the whole cluster.
     ///
     /// # Errors
-    /// If the operating system refuses a thread, or if a certificate cannot be created.
+    /// Fails if a thread or certificate cannot be created.
     pub fn launch_assigned(spec: LocalSpec, assignment: NodeAssignment) -> Result<Self, ClusterError> {
         let NodeAssignment { first, sockets, authority, address_book } = assignment;
         let BoundSockets { sockets, addresses, buffers } = sockets;
         let shards = spec.shards.clamp(1, spec.nodes.max(1));
         let credentials = credentials(&authority, first, spec.nodes, shards)?;
+
         let host = addresses.first().map_or(spec.network.ip.loopback(), SocketAddr::ip);
-        let watch = KernelWatch::begin(host, address_book.iter().copied().collect());
-        let shares_stores = spec.boot_goal.is_some_and(|goal| goal.traits.shares_stores);
-        let mut optimizations = Vec::from_iter(shares_stores.then_some(Optimization::SharedStores));
+        let watch = KernelCounterReader::begin(host, address_book.iter().copied().collect());
+
+        let shares_state_memory = spec.boot_goal.is_some_and(|goal| goal.capabilities.shares_state_memory);
+        let mut optimizations = Vec::from_iter(shares_state_memory.then_some(Optimization::SharedStores));
         optimizations.push(Optimization::SharedCertificateChecks);
+
         let epoch = Instant::now();
         let transport = transport(spec.idle_timeout, spec.links.ack_delay);
         let context = Arc::new(ClusterContext {
@@ -106,7 +112,7 @@ impl LocalCluster {
             sockets: sockets.into_iter().map(Arc::new).collect(),
             boot_goal: spec.boot_goal,
             network: Arc::new(spec.network),
-            numbers: Arc::new(address_book.iter().copied().zip((0..).map(NodeId)).collect()),
+            node_ids: Arc::new(address_book.iter().copied().zip((0..).map(NodeId)).collect()),
             template: QuicTemplate {
                 seed: spec.seed,
                 make: spec.make,
@@ -119,12 +125,14 @@ impl LocalCluster {
                 address_book: address_book.into(),
             },
         });
+
         let clock = spec.clock;
         let shards: Box<dyn Shards> = match clock {
             Clock::Real => Box::new(RealTimeShards::start(&context)?),
             Clock::Stepped => Box::new(SteppedShards::new(&context, buffers.receive.min(buffers.send))),
         };
         tracing::debug!(nodes = spec.nodes, threads = context.shards, %clock, "started the nodes");
+
         Ok(Self {
             clock,
             context,
@@ -145,28 +153,33 @@ impl LocalCluster {
         &self.authority
     }
 
-    /// Sends a question to all shards, and waits for all answers. They are in the order of the shards.
-    fn ask<T>(&mut self, question: impl Fn(SyncSender<T>) -> ShardRequest) -> Result<Vec<T>, ClusterError> {
-        let mut answers = Vec::new();
+    /// Sends a request to every shard and returns the responses in shard order.
+    fn ask<T>(&mut self, request: impl Fn(SyncSender<T>) -> ShardRequest) -> Result<Vec<T>, ClusterError> {
+        let mut responses = Vec::new();
         for shard in 0..self.context.shards {
-            let (reply, answer) = sync_channel(1);
-            self.shards.send(shard, question(reply))?;
-            answers.push(answer);
+            let (reply, response) = sync_channel(1);
+            self.shards.send(shard, request(reply))?;
+            responses.push(response);
         }
-        answers.iter().enumerate().map(|(shard, answer)| answer.recv().map_err(|_| lost(shard))).collect()
+
+        responses
+            .iter()
+            .enumerate()
+            .map(|(shard, response)| response.recv().map_err(|_| shard_panicked(shard)))
+            .collect()
     }
 
-    /// Lets each shard visit its nodes. Returns what each shard has collected.
+    /// Folds `visit` over each shard's nodes and returns one result per shard.
     fn node_query<A: Default + Send + 'static>(
         &mut self,
         visit: impl Fn(&mut A, Time, &LocalNode) + Clone + Send + 'static,
     ) -> Result<Vec<A>, ClusterError> {
         self.ask(|reply| {
-            ShardRequest::NodeQuery(Box::new(Fold { answers: A::default(), visit: visit.clone(), reply }))
+            ShardRequest::NodeQuery(Box::new(Fold { accumulator: A::default(), visit: visit.clone(), reply }))
         })
     }
 
-    /// Reads one value of each node, in the order of node numbers.
+    /// Reads one value from each node, ordered by node ID.
     fn read_nodes<T: Send + 'static>(
         &mut self,
         read: impl Fn(Time, &LocalNode) -> T + Clone + Send + 'static,
@@ -174,7 +187,7 @@ impl LocalCluster {
         self.node_query(move |values: &mut Vec<T>, now, node| values.push(read(now, node))).map(in_node_order)
     }
 
-    /// The counters of all shards together.
+    /// Sums the counters of all shards.
     fn counters(&mut self) -> Result<ShardCounters, ClusterError> {
         let mut all = ShardCounters::default();
         for shard in self.ask(ShardRequest::Counters)? {
@@ -188,7 +201,7 @@ impl LocalCluster {
         Ok(all)
     }
 
-    /// The CPU time of all nodes. `None` if a shard has ended, which the next call that can fail reports.
+    /// Returns the nodes' total CPU time, or `None` if a shard has died. The next fallible call reports that.
     fn cpu_time(&mut self) -> Option<Duration> {
         Some(self.counters().ok()?.cpu_time)
     }
@@ -219,7 +232,7 @@ impl Cluster for LocalCluster {
     }
 
     fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        let NodeLocation { shard, index } = self.context.place(node);
+        let NodeLocation { shard, index } = self.context.locate(node);
         let sent_at = self.now();
         self.shards.send(shard, ShardRequest::Act { index, action, sent_at })
     }
@@ -244,7 +257,7 @@ impl Cluster for LocalCluster {
     }
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
-        // This function cannot fail. The next call that can fail reports a shard that has ended.
+        // A dead shard is reported by the next fallible call.
         let Ok(events) = self.ask(ShardRequest::Events) else { return };
         for event in events.into_iter().flatten() {
             into(event);
@@ -257,12 +270,14 @@ impl Cluster for LocalCluster {
         let ShardCounters { lag, stalls, missing_packets, in_flight_wire_bytes, ledger_bytes, .. } =
             self.counters()?;
 
-        // The nodes have counted the bytes that are under way, and the kernel will count them at their arrival.
+        // Make the kernel's count comparable to the nodes': remove parallel runs, and add bytes in flight,
+        // which the kernel only sees on arrival.
         let other_clusters_bytes = process_bytes.saturating_sub(ledger_bytes);
-        let interface = interface_bytes.map(|bytes| Interface {
+        let interface = interface_bytes.map(|bytes| InterfaceCounter {
             wire_bytes: bytes.saturating_sub(other_clusters_bytes) + in_flight_wire_bytes,
             is_shared: true,
         });
+
         Ok(CounterSnapshot {
             nodes,
             lag,
@@ -275,19 +290,21 @@ impl Cluster for LocalCluster {
     }
 
     fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
-        let answers = self.node_query(
+        let responses = self.node_query(
             |(sent, progress_samples): &mut (TrafficCounters, Vec<NodeProgress>), now, node| {
                 let snapshot = node.snapshot(now);
                 sent.add(&snapshot.traffic_counters);
                 progress_samples.push(snapshot.sample_progress());
             },
         )?;
+
         let mut sent = TrafficCounters::default();
-        for (shard_sent, _) in &answers {
+        for (shard_sent, _) in &responses {
             sent.add(shard_sent);
         }
         let nodes =
-            in_node_order(answers.into_iter().map(|(_, progress_samples)| progress_samples).collect());
+            in_node_order(responses.into_iter().map(|(_, progress_samples)| progress_samples).collect());
+
         Ok(ProgressSample {
             sent,
             nodes,
@@ -305,21 +322,21 @@ impl Cluster for LocalCluster {
         self.read_nodes(|_, node| node.boot_times)
     }
 
-    fn content(&mut self, query: &ContentQuery) -> Result<ContentReport, ClusterError> {
+    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, ClusterError> {
         let shared = Arc::new(query.clone());
-        let readers = self.node_query(move |reader, _, node| node.lifecycle.show_content(&shared, reader))?;
+        let readers = self.node_query(move |reader, _, node| node.lifecycle.read_state(&shared, reader))?;
         Ok(readers.into_iter().map(|reader| reader.finish(query)).collect())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
         let members: Arc<[NodeId]> = members.into();
         let writers: Arc<[NodeId]> = writers.into();
-        let answers = self.read_nodes(move |_, node| node.lifecycle.inspect(&members, &writers))?;
-        Ok(answers.into_iter().flatten().collect())
+        let responses = self.read_nodes(move |_, node| node.lifecycle.inspect(&members, &writers))?;
+        Ok(responses.into_iter().flatten().collect())
     }
 }
 
-/// Joins the values of all shards. The nodes were assigned to the shards round-robin.
+/// Interleaves per-shard values, undoing the round-robin assignment of nodes to shards.
 fn in_node_order<T>(by_shard: Vec<Vec<T>>) -> Vec<T> {
     let mut all = Vec::with_capacity(by_shard.iter().map(Vec::len).sum());
     let mut shards: Vec<_> = by_shard.into_iter().map(Vec::into_iter).collect();
@@ -327,7 +344,7 @@ fn in_node_order<T>(by_shard: Vec<Vec<T>>) -> Vec<T> {
     all
 }
 
-/// Creates the certificates of all nodes on several threads, in the order of their numbers.
+/// Generates the nodes' certificates in parallel, ordered by node ID.
 fn credentials(
     authority: &Authority,
     first: NodeId,
@@ -341,10 +358,13 @@ fn credentials(
             let make = || ids.iter().map(|&id| authority.credentials(id)).collect::<Result<Vec<_>, _>>();
             workers.push(thread::Builder::new().spawn_scoped(scope, make).map_err(ClusterError::NoThread)?);
         }
+
         let mut all = Vec::new();
         for worker in workers {
             let made = worker.join().expect("making certificates does not panic");
-            all.extend(made.map_err(|error| ClusterError::system("make the nodes' certificates", error))?);
+            all.extend(
+                made.map_err(|error| ClusterError::system("cannot create the nodes' certificates", error))?,
+            );
         }
         Ok(all)
     })

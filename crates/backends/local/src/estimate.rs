@@ -1,5 +1,6 @@
-//! Estimates the resources that a cluster of real nodes needs. docs/design/method.md lists the
-//! constants.
+//! Estimates the resources that a cluster of real nodes needs. See docs/design/method.md for the constants.
+//!
+//! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ const PROCESS_BYTES: f64 = 20e6;
 /// Memory of a node without connections.
 const NODE_BYTES: f64 = 35e3;
 
-/// Memory of an entry in addition to its value. The process stores each entry once.
+/// Per-entry overhead on top of the value. Each entry is stored once per process.
 const ENTRY_BYTES: f64 = 120.0;
 /// Memory per node for each writer from which it received writes: an id and a reference.
 const LEARNED_BYTES: f64 = 16.0;
@@ -24,49 +25,49 @@ const APPLIED_BYTES: f64 = 24.0;
 /// The maximum number of writes in this log.
 const APPLIED_MAX: f64 = 8_192.0;
 
-/// The CPU time of a node's packet at both ends together, as a multiple of that of a small measured packet.
-/// Nodes also wake up, run QUIC and the protocol, and miss the caches.
-pub(crate) const PACKET_FACTOR: f64 = 6.0;
+/// CPU cost of sending and receiving a node's packet, as a multiple of [`PacketCost::small_seconds`]. It
+/// accounts for wakeups, QUIC, the protocol and cache misses.
+pub(crate) const PACKET_COST_FACTOR: f64 = 6.0;
 
 /// CPU time of a handshake at both ends, on the reference machine.
 const HANDSHAKE_SECONDS: f64 = 800e-6;
 /// CPU time per node to process the messages about one failure, on the reference machine.
 const FAILURE_SECONDS: f64 = 20e-6;
 
-/// A boot takes longer than its handshakes by this factor, because nodes also do other work.
+/// Ratio of total boot time to handshake time.
 const BOOT_FACTOR: f64 = 1.5;
 /// The minimum number of windows until traffic counts as steady. A window covers two protocol periods.
 const SETTLE_WINDOWS: u32 = 3;
 
-/// Packets per node for the news of one crash or join.
+/// Packets per node to disseminate one crash or join.
 const FLOOD_PACKETS: f64 = 12.0;
 /// Packets per node for the first write, which builds the tree.
 const FIRST_WRITE_PACKETS: f64 = 33.0;
-/// The most failures that count as separate floods. The news of further failures shares their packets.
+/// Beyond this many failures, membership updates share packets.
 const FLOODS_MAX: usize = 30;
 
-/// Packets per node and second of a protocol without an estimate, and for each write.
+/// Fallback for protocols without an estimate: packets per node per second, and per node per write.
 const TYPICAL_PACKETS: f64 = 3.0;
 
-/// The usual length of a cool-down, if the scenario allows it.
+/// Typical cool-down time, unless the scenario's limit is shorter.
 const TYPICAL_COOL_DOWN: Duration = Duration::from_secs(5);
-/// The usual length of a crash round, in protocol periods.
+/// Typical duration of a crash round, in protocol periods.
 const CRASH_ROUND_PERIODS: u32 = 18;
-/// The share of their time in which several threads of the stepped clock work.
+/// Parallel efficiency of the stepped clock.
 const THREAD_EFFICIENCY: f64 = 0.8;
 
 /// The resources that a scenario needs.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ResourceEstimate {
-    /// File descriptors of each process.
+    /// File descriptors per process.
     pub descriptors: u64,
     /// UDP ports.
     pub ports: u64,
     /// Memory of all processes, in bytes.
     pub memory_bytes: f64,
-    /// Cores that are busy during the measured phase, without full state. `None` if there is no estimate.
+    /// Cores used during the measured phase, excluding full-state sync. `None` if there is no estimate.
     pub cores: Option<f64>,
-    /// The part of these cores that spreads writes.
+    /// The part of `cores` that is due to writes.
     pub(crate) writes: WriteCost,
     clock: Clock,
     /// CPU time from the end of the boot to the end of the run.
@@ -81,17 +82,18 @@ impl ResourceEstimate {
     /// Estimates the needs of a scenario whose nodes are divided among `processes` processes.
     pub fn new(scenario: &Scenario, footprint: &Footprint, processes: usize, cost: PacketCost) -> Self {
         let nodes = scenario.total_nodes();
-        let ends = footprint.connections.min(nodes.saturating_sub(1)) as f64;
-        let settle = SETTLE_WINDOWS * Duration::from_secs(1).max(2 * scenario.node.traits.period);
+        let connections = footprint.connections.min(nodes.saturating_sub(1)) as f64;
+        let settle = SETTLE_WINDOWS * Duration::from_secs(1).max(2 * scenario.node.capabilities.period);
+
         Self {
             descriptors: nodes.div_ceil(processes) as u64 + SPARE_DESCRIPTORS,
             ports: nodes as u64,
             memory_bytes: processes as f64 * PROCESS_BYTES
-                + nodes as f64 * (NODE_BYTES + ends * Footprint::CONNECTION_BYTES)
+                + nodes as f64 * (NODE_BYTES + connections * Footprint::CONNECTION_BYTES)
                 + state_bytes(scenario, processes),
             cores: cores(scenario, footprint, cost),
             writes: WriteCost::new(scenario, footprint, cost),
-            boot_cpu_seconds: nodes as f64 * ends / 2.0 * HANDSHAKE_SECONDS * cost.slowdown(),
+            boot_cpu_seconds: nodes as f64 * connections / 2.0 * HANDSHAKE_SECONDS * cost.slowdown(),
             clock: scenario.run.clock,
             run_cpu_seconds: run_cpu_seconds(scenario, footprint, cost, settle),
             settle,
@@ -100,7 +102,7 @@ impl ResourceEstimate {
     }
 
     /// The estimated duration of boot and settling on this many cores.
-    pub fn until_warm_up(&self, cores: f64) -> Duration {
+    pub fn time_until_warm_up(&self, cores: f64) -> Duration {
         match self.clock {
             Clock::Real => {
                 Duration::from_secs_f64(1.0 + self.boot_cpu_seconds * BOOT_FACTOR / cores) + self.settle
@@ -112,31 +114,32 @@ impl ResourceEstimate {
     /// The expected duration of a run on this many cores.
     pub fn duration(&self, cores: f64) -> Duration {
         match self.clock {
-            Clock::Real => self.until_warm_up(cores) + self.phases,
+            Clock::Real => self.time_until_warm_up(cores) + self.phases,
             Clock::Stepped => self.stepped_time(self.boot_cpu_seconds + self.run_cpu_seconds, cores),
         }
     }
 
-    /// The time in which the stepped clock does this work, in whole seconds.
+    /// Wall time for the stepped clock to do `cpu_seconds` of work, rounded up to whole seconds.
     fn stepped_time(&self, cpu_seconds: f64, cores: f64) -> Duration {
         let threads = stepped_threads(self.ports as usize, cores as usize) as f64;
         let working_cores = (threads * THREAD_EFFICIENCY).max(1.0).min(cores);
         Duration::from_secs((cpu_seconds / working_cores).ceil() as u64)
     }
 
-    /// The resources and the time of a run on this many cores, as text.
+    /// Describes the memory, CPU and time that a run needs on this many cores.
     pub fn estimate(&self, cores: f64) -> String {
         let mut text = format!("{} of memory, ", units::bytes(self.memory_bytes));
         if self.clock == Clock::Stepped {
             return text
                 + &format!("and about {} with the stepped clock", format_duration(self.duration(cores)));
         }
+
         if let Some(busy) = self.cores {
             text += &format!("{} of {cores} cores, ", units::significant(busy));
         }
-        let warm_up = format_duration(whole_seconds(self.until_warm_up(cores)));
+        let warm_up = format_duration(whole_seconds(self.time_until_warm_up(cores)));
         let end = format_duration(whole_seconds(self.duration(cores)));
-        text + &format!("{warm_up} until the warm-up and about {end} per variant")
+        text + &format!("{warm_up} to boot, and about {end} per variant")
     }
 }
 
@@ -151,40 +154,43 @@ fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
     let nodes = scenario.total_nodes() as f64;
     let initial = scenario.initial_data();
     let entries = initial.keys as f64;
-    let random = scenario.random_writes();
+
+    let random = scenario.random_write_count();
     let rumormill_scenario::WriteTotals { count: fixed, bytes: fixed_bytes } = scenario.fixed_writes();
     let writes = random + fixed as f64;
     let written_bytes = random * workload.write_bytes as f64 + fixed_bytes as f64;
     let process_bytes = initial.bytes as f64 + written_bytes + (entries + writes) * ENTRY_BYTES;
+
     let joins = cluster.boot == Boot::Join || scenario.total_nodes() > cluster.nodes;
     let learned_writers = if joins { nodes } else { writes.min(nodes) };
     let applied = if joins { writes + entries } else { writes };
-    let member_bytes = if joins { Footprint::JOINED_BYTES } else { 0.0 };
+    let member_bytes = if joins { Footprint::DISCOVERED_MEMBER_BYTES } else { 0.0 };
     let node_bytes =
         learned_writers * LEARNED_BYTES + applied.min(APPLIED_MAX) * APPLIED_BYTES + nodes * member_bytes;
+
     processes as f64 * process_bytes + nodes * node_bytes
 }
 
-/// Cores that the gossip keeps busy, without full state and digests. `None` if the protocol has no estimate.
+/// Cores used by gossip, excluding full states and digests. `None` if the protocol has no estimate.
 pub(crate) fn cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost) -> Option<f64> {
     let rates = footprint.packet_rates?;
     let nodes = scenario.cluster.nodes;
     let failures_per_second = failures(scenario) as f64 / scenario.phases.measure.as_secs_f64();
-    let for_packets = rates.idle_packets_per_second * PACKET_FACTOR * cost.small_seconds;
+    let for_packets = rates.idle_packets_per_second * PACKET_COST_FACTOR * cost.small_seconds;
     let for_members = HANDSHAKE_SECONDS * rates.handshakes_per_second + FAILURE_SECONDS * failures_per_second;
     let for_writes = WriteCost::new(scenario, footprint, cost).cores(scenario.workload.writes_per_second);
     Some(nodes as f64 * (for_packets + for_members * cost.slowdown()) + for_writes)
 }
 
-/// The number of nodes that faults stop.
+/// Number of nodes stopped by faults.
 fn failures(scenario: &Scenario) -> usize {
     let stops = scenario.faults.iter().filter(|fault| fault.kind.stops_nodes());
     stops.map(|fault| fault.nodes.count(scenario.cluster.nodes)).sum()
 }
 
-/// The CPU time in which each node sends one packet.
+/// CPU time for every node to send one packet.
 fn round_seconds(scenario: &Scenario, cost: PacketCost) -> f64 {
-    scenario.cluster.nodes as f64 * PACKET_FACTOR * cost.small_seconds
+    scenario.cluster.nodes as f64 * PACKET_COST_FACTOR * cost.small_seconds
 }
 
 /// See [`ResourceEstimate::run_cpu_seconds`].
@@ -193,20 +199,23 @@ fn run_cpu_seconds(scenario: &Scenario, footprint: &Footprint, cost: PacketCost,
     let round_seconds = round_seconds(scenario, cost);
     let writes = WriteCost::new(scenario, footprint, cost);
     let writing_seconds = (phases.warm_up + phases.measure).as_secs_f64();
-    let mean_rate = (scenario.random_writes() + scenario.fixed_writes().count as f64) / writing_seconds;
+    let mean_rate = (scenario.random_write_count() + scenario.fixed_writes().count as f64) / writing_seconds;
     let (idle_cores, write_cores) = match cores(scenario, footprint, cost) {
         Some(all) => (all - writes.cores(scenario.workload.writes_per_second), writes.cores(mean_rate)),
         None => (TYPICAL_PACKETS * round_seconds, TYPICAL_PACKETS * round_seconds * mean_rate),
     };
+
     let crashes = scenario.crash_round_victims().len();
-    let crashing = scenario.node.traits.period * CRASH_ROUND_PERIODS * u32::from(crashes > 0);
+    let crashing = scenario.node.capabilities.period * CRASH_ROUND_PERIODS * u32::from(crashes > 0);
     let all_seconds =
         writing_seconds + (settle + crashing + phases.cool_down.min(TYPICAL_COOL_DOWN)).as_secs_f64();
+
     let floods = (failures(scenario) + crashes).min(FLOODS_MAX)
         + scenario.plan.joins.len()
         + scenario.plan.leaves.len();
     let burst_packets =
         floods as f64 * FLOOD_PACKETS + if write_cores > 0.0 { FIRST_WRITE_PACKETS } else { 0.0 };
+
     (idle_cores + full_state::cores(footprint, cost)) * all_seconds
         + write_cores * writing_seconds
         + burst_packets * round_seconds
@@ -230,14 +239,14 @@ mod tests {
 
     #[test]
     fn the_memory_estimate_matches_measurements() {
-        // Measured peak memory of `run --preset idle` with this number of nodes and partners.
+        // Peak memory measured with `run --preset idle`.
         for (nodes, neighbors, measured) in
             [(600, 4, 72e6), (600, 8, 121e6), (600, 16, 219e6), (1_000, 8, 200e6), (3_000, 8, 628e6)]
         {
             let settings = [format!("cluster.nodes={nodes}"), format!("node.neighbors={neighbors}")];
             let needs = needs("idle", &settings.each_ref().map(String::as_str));
             let ratio = needs.memory_bytes / measured;
-            assert!((0.95..1.30).contains(&ratio), "{nodes} nodes, {neighbors} partners: {ratio}");
+            assert!((0.95..1.30).contains(&ratio), "{nodes} nodes, {neighbors} neighbors: {ratio}");
         }
     }
 
@@ -245,7 +254,7 @@ mod tests {
     fn ten_thousand_idle_nodes_fit_on_two_cores_unless_the_period_is_short() {
         let cores = |period| {
             let settings = ["cluster.nodes=10000", period, "node.probe_timeout=50ms"];
-            needs("idle", &settings).cores.expect("it is estimated")
+            needs("idle", &settings).cores.expect("estimate should exist")
         };
         assert!((0.8..1.1).contains(&cores("node.protocol_period=1s")));
         assert!((8.0..11.0).contains(&cores("node.protocol_period=100ms")));
@@ -253,7 +262,7 @@ mod tests {
 
     #[test]
     fn the_estimate_of_cores_matches_measurements() {
-        // An AMD EPYC with 2.45 GHz.
+        // Measured on a 2.45 GHz AMD EPYC.
         let cost = PacketCost { small_seconds: 5.2e-6, large_seconds: 5.7e-6 };
         for (nodes, writes_per_second, write_bytes, measured) in
             [(10_000, 0, 64, 0.45), (100, 400, 1_000, 0.73), (100, 900, 1_000, 0.99), (100, 5_000, 64, 1.77)]
@@ -263,8 +272,9 @@ mod tests {
                 format!("workload.writes_per_second={writes_per_second}"),
                 format!("workload.write_bytes={write_bytes}"),
             ];
+
             let needs = needs_on(cost, "idle", &settings.each_ref().map(String::as_str));
-            let ratio = needs.cores.expect("it is estimated") / measured;
+            let ratio = needs.cores.expect("estimate should exist") / measured;
             assert!((0.85..1.2).contains(&ratio), "{settings:?}: {ratio}");
         }
     }
@@ -273,6 +283,6 @@ mod tests {
     fn the_memory_estimate_counts_each_value_once() {
         let kilobytes = ["cluster.nodes=10000", "cluster.keys_per_node=1", "cluster.value_bytes=1024"];
         let bytes = needs("idle", &kilobytes).memory_bytes;
-        assert!(bytes < 2.5e9, "10,000 values of 1 kB, and not 10,000 times as many: {bytes}");
+        assert!(bytes < 2.5e9, "values must not be counted once per node: {bytes}");
     }
 }

@@ -1,5 +1,4 @@
-//! Estimates whether this machine can keep up with full state or digests at the requested interval, and finds
-//! an interval that it can.
+//! Estimates the shortest full-state or digest interval that this machine can sustain.
 
 use std::time::Duration;
 
@@ -10,16 +9,15 @@ use rumormill_scenario::{Clock, Scenario};
 
 use crate::{PacketCost, estimate};
 
-/// Bytes of full state per second that keep one core of the reference machine busy for [`BUSY_FRACTION`] of the time.
-/// docs/design/method.md lists this constant.
+/// Full-state throughput of one reference core at [`BUSY_FRACTION`] utilization. See docs/design/method.md.
 const BYTES_PER_SECOND_PER_CORE: f64 = 25e6;
 const BUSY_FRACTION: f64 = 0.6;
 
-/// The smallest share of the cores that counts as available for full state, even if other work needs more.
+/// At least this fraction of the cores is assumed to be available for full-state sync.
 const LEFT_FRACTION_MIN: f64 = 0.05;
 
-/// The longer interval that this many cores can keep up with.
-/// `None` if the requested interval is possible, as it always is with the stepped clock.
+/// Returns a longer interval if `cores` can't sustain the requested one. The stepped clock sustains any
+/// interval.
 pub(crate) fn interval_adjustment(
     scenario: &Scenario,
     footprint: &Footprint,
@@ -29,12 +27,14 @@ pub(crate) fn interval_adjustment(
     if scenario.run.clock != Clock::Real {
         return None;
     }
+
     let exchange = footprint.state_exchange.as_ref()?;
     let requested_bytes_per_second = bytes_per_second(exchange);
-    let capacity_bytes_per_second = carried_bytes_per_second(scenario, footprint, cores, cost);
+    let capacity_bytes_per_second = sustainable_bytes_per_second(scenario, footprint, cores, cost);
     if requested_bytes_per_second <= capacity_bytes_per_second {
         return None;
     }
+
     let used = Duration::from_secs((exchange.bytes_per_interval / capacity_bytes_per_second).ceil() as u64);
     Some(IntervalAdjustment {
         requested_interval_us: microseconds(exchange.interval),
@@ -49,16 +49,15 @@ pub(crate) fn bytes_per_second(exchange: &StateExchange) -> f64 {
     exchange.bytes_per_interval / exchange.interval.as_secs_f64()
 }
 
-/// The cores that full states or digests keep busy.
+/// Cores used by full states or digests.
 pub(crate) fn cores(footprint: &Footprint, cost: PacketCost) -> f64 {
     footprint.state_exchange.as_ref().map_or(0.0, bytes_per_second) / BYTES_PER_SECOND_PER_CORE
         * BUSY_FRACTION
         * cost.slowdown()
 }
 
-/// Bytes per second of full state that this many cores can process, in addition to the other work of the
-/// nodes.
-pub(crate) fn carried_bytes_per_second(
+/// Full-state throughput that `cores` can sustain on top of the nodes' other work.
+pub(crate) fn sustainable_bytes_per_second(
     scenario: &Scenario,
     footprint: &Footprint,
     cores: f64,
@@ -68,21 +67,23 @@ pub(crate) fn carried_bytes_per_second(
     left.max(LEFT_FRACTION_MIN * cores) * BYTES_PER_SECOND_PER_CORE / cost.slowdown()
 }
 
-/// The error message if a scenario needs too much, with the calculation and an interval that works.
+/// Builds the error for an unsustainable interval.
 pub(crate) fn rejection(exchange: &StateExchange, interval_adjustment: &IntervalAdjustment) -> String {
     let StateExchange { calculation, interval, interval_key, .. } = exchange;
     format!(
-        "{calculation}, every {}: about {} in the whole cluster, but this machine can handle about {}: set \
-         {interval_key}={}, reduce the nodes, keys or bytes, use --clock stepped or --on sim, or try it with --force",
+        "{calculation}, every {}; that is about {} across the cluster, but this machine can handle \
+         only about {}\n\
+         hint: use `--set {interval_key}={}`, less state, `--clock stepped` or `--on sim`, or pass \
+         `--force` to run anyway",
         format_duration(*interval),
         units::bytes_per_second(interval_adjustment.requested_bytes_per_second),
         units::bytes_per_second(interval_adjustment.capacity_bytes_per_second),
-        format_duration(used_interval(interval_adjustment)),
+        format_duration(sustainable_interval(interval_adjustment)),
     )
 }
 
 /// The interval that this machine can keep up with.
-pub(crate) const fn used_interval(interval_adjustment: &IntervalAdjustment) -> Duration {
+pub(crate) const fn sustainable_interval(interval_adjustment: &IntervalAdjustment) -> Duration {
     Duration::from_micros(interval_adjustment.used_interval_us)
 }
 
@@ -97,7 +98,7 @@ mod tests {
     use super::*;
     use crate::testing::{SLOW_MACHINE, builder, footprint};
 
-    fn reduced(scenario: &Scenario, cores: u32) -> Option<IntervalAdjustment> {
+    fn adjustment(scenario: &Scenario, cores: u32) -> Option<IntervalAdjustment> {
         interval_adjustment(scenario, &footprint(scenario), cores.into(), SLOW_MACHINE)
     }
 
@@ -124,10 +125,12 @@ mod tests {
 
     #[test]
     fn two_cores_can_send_full_state_for_142_nodes_every_second() {
-        // 8 keys of 128 + 24 bytes make 1,216 bytes per node. 2 · 142² · 1,216 = 49.0 MB and 2 · 143² · 1,216 = 49.7 MB.
-        // Two cores can process 50 MB/s, minus 0.6 MB/s for the other work of 143 nodes (93 µs per second each).
-        assert_eq!(reduced(&full(142, "1s"), 2), None);
-        let interval_adjustment = reduced(&full(143, "1s"), 2).expect("too much");
+        // 8 keys of 128 + 24 bytes make 1,216 bytes per node. 2 · 142² · 1,216 = 49.0 MB and 2 · 143² · 1,216
+        // = 49.7 MB. Two cores can process 50 MB/s, minus 0.6 MB/s for the other work of 143 nodes (93 µs per
+        // second each).
+        assert_eq!(adjustment(&full(142, "1s"), 2), None);
+
+        let interval_adjustment = adjustment(&full(143, "1s"), 2).expect("interval should be unsustainable");
         assert_eq!(
             (interval_adjustment.requested_interval_us, interval_adjustment.used_interval_us),
             (1_000_000, 2_000_000)
@@ -144,43 +147,49 @@ mod tests {
         let digests = |nodes| {
             with(full(nodes, "1s"), |node| node.sync = SyncStrategy::named("digest").expect("a strategy"))
         };
-        assert_eq!(reduced(&digests(1_000), 2), None);
-        let interval_adjustment = reduced(&digests(10_000), 2).expect("too much");
+        assert_eq!(adjustment(&digests(1_000), 2), None);
+
+        let interval_adjustment = adjustment(&digests(10_000), 2).expect("interval should be unsustainable");
         // 10,000 × 45 kB. 0.45 cores are available for it.
         assert_eq!(interval_adjustment.requested_bytes_per_second, 450e6);
-        assert_eq!(used_interval(&interval_adjustment), Duration::from_secs(42));
-        let sentence = rejection(&exchange(&digests(10_000)), &interval_adjustment);
-        assert!(
-            sentence.contains("the versions of all with its peers, 1 × (2 × 10000 × 2 bytes plus 5000 for"),
-            "{sentence}"
-        );
+        assert_eq!(sustainable_interval(&interval_adjustment), Duration::from_secs(42));
+
+        let error = rejection(&exchange(&digests(10_000)), &interval_adjustment);
+        for part in ["2 × 10000 × 2", "5000", "node.sync_interval=42s"] {
+            assert!(error.contains(part), "missing {part}: {error}");
+        }
     }
 
     #[test]
     fn the_interval_is_rounded_up_to_a_whole_second() {
         for (nodes, seconds) in [(300, 5), (1_000, 53), (10_000, 22_166)] {
-            let interval_adjustment = reduced(&full(nodes, "250ms"), 2).expect("too much");
-            assert_eq!(used_interval(&interval_adjustment), Duration::from_secs(seconds));
-            let scenario =
-                with(full(nodes, "1s"), |node| node.sync_interval = used_interval(&interval_adjustment));
-            assert_eq!(reduced(&scenario, 2), None);
+            let interval_adjustment =
+                adjustment(&full(nodes, "250ms"), 2).expect("interval should be unsustainable");
+            assert_eq!(sustainable_interval(&interval_adjustment), Duration::from_secs(seconds));
+            let scenario = with(full(nodes, "1s"), |node| {
+                node.sync_interval = sustainable_interval(&interval_adjustment)
+            });
+            assert_eq!(adjustment(&scenario, 2), None);
         }
     }
 
     #[test]
     fn deltas_are_not_estimated() {
         let scenario = with(full(10_000, "1s"), |node| node.sync = SyncStrategy::DEFAULT);
-        assert_eq!(reduced(&scenario, 1), None);
+        assert_eq!(adjustment(&scenario, 1), None);
     }
 
     #[test]
-    fn a_refusal_shows_the_calculation_and_alternatives() {
+    fn the_interval_error_shows_the_estimate_and_alternatives() {
         let scenario = full(1_000, "1s");
-        let sentence = rejection(&exchange(&scenario), &reduced(&scenario, 2).expect("too much"));
+        let error = rejection(
+            &exchange(&scenario),
+            &adjustment(&scenario, 2).expect("interval should be unsustainable"),
+        );
         for part in
             ["1000 × 1216 bytes", "every 1s", "2.43 GB/s", "46.1 MB/s", "node.sync_interval=53s", "--force"]
         {
-            assert!(sentence.contains(part), "{sentence} lacks {part}");
+            assert!(error.contains(part), "missing {part}: {error}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Checks whether one host of a fleet can run its share of the nodes.
+//! Checks whether one host of a fleet can run its assigned nodes.
 
 use humantime::format_duration;
 use rumormill_harness::{Error, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS};
@@ -8,20 +8,20 @@ use rumormill_scenario::Scenario;
 
 use crate::{Capacity, PacketCost, ResourceEstimate, capacity::scale_down, full_state};
 
-/// The share of one agent. All agents have about the same number of nodes.
+/// The capacity check for one agent, assuming that nodes are split evenly.
 #[derive(Clone, Copy, Debug)]
 pub struct HostCapacityCheck {
     /// The number of agents in the fleet.
     pub agents: usize,
-    /// Whether to ignore the estimates of CPU time.
+    /// Skip the checks that rely on CPU estimates.
     pub force: bool,
 }
 
 impl HostCapacityCheck {
-    /// Checks that the share fits on this machine.
+    /// Checks that the agent's nodes fit on this machine.
     ///
     /// # Errors
-    /// If it needs more than the machine has. The sentence begins with "its", and ends with a fix.
+    /// Fails if a resource is insufficient. The message is meant to follow the agent's name.
     pub fn check(self, scenario: &Scenario, footprint: &Footprint) -> Result<(), Error> {
         let cost = Capacity { processes: self.agents, force: self.force }.packet_cost();
         self.rejection(scenario, footprint, &Resources::current(), cost)
@@ -39,51 +39,59 @@ impl HostCapacityCheck {
         let agents = self.agents as f64;
         let nodes = scenario.total_nodes().div_ceil(self.agents);
         let subject = format!("its {} nodes need", units::count(nodes as u64));
+
         if let Some(limit) = machine.descriptors.filter(|&limit| limit < needs.descriptors) {
             return Some(format!(
-                "{subject} {} file descriptors (one per node and {SPARE_DESCRIPTORS} more), but it may open {}: \
-                 raise the hard limit of ulimit -n there, or use more agents",
+                "{subject} {} file descriptors (one per node plus {SPARE_DESCRIPTORS}), but the \
+                 limit is {}\n\
+                 hint: raise the hard limit (`ulimit -n`) on that host, or use more agents",
                 units::count(needs.descriptors),
                 units::count(limit)
             ));
         }
+
         let memory_bytes = needs.memory_bytes / agents;
         let available = machine.memory_available_bytes.map(|bytes| bytes as f64);
         if let Some(available) = available.filter(|available| memory_bytes > available * MEMORY_FRACTION) {
             return Some(format!(
-                "{subject} about {} of memory, but {} are available there: \
-                 give it more memory (--pod-memory for pods), or use more agents or fewer nodes",
+                "{subject} about {} of memory, but only {} is available\n\
+                 hint: add memory (`--pod-memory` for pods), or use more agents or fewer nodes",
                 units::bytes(memory_bytes),
                 units::bytes(available)
             ));
         }
+
         if self.force {
             return None;
         }
+
         if let Some(cores) = needs
             .cores
             .map(|cores| cores / agents)
             .filter(|cores| *cores > machine.cores * BUSY_SATURATED_FRACTION)
         {
             return Some(format!(
-                "{subject} about {} cores, but it has {}: give it more cores (--pod-cpu for pods), \
-                 use more agents, fewer writes or --nodes {}, or try it with --force",
+                "{subject} about {} cores, but it has {}\n\
+                 hint: add cores (`--pod-cpu` for pods) or agents, lower `--rate`, use `--nodes \
+                 {}`, or pass `--force` to run anyway",
                 units::significant(cores),
                 machine.cores,
                 scale_down(scenario.cluster.nodes, machine.cores * BUSY_WARNING_FRACTION / cores)
             ));
         }
-        // The whole cluster fits on as many machines like this one if the share fits on this one.
+
+        // Check the whole cluster as if every host were like this one.
         let interval_adjustment =
             full_state::interval_adjustment(scenario, footprint, machine.cores * agents, cost.rounded())?;
         let exchange = footprint.state_exchange.as_ref()?;
         Some(format!(
-            "{subject} about {} for {}, but it can handle about {}: set {}={}, use more agents, or try it with --force",
+            "{subject} about {} for {}, but it can handle only about {}\n\
+             hint: use `--set {}={}` or more agents, or pass `--force` to run anyway",
             units::bytes_per_second(interval_adjustment.requested_bytes_per_second / agents),
             exchange.name,
             units::bytes_per_second(interval_adjustment.capacity_bytes_per_second / agents),
             exchange.interval_key,
-            format_duration(full_state::used_interval(&interval_adjustment))
+            format_duration(full_state::sustainable_interval(&interval_adjustment))
         ))
     }
 }
@@ -102,23 +110,26 @@ mod tests {
     }
 
     #[test]
-    fn more_agents_make_a_share_fit() {
+    fn adding_agents_makes_each_host_fit() {
         let machine = Resources { cores: 2.0, ..Resources::default() };
         let pod = Resources { memory_available_bytes: Some(48 << 20), ..machine.clone() };
         let limited = Resources { descriptors: Some(1_024), ..machine.clone() };
         let slow = Resources { cores: 0.5, ..machine.clone() };
-        for (settings, machine, part) in [
-            (&["cluster.nodes=2000"][..], &pod, "its 1,000 nodes need about 2"),
-            (&["cluster.nodes=2000"], &limited, "1,064 file descriptors"),
-            (&["cluster.nodes=20000"], &slow, "cores, but it has 0.5:"),
+
+        for (settings, machine, parts) in [
+            (&["cluster.nodes=2000"][..], &pod, ["1,000", "--pod-memory"]),
+            (&["cluster.nodes=2000"], &limited, ["1,064", "ulimit -n"]),
+            (&["cluster.nodes=20000"], &slow, ["0.5", "--pod-cpu"]),
             (
                 &["cluster.nodes=500", "node.sync=full", "cluster.keys_per_node=8"],
                 &machine,
-                "set node.sync_interval=",
+                ["250", "node.sync_interval="],
             ),
         ] {
-            let sentence = rejection(settings, 2, machine);
-            assert!(sentence.contains(part), "{sentence} lacks {part}");
+            let error = rejection(settings, 2, machine);
+            for part in parts {
+                assert!(error.contains(part), "missing {part}: {error}");
+            }
             assert_eq!(rejection(settings, 40, machine), "");
         }
     }

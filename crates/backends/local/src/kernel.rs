@@ -1,4 +1,4 @@
-//! Reads the kernel's counters of the cluster's packets. They are compared with the nodes' own counters.
+//! Reads the kernel's packet counters, which cross-check the nodes' own.
 
 mod counters;
 pub(crate) mod ledger;
@@ -10,21 +10,21 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use counters::{Device, LOOPBACK, counter, counter_in_list, find_device};
+use counters::{InterfaceCounters, LOOPBACK, counter, counter_in_list, find_device};
 
 /// Reads the kernel's counters for one cluster.
-pub(crate) struct KernelWatch {
+pub(crate) struct KernelCounterReader {
     /// The name of the cluster's interface, if known.
     device: Option<String>,
     cluster_addresses: BTreeSet<SocketAddr>,
     drops_at_start: u64,
-    /// The drops of the cluster's sockets. The kernel needs 50 ms to list 10,000 of them, so the list is read again
-    /// only if the total of all receive errors has changed.
+    /// Cached drop count of the cluster's sockets. Listing 10,000 sockets takes 50 ms, so it is refreshed
+    /// only when `receive_errors` changes.
     socket_drops: u64,
     receive_errors: Option<u64>,
 }
 
-impl KernelWatch {
+impl KernelCounterReader {
     pub(crate) fn begin(host: IpAddr, cluster_addresses: BTreeSet<SocketAddr>) -> Self {
         let mut watch = Self::new(find_device(host, &table("route"), &table("if_inet6")), cluster_addresses);
         watch.drops_at_start = watch.drops();
@@ -35,7 +35,8 @@ impl KernelWatch {
         Self { device, cluster_addresses, drops_at_start: 0, socket_drops: 0, receive_errors: None }
     }
 
-    /// The bytes that the cluster's interface has sent since it came up, with IP and UDP headers. `None` if unknown.
+    /// The bytes that the cluster's interface has sent since it came up, with IP and UDP headers. `None` if
+    /// unknown.
     pub(crate) fn sent_wire_bytes(&self) -> Option<u64> {
         Some(self.device(&table("dev"))?.sent_bytes)
     }
@@ -56,16 +57,19 @@ impl KernelWatch {
         self.socket_drops + self.device(&table("dev")).map_or(0, |device| device.dropped)
     }
 
-    /// The counters of the cluster's interface. If it is not the loopback interface, the loopback interface
-    /// is added, because it carries packets between nodes of the same host.
-    fn device(&self, dev: &str) -> Option<Device> {
+    /// Returns the counters of the cluster's interface plus loopback, which carries traffic within the host.
+    fn device(&self, dev: &str) -> Option<InterfaceCounters> {
         let name = self.device.as_ref()?;
-        let device = Device::parse(name, dev)?;
-        if name == LOOPBACK { Some(device) } else { Some(device.plus(&Device::parse(LOOPBACK, dev)?)) }
+        let device = InterfaceCounters::parse(name, dev)?;
+        if name == LOOPBACK {
+            Some(device)
+        } else {
+            Some(device.plus(&InterfaceCounters::parse(LOOPBACK, dev)?))
+        }
     }
 }
 
-/// One of the kernel's tables about network traffic. Empty if it cannot be read.
+/// Reads a file under `/proc/net`, or returns an empty string.
 fn table(name: &str) -> String {
     fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default()
 }
@@ -74,7 +78,8 @@ fn table(name: &str) -> String {
 mod tests {
     use super::*;
 
-    const DEV: &str = "head\nhead\n    lo: 1 2 0 0 0 0 0 0 3000 40 0 0 0 0 0 0\n  eth0: 1 2 0 0 0 0 0 0 1140 10 0 0 0 0 0 0\n";
+    const DEV: &str = "head\nhead\n    lo: 1 2 0 0 0 0 0 0 3000 40 0 0 0 0 0 0\n  \
+        eth0: 1 2 0 0 0 0 0 0 1140 10 0 0 0 0 0 0\n";
 
     fn socket(port: u16, drops: u32) -> String {
         format!("  101: 00000000:{port:04X} 00000000:0000 07 0:0 00:0 0 0 0 9 2 ffff {drops}\n")
@@ -82,7 +87,8 @@ mod tests {
 
     #[test]
     fn our_sockets_are_listed_again_only_after_a_receive_error() {
-        let mut watch = KernelWatch::new(Some("lo".into()), BTreeSet::from([SocketAddr::from(([0; 4], 7))]));
+        let mut watch =
+            KernelCounterReader::new(Some("lo".into()), BTreeSet::from([SocketAddr::from(([0; 4], 7))]));
         let mut drops = |errors: u32, drops| {
             watch.read_drops(|name| match name {
                 "snmp" => format!("Udp: NoPorts InErrors\nUdp: 3 {errors}\n"),
@@ -96,7 +102,7 @@ mod tests {
 
     #[test]
     fn packets_between_nodes_of_one_host_count_on_the_loopback_interface() {
-        let watch = KernelWatch::new(Some("eth0".into()), BTreeSet::new());
+        let watch = KernelCounterReader::new(Some("eth0".into()), BTreeSet::new());
         assert_eq!(watch.device(DEV).map(|device| device.sent_bytes), Some(3_000 + 1_140 - 10 * 14));
         assert_eq!(watch.device(""), None);
     }

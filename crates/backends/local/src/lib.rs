@@ -1,9 +1,8 @@
 //! Runs a cluster of real QUIC nodes in this process.
 //!
-//! [`Local`] is the backend, and [`Capacity`] checks whether a cluster fits on this machine.
-//!
-//! Read [`LocalCluster`] first. The modules `real_time` and `stepped` drive the same nodes with the two clocks.
-//! `rumormill-net` manages the connections of a node, and creates the certificates.
+//! [`Local`] is the backend, and [`Capacity`] checks that a cluster fits on this machine. The core is
+//! [`LocalCluster`], whose nodes are driven by either the `real_time` or the `stepped` module, depending on
+//! the clock. Connection management and certificates live in `rumormill-net`.
 
 mod backend;
 mod batch;

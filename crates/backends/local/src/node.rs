@@ -1,23 +1,24 @@
+//! Drives one node: applies actions and moves packets between its QUIC endpoint and its port.
+
 use rumormill_harness::{Action, BootTimes, NodeSnapshot, TimedEvent};
 use rumormill_metrics::is_member;
 use rumormill_net::{Lifecycle, NodeGeneration, QuicNode, QuicTemplate};
 use rumormill_protocol::{Command, NodeId, Time};
 
 use crate::{
-    port::Port,
+    port::NetworkPort,
     shard_state::{EVENTS_MAX, ShardState},
 };
 
 /// A node with its socket. It exists for the whole run, and each restart creates a new [`QuicNode`].
 pub(crate) struct LocalNode {
-    /// Position in the shard.
+    /// Index within the shard.
     index: usize,
-    pub(crate) port: Port,
+    pub(crate) port: NetworkPort,
     pub(crate) lifecycle: Lifecycle<QuicNode>,
-    /// Start of the current activity: the creation, the restart or the end of a pause. Lateness before this
-    /// time does not count.
+    /// When the node last started or resumed. Timer lag before this point isn't counted.
     awake_since: Time,
-    /// Number of open dials, as the shard last counted them. The shard limits the dials of all its nodes.
+    /// This node's contribution to the shard's count of pending dials.
     dials: usize,
     /// Whether the node is in the shard's queue of dialers.
     waits_to_dial: bool,
@@ -26,7 +27,7 @@ pub(crate) struct LocalNode {
 
 impl LocalNode {
     /// Creates a node that is idle until it gets commands.
-    pub(crate) fn new(index: usize, port: Port, template: &QuicTemplate, id: NodeId) -> Self {
+    pub(crate) fn new(index: usize, port: NetworkPort, template: &QuicTemplate, id: NodeId) -> Self {
         let lifecycle = Lifecycle::new(template, id);
         Self {
             index,
@@ -39,44 +40,45 @@ impl LocalNode {
         }
     }
 
-    /// Whether the node must be woken for incoming packets. A crashed node discards them, so neither the kernel
-    /// nor the peers notice the crash.
-    pub(crate) const fn reads(&self) -> bool {
+    /// Whether incoming packets should wake the node. A crashed node still reads and discards them, so that
+    /// the kernel reports neither drops nor ICMP errors.
+    pub(crate) const fn wakes_on_packets(&self) -> bool {
         !self.lifecycle.is_paused() && !self.port.is_blocked()
     }
 
-    /// Sends the last packets of the node. The shard calls this after each other call.
-    /// Returns the time at which the node must be woken.
+    /// Flushes the pending GSO batch and returns the next wakeup time. Must be called after every operation
+    /// on the node.
     pub(crate) fn finish(&mut self, shard: &mut ShardState) -> Option<Time> {
-        self.port.hand_over(&mut shard.gso_batch);
+        self.port.send_gso_batch(&mut shard.gso_batch);
         self.lifecycle.poll_timeout().into_iter().chain(self.port.poll_timeout()).min()
     }
 
     /// Handles incoming packets and expired timeouts.
     pub(crate) fn wake(&mut self, now: Time, shard: &mut ShardState) {
         self.port.flush(now, &mut shard.gso_batch);
-        let has_received = self.reads() && self.receive(now, shard);
+        let has_received = self.wakes_on_packets() && self.receive(now, shard);
         self.allow_dials(now, shard);
+
         let due = self.lifecycle.poll_timeout().filter(|&deadline| deadline <= now);
         if let Some(deadline) = due
-            && let Some((current, own_time)) = self.lifecycle.running_mut(now)
+            && let Some((current, local_time)) = self.lifecycle.running_mut(now)
         {
             shard.record_lateness(now - deadline.max(self.awake_since));
-            current.handle_timeout(own_time);
+            current.handle_timeout(local_time);
         }
+
         if has_received || due.is_some() {
             self.transmit(now, shard);
         }
     }
 
-    /// Starts dials, because the shard allows them.
+    /// Starts the dials that the shard had throttled.
     pub(crate) fn dial(&mut self, now: Time, shard: &mut ShardState) {
         self.waits_to_dial = false;
         self.allow_dials(now, shard);
         self.transmit(now, shard);
     }
 
-    /// Executes an action on the node.
     pub(crate) fn handle(
         &mut self,
         now: Time,
@@ -87,11 +89,11 @@ impl LocalNode {
         match action {
             Action::Command(command) => self.handle_command(now, command, shard),
             Action::Crash | Action::Kill => self.crash(now, shard),
-            Action::Restart { moves } => {
+            Action::Restart { address_changes } => {
                 self.crash(now, shard);
                 // Packets that were sent to the previous generation are discarded.
                 self.port.discard();
-                self.lifecycle.restart(now, template, moves);
+                self.lifecycle.restart(now, template, address_changes);
                 self.awake_since = now;
             }
             Action::Pause => {
@@ -112,7 +114,7 @@ impl LocalNode {
         }
     }
 
-    /// The bytes of the messages that wait in the node's connections.
+    /// Message bytes queued in the node's connections.
     pub(crate) fn unsent_bytes(&self) -> usize {
         self.lifecycle.current().map_or(0, QuicNode::unsent_bytes)
     }
@@ -124,8 +126,8 @@ impl LocalNode {
     }
 
     fn allow_dials(&mut self, now: Time, shard: &ShardState) {
-        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
-            current.allow_dials(own_time, shard.may_dial());
+        if let Some((current, local_time)) = self.lifecycle.running_mut(now) {
+            current.allow_dials(local_time, shard.may_dial());
         }
     }
 
@@ -141,8 +143,8 @@ impl LocalNode {
         self.forget_dials(shard);
     }
 
-    /// Continues the node. It first handles waiting packets and timeouts, and then the commands that arrived
-    /// during the pause.
+    /// Resumes a paused node, handling queued packets and timeouts before the commands deferred during the
+    /// pause.
     fn resume(&mut self, now: Time, shard: &mut ShardState) {
         let Some(commands) = self.lifecycle.resume(now, self.port.is_blocked()) else { return };
         self.awake_since = now;
@@ -160,21 +162,21 @@ impl LocalNode {
     }
 
     fn handle_blocked(&mut self, now: Time, blocked: bool, shard: &mut ShardState) {
-        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
-            current.handle_blocked(own_time, blocked);
+        if let Some((current, local_time)) = self.lifecycle.running_mut(now) {
+            current.handle_blocked(local_time, blocked);
             self.transmit(now, shard);
         }
     }
 
-    /// Reads waiting packets. Returns whether there were any.
+    /// Reads queued packets and returns whether there were any.
     fn receive(&mut self, now: Time, shard: &mut ShardState) -> bool {
         let mut has_received = false;
         let mut running = self.lifecycle.running_mut(now);
         self.port.receive(&mut shard.inbox, |from, packet| {
             has_received = true;
-            if let Some((current, own_time)) = &mut running {
-                // There are no congestion marks (ECN), because nodes send all packets without ECN.
-                current.handle_datagram(*own_time, from, None, packet);
+            if let Some((current, local_time)) = &mut running {
+                // Nodes don't use ECN.
+                current.handle_datagram(*local_time, from, None, packet);
             }
         });
         has_received
@@ -183,26 +185,30 @@ impl LocalNode {
     /// Sends all packets of the node and records its events.
     fn transmit(&mut self, now: Time, shard: &mut ShardState) {
         let node = self.lifecycle.node();
-        let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
-        while let Some(transmit) = current.poll_transmit(own_time, &mut shard.packet) {
+        let Some((current, local_time)) = self.lifecycle.running_mut(now) else { return };
+
+        while let Some(transmit) = current.poll_transmit(local_time, &mut shard.packet) {
             self.port.send(now, transmit.destination, &shard.packet[..transmit.size], &mut shard.gso_batch);
         }
+
         shard.count_dials(self.dials, current.dials());
         self.dials = current.dials();
-        if current.dials_waiting() > 0 && !shard.may_dial() && !self.waits_to_dial {
+        if current.queued_dials() > 0 && !shard.may_dial() && !self.waits_to_dial {
             self.waits_to_dial = true;
             shard.dialers.push_back(self.index);
         }
+
         while let Some(event) = current.poll_event() {
             assert!(shard.events.len() < EVENTS_MAX, "events are drained while the cluster runs");
             shard.events.push(TimedEvent { at: now, node, event, delivery: None });
         }
+
         if self.boot_times.up_at.is_none()
             && let Some(goal) = &shard.boot_goal
-            && is_member(&goal.traits, current.view().alive(), goal.members)
+            && is_member(&goal.capabilities, current.view().alive(), goal.members)
         {
             self.boot_times.knew_all_at.get_or_insert(now);
-            self.boot_times.up_at = (current.links_pending() == 0).then_some(now);
+            self.boot_times.up_at = (current.pending_connections() == 0).then_some(now);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Measures the CPU time that this machine needs for a packet.
+//! Calibrates this machine's CPU cost per packet.
 
 use std::{
     io,
@@ -12,11 +12,11 @@ use rumormill_net::MAX_PACKET_BYTES;
 
 use rumormill_harness::thread_cpu_time;
 
-/// The sizes of the measured packets: a probe or an acknowledgement, and a full packet.
+/// Roughly the size of a probe or an acknowledgment.
 const SMALL_BYTES: usize = 64;
-pub(crate) const LARGE_BYTES: usize = MAX_PACKET_BYTES as usize;
+pub(crate) const LARGE_PACKET_BYTES: usize = MAX_PACKET_BYTES as usize;
 
-/// Each size has this many samples, and each sample takes this much CPU time. The median counts.
+/// Samples per packet size, of which the median is used.
 const SAMPLES: usize = 7;
 const SAMPLE_SECONDS: f64 = 0.005;
 /// Packets between two readings of the clock.
@@ -24,40 +24,40 @@ const PACKETS_PER_READING: u32 = 16;
 /// The measurement fails if a packet does not arrive in this time.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The CPU time to encrypt a packet, send it over the loopback interface, receive it and decrypt it. Nodes need a multiple of it.
+/// CPU time to encrypt, send, receive and decrypt a packet over loopback. Real nodes cost a multiple of this.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct PacketCost {
-    /// For a packet of 64 B.
+    /// Cost of a 64-byte packet.
     pub small_seconds: f64,
-    /// For a packet of 1,200 B.
+    /// Cost of a 1,200-byte packet.
     pub large_seconds: f64,
 }
 
 impl PacketCost {
-    /// The cost on the machine that calibrated all estimates, a Xeon with 2 GHz.
+    /// The cost on the 2 GHz Xeon that the estimates were calibrated on.
     pub const REFERENCE: Self = Self { small_seconds: 6.7e-6, large_seconds: 7.2e-6 };
 
     /// The cost on this machine, or [`REFERENCE`](Self::REFERENCE) if it cannot be measured.
     ///
-    /// The first call in a process measures for 70 ms of CPU time, and other calls wait for it.
-    /// A run calls this before it starts its nodes, so the kernel never counts these packets during a run.
+    /// The first call takes about 70 ms of CPU time, and the result is cached. Call it before starting any
+    /// nodes, so that its packets don't show up in a run's kernel counters.
     pub fn current() -> Self {
         static MEASURED: OnceLock<PacketCost> = OnceLock::new();
         *MEASURED.get_or_init(|| {
             let cost = Self::measure();
-            tracing::debug!(?cost, "measured the CPU time of a packet");
+            tracing::debug!(?cost, "measured the per-packet CPU cost");
             cost.unwrap_or(Self::REFERENCE)
         })
     }
 
-    /// The reference, times the power of two that is nearest to this cost. Repeated measurements give the same value.
+    /// Rounds to the nearest power-of-two multiple of the reference, so that repeated calibrations agree.
     pub(crate) fn rounded(self) -> Self {
         let factor = self.slowdown().log2().round().exp2();
         let Self { small_seconds, large_seconds } = Self::REFERENCE;
         Self { small_seconds: small_seconds * factor, large_seconds: large_seconds * factor }
     }
 
-    /// How many times as long as the reference this machine needs for a large packet.
+    /// The cost of a large packet relative to the reference machine.
     pub(crate) fn slowdown(self) -> f64 {
         self.large_seconds / Self::REFERENCE.large_seconds
     }
@@ -68,13 +68,13 @@ impl PacketCost {
         let mut large = Vec::new();
         for _ in 0..SAMPLES {
             small.push(link.sample(SMALL_BYTES)?);
-            large.push(link.sample(LARGE_BYTES)?);
+            large.push(link.sample(LARGE_PACKET_BYTES)?);
         }
         Ok(Self { small_seconds: median(small), large_seconds: median(large) })
     }
 }
 
-/// Two sockets with the cipher of QUIC.
+/// A pair of loopback sockets using QUIC's AEAD cipher.
 struct LoopbackLink {
     sender: UdpSocket,
     receiver: UdpSocket,
@@ -92,16 +92,18 @@ impl LoopbackLink {
         Ok(Self { sender, receiver, destination, key })
     }
 
-    /// The mean CPU time of a packet with this size. Other programs do not count, because the clock is that of this thread.
+    /// Returns the mean cost of a packet of this size, using thread CPU time to exclude other processes.
     fn sample(&self, bytes: usize) -> io::Result<f64> {
         let began = thread_cpu_time().as_secs_f64();
         let mut buffer = Vec::with_capacity(bytes);
         let mut packets = 0;
+
         loop {
             for _ in 0..PACKETS_PER_READING {
                 self.transfer(bytes, &mut buffer)?;
             }
             packets += PACKETS_PER_READING;
+
             let seconds = thread_cpu_time().as_secs_f64() - began;
             if seconds >= SAMPLE_SECONDS {
                 return Ok(seconds / f64::from(packets));
@@ -119,7 +121,7 @@ impl LoopbackLink {
     }
 }
 
-/// The packets contain no secret, so all have the same nonce.
+/// Reusing the nonce is harmless because the packets contain no secrets.
 fn nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }
@@ -140,7 +142,8 @@ mod tests {
     #[test]
     fn the_loopback_interface_can_be_measured() {
         let cost = PacketCost::measure().expect("packets arrive");
-        assert!(cost.small_seconds > 0.0 && cost.large_seconds > 0.0, "{cost:?}");
+        assert!(cost.small_seconds > 0.0, "{cost:?}");
+        assert!(cost.large_seconds > 0.0, "{cost:?}");
     }
 
     #[test]

@@ -1,4 +1,6 @@
-//! Questions to all nodes of a shard.
+//! Incremental queries over a shard's nodes.
+//!
+//! A shard is a thread and the subset of nodes that it runs.
 
 use std::sync::mpsc::SyncSender;
 
@@ -6,31 +8,31 @@ use rumormill_protocol::Time;
 
 use crate::node::LocalNode;
 
-/// A question that each node of a shard answers, in the order of their positions.
+/// A visitor over a shard's nodes, in index order.
 ///
-/// The nodes keep running between the visits. A shard of 10,000 nodes would otherwise stand still for 20 ms in each second.
+/// Nodes keep running between visits. Otherwise, sampling 10,000 nodes would stall the shard for 20 ms every
+/// second.
 pub(crate) trait NodeQuery: Send {
-    /// Adds the answer of one node.
     fn visit(&mut self, now: Time, node: &LocalNode);
 
-    /// Sends the answers of all nodes.
+    /// Sends the result after the last visit.
     fn finish(self: Box<Self>);
 }
 
-/// A survey that collects all answers in one value.
+/// A query that folds all nodes into one value.
 pub(crate) struct Fold<A, F> {
-    pub(crate) answers: A,
+    pub(crate) accumulator: A,
     pub(crate) visit: F,
     pub(crate) reply: SyncSender<A>,
 }
 
 impl<A: Send, F: Fn(&mut A, Time, &LocalNode) + Send> NodeQuery for Fold<A, F> {
     fn visit(&mut self, now: Time, node: &LocalNode) {
-        (self.visit)(&mut self.answers, now, node);
+        (self.visit)(&mut self.accumulator, now, node);
     }
 
     fn finish(self: Box<Self>) {
         // Sending fails only if the cluster is shutting down.
-        let _ = self.reply.send(self.answers);
+        let _ = self.reply.send(self.accumulator);
     }
 }

@@ -1,4 +1,4 @@
-//! Nodes in real time. Each shard has a thread, which runs all the time.
+//! Runs nodes in real time, with a dedicated thread per shard.
 
 mod shard;
 
@@ -12,17 +12,18 @@ use rumormill_harness::ClusterError;
 use rumormill_protocol::Time;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use crate::shards::{ClusterContext, ShardRequest, Shards, lost, thread_name};
+use crate::shards::{ClusterContext, ShardRequest, Shards, shard_panicked, thread_name};
 
-/// Interval at which a waiting cluster checks its shards.
+/// How often to check for dead shards while waiting.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The threads of all shards.
+/// Handles to the shard threads.
 ///
-/// A shard handles requests before the work of its nodes, and loses writes that have waited for 1 s.
-/// So it answers after about 1 s at most, even in an overloaded cluster. A late shard also loses writes while many messages
-/// of its nodes wait, so that its memory stays bounded. Timers have a resolution of 1 ms, so a packet
-/// can arrive up to 1 ms later than the network model says.
+/// A shard prioritizes requests over node work and sheds writes that have been queued for 1 s, so it stays
+/// responsive under overload. To bound memory, a lagging shard also sheds writes while its nodes have a large
+/// send backlog.
+///
+/// Timers have 1 ms resolution, so a packet can arrive up to 1 ms later than modeled.
 pub(crate) struct RealTimeShards {
     epoch: Instant,
     requests: Vec<UnboundedSender<ShardRequest>>,
@@ -46,10 +47,14 @@ impl RealTimeShards {
             shards.threads.push(thread);
             starts.push(start);
         }
+
         for (number, start) in starts.into_iter().enumerate() {
-            let started = start.recv().map_err(|_| lost(number))?;
-            started.map_err(|error| ClusterError::system(format!("start {}", thread_name(number)), error))?;
+            let started = start.recv().map_err(|_| shard_panicked(number))?;
+            started.map_err(|error| {
+                ClusterError::system(format!("cannot start {}", thread_name(number)), error)
+            })?;
         }
+
         Ok(shards)
     }
 }
@@ -62,7 +67,7 @@ impl Shards for RealTimeShards {
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
         loop {
             if let Some(number) = self.threads.iter().position(JoinHandle::is_finished) {
-                return Err(lost(number));
+                return Err(shard_panicked(number));
             }
             let left = until - self.now();
             if left.is_zero() {
@@ -73,7 +78,7 @@ impl Shards for RealTimeShards {
     }
 
     fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), ClusterError> {
-        self.requests[shard].send(request).map_err(|_| lost(shard))
+        self.requests[shard].send(request).map_err(|_| shard_panicked(shard))
     }
 }
 

@@ -1,3 +1,7 @@
+//! Buffers, events and dial throttling shared by a shard's nodes.
+//!
+//! A shard is a thread and the subset of nodes that it runs.
+
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_harness::{StallMonitor, TimedEvent};
@@ -5,45 +9,44 @@ use rumormill_metrics::Histogram;
 
 use crate::{
     BootGoal,
-    batch::{GsoBatch, Inbox},
+    batch::{GsoBatch, ReceiveBuffers},
 };
 
-/// Maximum number of events that a shard stores until they are drained. Each takes 24 B.
+/// Maximum number of undrained events per shard.
 pub(crate) const EVENTS_MAX: usize = 1 << 25;
 
-/// Maximum number of concurrent dials per shard. A handshake takes 0.5 ms of CPU time and times out
-/// after 3 s. With thousands at the same time, all would time out and start again.
-/// Dials to dead nodes count, but take no CPU time.
+/// Maximum concurrent dials per shard. A handshake takes 0.5 ms of CPU time and times out after 3 s, so
+/// thousands at once would all time out and retry. Dials to dead nodes count too, although they cost no CPU
+/// time.
 const DIALS_MAX: usize = 128;
 
-/// If a shard handles timeouts later than this, it allows fewer dials. Otherwise its late nodes are
-/// suspected, and the messages about that take more CPU time than handshakes.
+/// Above this timer lag, dials are throttled further. Otherwise the lagging nodes get suspected, and the
+/// resulting gossip costs more than the handshakes.
 const LATENESS_THRESHOLD: Duration = Duration::from_millis(20);
 
-/// Maximum number of concurrent dials of a late shard. Some are always allowed, so that a slow machine can
-/// still boot.
+/// The dial limit while lagging. Nonzero, so that a slow machine can still boot.
 const DIALS_LATE_MAX: usize = 8;
 
-/// State that the nodes of a shard share. The node that currently acts can change it.
+/// Per-shard state, lent to whichever node is running.
 pub(crate) struct ShardState {
     /// Each node records the time at which it reaches this goal.
     pub(crate) boot_goal: Option<BootGoal>,
     /// Events in order, until they are drained.
     pub(crate) events: Vec<TimedEvent>,
-    /// How late nodes were for their timeouts. `None` with the stepped clock, which waits for them.
+    /// Timer lag. `None` with the stepped clock, which has none.
     pub(crate) lag: Option<Histogram>,
     /// Detects periods in which the shard's thread did not run.
     pub(crate) stall_monitor: StallMonitor,
     /// Buffer for the outgoing packet.
     pub(crate) packet: Vec<u8>,
-    /// The packets of the acting node that the kernel has not got yet.
+    /// The running node's unsent packets.
     pub(crate) gso_batch: GsoBatch,
-    pub(crate) inbox: Inbox,
-    /// Positions of nodes that wait to dial. Each node appears at most once.
+    pub(crate) inbox: ReceiveBuffers,
+    /// Indices of nodes waiting to dial, without duplicates.
     pub(crate) dialers: VecDeque<usize>,
     /// Dials in progress, for all nodes together.
     dials: usize,
-    /// The limit of `dials` while the shard is not late.
+    /// Maximum number of concurrent dials while the shard's timers are on time.
     pub(crate) dials_max: usize,
     /// Lateness of the last timeout.
     lateness: Duration,
@@ -58,7 +61,7 @@ impl ShardState {
             stall_monitor: StallMonitor::default(),
             packet: Vec::new(),
             gso_batch: GsoBatch::default(),
-            inbox: Inbox::new(),
+            inbox: ReceiveBuffers::new(),
             dialers: VecDeque::new(),
             dials: 0,
             dials_max: DIALS_MAX,
@@ -71,12 +74,11 @@ impl ShardState {
         self.dials < if self.is_late() { DIALS_LATE_MAX } else { self.dials_max }
     }
 
-    /// Whether the thread had too much work to handle the last timeout in time.
+    /// Whether the most recent timer fired too late.
     pub(crate) fn is_late(&self) -> bool {
         self.lateness > LATENESS_THRESHOLD
     }
 
-    /// Records how late a node was for its timeout.
     pub(crate) fn record_lateness(&mut self, lateness: Duration) {
         if let Some(lag) = &mut self.lag {
             lag.record(lateness);
@@ -89,7 +91,7 @@ impl ShardState {
         !self.dialers.is_empty() && self.may_dial()
     }
 
-    /// Updates the total number of dials, after the number of one node changed from `before` to `now`.
+    /// Updates the total after one node's pending dials changed from `before` to `now`.
     pub(crate) const fn count_dials(&mut self, before: usize, now: usize) {
         self.dials = self.dials + now - before;
     }
@@ -100,16 +102,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_late_shard_dials_less_but_does_not_stop() {
+    fn a_lagging_shard_throttles_dials_without_stopping_them() {
         let mut shard = ShardState::new(None);
         shard.count_dials(0, DIALS_LATE_MAX);
         assert!(shard.may_dial());
+
         shard.record_lateness(LATENESS_THRESHOLD + Duration::from_millis(1));
         assert!(!shard.may_dial());
         shard.count_dials(DIALS_LATE_MAX, DIALS_LATE_MAX - 1);
         assert!(shard.may_dial(), "some dials are still allowed");
         shard.count_dials(DIALS_LATE_MAX - 1, DIALS_MAX - 1);
         assert!(!shard.may_dial());
+
         shard.record_lateness(LATENESS_THRESHOLD);
         assert!(shard.may_dial());
         shard.count_dials(DIALS_MAX - 1, DIALS_MAX);

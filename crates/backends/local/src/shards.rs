@@ -1,4 +1,6 @@
-//! The interface between a cluster and the threads of its nodes. Each clock has one implementation.
+//! The interface between a cluster and its shards, implemented once per clock.
+//!
+//! A shard is a thread and the subset of nodes that it runs.
 
 use std::{
     sync::{Arc, mpsc::SyncSender},
@@ -8,17 +10,17 @@ use std::{
 use rumormill_harness::{Action, ClusterError, Stall, TimedEvent};
 use rumormill_metrics::Histogram;
 use rumormill_net::{Egress, NetworkConfig, QuicTemplate};
-use rumormill_protocol::{NodeId, Purpose, Time, stream};
+use rumormill_protocol::{NodeId, RandomStream, Time, derive_seed};
 
 use crate::{
     BootGoal,
     batch::NodeSocket,
     node::LocalNode,
-    port::{NodeIdsByAddress, Port, Reader},
+    port::{NetworkPort, NodeIdsByAddress, ReceiveMode},
     query::NodeQuery,
 };
 
-/// The shards of a cluster with their clock.
+/// The threads that run a cluster's nodes, and the clock that they share.
 pub(crate) trait Shards: Send {
     /// The time since the start of the cluster.
     fn now(&self) -> Time;
@@ -26,19 +28,18 @@ pub(crate) trait Shards: Send {
     /// Runs all nodes until this time.
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError>;
 
-    /// The CPU time of the threads that have helped the caller of [`advance_to`](Self::advance_to). In real time, the
-    /// whole process is measured instead.
+    /// CPU time of the worker threads spawned by [`advance_to`](Self::advance_to). Zero in real time, where
+    /// the whole process is measured instead.
     fn helper_cpu_time(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// Passes a request to the shard with this number.
     fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), ClusterError>;
 }
 
 /// Requests from the cluster to a shard.
 pub(crate) enum ShardRequest {
-    /// Acts on the node at the position `index`.
+    /// Applies `action` to the node at `index` in the shard.
     Act {
         index: usize,
         action: Action,
@@ -52,16 +53,16 @@ pub(crate) enum ShardRequest {
 /// The counters of a shard since its start.
 #[derive(Default)]
 pub(crate) struct ShardCounters {
-    /// How late its nodes were. Empty with the stepped clock.
+    /// Timer lag. Empty with the stepped clock.
     pub(crate) lag: Histogram,
     pub(crate) stalls: Vec<Stall>,
     /// The CPU time of its nodes.
     pub(crate) cpu_time: Duration,
-    /// Packets that the kernel took and did not deliver. Only the stepped clock counts them.
+    /// Packets that the kernel accepted but never delivered. Stepped clock only.
     pub(crate) missing_packets: u64,
-    /// With the stepped clock: the bytes in the modelled network.
+    /// Bytes still in the network model. Stepped clock only.
     pub(crate) in_flight_wire_bytes: u64,
-    /// With the stepped clock: the bytes that it has entered in the [`ledger`](crate::kernel::ledger).
+    /// Bytes added to the [`ledger`](crate::kernel::ledger). Stepped clock only.
     pub(crate) ledger_bytes: u64,
 }
 
@@ -70,30 +71,28 @@ pub(crate) struct ClusterContext {
     pub(crate) template: QuicTemplate,
     pub(crate) boot_goal: Option<BootGoal>,
     pub(crate) network: Arc<NetworkConfig>,
-    /// All nodes by their addresses.
-    pub(crate) numbers: Arc<NodeIdsByAddress>,
+    pub(crate) node_ids: Arc<NodeIdsByAddress>,
     /// The number of shards. Nodes are assigned to them round-robin.
     pub(crate) shards: usize,
-    /// The first node of this process, and the sockets from this node on.
+    /// The first node in this process, which owns `sockets[0]`.
     pub(crate) first: NodeId,
     pub(crate) sockets: Vec<Arc<NodeSocket>>,
 }
 
-/// The place of a node in this process.
 #[derive(Clone, Copy)]
 pub(crate) struct NodeLocation {
     pub(crate) shard: usize,
-    /// The position in the shard.
+    /// Index within the shard.
     pub(crate) index: usize,
 }
 
 impl ClusterContext {
-    /// The nodes of a shard, in the order of their positions.
+    /// Returns a shard's nodes in index order.
     pub(crate) fn members(&self, shard: usize) -> impl ExactSizeIterator<Item = NodeId> {
         (shard..self.sockets.len()).step_by(self.shards).map(|offset| NodeId(self.first.0 + offset as u32))
     }
 
-    pub(crate) const fn place(&self, node: NodeId) -> NodeLocation {
+    pub(crate) const fn locate(&self, node: NodeId) -> NodeLocation {
         let offset = node.index() - self.first.index();
         NodeLocation { shard: offset % self.shards, index: offset / self.shards }
     }
@@ -103,20 +102,22 @@ impl ClusterContext {
     }
 
     /// Creates a node that is idle until it gets commands.
-    pub(crate) fn node(&self, id: NodeId, reader: Reader) -> LocalNode {
-        let egress =
-            Egress::new(self.network.clone(), id, stream(self.template.seed, Purpose::Network, Some(id)));
-        let port = Port::new(self.socket(id).clone(), reader, egress, self.numbers.clone());
-        LocalNode::new(self.place(id).index, port, &self.template, id)
+    pub(crate) fn node(&self, id: NodeId, reader: ReceiveMode) -> LocalNode {
+        let egress = Egress::new(
+            self.network.clone(),
+            id,
+            derive_seed(self.template.seed, RandomStream::Network, Some(id)),
+        );
+        let port = NetworkPort::new(self.socket(id).clone(), reader, egress, self.node_ids.clone());
+        LocalNode::new(self.locate(id).index, port, &self.template, id)
     }
 }
 
-/// The name of a shard's thread.
 pub(crate) fn thread_name(shard: usize) -> String {
     format!("shard-{shard}")
 }
 
-/// The error after a panic of a shard.
-pub(crate) fn lost(shard: usize) -> ClusterError {
-    ClusterError::Lost(thread_name(shard))
+/// The error for a shard that panicked.
+pub(crate) fn shard_panicked(shard: usize) -> ClusterError {
+    ClusterError::WorkerExited(thread_name(shard))
 }

@@ -1,3 +1,5 @@
+//! UDP socket creation and port allocation.
+
 use std::{
     fmt, io,
     net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket},
@@ -8,15 +10,14 @@ use rumormill_protocol::IpVersion;
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 
-/// Requested kernel buffer per direction, in bytes. The usual 200 KiB would be too small for a burst of full
-/// state.
+/// Requested socket buffer size in bytes, per direction. The default of about 200 KiB can't absorb a burst of
+/// full state.
 pub const BUFFER_BYTES: usize = 1 << 20;
 
-/// Highest last byte of the nodes' loopback addresses, which begin at 127.0.0.1. Each address has all ports.
+/// Nodes use 127.0.0.1 through 127.0.0.254, each with its own port space.
 const LAST_BYTE_MAX: u8 = 254;
 
-/// The number of loopback addresses for nodes. IPv4 has 127.0.0.1 and the following addresses, and IPv6 has
-/// only ::1.
+/// Returns how many loopback addresses nodes can use. IPv6 has only `::1`.
 pub const fn addresses(ip: IpVersion) -> u8 {
     match ip {
         IpVersion::V4 => LAST_BYTE_MAX,
@@ -24,16 +25,14 @@ pub const fn addresses(ip: IpVersion) -> u8 {
     }
 }
 
-/// The kernel's buffers of a node's socket in bytes. They include the kernel's own overhead.
+/// Socket buffer sizes in bytes, including the kernel's overhead.
 #[derive(Clone, Copy)]
-pub(crate) struct Buffers {
-    /// For received packets that were not read yet.
+pub(crate) struct BufferSizes {
     pub(crate) receive: usize,
-    /// For sent packets that were not delivered yet.
     pub(crate) send: usize,
 }
 
-/// UDP ports from `first` to `last`, both included. `Display` shows them as in `40000-50000`.
+/// An inclusive range of UDP ports, displayed as `40000-50000`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortRange {
     /// The lowest port, at least 1.
@@ -55,7 +54,8 @@ impl fmt::Display for PortRange {
     }
 }
 
-/// Binds sockets to free ports. Without a range, it uses the next address when all ports of one address are taken.
+/// Binds sockets to free ports. Without a range, it uses the next address when all ports of one address are
+/// taken.
 pub(crate) struct Binder {
     address: IpAddr,
     /// The ports that are left to try. `None` lets the kernel choose.
@@ -67,13 +67,14 @@ impl Binder {
         Self { address, ports: ports.map(|ports| ports.first..=ports.last) }
     }
 
-    /// Creates a UDP socket. Returns the socket, its address and the granted buffers.
-    pub(crate) fn bind(&mut self) -> io::Result<(UdpSocket, SocketAddr, Buffers)> {
+    /// Returns a new UDP socket with its address and granted buffer sizes.
+    pub(crate) fn bind(&mut self) -> io::Result<(UdpSocket, SocketAddr, BufferSizes)> {
         let socket =
             Socket::new(Domain::for_address((self.address, 0).into()), Type::DGRAM, Some(Protocol::UDP))?;
         socket.set_nonblocking(true)?;
         socket.set_recv_buffer_size(BUFFER_BYTES)?;
         socket.set_send_buffer_size(BUFFER_BYTES)?;
+
         while let Err(error) = socket.bind(&SockAddr::from(self.next_candidate()?)) {
             if error.kind() != io::ErrorKind::AddrInUse {
                 return Err(error);
@@ -82,7 +83,8 @@ impl Binder {
                 self.address = next_loopback(self.address).ok_or(error)?;
             }
         }
-        let buffers = Buffers { receive: socket.recv_buffer_size()?, send: socket.send_buffer_size()? };
+
+        let buffers = BufferSizes { receive: socket.recv_buffer_size()?, send: socket.send_buffer_size()? };
         let socket = UdpSocket::from(socket);
         let address = socket.local_addr()?;
         Ok((socket, address, buffers))
@@ -90,8 +92,9 @@ impl Binder {
 
     fn next_candidate(&mut self) -> io::Result<SocketAddr> {
         let port = self.ports.as_mut().map_or(Some(0), Iterator::next);
-        let port =
-            port.ok_or_else(|| io::Error::other("all ports of --ports are in use, so give a wider range"))?;
+        let port = port.ok_or_else(|| {
+            io::Error::other("every port in `--ports` is in use\nhint: use a wider port range")
+        })?;
         Ok(SocketAddr::from((self.address, port)))
     }
 }

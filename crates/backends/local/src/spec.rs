@@ -1,21 +1,23 @@
+//! Configuration and default thread counts for a local cluster.
+
 use std::time::Duration;
 
 use rumormill_harness::{Error, NodeFactory, cores, idle_timeout, network};
 use rumormill_net::NetworkConfig;
-use rumormill_protocol::{LinkConfig, MakeNode, ProtocolTraits};
+use rumormill_protocol::{MakeNode, PoolConfig, ProtocolCapabilities};
 use rumormill_scenario::{BackendKind, Clock, Scenario};
 
 /// Up to this number of nodes per core, there are two threads per core.
 const FEW_NODES: usize = 500;
 
-/// The fewest nodes of a thread with the stepped clock.
+/// Minimum nodes per thread with the stepped clock.
 const STEPPED_NODES_MIN: usize = 500;
 
-/// The recommended number of threads in real time.
+/// Returns the recommended thread count for real time.
 ///
-/// A thread serves only its own nodes. With one thread per core, a core is idle when its nodes have nothing
-/// to do. With two threads this is rare, and a write reaches a small cluster in two thirds of the time. With
-/// many nodes no core is idle, and more threads only add overhead.
+/// There is no work stealing, so with one thread per core, a core idles whenever its nodes do. Two threads
+/// per core cut a small cluster's convergence latency by a third. Large clusters keep every core busy anyway,
+/// so extra threads would only add overhead.
 pub fn threads(nodes: usize, cores: usize) -> usize {
     if nodes <= FEW_NODES * cores { 2 * cores } else { cores }
 }
@@ -25,32 +27,32 @@ pub(crate) fn stepped_threads(nodes: usize, cores: usize) -> usize {
     (nodes / STEPPED_NODES_MIN).clamp(1, cores.max(1))
 }
 
-/// The cluster that the nodes form in the boot.
+/// The membership that a node must know to count as booted.
 #[derive(Clone, Copy, Debug)]
 pub struct BootGoal {
-    /// The number of its members.
+    /// The initial cluster size.
     pub members: usize,
-    /// The properties of its protocol.
-    pub traits: ProtocolTraits,
+    /// The protocol's traits, which determine how many members a node needs to know.
+    pub capabilities: ProtocolCapabilities,
 }
 
-/// The settings of a cluster.
+/// Configuration for a [`LocalCluster`](crate::LocalCluster).
 #[derive(Clone)]
 pub struct LocalSpec {
     /// Number of nodes.
     pub nodes: usize,
     /// Seed of the run.
     pub seed: u64,
-    /// The clock of the nodes. The stepped one needs a latency above 0 on each path.
+    /// The clock to run on. The stepped clock requires nonzero latency on every path.
     pub clock: Clock,
     /// Number of threads for the nodes.
     pub shards: usize,
     /// Creates a node.
     pub make: MakeNode,
-    /// The modelled network between the nodes and the kernel.
+    /// The modeled network between the nodes and the kernel.
     pub network: NetworkConfig,
     /// The connection policy.
-    pub links: LinkConfig,
+    pub links: PoolConfig,
     /// Time without incoming packets after which a connection is closed.
     pub idle_timeout: Duration,
     /// Each node records the time at which it reaches this goal. With `None`, nodes record no boot times.
@@ -58,7 +60,8 @@ pub struct LocalSpec {
 }
 
 impl LocalSpec {
-    /// A cluster in real time with the recommended number of threads, the default connection policy and a perfect network.
+    /// A cluster in real time with the recommended number of threads, the default connection policy and a
+    /// perfect network.
     pub fn new(nodes: usize, seed: u64, make: MakeNode) -> Self {
         let shards = threads(nodes, cores());
         Self {
@@ -68,21 +71,23 @@ impl LocalSpec {
             shards,
             make,
             network: NetworkConfig::default(),
-            links: LinkConfig::default(),
+            links: PoolConfig::default(),
             idle_timeout: Duration::from_secs(30),
             boot_goal: None,
         }
     }
 
-    /// Describes `nodes` real nodes of a scenario. An agent of a fleet runs fewer nodes than the scenario has.
+    /// Configures `nodes` of a scenario's nodes. A fleet agent runs only some of them.
     ///
     /// # Errors
-    /// If the protocol refuses the scenario.
+    /// Fails if the protocol rejects the scenario.
     pub fn from_scenario(scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> Result<Self, Error> {
         let links = factory.limits(scenario, BackendKind::Local)?;
         let defaults = Self::new(nodes, scenario.run.seed, factory.nodes(scenario, BackendKind::Local));
-        let boot_goal = Some(BootGoal { members: scenario.cluster.nodes, traits: scenario.node.traits });
+        let boot_goal =
+            Some(BootGoal { members: scenario.cluster.nodes, capabilities: scenario.node.capabilities });
         let clock = scenario.run.clock;
+
         Ok(Self {
             clock,
             shards: if clock == Clock::Stepped { stepped_threads(nodes, cores()) } else { defaults.shards },

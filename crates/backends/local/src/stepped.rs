@@ -1,7 +1,7 @@
-//! Nodes with the stepped clock, which waits for them. docs/design/clock.md explains the design.
+//! Runs nodes on the stepped clock, a virtual clock that waits for them. See docs/design/clock.md.
 //!
-//! A step lasts at most the shortest latency. So all packets that arrive in a step were sent before the step,
-//! and the shards need to synchronise only at its end.
+//! A step is no longer than the minimum latency, so every packet that arrives during a step was sent before
+//! it, and shards only need to synchronize between steps.
 
 mod barrier;
 mod kernel_transit;
@@ -14,18 +14,18 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ClusterError, Contention, thread_cpu_time};
+use rumormill_harness::{ClusterError, ContentionDetector, thread_cpu_time};
 use rumormill_protocol::Time;
 
-use crate::shards::{ClusterContext, ShardRequest, Shards, lost, thread_name};
+use crate::shards::{ClusterContext, ShardRequest, Shards, shard_panicked, thread_name};
 use barrier::Barrier;
 use shard::{Mailbox, SteppedShard};
 
-/// The time of an event that does not exist.
+/// Sentinel for "no pending event".
 const NEVER: Time = Time(u64::MAX);
 
-/// If the threads mostly wait for each other, one continues alone for this long.
-const ALONE_FOR: Duration = Duration::from_secs(1);
+/// How long to fall back to one thread when the threads mostly wait for each other.
+const SERIAL_FALLBACK: Duration = Duration::from_secs(1);
 
 /// All shards. They run only during [`advance_to`](Shards::advance_to).
 pub(crate) struct SteppedShards {
@@ -34,19 +34,21 @@ pub(crate) struct SteppedShards {
     now: Time,
     /// The longest step.
     step: Duration,
-    contention: Contention,
+    contention: ContentionDetector,
     helper_cpu_time: Duration,
-    /// One thread runs all shards until then. The result does not depend on it.
-    alone_until: Instant,
+    /// Until this time, one thread runs all shards. This doesn't affect the result.
+    serial_until: Instant,
     /// The shard that has panicked.
     lost_shard: Option<usize>,
 }
 
 impl SteppedShards {
-    /// Creates the nodes. All nodes of the cluster must be in this process, and each path must have a latency.
+    /// Creates the nodes. All nodes of the cluster must be in this process, and each path must have a
+    /// latency.
     pub(crate) fn new(context: &Arc<ClusterContext>, buffer_bytes: usize) -> Self {
         let step = context.network.latency_min();
         assert!(!step.is_zero(), "a scenario with the stepped clock has a latency");
+
         let mail: Arc<[Mailbox]> = (0..context.shards).map(|_| Mailbox::default()).collect();
         let shard = |number| SteppedShard::new(context.clone(), number, mail.clone(), buffer_bytes);
         Self {
@@ -54,9 +56,9 @@ impl SteppedShards {
             shards: (0..context.shards).map(shard).collect(),
             now: Time::ZERO,
             step,
-            contention: Contention::default(),
+            contention: ContentionDetector::default(),
             helper_cpu_time: Duration::ZERO,
-            alone_until: Instant::now(),
+            serial_until: Instant::now(),
             lost_shard: None,
         }
     }
@@ -66,8 +68,8 @@ impl SteppedShards {
         self.shards.iter().map(SteppedShard::next_at).min().unwrap_or(NEVER)
     }
 
-    /// Makes all steps before `end` on this thread.
-    fn run_alone(&mut self, end: Time) -> Result<(), ClusterError> {
+    /// Runs all steps before `end` on this thread.
+    fn run_serially(&mut self, end: Time) -> Result<(), ClusterError> {
         while let Some(step_end) = end_of_step(self.next_at(), self.step, end) {
             for number in 0..self.shards.len() {
                 self.with_shard(number, |shard| shard.run_step(step_end))?;
@@ -76,12 +78,13 @@ impl SteppedShards {
         Ok(())
     }
 
-    /// Makes all steps before `end` with one thread for each shard.
-    fn run_together(&mut self, end: Time) -> Result<(), ClusterError> {
+    /// Runs all steps before `end` with one thread per shard.
+    fn run_in_parallel(&mut self, end: Time) -> Result<(), ClusterError> {
         let began = Instant::now();
         let barrier = &Barrier::new(self.shards.len());
         let step = self.step;
         let mut waited = Duration::ZERO;
+
         thread::scope(|scope| {
             // If a thread cannot start, the others must not wait for it.
             let _guard = barrier.guard();
@@ -92,6 +95,7 @@ impl SteppedShards {
                     .spawn_scoped(scope, move || (run_thread(shard, barrier, step, end), thread_cpu_time()));
                 threads.push(thread.map_err(ClusterError::NoThread)?);
             }
+
             for (number, thread) in threads.into_iter().enumerate() {
                 match thread.join() {
                     Ok((wait, cpu_time)) => {
@@ -103,13 +107,14 @@ impl SteppedShards {
             }
             Ok(())
         })?;
-        if self.contention.add(self.shards.len(), began.elapsed(), waited) {
-            self.alone_until = Instant::now() + ALONE_FOR;
+
+        if self.contention.record_and_check(self.shards.len(), began.elapsed(), waited) {
+            self.serial_until = Instant::now() + SERIAL_FALLBACK;
         }
         self.check()
     }
 
-    /// Works on a shard with this thread. A panic has the same effect as that of another thread.
+    /// Runs `work` on this thread, treating a panic as it would on a shard thread.
     fn with_shard(
         &mut self,
         number: usize,
@@ -123,16 +128,16 @@ impl SteppedShards {
     }
 
     fn check(&self) -> Result<(), ClusterError> {
-        self.lost_shard.map_or(Ok(()), |number| Err(lost(number)))
+        self.lost_shard.map_or(Ok(()), |number| Err(shard_panicked(number)))
     }
 
-    /// Tells the senders what the kernel did with their packets.
+    /// Credits send results to the sending nodes, which may be on other shards.
     fn return_send_outcomes(&mut self) {
         let send_outcomes: Vec<_> =
             self.shards.iter_mut().flat_map(SteppedShard::take_send_outcomes).collect();
-        for (sender, departure) in send_outcomes {
-            let place = self.context.place(sender);
-            self.shards[place.shard].nodes[place.index].port.count(departure);
+        for (sender, outcome) in send_outcomes {
+            let location = self.context.locate(sender);
+            self.shards[location.shard].nodes[location.index].port.count(outcome);
         }
     }
 }
@@ -144,12 +149,14 @@ impl Shards for SteppedShards {
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
         self.check()?;
+
         let end = Time(until.nanos().saturating_add(1));
-        if self.shards.len() == 1 || self.next_at() >= end || Instant::now() < self.alone_until {
-            self.run_alone(end)?;
+        if self.shards.len() == 1 || self.next_at() >= end || Instant::now() < self.serial_until {
+            self.run_serially(end)?;
         } else {
-            self.run_together(end)?;
+            self.run_in_parallel(end)?;
         }
+
         self.return_send_outcomes();
         self.now = self.now.max(until);
         Ok(())
@@ -170,7 +177,7 @@ fn end_of_step(next_at: Time, step: Duration, end: Time) -> Option<Time> {
     (next_at < end).then(|| end.min(next_at + step))
 }
 
-/// Makes the steps of one shard before `end`. Returns the time that the thread has waited for the others.
+/// Runs one shard's steps before `end` and returns the time spent waiting at the barrier.
 fn run_thread(shard: &mut SteppedShard, barrier: &Barrier, step: Duration, end: Time) -> Duration {
     let _guard = barrier.guard();
     let mut waited = Duration::ZERO;

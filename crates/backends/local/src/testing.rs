@@ -1,16 +1,15 @@
-//! Scenarios with rumormill's own node, for tests.
+//! Unit test fixtures.
 
 use rumormill_harness::Registry;
 use rumormill_protocol::Footprint;
 use rumormill_scenario::{Scenario, ScenarioBuilder};
 
-use crate::{PacketCost, estimate::PACKET_FACTOR};
+use crate::{PacketCost, estimate::PACKET_COST_FACTOR};
 
-/// A machine on which a packet of idle nodes takes 60 µs. Tests never measure the real one.
+/// A fixed cost of 60 µs per idle packet, so that tests don't depend on the real machine.
 pub(crate) const SLOW_MACHINE: PacketCost =
-    PacketCost { small_seconds: 60e-6 / PACKET_FACTOR, ..PacketCost::REFERENCE };
+    PacketCost { small_seconds: 60e-6 / PACKET_COST_FACTOR, ..PacketCost::REFERENCE };
 
-/// A builder with the keys of a preset.
 pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
     let mut builder = Registry::new([rumormill_node::all()]).builder();
     builder.apply_preset(preset).expect("a preset");
@@ -19,5 +18,8 @@ pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
 
 pub(crate) fn footprint(scenario: &Scenario) -> Footprint {
     let registry = Registry::new([rumormill_node::all()]);
-    registry.named("protocol", &scenario.protocol).expect("our own node").footprint(scenario)
+    registry
+        .named("protocol", &scenario.protocol)
+        .expect("built-in protocol should exist")
+        .footprint(scenario)
 }

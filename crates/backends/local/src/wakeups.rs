@@ -1,4 +1,6 @@
-//! The order in which a shard wakes its nodes.
+//! A shard's run queue and timers.
+//!
+//! A shard is a thread and the subset of nodes that it runs.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -8,9 +10,9 @@ use std::{
 
 use rumormill_protocol::Time;
 
-/// The timers of a shard, and the queue of its nodes that have work. A node is named by its position in the shard.
+/// Tracks which nodes have work to do, by their index in the shard.
 ///
-/// Packets and timers share one queue. So the lag of the timers also shows how long packets wait.
+/// Packets and timers share one FIFO queue, so timer lag also reflects how long packets wait.
 pub(crate) struct Wakeups {
     queue: VecDeque<usize>,
     is_queued: Vec<bool>,
@@ -24,7 +26,7 @@ pub(crate) struct Wakeups {
 #[derive(Default)]
 struct Readable {
     nodes: Vec<usize>,
-    /// Wakes the task of the shard while it sleeps.
+    /// The shard task's waker, set while it sleeps.
     task: Option<Waker>,
 }
 
@@ -34,7 +36,7 @@ struct SocketWaker {
 }
 
 impl Wakeups {
-    /// All nodes begin in the queue, because a socket is watched from its first read.
+    /// All nodes start out queued, because a socket's waker is only registered by its first read.
     pub(crate) fn new(nodes: usize) -> Self {
         Self {
             queue: (0..nodes).collect(),
@@ -45,7 +47,7 @@ impl Wakeups {
         }
     }
 
-    /// The waker for the socket of a node. It adds the node to the queue.
+    /// Returns a waker that marks `node` as readable.
     pub(crate) fn socket_waker(&self, node: usize) -> Waker {
         Arc::new(SocketWaker { node, readable: self.readable.clone() }).into()
     }
@@ -62,7 +64,6 @@ impl Wakeups {
         self.timers.extend(deadline.map(|deadline| (deadline, node)));
     }
 
-    /// The time of the next timer.
     pub(crate) fn next_deadline(&self) -> Option<Time> {
         self.timers.first().map(|&(deadline, _)| deadline)
     }
@@ -81,7 +82,7 @@ impl Wakeups {
         }
     }
 
-    /// Queues a node, unless it already waits.
+    /// Queues a node unless it is already queued.
     pub(crate) fn push(&mut self, node: usize) {
         if !std::mem::replace(&mut self.is_queued[node], true) {
             self.queue.push_back(node);
@@ -120,7 +121,7 @@ impl Wake for SocketWaker {
     }
 }
 
-/// Only the thread of the shard takes this lock. It exists because a waker must be `Sync`.
+/// Never contended: the lock exists only because wakers must be `Sync`.
 fn lock(readable: &Mutex<Readable>) -> MutexGuard<'_, Readable> {
     readable.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,9 +3,10 @@
 
 usage: gossip.py NAME ADDRESS [SEED_ADDRESS]
 
-Every node sends its clock and those of other nodes to a few nodes. A node whose clock stands still is dead. A line on TCP port
-7001 is a new value, which spreads as a rumor, or "leave".
+Each node gossips the heartbeat counters it knows to a few peers, and declares a member dead once its counter
+stalls. A line on TCP port 7001 is either "leave" or a new value, which spreads as a rumor.
 """
+
 import json
 import random
 import select

@@ -3,9 +3,10 @@
 
 usage: kubo.py DIRECTORY ADDRESS [PEER_ADDRESS...]
 
-A line on TCP port 7001 is a message, and its first word is the name of the message. The script prints the name of each message that the
-node publishes or receives.
+Each line on TCP port 7001 is published as a message, named by its first word. The script prints the name of
+every message that the node publishes or receives.
 """
+
 import base64
 import json
 import os
@@ -51,8 +52,13 @@ def configure(directory, me):
     config["Pubsub"]["Enabled"] = True
     config["Routing"] = {"Type": "none"}
     config["Swarm"].update(RelayClient=OFF, RelayService=OFF, EnableHolePunching=False)
-    config["Swarm"]["Transports"]["Network"] = {name: False for name in TRANSPORTS}
-    config.update(Provide=OFF, HTTPRetrieval=OFF, AutoNAT={"ServiceMode": "disabled"}, Version={"SwarmCheckEnabled": False})
+    config["Swarm"]["Transports"]["Network"] = dict.fromkeys(TRANSPORTS, False)
+    config.update(
+        Provide=OFF,
+        HTTPRetrieval=OFF,
+        AutoNAT={"ServiceMode": "disabled"},
+        Version={"SwarmCheckEnabled": False},
+    )
     config["Bitswap"] = {"ServerEnabled": False}
     with open(path, "w", encoding="utf-8") as file:
         json.dump(config, file)
@@ -74,8 +80,14 @@ def connect(peers):
 class Publish(socketserver.StreamRequestHandler):
     def handle(self):
         message = self.rfile.readline().rstrip(b"\n")
-        form = b'--x\r\nContent-Disposition: form-data; name="file"; filename="message"\r\n\r\n' + message + b"\r\n--x--\r\n"
-        ask(HERE, f"pubsub/pub?arg={TOPIC}", form, {"Content-Type": "multipart/form-data; boundary=x"}).close()
+        form = (
+            b'--x\r\nContent-Disposition: form-data; name="file"; filename="message"\r\n\r\n'
+            + message
+            + b"\r\n--x--\r\n"
+        )
+        ask(
+            HERE, f"pubsub/pub?arg={TOPIC}", form, {"Content-Type": "multipart/form-data; boundary=x"}
+        ).close()
 
 
 def main(directory, me, *peers):

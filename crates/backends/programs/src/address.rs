@@ -1,23 +1,20 @@
-//! Addresses of nodes. All nodes share one network without a router.
+//! Maps node IDs to addresses in a single private subnet.
 
 use std::net::Ipv4Addr;
 
-/// The network of all nodes, in a range for private use.
 const NETWORK: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 0);
-/// The length of the network's prefix.
 pub(crate) const PREFIX_BITS: u8 = 16;
 
 /// Maximum number of nodes. The first and the last address of the network are reserved.
 pub const NODES_MAX: usize = (1 << (32 - PREFIX_BITS)) - 2;
 
-/// The address of a node.
 pub(crate) fn address(number: usize) -> Ipv4Addr {
-    let number = u32::try_from(number).expect("nodes are fewer than addresses");
+    let number = u32::try_from(number).expect("node index fits in the subnet");
     Ipv4Addr::from(u32::from(NETWORK) + 1 + number)
 }
 
-/// The number of the node with this address, if it is below `nodes`.
-pub(crate) fn number(address: Ipv4Addr, nodes: usize) -> Option<usize> {
+/// Returns the ID of the node at `address`, if it is below `nodes`.
+pub(crate) fn node_index(address: Ipv4Addr, nodes: usize) -> Option<usize> {
     let number = u32::from(address).checked_sub(u32::from(NETWORK) + 1)? as usize;
     (number < nodes).then_some(number)
 }
@@ -30,8 +27,8 @@ mod tests {
     fn each_node_has_an_address_of_its_own_below_the_broadcast_address() {
         assert_eq!(address(0), Ipv4Addr::new(10, 77, 0, 1));
         assert_eq!(address(NODES_MAX - 1), Ipv4Addr::new(10, 77, 255, 254));
-        assert!([0, 1, 255, 256, 999].into_iter().all(|node| number(address(node), 1_000) == Some(node)));
-        assert_eq!(number(address(1_000), 1_000), None);
-        assert_eq!(number(Ipv4Addr::new(10, 76, 255, 255), 1_000), None);
+        assert!([0, 1, 255, 256, 999].into_iter().all(|node| node_index(address(node), 1_000) == Some(node)));
+        assert_eq!(node_index(address(1_000), 1_000), None);
+        assert_eq!(node_index(Ipv4Addr::new(10, 76, 255, 255), 1_000), None);
     }
 }

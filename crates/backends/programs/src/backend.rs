@@ -1,36 +1,37 @@
-//! The backend `programs`: unmodified programs run as nodes.
+//! The `programs` backend, which adapts a scenario to what a program supports and runs it.
+//!
+//! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Error, MeasuredVariant, NEW_LOGS, Progress, Resources, Variant, network, raise_descriptor_limit,
+    Backend, Error, IN_PROGRESS_LOGS_DIR, MeasuredVariant, Progress, Resources, Variant, network,
+    raise_descriptor_limit,
 };
-use rumormill_metrics::{Family, Gap, Problem, VariantResult, churn};
-use rumormill_protocol::{IpVersion, Unreported};
+use rumormill_metrics::{MetricGroup, Problem, UnsupportedMetric, VariantResult, churn};
+use rumormill_protocol::{IpVersion, UnreportedData};
 use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario, Values};
 use tracing::info;
 
-use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch, write_template};
+use crate::{BOOT_TIMEOUT, NODES_MAX, ProgramClusterSpec, Recipe, capacity, launch, write_template};
 
-/// The file extension of recipes.
 const RECIPE_EXTENSION: &str = rumormill_protocol::RECIPE_SUFFIX;
 
-/// How long the failure detector of a program may learn. chitchat needs this long at its default interval.
+/// Warm-up assumed for adaptive failure detectors. chitchat needs this long at its default interval.
 const LEARNING_MAX: Duration = Duration::from_secs(120);
 
-/// The maximum number of writes of one program at the same time. Each needs a thread.
-const WRITES_AT_ONCE: usize = 1_000;
+/// Each concurrent write needs its own thread.
+const CONCURRENT_WRITES_MAX: usize = 1_000;
 
-/// Time limit in addition to boot and phases. It covers settling and a busy machine.
+/// Added to the time limit to allow for settling and a busy machine.
 const MARGIN: Duration = Duration::from_secs(180);
 
-/// The backend `programs`, with the program that runs as each node.
 #[derive(Debug)]
 struct ProgramsBackend {
     recipe: Arc<Recipe>,
     /// Parts of the scenario that the program does not support.
     unsupported: Vec<UnsupportedSetting>,
-    /// Whether the program gets letters instead of some values.
+    /// Whether some values are replaced with alphanumeric filler.
     replaces_values: bool,
 }
 
@@ -50,30 +51,33 @@ impl Backend for ProgramsBackend {
         capacity::check(&variant.scenario, &Resources::current())
     }
 
-    /// The logs of the nodes go to a directory with the name of the variant.
+    /// Node logs go to a directory named after the variant.
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         raise_descriptor_limit();
         let Variant { scenario, name, .. } = variant;
         let congestion_control = scenario.network.congestion_control.name();
         let version = self.recipe.query_version()?;
+
         info!(program = name, version, nodes = scenario.total_nodes(), "creating the network namespaces");
-        let (cluster, endings) = launch(Spec {
+        let (cluster, unexpected_exits) = launch(ProgramClusterSpec {
             recipe: self.recipe.clone(),
             nodes: scenario.total_nodes(),
             seed: scenario.run.seed,
             network: network(scenario),
             congestion_control,
-            logs: progress.directory().join(NEW_LOGS).join(name),
-            time_limit: BOOT_MAX + variant.duration_max() + MARGIN,
+            logs: progress.directory().join(IN_PROGRESS_LOGS_DIR).join(name),
+            time_limit: BOOT_TIMEOUT + variant.duration_max() + MARGIN,
             interrupted: progress.interruption(),
         })?;
+
         let mut measured = variant.drive(cluster, progress)?;
         let result = &mut measured.variant;
-        self.complete(result);
+        self.annotate(result);
         result.program_version = version;
         result.congestion_control = Some(congestion_control.to_owned());
-        // A program that ended unexpectedly makes the run invalid, even if a fault restarted its node later.
-        for problem in endings.problems() {
+
+        // An unexpected exit invalidates the run, even if a fault restarted the node later.
+        for problem in unexpected_exits.problems() {
             result.verdict.add(problem);
         }
         Ok(measured)
@@ -91,49 +95,50 @@ enum UnsupportedSetting {
     Clocks,
     Blocks,
     Suspicions,
-    Deaths,
+    FailureDetection,
 }
 
 impl UnsupportedSetting {
-    /// The name in a warning.
+    /// The label used in warnings.
     const fn name(self) -> &'static str {
         match self {
             Self::Writes => "writes",
             Self::SharedKeys => "shared keys and deletes",
             Self::Consensus => "proposals",
-            Self::Joins => "nodes that join later",
-            Self::Leaves => "nodes that leave",
-            Self::Clocks => "faults of clocks",
-            Self::Blocks => "the fault block",
+            Self::Joins => "late joins",
+            Self::Leaves => "graceful leaves",
+            Self::Clocks => "clock faults",
+            Self::Blocks => "block faults",
             Self::Suspicions => "suspicions",
-            Self::Deaths => "dead nodes",
+            Self::FailureDetection => "failure detection",
         }
     }
 
-    /// The parts that the result lacks.
-    fn gaps(self) -> Vec<Gap> {
+    /// The metrics that can't be reported without this feature.
+    fn gaps(self) -> Vec<UnsupportedMetric> {
         match self {
-            Self::Writes => Gap::for_unreported(Unreported::Writes),
-            Self::SharedKeys => vec![Gap::Family(Family::Conflicts)],
-            Self::Consensus => vec![Gap::Family(Family::Consensus)],
-            Self::Joins | Self::Leaves => vec![Gap::Family(Family::Churn)],
+            Self::Writes => UnsupportedMetric::for_unreported(UnreportedData::Writes),
+            Self::SharedKeys => vec![UnsupportedMetric::Group(MetricGroup::Conflicts)],
+            Self::Consensus => vec![UnsupportedMetric::Group(MetricGroup::Consensus)],
+            Self::Joins | Self::Leaves => vec![UnsupportedMetric::Group(MetricGroup::Churn)],
             Self::Clocks | Self::Blocks => Vec::new(),
-            Self::Suspicions => Gap::for_unreported(Unreported::Suspicions),
-            Self::Deaths => vec![
-                Gap::Family(Family::Detection),
-                churn::RESTARTS_DECLARED_DEAD.gap(),
-                churn::RESTART_DEAD.gap(),
+            Self::Suspicions => UnsupportedMetric::for_unreported(UnreportedData::Suspicions),
+            Self::FailureDetection => vec![
+                UnsupportedMetric::Group(MetricGroup::Detection),
+                churn::RESTARTS_DECLARED_DEAD.as_unsupported(),
+                churn::RESTART_DEAD.as_unsupported(),
             ],
         }
     }
 }
 
 impl ProgramsBackend {
-    /// Adds the list of missing metrics to a result.
-    fn complete(&self, measured: &mut VariantResult) {
+    /// Adds the unsupported metrics and recipe warnings to a result.
+    fn annotate(&self, measured: &mut VariantResult) {
         measured.unsupported.extend(self.unsupported.iter().flat_map(|what| what.gaps()));
         // Programs do not report their messages, and the switch sees only UDP and TCP packets.
-        measured.unsupported.extend(Gap::for_unknown_messages());
+        measured.unsupported.extend(UnsupportedMetric::for_opaque_packets());
+
         let features: Vec<_> = self.unsupported.iter().map(|what| what.name()).collect();
         if !features.is_empty() {
             measured.verdict.add(Problem::Unsupported { features });
@@ -150,8 +155,10 @@ impl ProgramsBackend {
     }
 }
 
-/// The name of a program's recipe in a scenario. The extension distinguishes it from a protocol.
-/// A path distinguishes a file of the user from a built-in recipe with the same name.
+/// Converts a `--program` argument to a scenario's `protocol` value.
+///
+/// The extension distinguishes a recipe from a protocol, and a `./` prefix distinguishes a user's file from
+/// the built-in recipe of the same name.
 pub fn protocol(program: &str) -> String {
     match program.strip_suffix(RECIPE_EXTENSION) {
         Some(name) if Recipe::built_in().any(|built_in| built_in == name) => format!("./{program}"),
@@ -160,35 +167,40 @@ pub fn protocol(program: &str) -> String {
     }
 }
 
-/// Creates the variant of a scenario whose nodes are a program.
+/// Creates the variant for a scenario whose `protocol` names a recipe.
 ///
 /// # Errors
-/// If the recipe cannot be read, or the program cannot run the scenario.
+/// Fails if the recipe cannot be read or the program cannot run the scenario.
 pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     let (name, recipe) = Recipe::load(&scenario.protocol)?;
-    reject(&name, &recipe, scenario)?;
+    validate(&name, &recipe, scenario)?;
+
     let mut scenario = scenario.clone();
     scenario.run.on = BackendKind::Programs;
-    let unsupported = fit(&mut scenario, &recipe);
+    let unsupported = remove_unsupported(&mut scenario, &recipe);
     let replaces_values = replaces_values(&scenario, &recipe);
-    // The warm-up lasts until the traffic is steady.
+
+    // Extend the warm-up until traffic is steady.
     if let Some(steady_after) = &recipe.steady_after {
         scenario.phases.warm_up = scenario.phases.warm_up.max(steady_after.for_nodes(scenario.cluster.nodes));
     }
     scenario.update_plan()?;
-    let traits = &mut scenario.node.traits;
-    traits.detector_warm_up = if recipe.fixed_detector == Some(true) { Duration::ZERO } else { LEARNING_MAX };
-    traits.detector_warm_up_is_assumed = recipe.fixed_detector.is_none();
-    traits.dials_random_members = recipe.dials_random_members();
-    traits.has_partial_view = recipe.dials_random_members();
-    traits.sends_single_writes = recipe.events.copy.is_some();
-    // Protocol names have static lifetime. A command line names only a few programs.
+
+    let capabilities = &mut scenario.node.capabilities;
+    capabilities.detector_warm_up =
+        if recipe.fixed_detector == Some(true) { Duration::ZERO } else { LEARNING_MAX };
+    capabilities.detector_warm_up_is_assumed = recipe.fixed_detector.is_none();
+    capabilities.dials_random_members = recipe.dials_random_members();
+    capabilities.has_partial_view = recipe.dials_random_members();
+    capabilities.sends_single_writes = recipe.events.copy.is_some();
+
+    // Protocol names are `'static`. Leaking is fine because a command names only a few programs.
     let name: &'static str = name.leak();
     let backend = ProgramsBackend { recipe: Arc::new(recipe), unsupported, replaces_values };
     Ok(Variant { name, ..Variant::without_factory(scenario, name, Arc::new(backend)) })
 }
 
-/// Whether the scenario writes values that the recipe cannot give to its program.
+/// Whether the scenario writes values that the recipe can't pass through unchanged.
 fn replaces_values(scenario: &Scenario, recipe: &Recipe) -> bool {
     if !scenario.has_writes() {
         return false;
@@ -196,19 +208,22 @@ fn replaces_values(scenario: &Scenario, recipe: &Recipe) -> bool {
     let Some(command) = &recipe.write else { return false };
     match &scenario.values {
         Values::Random => true,
-        Values::Json => !write_template::takes(command, b"{}"),
-        Values::File(file) => {
-            !file.content().unwrap_or_default().iter().all(|value| write_template::takes(command, value))
-        }
+        Values::Json => !write_template::can_pass_unchanged(command, b"{}"),
+        Values::File(file) => !file
+            .content()
+            .unwrap_or_default()
+            .iter()
+            .all(|value| write_template::can_pass_unchanged(command, value)),
     }
 }
 
 /// Removes the parts of a scenario that a program does not support, and returns them.
-fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
+fn remove_unsupported(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
     let events = &recipe.events;
     let has_writes = scenario.has_writes();
     let workload = &mut scenario.workload;
     let mut unsupported = Vec::new();
+
     let can_write = recipe.write.is_some() && events.value.is_some();
     if !can_write && has_writes {
         unsupported.push(UnsupportedSetting::Writes);
@@ -216,16 +231,19 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
         scenario.stages.clear();
         scenario.writes.clear();
     }
+
     if workload.hot_keys > 0 || workload.delete_fraction > 0.0 {
         unsupported.push(UnsupportedSetting::SharedKeys);
         workload.hot_keys = 0;
         workload.delete_fraction = 0.0;
     }
+
     if workload.proposals_per_second > 0.0 {
         unsupported.push(UnsupportedSetting::Consensus);
         workload.proposals_per_second = 0.0;
     }
-    // A node that knows only its peers reports neither joins nor failures, and the run does not wait for them.
+
+    // Nodes with a partial view report neither joins nor failures, and the run doesn't wait for them.
     let has_partial_view = recipe.dials_random_members();
     let can_join = has_partial_view || events.alive.is_some() && recipe.view.is_none();
     let joins = remove_faults(&mut scenario.faults, !can_join, |kind| *kind == FaultKind::JoinStorm);
@@ -235,22 +253,27 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
         unsupported.push(UnsupportedSetting::Joins);
         workload.joins_per_second = 0.0;
     }
+
     let can_leave = recipe.leave.is_some() && events.left.is_some();
     let leaves = remove_faults(&mut scenario.faults, !can_leave, |kind| *kind == FaultKind::Leave);
     if leaves || !can_leave && (workload.leaves_per_second > 0.0 || traced_leaves) {
         unsupported.push(UnsupportedSetting::Leaves);
         workload.leaves_per_second = 0.0;
     }
-    // The joins and leaves of a trace depend on each other. If either kind is unsupported, drop the whole trace.
+
+    // The joins and leaves of a trace depend on each other. If either kind is unsupported, drop the whole
+    // trace.
     if !can_join && traced_joins || !can_leave && traced_leaves {
         scenario.trace.clear();
     }
+
     if remove_faults(&mut scenario.faults, true, |kind| kind.affects_clocks()) {
         unsupported.push(UnsupportedSetting::Clocks);
     }
     if remove_faults(&mut scenario.faults, true, |kind| *kind == FaultKind::Block) {
         unsupported.push(UnsupportedSetting::Blocks);
     }
+
     if has_partial_view {
         return unsupported;
     }
@@ -258,52 +281,65 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
         unsupported.push(UnsupportedSetting::Suspicions);
     }
     if events.dead.is_none() {
-        unsupported.push(UnsupportedSetting::Deaths);
+        unsupported.push(UnsupportedSetting::FailureDetection);
         // Otherwise the run would wait until all nodes report the crash.
         remove_faults(&mut scenario.faults, true, |kind| *kind == FaultKind::Crash);
     }
+
     unsupported
 }
 
-/// Removes these kinds of faults if `lacks` is set. Returns whether there were any.
-fn remove_faults(faults: &mut Vec<Fault>, lacks: bool, is_kind: fn(&FaultKind) -> bool) -> bool {
+/// Removes matching faults if `is_unsupported` is set, and returns whether any were removed.
+fn remove_faults(faults: &mut Vec<Fault>, is_unsupported: bool, is_kind: fn(&FaultKind) -> bool) -> bool {
     let before = faults.len();
-    faults.retain(|fault| !(lacks && is_kind(&fault.kind)));
+    faults.retain(|fault| !(is_unsupported && is_kind(&fault.kind)));
     faults.len() < before
 }
 
-/// The size of the longest value that a program takes. A text needs room for the name of its write, which letters include.
+/// Returns the largest value that the program accepts. Text values need extra space for the write's name,
+/// whereas filler already accounts for it.
 fn value_bytes_max(scenario: &Scenario, recipe: &Recipe) -> Option<usize> {
     let name_bytes = if scenario.values == Values::Random { 0 } else { write_template::NAME_BYTES_MAX };
     Some(recipe.write_bytes_max?.saturating_sub(name_bytes))
 }
 
-fn reject(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error> {
+fn validate(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error> {
     let nodes = scenario.total_nodes();
     let problem = if scenario.network.ip == IpVersion::V6 {
-        "network.ip is 6, but programs support only IPv4: set it to 4".to_owned()
+        "`network.ip` is 6, but programs support only IPv4\nhint: use `--set network.ip=4`".to_owned()
     } else if scenario.cluster.boot != Boot::Join {
-        "cluster.boot is warm, but programs always join: set it to join".to_owned()
+        "`cluster.boot` is `warm`, but programs can only boot by joining\n\
+         hint: use `--set cluster.boot=join`"
+            .to_owned()
     } else if nodes > NODES_MAX {
-        format!("cluster.nodes is {nodes}, but at most {NODES_MAX} programs have an address")
+        format!(
+            "`cluster.nodes` is {nodes}, but there are addresses for only {NODES_MAX} programs\n\
+             hint: lower `--nodes`"
+        )
     } else if let Some((key, bytes)) = scenario.longest_write()
-        && let Some(most) = value_bytes_max(scenario, recipe)
-        && bytes > most
+        && let Some(max) = value_bytes_max(scenario, recipe)
+        && bytes > max
     {
         match scenario.values.file() {
             Some(_) => format!(
-                "{key} have up to {bytes} bytes, but {name} takes at most {most}: remove the longer ones from the file"
+                "`{key}` has values of up to {bytes} bytes, but {name} accepts at most {max}\n\
+                 hint: remove the larger values from the file"
             ),
-            None => format!("{key} is {bytes}, but {name} takes at most {most}: use --set {key}={most}"),
+            None => format!(
+                "`{key}` is {bytes}, but {name} accepts at most {max}\n\
+                 hint: use `--set {key}={max}`"
+            ),
         }
-    } else if let Some(writes) = scenario.writes.iter().find(|writes| writes.count > WRITES_AT_ONCE) {
+    } else if let Some(writes) = scenario.writes.iter().find(|writes| writes.count > CONCURRENT_WRITES_MAX) {
         format!(
-            "write.count is {}, but a program takes at most {WRITES_AT_ONCE} at the same time: lower it",
+            "`write.count` is {}, but programs support at most {CONCURRENT_WRITES_MAX} concurrent writes\n\
+             hint: lower `write.count`",
             writes.count
         )
     } else {
         return Ok(());
     };
+
     Err(Error::BadInput(problem))
 }
 
@@ -312,7 +348,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_of_the_user_never_replaces_a_built_in_recipe() {
+    fn a_user_file_never_shadows_a_built_in_recipe() {
         assert_eq!(
             ["serf", "serf.toml", "mine.toml", "lib/mine.toml"].map(protocol),
             ["serf.toml", "./serf.toml", "mine.toml", "lib/mine.toml"]
@@ -334,21 +370,21 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_logs_no_deaths_gets_no_crashes() {
+    fn crashes_are_removed_without_a_dead_pattern() {
         let mut builder = crate::testing::builder("idle");
         builder.set(r#"fault=[{at = "1s", kind = "crash", nodes = 1}]"#).expect("a valid fault");
         let scenario = builder.finish().expect("a valid scenario");
         let faults = |events: &str| {
             let recipe = Recipe::parse(&format!("start = 'a'\nready = 'up'\n{events}"));
             let mut scenario = scenario.clone();
-            fit(&mut scenario, &recipe.expect("a valid recipe"));
+            remove_unsupported(&mut scenario, &recipe.expect("a valid recipe"));
             scenario.faults.len()
         };
         assert_eq!([faults(""), faults(r"events.dead = '(\S+)'")], [0, 1]);
     }
 
     #[test]
-    fn fixed_writes_of_a_program_have_its_limits_too() {
+    fn recipe_write_limits_apply_to_fixed_time_writes() {
         let mut builder = crate::testing::builder("idle");
         for setting in ["write=[{at=\"1s\",bytes=300}]", "cluster.boot=join"] {
             builder.set(setting).expect("a valid setting");
@@ -356,13 +392,14 @@ mod tests {
         let mut scenario = builder.finish().expect("a valid scenario");
         let recipe =
             |text: &str| Recipe::parse(&format!("start = 'a'\nready = 'up'\n{text}")).expect("valid");
+
         let short = recipe("write = 'put {value}'\nwrite_bytes_max = 200\n");
-        let rejected = reject("mine", &short, &scenario).expect_err("the write is too long");
-        assert!(
-            rejected.to_string().starts_with("write.bytes is 300, but mine takes at most 200"),
-            "{rejected}"
-        );
-        assert_eq!(fit(&mut scenario, &recipe(""))[0], UnsupportedSetting::Writes);
+        let rejected = validate("mine", &short, &scenario).expect_err("the write is too long");
+        for part in ["300", "write.bytes=200"] {
+            assert!(rejected.to_string().contains(part), "{rejected}");
+        }
+
+        assert_eq!(remove_unsupported(&mut scenario, &recipe(""))[0], UnsupportedSetting::Writes);
         assert!(!scenario.has_writes());
     }
 }

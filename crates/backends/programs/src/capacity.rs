@@ -1,4 +1,6 @@
-//! How many nodes of a program fit on this machine.
+//! Estimates how many instances of a program fit on this machine.
+//!
+//! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
 use rumormill_harness::{Error, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, describe_size};
 use rumormill_metrics::BUSY_WARNING_FRACTION;
@@ -8,35 +10,36 @@ use serde::Serialize;
 
 use crate::{DESCRIPTORS_PER_NODE, NODES_MAX, ProgramFootprint};
 
-/// One resource, and the number of nodes for which it is enough.
+/// How many nodes one resource can support.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ResourceCapacity {
     /// The name of the resource.
     pub resource: &'static str,
-    /// The need of one node, with its unit.
-    pub each: String,
-    /// The amount that the machine has, with its unit.
+    /// The amount needed per node, with its unit.
+    pub per_node: String,
+    /// The amount available, with its unit.
     pub available: String,
     /// The number of nodes that fit.
     pub nodes: u64,
 }
 
-/// The number of programs for which this process can open file descriptors.
 const fn nodes_by_descriptors(limit: u64) -> u64 {
     limit.saturating_sub(SPARE_DESCRIPTORS) / DESCRIPTORS_PER_NODE
 }
 
-/// Refuses a run with more programs than this process can connect.
+/// Rejects a run that would exceed the file descriptor limit.
 pub(crate) fn check(scenario: &Scenario, available: &Resources) -> Result<(), Error> {
     let nodes = scenario.total_nodes() as u64;
     let Some(limit) = available.descriptors.filter(|&limit| nodes_by_descriptors(limit) < nodes) else {
         return Ok(());
     };
+
     let needed = nodes * DESCRIPTORS_PER_NODE + SPARE_DESCRIPTORS;
     Err(Error::BadInput(format!(
-        "{}, which takes {} file descriptors ({DESCRIPTORS_PER_NODE} per program and {SPARE_DESCRIPTORS} more), but a process \
-         may open {}: at most {} programs fit; raise the limit of this shell with sudo prlimit --pid $$ \
-         --nofile={needed}:{needed}, and see rumormill check --program for memory and cores",
+        "{}, which needs {} file descriptors ({DESCRIPTORS_PER_NODE} per program plus \
+         {SPARE_DESCRIPTORS}), but the limit is {}, so at most {} programs fit\n\
+         hint: raise this shell's limit with `sudo prlimit --pid $$ --nofile={needed}:{needed}`\n\
+         hint: `rumormill check --program NAME` estimates memory and CPU needs",
         describe_size(scenario),
         units::count(needed),
         units::count(limit),
@@ -44,14 +47,14 @@ pub(crate) fn check(scenario: &Scenario, available: &Resources) -> Result<(), Er
     )))
 }
 
-/// Compares the measured need of a node with a machine, one entry per resource.
+/// Returns how many nodes with this footprint each resource can support.
 pub fn capacities(footprint: &ProgramFootprint, available: &Resources) -> Vec<ResourceCapacity> {
     let mut capacities = Vec::new();
     if let Some(bytes) = available.memory_available_bytes {
         let bytes = bytes as f64;
         capacities.push(ResourceCapacity {
             resource: "memory",
-            each: units::bytes(footprint.memory_bytes),
+            per_node: units::bytes(footprint.memory_bytes),
             available: units::bytes(bytes),
             nodes: rounded(bytes * MEMORY_FRACTION / footprint.memory_bytes),
         });
@@ -59,22 +62,24 @@ pub fn capacities(footprint: &ProgramFootprint, available: &Resources) -> Vec<Re
 
     capacities.push(ResourceCapacity {
         resource: "cores",
-        each: units::significant(footprint.large.cores / footprint.large.nodes as f64),
+        per_node: units::significant(footprint.large.cores / footprint.large.nodes as f64),
         available: available.cores.to_string(),
-        nodes: rounded(footprint.nodes_on(available.cores * BUSY_WARNING_FRACTION)),
+        nodes: rounded(footprint.max_nodes_for_cores(available.cores * BUSY_WARNING_FRACTION)),
     });
+
     if let Some(limit) = available.descriptors {
         capacities.push(ResourceCapacity {
             resource: "file descriptors",
-            each: DESCRIPTORS_PER_NODE.to_string(),
+            per_node: DESCRIPTORS_PER_NODE.to_string(),
             available: units::count(limit),
             nodes: nodes_by_descriptors(limit).min(NODES_MAX as u64),
         });
     }
+
     capacities
 }
 
-/// An estimate with two digits, and at most the number of addresses.
+/// Caps an estimate at [`NODES_MAX`] and rounds it down to two significant digits.
 fn rounded(nodes: f64) -> u64 {
     let nodes = nodes.min(NODES_MAX as f64) as u64;
     let step = 10u64.pow(nodes.checked_ilog10().unwrap_or(0).saturating_sub(1));
@@ -96,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn too_many_programs_are_refused_with_the_number_that_fits() {
+    fn the_capacity_error_suggests_a_node_count_that_fits() {
         let rejection = |nodes: usize| {
             let mut builder = builder("idle");
             builder.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
@@ -104,25 +109,28 @@ mod tests {
             assert!(matches!(failure, Error::BadInput(_)));
             Some(failure.to_string())
         };
+
         // (20,000 - 64) / 6
         assert_eq!(rejection(3_322), None);
-        let sentence = rejection(20_000).expect("too many");
-        assert!(sentence.contains("may open 20,000: at most 3,322 programs fit"), "{sentence}");
-        assert!(sentence.contains("--nofile=120064:120064"), "{sentence}");
+        let error = rejection(20_000).expect("capacity should be exceeded");
+        assert!(error.contains("20,000"), "{error}");
+        assert!(error.contains("3,322"), "{error}");
+        assert!(error.contains("--nofile=120064:120064"), "{error}");
     }
 
     #[test]
-    fn the_scarcest_resource_limits_the_number() {
-        let sample = |nodes: usize, each: f64| crate::CpuSample { nodes, cores: nodes as f64 * each };
-        let least = |memory_bytes, each| {
+    fn the_scarcest_resource_limits_the_node_count() {
+        let sample = |nodes: usize, per_node: f64| crate::CpuSample { nodes, cores: nodes as f64 * per_node };
+        let least = |memory_bytes, per_node| {
             let capacities = capacities(
-                &ProgramFootprint { memory_bytes, small: sample(4, each), large: sample(12, each) },
+                &ProgramFootprint { memory_bytes, small: sample(4, per_node), large: sample(12, per_node) },
                 &machine(),
             );
-            let least = capacities.into_iter().min_by_key(|room| room.nodes).expect("a resource");
+            let least = capacities.into_iter().min_by_key(|capacity| capacity.nodes).expect("a resource");
             (least.resource, least.nodes)
         };
-        // 65 % of 2 cores, and 90 % of 20 GB.
+
+        // 65% of 2 cores, and 90% of 20 GB.
         assert_eq!(least(10e6, 0.01), ("cores", 130));
         assert_eq!(least(1e9, 0.01), ("memory", 18));
         assert_eq!(least(1e3, 1e-5), ("file descriptors", 3_322));

@@ -1,4 +1,6 @@
-//! Tries a recipe on three nodes. With two, no majority would remain after a crash.
+//! Tests a recipe on three nodes, the smallest cluster that keeps a majority after a crash.
+//!
+//! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
 
 use std::{collections::BTreeSet, path::PathBuf, slice, sync::Arc, time::Duration};
 
@@ -8,52 +10,51 @@ use rumormill_protocol::{Command, NodeId, Status, WarmBoot};
 
 use crate::{
     cluster::{MatchedLines, Matches, ProgramCluster},
-    finding::PatternFinding,
+    finding::PatternCheck,
     footprint::{SETTLE_TIME, advance},
     line_kind::LineKind,
     recipe::Recipe,
-    spec::{RENO, Spec},
+    spec::{ProgramClusterSpec, RENO},
 };
 
-/// How long a program may take until it accepts connections. Java programs can need 20 s.
+/// Startup timeout. Java programs can take 20 s to accept connections.
 const READY_MAX: Duration = Duration::from_secs(30);
-/// How long each other step may take. Redis needs up to 30 s to detect a crash.
+/// Default step timeout. Redis takes up to 30 s to detect a crash.
 const STEP_MAX: Duration = Duration::from_secs(60);
-/// How long a write may take until all nodes have it.
+/// Timeout for a write to reach all nodes.
 const WRITE_MAX: Duration = Duration::from_secs(20);
 /// Time limit of the whole check, which has at most 14 steps.
 const TIME_LIMIT: Duration = Duration::from_secs(900);
-/// Interval at which the logs are checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Length of a write in bytes, unless the recipe allows less.
 const WRITE_BYTES: usize = 64;
 
-/// The result of a check.
+/// The result of testing a recipe on a small cluster.
 #[derive(Clone, Debug)]
 pub struct CheckReport {
     /// The patterns that were tried.
-    pub findings: Vec<PatternFinding>,
-    /// The first step that failed, with the end of a log. The check ends with it.
+    pub findings: Vec<PatternCheck>,
+    /// The failure that ended the check, including the tail of a log.
     pub failure: Option<String>,
 }
 
-/// The end of a check before its last step.
-enum CheckEnd {
+/// Why a check stopped early.
+enum CheckError {
     Failed(String),
-    Broken(ClusterError),
+    Cluster(ClusterError),
 }
 
-impl From<ClusterError> for CheckEnd {
+impl From<ClusterError> for CheckError {
     fn from(error: ClusterError) -> Self {
-        Self::Broken(error)
+        Self::Cluster(error)
     }
 }
 
-/// Starts three nodes. One of them writes a value, leaves, restarts, crashes and restarts again. Stops at the first step
-/// that fails. `say` receives a sentence before each step. The logs are written to the directory `logs`.
+/// Starts three nodes and has one of them write, leave, restart, crash and restart again, stopping at the
+/// first step that fails. `notify` receives progress messages, and node logs go to the directory `logs`.
 ///
 /// # Errors
-/// If the programs cannot run, or if the user interrupts the check.
+/// Fails if the programs cannot run or the user interrupts the check.
 pub fn check(
     recipe: Recipe,
     logs: PathBuf,
@@ -61,7 +62,7 @@ pub fn check(
     notify: &mut dyn FnMut(&str),
 ) -> Result<CheckReport, ClusterError> {
     let recipe = Arc::new(recipe);
-    let cluster = ProgramCluster::launch(Spec {
+    let cluster = ProgramCluster::launch(ProgramClusterSpec {
         recipe: recipe.clone(),
         nodes: 3,
         seed: 1,
@@ -71,17 +72,19 @@ pub fn check(
         time_limit: TIME_LIMIT,
         interrupted: interrupted.clone(),
     })?;
+
     let mut trial = RecipeTrial { cluster, recipe, awaited_kinds: BTreeSet::new(), interrupted, notify };
     let failure = match trial.steps() {
         Ok(()) => None,
-        Err(CheckEnd::Failed(sentence)) => Some(sentence),
-        Err(CheckEnd::Broken(error)) => return Err(error),
+        Err(CheckError::Failed(message)) => Some(message),
+        Err(CheckError::Cluster(error)) => return Err(error),
     };
+
     let mut findings = Vec::new();
     for line_kind in trial.awaited_kinds {
-        let MatchedLines { lines, about, is_known } =
+        let MatchedLines { lines, subject, is_subject_known } =
             trial.cluster.matches().get(&line_kind).cloned().unwrap_or_default();
-        findings.push(PatternFinding { key: trial.recipe.key(line_kind), lines, about, is_known });
+        findings.push(PatternCheck { key: trial.recipe.key(line_kind), lines, subject, is_subject_known });
     }
     Ok(CheckReport { findings, failure })
 }
@@ -96,65 +99,69 @@ struct RecipeTrial<'a> {
 }
 
 impl RecipeTrial<'_> {
-    fn steps(&mut self) -> Result<(), CheckEnd> {
+    fn steps(&mut self) -> Result<(), CheckError> {
         let seed = NodeId(0);
         let witness = NodeId(1);
         let other = NodeId(2);
         let seeds = self.cluster.contacts()[..1].to_vec();
         let boot = Arc::new(WarmBoot::new(seeds.clone(), Vec::new()));
         let join = Action::Command(Command::Join { seeds });
-        let restart = [Action::Restart { moves: 0 }, join.clone()];
+        let restart = [Action::Restart { address_changes: 0 }, join.clone()];
 
-        self.step(seed, "starts", &[Action::Command(Command::Warm(boot))], &[LineKind::Ready])?;
+        self.step(seed, "starts", &[Action::Command(Command::WarmBoot(boot))], &[LineKind::Ready])?;
         self.join(witness, "starts", slice::from_ref(&join))?;
         self.join(other, "starts", slice::from_ref(&join))?;
+
         if self.recipe.write.is_some() {
             // Programs can drop a write while their connections are new.
             advance(&mut self.cluster, SETTLE_TIME, &self.interrupted)?;
-            let bytes = self.recipe.write_bytes_max.map_or(WRITE_BYTES, |most| most.min(WRITE_BYTES));
+            let bytes = self.recipe.write_bytes_max.map_or(WRITE_BYTES, |max| max.min(WRITE_BYTES));
             let put = Command::Put { number: 1, key: "key".into(), value: vec![0; bytes].into() };
             self.step(other, "writes a value", &[Action::Command(put)], &[LineKind::Value])?;
         }
+
         if self.recipe.leave.is_some() {
             self.step(other, "leaves", &[Action::Command(Command::Leave)], &[LineKind::Left])?;
-            self.join(other, "starts again", &restart)?;
+            self.join(other, "restarts", &restart)?;
         }
-        // Suspicions are optional, so only a death ends this step.
+
+        // Suspicions are optional, so wait only for the node to be declared dead.
         self.step(other, "crashes", &[Action::Crash], &[LineKind::Dead])?;
-        if self.cluster.expects(LineKind::Suspect) {
+        if self.cluster.has_pattern(LineKind::Suspect) {
             self.awaited_kinds.insert(LineKind::Suspect);
         }
-        self.join(other, "starts again after the crash", &restart)
+        self.join(other, "restarts after the crash", &restart)
     }
 
     /// Starts a node, and waits until it and the others know each other.
-    fn join(&mut self, node: NodeId, does: &str, actions: &[Action]) -> Result<(), CheckEnd> {
-        self.step(node, does, actions, &[LineKind::Ready])?;
+    fn join(&mut self, node: NodeId, activity: &str, actions: &[Action]) -> Result<(), CheckError> {
+        self.step(node, activity, actions, &[LineKind::Ready])?;
         self.step(node, "joins", &[], &[LineKind::Identity, LineKind::Alive])
     }
 
-    /// Executes actions on a node, and waits until there are new lines of each awaited kind. Fails if they do
-    /// not come in time.
+    /// Applies `actions` to a node and waits for new log lines of each `awaited` kind.
     fn step(
         &mut self,
         node: NodeId,
-        does: &str,
+        activity: &str,
         actions: &[Action],
         awaited: &[LineKind],
-    ) -> Result<(), CheckEnd> {
+    ) -> Result<(), CheckError> {
         let awaited: Vec<LineKind> =
-            awaited.iter().copied().filter(|line_kind| self.cluster.expects(*line_kind)).collect();
+            awaited.iter().copied().filter(|line_kind| self.cluster.has_pattern(*line_kind)).collect();
         let keys: Vec<_> = awaited.iter().map(|line_kind| self.recipe.key(*line_kind)).collect();
         let limit = match awaited[..] {
             [LineKind::Ready] => READY_MAX,
             [LineKind::Value] => WRITE_MAX,
             _ => STEP_MAX,
         };
-        let name = format!("n{} {does}", node.0);
+
+        let name = format!("n{} {activity}", node.0);
         let seconds = limit.as_secs();
         if !keys.is_empty() {
-            (self.notify)(&format!("{name}: waits up to {seconds} s for {}", keys.join(" and ")));
+            (self.notify)(&format!("{name}: waiting up to {seconds} s for {}", keys.join(" and ")));
         }
+
         let before = self.cluster.matches().clone();
         self.awaited_kinds.extend(&awaited);
         for action in actions {
@@ -164,6 +171,7 @@ impl RecipeTrial<'_> {
             // A node stops asking for members when it knows all of them.
             self.cluster.query_members();
         }
+
         let end = self.cluster.now() + limit;
         loop {
             advance(&mut self.cluster, POLL_INTERVAL, &self.interrupted)?;
@@ -172,17 +180,19 @@ impl RecipeTrial<'_> {
             else {
                 return Ok(());
             };
+
             if self.cluster.now() >= end {
-                let log = self.cluster.log_end(silent);
-                return Err(CheckEnd::Failed(format!(
-                    "{name}: {problem} within {seconds} s. The last lines of the log of n{}:\n{log}",
+                let log = self.cluster.log_tail(silent);
+                return Err(CheckError::Failed(format!(
+                    "{name}: {problem} within {seconds} s; the log of n{} ends with:\n{log}",
                     silent.0
                 )));
             }
         }
     }
 
-    /// The node whose log lacks a line about `node`, and the problem. `None` if all awaited lines have come.
+    /// Returns a node that has yet to log the expected line about `node`, and a description of what is
+    /// missing.
     fn find_missing_line(
         &self,
         node: NodeId,
@@ -191,6 +201,7 @@ impl RecipeTrial<'_> {
     ) -> Option<(NodeId, String)> {
         let cluster = &self.cluster;
         let key = self.recipe.key(line_kind);
+
         // Lines about joins and identities can come before the step that awaits them.
         let earlier = if matches!(line_kind, LineKind::Alive | LineKind::Identity) {
             0
@@ -200,21 +211,21 @@ impl RecipeTrial<'_> {
         if count(cluster.matches(), line_kind) == earlier {
             // A node that left or crashed logs nothing about it.
             let witness = if matches!(line_kind, LineKind::Left | LineKind::Dead) { NodeId(0) } else { node };
-            return Some((witness, format!("no new line matched {key}")));
+            return Some((witness, format!("no new line matched `{key}`")));
         }
-        let (silent, about) = match line_kind {
+
+        let (silent, subject) = match line_kind {
             LineKind::Alive => cluster.find_unaware_pair(),
             LineKind::Left => cluster.find_disagreeing_node(node, Status::Left).map(|other| (other, node)),
             LineKind::Dead => cluster.find_disagreeing_node(node, Status::Dead).map(|other| (other, node)),
-            LineKind::Value => cluster.is_missing_write_of(node).map(|other| (other, node)),
+            LineKind::Value => cluster.find_node_missing_write(node).map(|other| (other, node)),
             _ => None,
         }?;
-        let what = if line_kind == LineKind::Value { "the write of " } else { "" };
-        Some((silent, format!("n{} did not report {key} about {what}n{}", silent.0, about.0)))
+        let what = if line_kind == LineKind::Value { "the write from " } else { "" };
+        Some((silent, format!("n{} did not report `{key}` for {what}n{}", silent.0, subject.0)))
     }
 }
 
-/// The number of lines with this meaning.
 fn count(found: &Matches, line_kind: LineKind) -> u64 {
     found.get(&line_kind).map_or(0, |found| found.lines)
 }

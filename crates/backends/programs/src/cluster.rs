@@ -1,3 +1,8 @@
+//! The [`Cluster`] implementation for programs, which turns actions into commands and signals, and log lines
+//! into events.
+//!
+//! A program is an unmodified third-party executable, such as Serf, that runs as a node.
+
 use std::{
     collections::{BTreeMap, VecDeque},
     io,
@@ -11,21 +16,21 @@ use std::{
 
 use nix::sys::signal::Signal;
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface, NodeSnapshot, Stall,
-    StallMonitor, TimedEvent,
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter, NodeSnapshot,
+    Stall, StallMonitor, TimedEvent,
 };
 use rumormill_metrics::{Histogram, MachineUsage, Problem};
-use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, RejectReason, Status, Time};
+use rumormill_protocol::{Command, Dot, Event, MessageCategory, NodeId, RejectReason, Status, Time};
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
 
 use crate::{
-    leave::Leave,
+    leave::LeaveMethod,
     line_kind::LineKind,
     log::{LogLine, tail},
     machine::ProgramTicks,
     node::{ProgramNode, RunContext},
-    spec::{Spec, UnexpectedExits},
+    spec::{ProgramClusterSpec, UnexpectedExits},
     suspicions::Suspicions,
     switch::PacketSwitch,
     watchdog::Watchdog,
@@ -34,16 +39,16 @@ use crate::{
 
 mod startup;
 
-/// For this long after the restart of a node, an earlier probe of it can fail. Such a suspicion does not count. memberlist probes
-/// once per second.
+/// Suspicions this soon after a restart are ignored, because they may stem from a probe sent before it.
+/// memberlist probes once per second.
 const LATE_PROBE: Duration = Duration::from_secs(1);
 
 /// Maximum time until the nodes form a cluster.
-pub const BOOT_MAX: Duration = Duration::from_secs(300);
+pub const BOOT_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Time between two checks of the programs' output.
+/// How often to process the programs' output.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Time between two checks for ended programs.
+/// How often to check for exited programs.
 const REAP_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The matched lines for each kind of log line.
@@ -53,18 +58,18 @@ pub(crate) type Matches = BTreeMap<LineKind, MatchedLines>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MatchedLines {
     pub(crate) lines: u64,
-    /// The name in the last line.
-    pub(crate) about: String,
+    /// The name captured from the latest match.
+    pub(crate) subject: String,
     /// Whether a node or a write has this name.
-    pub(crate) is_known: bool,
+    pub(crate) is_subject_known: bool,
 }
 
-/// Creates the namespaces of the nodes and connects them. No program runs yet. Also returns a list of
-/// programs that ended unexpectedly, which can be read after the run.
-pub fn launch(spec: Spec) -> Result<(Box<dyn Cluster>, UnexpectedExits), ClusterError> {
+/// Creates and connects the nodes' namespaces without starting any program. The returned [`UnexpectedExits`]
+/// can be read after the run.
+pub fn launch(spec: ProgramClusterSpec) -> Result<(Box<dyn Cluster>, UnexpectedExits), ClusterError> {
     let cluster = ProgramCluster::launch(spec)?;
-    let endings = cluster.endings.clone();
-    Ok((Box::new(cluster), endings))
+    let unexpected_exits = cluster.unexpected_exits.clone();
+    Ok((Box::new(cluster), unexpected_exits))
 }
 
 /// Unmodified programs, each in its own namespace. One [switch](crate::switch) connects them.
@@ -82,35 +87,35 @@ pub(crate) struct ProgramCluster {
     events: Vec<TimedEvent>,
     suspicions: Suspicions,
     matches: Matches,
-    /// The delays of this thread and of packets.
+    /// Scheduling lag of this thread and the switch.
     lag: Histogram,
     stall_monitor: StallMonitor,
     reaped_at: Instant,
-    /// Whether the measured phase has begun. If a program ends before this phase, the run fails.
+    /// Set when the measured phase begins. Before that, a program exiting aborts the run.
     has_booted: bool,
-    endings: UnexpectedExits,
+    unexpected_exits: UnexpectedExits,
     ticks_at_start: ProgramTicks,
     memory_at_start_bytes: Option<u64>,
     watchdog: Watchdog,
 }
 
 impl ProgramCluster {
-    /// The lines of the programs that matched a pattern of the recipe so far.
+    /// The log lines matched so far.
     pub(crate) const fn matches(&self) -> &Matches {
         &self.matches
     }
 
-    /// Whether this number of nodes accepts connections.
+    /// Whether at least `nodes` nodes are accepting connections.
     pub(crate) fn are_ready(&self, nodes: usize) -> bool {
         self.nodes.iter().filter(|node| node.is_ready).count() >= nodes
     }
 
-    /// Whether all nodes that run know each other.
-    pub(crate) fn all_know_all(&self) -> bool {
+    /// Whether all running nodes consider each other alive.
+    pub(crate) fn has_full_membership(&self) -> bool {
         self.find_unaware_pair().is_none()
     }
 
-    /// A node that runs, and another one that it does not consider alive. `None` if all know each other.
+    /// Finds two running nodes of which the first doesn't consider the second alive.
     pub(crate) fn find_unaware_pair(&self) -> Option<(NodeId, NodeId)> {
         self.running_nodes().find_map(|node| {
             let mut others = self.running_nodes().map(|other| other.id);
@@ -118,38 +123,37 @@ impl ProgramCluster {
         })
     }
 
-    /// The nodes whose programs run.
     fn running_nodes(&self) -> impl Iterator<Item = &ProgramNode> {
         self.nodes.iter().filter(|node| node.process.is_some())
     }
 
-    /// Another node that runs and does not have this status in its view of `member`.
+    /// Finds another running node that doesn't see `member` as `status`.
     pub(crate) fn find_disagreeing_node(&self, member: NodeId, status: Status) -> Option<NodeId> {
         let mut others = self.running_nodes().filter(|node| node.id != member);
         others.find(|node| node.view.status(member) != status).map(|node| node.id)
     }
 
-    /// A node that runs and has no write of this writer.
-    pub(crate) fn is_missing_write_of(&self, writer: NodeId) -> Option<NodeId> {
+    /// Finds a running node that hasn't received any write from `writer`.
+    pub(crate) fn find_node_missing_write(&self, writer: NodeId) -> Option<NodeId> {
         self.running_nodes().find(|node| !node.has_write_of(writer)).map(|node| node.id)
     }
 
     /// The last lines of a node's log.
-    pub(crate) fn log_end(&self, id: NodeId) -> String {
+    pub(crate) fn log_tail(&self, id: NodeId) -> String {
         tail(&self.context.reader.file(&self.context.hosts[id.index()].name))
     }
 
-    /// Whether the recipe has a pattern for this meaning.
-    pub(crate) fn expects(&self, line_kind: LineKind) -> bool {
+    /// Whether the recipe has a pattern for this kind of line.
+    pub(crate) fn has_pattern(&self, line_kind: LineKind) -> bool {
         let recipe = &self.context.recipe;
         match line_kind {
-            LineKind::Alive => recipe.names_members(),
+            LineKind::Alive => recipe.reports_members(),
             line_kind => recipe.patterns().iter().any(|(known, _)| *known == line_kind),
         }
     }
 
-    /// Sets whether nodes get only requests that belong to the scenario.
-    pub(crate) fn stop_requests(&self, stop: bool) {
+    /// Suspends or allows member queries, which would skew a measurement.
+    pub(crate) fn suspend_queries(&self, stop: bool) {
         self.context.is_measuring.store(stop, Ordering::Relaxed);
     }
 
@@ -161,20 +165,21 @@ impl ProgramCluster {
         }
     }
 
-    /// Processes the output of programs, starts the next nodes, and checks for ended programs.
+    /// Processes log lines, starts queued nodes and reaps exited programs.
     fn poll_programs(&mut self) -> Result<(), ClusterError> {
         if !self.switch.is_running() {
-            return Err(ClusterError::Lost("the switch".to_owned()));
+            return Err(ClusterError::WorkerExited("the switch".to_owned()));
         }
         if self.watchdog.has_fired() {
-            let problem =
-                "the programs did not finish within their time limit, so they were ended; run fewer nodes";
+            let problem = "the programs exceeded their time limit and were killed\nhint: use fewer nodes";
             return Err(ClusterError::Programs(problem.to_owned()));
         }
+
         while let Ok(line) = self.lines.try_recv() {
             self.handle_log_line(&line)?;
         }
         self.start_next()?;
+
         if self.reaped_at.elapsed() >= REAP_INTERVAL {
             self.reaped_at = Instant::now();
             self.reap()?;
@@ -183,26 +188,30 @@ impl ProgramCluster {
     }
 
     fn handle_log_line(&mut self, line: &LogLine) -> Result<(), ClusterError> {
-        let &LogLine { at, node: id, generation, line_kind, ref about } = line;
-        let is_known = match line_kind {
+        let &LogLine { at, node: id, generation, line_kind, ref subject } = line;
+        let is_subject_known = match line_kind {
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
-                self.member(about).is_some()
+                self.member(subject).is_some()
             }
-            LineKind::Value | LineKind::Copy | LineKind::Rejected => write_template::parse(about).is_some(),
+            LineKind::Value | LineKind::Copy | LineKind::Rejected => write_template::parse(subject).is_some(),
             LineKind::Ready | LineKind::Identity | LineKind::Refute => true,
         };
         let found = self.matches.entry(line_kind).or_default();
-        *found = MatchedLines { lines: found.lines + 1, about: about.clone(), is_known };
+        *found = MatchedLines { lines: found.lines + 1, subject: subject.clone(), is_subject_known };
+
+        // Ignore leftover output from a process that is gone.
         let node = &mut self.nodes[id.index()];
         if node.generation != generation || node.has_ended {
             return Ok(());
         }
+
         let event = match line_kind {
             LineKind::Ready => {
                 if !std::mem::replace(&mut node.is_ready, true) {
-                    debug!(node = %id, "a program accepts connections");
-                    node.run_post_start(&self.context)
-                        .map_err(|error| ClusterError::system("greet a node", error))?;
+                    debug!(node = %id, "program is ready");
+                    node.run_post_start(&self.context).map_err(|error| {
+                        ClusterError::system("cannot run the recipe's post-start commands", error)
+                    })?;
                     if generation > 0 {
                         self.handle_restart(id, at);
                     }
@@ -211,39 +220,43 @@ impl ProgramCluster {
                 None
             }
             LineKind::Identity => {
-                self.nodes_by_name.insert(about.clone(), id);
+                self.nodes_by_name.insert(subject.clone(), id);
                 None
             }
             LineKind::Refute => {
                 self.handle_refutation(id, at);
                 None
             }
-            LineKind::Value => write_template::parse(about).and_then(|dot| node.record_write(dot)),
+            LineKind::Value => write_template::parse(subject).and_then(|dot| node.record_write(dot)),
             LineKind::Copy => {
                 node.copies += 1;
                 None
             }
-            LineKind::Rejected => write_template::parse(about)
+            LineKind::Rejected => write_template::parse(subject)
                 .map(|dot| Event::Rejected { number: dot.counter, rejection: RejectReason::CommandFailed }),
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
-                if let Some(member) = self.member(about) {
-                    self.learn(at, id, line_kind, member);
+                if let Some(member) = self.member(subject) {
+                    self.apply_status(at, id, line_kind, member);
                 }
                 None
             }
         };
+
         self.events.extend(event.map(|event| TimedEvent { at, node: id, event, delivery: None }));
         Ok(())
     }
 
-    /// Applies a line of a node about a member.
-    fn learn(&mut self, at: Time, id: NodeId, line_kind: LineKind, member: NodeId) {
-        let ProgramNode { back_at, has_ended, .. } = self.nodes[member.index()];
+    /// Updates node `id`'s view of `member`.
+    fn apply_status(&mut self, at: Time, id: NodeId, line_kind: LineKind, member: NodeId) {
+        let ProgramNode { restarted_at, has_ended, .. } = self.nodes[member.index()];
         let view = &mut self.nodes[id.index()].view;
+
         if line_kind == LineKind::Suspect {
-            if member == id || back_at.is_some_and(|back| at < back + LATE_PROBE) {
+            if member == id || restarted_at.is_some_and(|back| at < back + LATE_PROBE) {
                 return;
             }
+
+            // Hold the suspicion back until a later line confirms it. See `Suspicions`.
             if !has_ended && self.context.recipe.events.refute.is_some() {
                 if view.status(member) == Status::Alive {
                     self.suspicions.begin(at, id, member);
@@ -251,89 +264,96 @@ impl ProgramCluster {
                 return;
             }
         }
-        let Some(event) = view.learn(line_kind, member) else { return };
+
+        let Some(event) = view.apply_status(line_kind, member) else { return };
         if line_kind == LineKind::Dead {
-            self.events.extend(self.suspicions.record_death(id, member));
+            self.events.extend(self.suspicions.record_declared_dead(id, member));
         }
         self.events.push(TimedEvent { at, node: id, event, delivery: None });
     }
 
-    /// The member that a program names: by its name, address or identity, with or without a port.
-    fn member(&self, about: &str) -> Option<NodeId> {
-        self.nodes_by_name.get(about).or_else(|| self.nodes_by_name.get(about.rsplit_once(':')?.0)).copied()
+    /// Looks up a member by name, address or identity, with or without a port.
+    fn member(&self, subject: &str) -> Option<NodeId> {
+        self.nodes_by_name
+            .get(subject)
+            .or_else(|| self.nodes_by_name.get(subject.rsplit_once(':')?.0))
+            .copied()
     }
 
     /// Handles a restarted node that is ready.
     fn handle_restart(&mut self, id: NodeId, at: Time) {
-        self.nodes[id.index()].back_at = Some(at);
+        self.nodes[id.index()].restarted_at = Some(at);
         for node in self.nodes.iter().filter(|node| node.process.is_some()) {
             let event = node.view.apply_restart(id);
             self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event, delivery: None }));
         }
     }
 
-    /// Handles a node that is ready. If its program does not report its members, all ready nodes are assumed
-    /// to know each other.
+    /// If the program doesn't report membership, assumes that a newly ready node and all other ready nodes
+    /// know each other.
     fn presume_membership(&mut self, id: NodeId, at: Time) {
-        if self.context.recipe.names_members() {
+        if self.context.recipe.reports_members() {
             return;
         }
         let ready: Vec<NodeId> = self.nodes.iter().filter(|node| node.is_ready).map(|node| node.id).collect();
         for other in ready {
             for (node, member) in [(id, other), (other, id)] {
-                let event = self.nodes[node.index()].view.learn(LineKind::Alive, member);
+                let event = self.nodes[node.index()].view.apply_status(LineKind::Alive, member);
                 self.events.extend(event.map(|event| TimedEvent { at, node, event, delivery: None }));
             }
         }
     }
 
-    /// Handles a refutation. All nodes then consider the member alive, because programs do not log when they
-    /// accept a refutation.
+    /// Marks a refuting node as alive in every view, because programs don't log when they accept a
+    /// refutation.
     fn handle_refutation(&mut self, suspect: NodeId, at: Time) {
         let refuted = self.suspicions.record_refutation(at, suspect);
         let refuted = refuted.filter(|[began, _]| !self.nodes[began.node.index()].has_ended);
         self.events.extend(refuted.into_iter().flatten());
         for node in self.nodes.iter_mut().filter(|node| node.view.status(suspect) == Status::Suspect) {
-            let event = node.view.learn(LineKind::Alive, suspect);
+            let event = node.view.apply_status(LineKind::Alive, suspect);
             self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event, delivery: None }));
         }
     }
 
-    /// Checks for programs that ended unexpectedly.
+    /// Collects exited programs and reports those that weren't asked to leave.
     fn reap(&mut self) -> Result<(), ClusterError> {
         for node in &mut self.nodes {
             let Some(process) = &mut node.process else { continue };
-            let Some(status) =
-                process.poll_exit().map_err(|error| ClusterError::system("wait for a program", error))?
+            let Some(status) = process
+                .poll_exit()
+                .map_err(|error| ClusterError::system("cannot wait for a program", error))?
             else {
                 continue;
             };
-            info!(node = %node.id, %status, is_leaving = node.leaves, "a program has ended");
+
+            info!(node = %node.id, %status, is_leaving = node.is_leaving, "program exited");
             node.process = None;
             node.has_ended = true;
-            self.context.expected.fetch_sub(1, Ordering::Relaxed);
-            if node.leaves {
+            self.context.expected_nodes.fetch_sub(1, Ordering::Relaxed);
+            if node.is_leaving {
                 continue;
             }
+
             let name = &self.context.hosts[node.id.index()].name;
             let log = tail(&self.context.reader.file(name));
             let problem = Problem::ProgramEnded { node: name.clone(), exit: describe_exit(status), log };
             if !self.has_booted {
                 return Err(ClusterError::Programs(problem.to_string()));
             }
-            self.endings.add(problem);
+            self.unexpected_exits.add(problem);
         }
         Ok(())
     }
 
-    /// Crashes a node. Its connection is cut before its program ends, so that the kernel cannot close TCP
-    /// connections.
+    /// Simulates a machine crash by unplugging the node before killing it, so that peers see no TCP FIN or
+    /// RST.
     fn crash(&mut self, id: NodeId) {
-        self.switch.plug(id.index(), false);
+        self.switch.set_connected(id.index(), false);
         self.kill(id);
     }
 
-    /// Ends the program of a node. Its kernel closes its TCP connections.
+    /// Kills a node's program, letting the kernel close its TCP connections.
     fn kill(&mut self, id: NodeId) {
         debug!(node = %id, "killing a program");
         self.waiting.retain(|waiting| *waiting != id);
@@ -341,20 +361,20 @@ impl ProgramCluster {
         let node = &mut self.nodes[id.index()];
         node.process = None;
         if !std::mem::replace(&mut node.has_ended, true) {
-            self.context.expected.fetch_sub(1, Ordering::Relaxed);
+            self.context.expected_nodes.fetch_sub(1, Ordering::Relaxed);
         }
     }
 
     fn run_command(&mut self, id: NodeId, command: Command) -> io::Result<()> {
         let node = &mut self.nodes[id.index()];
         let contacts = match command {
-            Command::Warm(boot) => boot.roster[..1].to_vec(),
+            Command::WarmBoot(boot) => boot.members[..1].to_vec(),
             Command::Join { seeds } => seeds,
             Command::Leave => {
-                node.leaves = true;
+                node.is_leaving = true;
                 return match &self.context.recipe.leave {
-                    Some(Leave::Command(command)) => node.spawn_command(&self.context, command, None),
-                    Some(Leave::Signal(signal)) => {
+                    Some(LeaveMethod::Command(command)) => node.spawn_command(&self.context, command, None),
+                    Some(LeaveMethod::Signal(signal)) => {
                         if let Some(process) = &node.process {
                             process.send(*signal);
                         }
@@ -373,17 +393,18 @@ impl ProgramCluster {
             }
             Command::Propose { .. } | Command::Delete { .. } => return Ok(()),
         };
+
         node.peers = contacts.iter().map(|contact| contact.id).filter(|peer| *peer != id).collect();
         self.waiting.push_back(id);
         Ok(())
     }
 
-    /// Sleeps, and records how late this thread continued and how late packets were.
+    /// Sleeps and records the scheduling lag of this thread and the switch.
     fn sleep(&mut self, time: Duration) {
         let began = self.now();
         thread::sleep(time);
         let late = (self.now() - began).saturating_sub(time);
-        self.stall_monitor.note(Stall { began, lasted: late });
+        self.stall_monitor.record(Stall { began, lasted: late });
         self.lag.record(late.max(self.switch.lateness()));
     }
 }
@@ -394,7 +415,11 @@ impl Cluster for ProgramCluster {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities { clock: Some(Clock::Real), writes_count_from_origin: true, ..Capabilities::default() }
+        Capabilities {
+            clock: Some(Clock::Real),
+            measures_latency_from_issue: true,
+            ..Capabilities::default()
+        }
     }
 
     fn now(&self) -> Time {
@@ -418,14 +443,14 @@ impl Cluster for ProgramCluster {
             Action::Command(command) => {
                 return self
                     .run_command(id, command)
-                    .map_err(|error| ClusterError::system("run a command of the recipe", error));
+                    .map_err(|error| ClusterError::system("cannot run a recipe command", error));
             }
             Action::Crash => self.crash(id),
             Action::Kill => self.kill(id),
             Action::Restart { .. } => {
                 self.crash(id);
                 self.nodes[id.index()] = self.nodes[id.index()].next_generation(self.nodes.len());
-                self.context.expected.fetch_add(1, Ordering::Relaxed);
+                self.context.expected_nodes.fetch_add(1, Ordering::Relaxed);
             }
             Action::Pause => {
                 if let Some(process) = &node.process {
@@ -439,32 +464,33 @@ impl Cluster for ProgramCluster {
             }
             Action::Impair { fault, impairment } => self.switch.impair(id.index(), fault, impairment),
             Action::Heal { fault } => self.switch.heal(id.index(), fault),
-            // The crate `rumormill` removes faults with these actions from the scenario.
+            // `variant` removes these faults from the scenario.
             Action::Block { .. } | Action::Unblock | Action::ClockRate(_) => {}
         }
+
         Ok(())
     }
 
-    /// The time limit is long, because nodes with memberlist that missed a join learn of it with the next
-    /// push/pull, after one or two minutes.
-    fn boot_max(&self, _: usize) -> Duration {
-        BOOT_MAX
+    /// Generous, because a memberlist node that missed a join only learns of it from the next push/pull, a
+    /// minute or two later.
+    fn boot_timeout(&self, _: usize) -> Duration {
+        BOOT_TIMEOUT
     }
 
     fn begin_usage(&mut self) {
-        self.stop_requests(true);
+        self.suspend_queries(true);
         self.has_booted = true;
         self.ticks_at_start = ProgramTicks::now();
     }
 
     fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
         let report = self.ticks_at_start.add_to(own);
-        self.stop_requests(false);
+        self.suspend_queries(false);
         self.query_members();
         report
     }
 
-    fn has_open_suspicions(&self) -> bool {
+    fn has_unresolved_suspicions(&self) -> bool {
         self.suspicions.suspects(self.now()).any(|suspect| !self.nodes[suspect.index()].has_ended)
     }
 
@@ -477,24 +503,28 @@ impl Cluster for ProgramCluster {
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
-        let counters_by_node =
-            self.switch.counters_by_node().ok_or_else(|| ClusterError::Lost("the switch".to_owned()))?;
+        let counters_by_node = self
+            .switch
+            .counters_by_node()
+            .ok_or_else(|| ClusterError::WorkerExited("the switch".to_owned()))?;
         let mut nodes = Vec::new();
         for (node, mut traffic_counters) in self.nodes.iter().zip(counters_by_node) {
-            traffic_counters.messages[Cause::Delta.index()] = node.copies;
+            traffic_counters.messages[MessageCategory::Delta.index()] = node.copies;
             let alive = node.view.alive_count();
             let crashed = node.has_ended;
             nodes.push(NodeSnapshot { traffic_counters, alive, crashed, ..NodeSnapshot::default() });
         }
-        let mut interface = Interface { wire_bytes: 0, is_shared: false };
+
+        let mut interface = InterfaceCounter { wire_bytes: 0, is_shared: false };
         let mut kernel_drops = 0;
         for host in &self.context.hosts {
             let counters = host.counters();
             let counters =
-                counters.map_err(|error| ClusterError::system("read the kernel's counters", error))?;
+                counters.map_err(|error| ClusterError::system("cannot read the kernel's counters", error))?;
             interface.wire_bytes += counters.received_bytes;
             kernel_drops += counters.dropped;
         }
+
         Ok(CounterSnapshot {
             nodes,
             lag: self.lag.clone(),
@@ -513,14 +543,14 @@ impl Cluster for ProgramCluster {
             for &member in members {
                 let status = node.view.status(member);
                 statuses.push(status);
-                // Programs do not report which generation of a member they know. It is assumed to be the
-                // present one.
+                // Programs don't report generations, so assume the current one.
                 generations.push(if status == Status::Alive {
                     self.nodes[member.index()].generation
                 } else {
                     0
                 });
             }
+
             inspections.push(Inspection {
                 node: node.id,
                 statuses,
@@ -528,13 +558,14 @@ impl Cluster for ProgramCluster {
                 versions: vec![0; writers.len()],
             });
         }
+
         Ok(inspections)
     }
 }
 
 impl Drop for ProgramCluster {
     fn drop(&mut self) {
-        // All programs are killed at the same time, so that none declares others dead.
+        // Kill all programs at once, so that none declares the others dead.
         self.context.groups.kill();
         for node in &mut self.nodes {
             node.process = None;

@@ -1,19 +1,23 @@
+//! Per-pattern results of a recipe check.
+//!
+//! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
+
 /// The result of a check for one pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PatternFinding {
+pub struct PatternCheck {
     /// The key of the pattern in the recipe, such as `events.dead`.
     pub key: &'static str,
     /// Lines that matched.
     pub lines: u64,
-    /// The text of the pattern's first group in the last line that matched. Empty if the pattern has no group.
-    pub about: String,
-    /// Whether `about` is the name, address or identity of a node, or the name of a write.
-    pub is_known: bool,
+    /// The first capture group of the latest match, or empty if the pattern has no group.
+    pub subject: String,
+    /// Whether `subject` is the name, address or identity of a node, or the name of a write.
+    pub is_subject_known: bool,
 }
 
-impl PatternFinding {
+impl PatternCheck {
     /// Whether the pattern works.
-    pub const fn is_good(&self) -> bool {
-        self.lines > 0 && self.is_known
+    pub const fn passed(&self) -> bool {
+        self.lines > 0 && self.is_subject_known
     }
 }

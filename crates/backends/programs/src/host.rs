@@ -1,4 +1,4 @@
-//! The environment of one node: a network namespace with one TUN device, and a host name.
+//! A virtual host for one node: a network namespace with a TUN device, and its own host name.
 
 use std::{
     fs::{self, File},
@@ -23,31 +23,31 @@ use crate::{
     address::{PREFIX_BITS, address},
 };
 
-/// Maximum number of a node's packets that wait for the switch. The kernel drops further packets.
+/// Length of the TUN transmit queue. The kernel drops packets beyond it.
 const QUEUE_PACKETS: u32 = 10_000;
 
-/// File descriptors of this process for each node: its device, two namespaces, the kernel's counters, the
-/// program's output and the log.
+/// File descriptors per node: the TUN device, two namespaces, the kernel counters, the output pipe and the
+/// log file.
 pub const DESCRIPTORS_PER_NODE: u64 = 6;
 
-/// TCP's congestion control in the network namespace of a thread. A new namespace takes over the default of the host.
+/// Per-namespace setting, which is initially inherited from the host.
 const CONGESTION_CONTROL: &str = "/proc/sys/net/ipv4/tcp_congestion_control";
 
 /// Name of the device inside each namespace.
 const DEVICE: &str = "eth0";
 
-/// The environment of one node. Its namespaces exist as long as this value or a process in them.
+/// A node's namespaces, which live as long as this value or any process in them.
 #[derive(Debug)]
 pub(crate) struct VirtualHost {
     pub(crate) name: String,
     pub(crate) address: Ipv4Addr,
     network: File,
-    names: File,
+    uts: File,
     /// `/proc/net/dev` of this namespace.
     counters: File,
 }
 
-/// The kernel's counters of the device of a node.
+/// Kernel counters for a node's TUN device.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counters {
     /// Bytes that reached the node.
@@ -57,27 +57,27 @@ pub(crate) struct Counters {
 }
 
 impl VirtualHost {
-    /// Creates the environments of `count` nodes, each with the TUN device that the switch reads. Creates fewer
-    /// if the user interrupts the run.
+    /// Creates `count` hosts and their TUN devices, or fewer if interrupted.
     pub(crate) fn all(
         count: usize,
         congestion_control: &str,
         interrupted: &Interrupted,
     ) -> Result<(Vec<Self>, Vec<SyncDevice>), ProgramError> {
-        // A thread that creates a namespace moves into it. So a separate thread creates the namespaces.
+        // `unshare` moves the calling thread into the new namespace, so use a throwaway thread.
         let numbers = (0..count).take_while(|_| !interrupted());
-        let made = thread::scope(|scope| {
-            let maker = scope.spawn(|| numbers.map(Self::new).collect::<io::Result<Vec<_>>>());
-            maker.join().expect("making namespaces does not panic")
+        let created = thread::scope(|scope| {
+            let worker = scope.spawn(|| numbers.map(Self::new).collect::<io::Result<Vec<_>>>());
+            worker.join().expect("making namespaces does not panic")
         });
-        let made = made.map_err(|source| match source.raw_os_error().map(Errno::from_raw) {
-            // Limits of this process or of the system, which root has too.
+        let created = created.map_err(|source| match source.raw_os_error().map(Errno::from_raw) {
+            // These are resource limits, so running as root wouldn't help.
             Some(Errno::EMFILE | Errno::ENFILE | Errno::ENOSPC | Errno::ENOMEM) => {
-                ProgramError::System { what: "make a network of its own for each node", source }
+                ProgramError::System { what: "create the nodes' network namespaces", source }
             }
-            _ => ProgramError::Rejected { what: "make a network of its own for each node", source },
+            _ => ProgramError::Rejected { what: "create the nodes' network namespaces", source },
         })?;
-        let (hosts, devices): (Vec<Self>, _) = made.into_iter().unzip();
+
+        let (hosts, devices): (Vec<Self>, _) = created.into_iter().unzip();
         for host in &hosts {
             let set = host.run_inside(|| fs::write(CONGESTION_CONTROL, congestion_control));
             set.map_err(|source| ProgramError::CongestionControl {
@@ -85,6 +85,7 @@ impl VirtualHost {
                 source,
             })?;
         }
+
         Ok((hosts, devices))
     }
 
@@ -93,49 +94,52 @@ impl VirtualHost {
         let name = host_name(number);
         let address = address(number);
         sethostname(&name)?;
+
         // IPv6 is disabled, so that only the program sends packets. Some kernels have no IPv6.
         let _ = fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1");
-        switch_on_loopback()?;
+        bring_up_loopback()?;
+
         let device = DeviceBuilder::new().name(DEVICE).ipv4(address, PREFIX_BITS, None).build_sync()?;
         device.set_nonblocking(true)?;
         // This needs root outside of user namespaces. Otherwise the length stays at 500 packets.
         let _ = device.set_tx_queue_len(QUEUE_PACKETS);
+
         let network = File::open("/proc/thread-self/ns/net")?;
-        let names = File::open("/proc/thread-self/ns/uts")?;
+        let uts = File::open("/proc/thread-self/ns/uts")?;
         let counters = File::open("/proc/thread-self/net/dev")?;
-        let host = Self { name, address, network, names, counters };
+        let host = Self { name, address, network, uts, counters };
         Ok((host, device))
     }
 
     /// Runs `work` in the namespaces of this node. Processes and sockets that it creates stay there.
     pub(crate) fn run_inside<T: Send>(&self, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         thread::scope(|scope| {
-            let visitor = thread::Builder::new().spawn_scoped(scope, || {
+            let worker = thread::Builder::new().spawn_scoped(scope, || {
                 setns(&self.network, CloneFlags::CLONE_NEWNET)?;
-                setns(&self.names, CloneFlags::CLONE_NEWUTS)?;
+                setns(&self.uts, CloneFlags::CLONE_NEWUTS)?;
                 work()
             })?;
-            visitor.join().unwrap_or_else(|_| Err(io::Error::other("a thread panicked")))
+            worker.join().unwrap_or_else(|_| Err(io::Error::other("a thread panicked")))
         })
     }
 
-    /// The kernel's counters of the device.
     pub(crate) fn counters(&self) -> io::Result<Counters> {
         let mut text = String::new();
         let mut file = &self.counters;
         file.seek(SeekFrom::Start(0))?;
         file.read_to_string(&mut text)?;
-        Counters::parse(&text).ok_or_else(|| io::Error::other("/proc/net/dev has no line of the device"))
+        Counters::parse(&text).ok_or_else(|| io::Error::other("the TUN device is missing from /proc/net/dev"))
     }
 }
 
 /// Enables the loopback interface in the network namespace of this thread. It is always the first interface.
-fn switch_on_loopback() -> io::Result<()> {
-    // A message of rtnetlink(7) starts with its length, RTM_NEWLINK, NLM_F_REQUEST, a sequence number and the
-    // sender. Then come the family, type and index of the interface, the flag IFF_UP, and the mask of changed
-    // flags.
+fn bring_up_loopback() -> io::Result<()> {
+    // An rtnetlink(7) message as (value, size) pairs. The header is the length, RTM_NEWLINK, NLM_F_REQUEST,
+    // sequence number and sender. The body is the interface's family, type and index, IFF_UP, and the change
+    // mask.
     const MESSAGE: [(u32, usize); 10] =
         [(32, 4), (16, 2), (1, 2), (1, 4), (0, 4), (0, 2), (0, 2), (1, 4), (1, 4), (1, 4)];
+
     let mut message = Vec::new();
     for (value, bytes) in MESSAGE {
         let four = value.to_ne_bytes();
@@ -145,6 +149,7 @@ fn switch_on_loopback() -> io::Result<()> {
             &four[4 - bytes..]
         });
     }
+
     let route = SockProtocol::NetlinkRoute;
     let socket = socket(AddressFamily::Netlink, SockType::Raw, SockFlag::SOCK_CLOEXEC, route)?;
     send(socket.as_raw_fd(), &message, MsgFlags::empty())?;

@@ -1,10 +1,9 @@
-//! Runs unmodified programs, in any language, as the nodes of a scenario.
+//! Runs unmodified programs, written in any language, as the nodes of a scenario.
 //!
-//! Read [`Recipe`] first. It describes how to start a program, and what its log lines mean. [`launch`]
-//! creates the nodes, each in its own network namespace. A switch sends every packet through the modelled
-//! network. [`enter`] moves a run into a sandbox. When the sandbox ends, all its programs end.
-//!
-//! [`variant`] makes this crate the backend of a scenario.
+//! A [`Recipe`] describes how to start a program and parse its log, and [`variant`] turns a scenario that
+//! names one into a runnable variant. [`launch`] gives each node its own network namespace and routes every
+//! packet through a userspace switch that applies the network model. [`enter_sandbox`] wraps the run in a
+//! sandbox so that no program can outlive it.
 
 mod address;
 mod backend;
@@ -42,15 +41,15 @@ pub use address::NODES_MAX;
 pub use backend::{protocol, variant};
 pub use capacity::{ResourceCapacity, capacities};
 pub use check::{CheckReport, check};
-pub use cluster::{BOOT_MAX, launch};
+pub use cluster::{BOOT_TIMEOUT, launch};
 pub use error::ProgramError;
-pub use finding::PatternFinding;
-pub use footprint::{CpuSample, ProgramFootprint, measure};
+pub use finding::PatternCheck;
+pub use footprint::{CpuSample, ProgramFootprint, measure_footprint};
 pub use host::DESCRIPTORS_PER_NODE;
-pub use leave::Leave;
+pub use leave::LeaveMethod;
 pub use pattern::Pattern;
 pub use recipe::{EventPatterns, MemberQuery, Recipe};
-pub use sandbox::{enter, serve_as_init};
-pub use spec::{Spec, UnexpectedExits};
+pub use sandbox::{enter_sandbox, serve_as_init};
+pub use spec::{ProgramClusterSpec, UnexpectedExits};
 pub use steady_after::SteadyAfter;
 pub use template::Template;

@@ -1,4 +1,6 @@
-/// The meaning of a line.
+//! Classification of log lines.
+
+/// The event that a log line reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum LineKind {
     Ready,
@@ -11,7 +13,7 @@ pub(crate) enum LineKind {
     Value,
     /// The node received a copy of a write.
     Copy,
-    /// The node refused a write.
+    /// The write command failed.
     Rejected,
 }
 

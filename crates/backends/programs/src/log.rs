@@ -1,4 +1,6 @@
-//! The output of programs. A line gets its time when it is read from the pipe.
+//! Captures, stores and parses program output. Lines are timestamped when they are read from the pipe.
+//!
+//! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
 use std::{
     fs::File,
@@ -16,11 +18,11 @@ use crate::{
     host::VirtualHost, line_kind::LineKind, pattern::Pattern, priority::raise_priority, recipe::Recipe,
 };
 
-/// Maximum length of a line. Longer lines are divided.
+/// Longer lines are split.
 const LINE_BYTES_MAX: usize = 64 * 1024;
 /// Maximum size of a stored log, in bytes.
 const LOG_BYTES_MAX: u64 = 256 * 1024 * 1024;
-/// The size of the log's end in an error message.
+/// How much of a log's tail to quote in an error.
 const TAIL_BYTES: u64 = 2_048;
 const TAIL_LINES: usize = 5;
 
@@ -29,14 +31,13 @@ const TAIL_LINES: usize = 5;
 pub(crate) struct LogLine {
     pub(crate) at: Time,
     pub(crate) node: NodeId,
-    /// The generation of the node.
     pub(crate) generation: u32,
     pub(crate) line_kind: LineKind,
     /// The member or the value that the line names.
-    pub(crate) about: String,
+    pub(crate) subject: String,
 }
 
-/// Reads the output of programs, and passes on the lines that match a pattern.
+/// Reads program output and forwards the lines that match a pattern.
 #[derive(Clone)]
 pub(crate) struct LogReader {
     epoch: Instant,
@@ -51,7 +52,7 @@ impl LogReader {
         Self { epoch, patterns: recipe.patterns().into(), directory: directory.to_owned(), lines }
     }
 
-    /// The file with the log of a node.
+    /// Returns the path of a node's log.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.directory.join(log_name(name))
     }
@@ -61,15 +62,14 @@ impl LogReader {
         File::options().create(true).append(true).open(self.file(name))
     }
 
-    /// Appends a text of rumormill to the log of a node.
+    /// Appends one of our own messages to a node's log.
     pub(crate) fn append_note(&self, name: &str, text: &str) {
         let text = with_timestamps(Time::ZERO + self.epoch.elapsed(), text);
         // If the disk is full, the log is incomplete, but the run continues.
         let _ = self.open(name).and_then(|mut log| log.write_all(text.as_bytes()));
     }
 
-    /// Starts a thread that reads the output of a node until its process ends. `generation` is the generation of
-    /// the node.
+    /// Spawns a thread that reads a node's output until EOF.
     pub(crate) fn follow(
         &self,
         node: NodeId,
@@ -80,6 +80,7 @@ impl LogReader {
         let name = &host.name;
         let ip = host.address.to_string();
         let log = self.open(name)?;
+
         let patterns = self
             .patterns
             .iter()
@@ -91,8 +92,9 @@ impl LogReader {
     }
 
     fn read(&self, node: NodeId, generation: u32, mut output: PipeReader, mut log: File) {
-        // The time of a line must not depend on how busy programs keep the cores.
+        // Keep timestamps accurate even when the programs saturate the CPU.
         raise_priority();
+
         let mut buffer = vec![0; LINE_BYTES_MAX];
         let mut pending = Vec::new();
         let mut stored_bytes = 0;
@@ -100,20 +102,24 @@ impl LogReader {
             let length = output.read(&mut buffer).unwrap_or(0);
             let at = Time::ZERO + self.epoch.elapsed();
             pending.extend_from_slice(&buffer[..length]);
+
             let complete = pending.iter().rposition(|&byte| byte == b'\n').map_or(0, |end| end + 1);
             let is_last = length == 0;
             let end = if is_last || pending.len() > LINE_BYTES_MAX { pending.len() } else { complete };
             let text = String::from_utf8_lossy(&pending[..end]).into_owned();
             pending.drain(..end);
+
             for line in text.lines() {
                 self.match_line(&LineOrigin { at, node, generation }, line);
             }
+
             if stored_bytes < LOG_BYTES_MAX {
                 let timed = with_timestamps(at, &text);
                 stored_bytes += timed.len() as u64;
                 // If the disk is full, the log is incomplete, but the run continues.
                 let _ = log.write_all(timed.as_bytes());
             }
+
             if is_last {
                 return;
             }
@@ -122,14 +128,14 @@ impl LogReader {
 
     fn match_line(&self, &LineOrigin { at, node, generation }: &LineOrigin, line: &str) {
         for (line_kind, pattern) in &*self.patterns {
-            if let Some(about) = pattern.find(line) {
-                // If the receiver does not exist, the cluster has ended.
+            if let Some(subject) = pattern.find(line) {
+                // Sending fails only if the cluster has been dropped.
                 let _ = self.lines.send(LogLine {
                     at,
                     node,
                     generation,
                     line_kind: *line_kind,
-                    about: about.to_owned(),
+                    subject: subject.to_owned(),
                 });
             }
         }
@@ -143,7 +149,7 @@ struct LineOrigin {
     generation: u32,
 }
 
-/// A text for the log. Each line begins with the time of the run in seconds.
+/// Prefixes each line with the run time in seconds.
 fn with_timestamps(at: Time, text: &str) -> String {
     text.lines().map(|line| format!("{:.6} {line}\n", at.seconds())).collect()
 }
@@ -171,19 +177,21 @@ mod tests {
 
     #[test]
     fn the_last_line_needs_no_newline() {
-        let home = tempfile::tempdir().expect("a temporary directory");
+        let work_dir = tempfile::tempdir().expect("a temporary directory");
         let (lines, _receiver) = std::sync::mpsc::channel();
         let reader = LogReader {
             epoch: Instant::now(),
             patterns: [].into(),
-            directory: home.path().to_owned(),
+            directory: work_dir.path().to_owned(),
             lines,
         };
+
         let (output, mut program) = io::pipe().expect("the system has pipes");
         program.write_all(b"ready\npanic").expect("the pipe has room");
         drop(program);
         let log = File::create(reader.file("n0")).expect("the directory is writable");
         reader.read(NodeId(0), 0, output, log);
+
         let text = tail(&reader.file("n0"));
         let words: Vec<_> = text.lines().filter_map(|line| line.split(' ').nth(1)).collect();
         assert_eq!(words, ["ready", "panic"]);

@@ -1,4 +1,6 @@
-//! The resources that programs use. The sandbox has its own `/proc`, which lists only its own processes.
+//! Measures the programs' CPU and memory usage through the sandbox's private `/proc`.
+//!
+//! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
 use std::{collections::BTreeMap, fs, process};
 
@@ -23,20 +25,21 @@ impl ProgramTicks {
             ticks += now.saturating_sub(self.0.get(&pid).copied().unwrap_or(0));
         }
         let cpu_seconds = ticks as f64 / TICKS_PER_SECOND;
-        // `other_cpu_fraction` includes the programs, so their share of the CPU time is subtracted.
+
+        // `other_cpu_fraction` includes the programs, so subtract their utilization.
         let cores = std::thread::available_parallelism().map_or(1, usize::from) as f64;
         let fraction = cpu_seconds / (cores * own.wall_seconds).max(f64::MIN_POSITIVE);
         MachineUsage {
             cpu_seconds: own.cpu_seconds + cpu_seconds,
             nodes_cpu_seconds: Some(cpu_seconds),
-            other_cpu_fraction: own.other_cpu_fraction.map(|foreign| (foreign - fraction).max(0.0)),
+            other_cpu_fraction: own.other_cpu_fraction.map(|other| (other - fraction).max(0.0)),
             peak_rss_bytes: own.peak_rss_bytes + total_memory_bytes(),
             ..own
         }
     }
 }
 
-/// All processes of the sandbox but the first and this one.
+/// Returns every PID in the sandbox except init and this process.
 fn programs() -> impl Iterator<Item = u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
@@ -59,7 +62,7 @@ pub(crate) fn total_memory_bytes() -> u64 {
     programs().filter_map(memory_bytes).sum()
 }
 
-/// The memory of a process. A page that several processes share counts partly for each.
+/// Returns a process's proportional set size (PSS), which splits shared pages among their users.
 fn memory_bytes(pid: u32) -> Option<u64> {
     let text = fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?;
     let line = text.lines().find_map(|line| line.strip_prefix("Pss:"))?;
@@ -71,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cpu_time_is_found_behind_a_name_with_spaces() {
+    fn parses_proc_stat_with_spaces_in_the_process_name() {
         let stat = "42 (a ) b) S 1 42 42 0 -1 4194560 100 0 0 0 17 5 0 0 20 0 1 0 100 0 0";
         assert_eq!(ticks_in(stat), Some(22));
     }

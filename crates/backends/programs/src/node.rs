@@ -1,3 +1,7 @@
+//! One program instance: its process, its recipe commands, and what its log has revealed.
+//!
+//! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
+
 use std::{
     collections::BTreeSet,
     fs::{self, File},
@@ -19,7 +23,7 @@ use crate::{
     host::VirtualHost,
     line_kind::LineKind,
     log::{LogLine, LogReader},
-    process::{Groups, Process, run_command},
+    process::{Process, ProcessGroups, run_command},
     recipe::Recipe,
     template::Template,
     view::MemberView,
@@ -27,10 +31,10 @@ use crate::{
     write_template::WriteTemplate,
 };
 
-/// Time between two requests for a node's members.
+/// Base interval between member queries.
 const MEMBER_QUERY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The time between two requests grows by [`MEMBER_QUERY_INTERVAL`] for each group of this many known members.
+/// The query interval grows by [`MEMBER_QUERY_INTERVAL`] per this many known members.
 const MEMBERS_PER_INTERVAL: u32 = 10;
 
 /// Data that all nodes share.
@@ -39,13 +43,13 @@ pub(crate) struct RunContext {
     pub(crate) recipe: Arc<Recipe>,
     pub(crate) hosts: Vec<VirtualHost>,
     /// Contains a directory for each node.
-    pub(crate) home: WorkDir,
+    pub(crate) work_dir: WorkDir,
     pub(crate) reader: LogReader,
     pub(crate) lines: Sender<LogLine>,
-    pub(crate) groups: Groups,
-    /// The number of nodes that have not ended, including those that have not started.
-    pub(crate) expected: AtomicUsize,
-    /// Whether the measured phase is running. During it, nodes get only requests that belong to the scenario.
+    pub(crate) groups: ProcessGroups,
+    /// Number of nodes that are running or yet to start.
+    pub(crate) expected_nodes: AtomicUsize,
+    /// Set during the measured phase to suspend member queries.
     pub(crate) is_measuring: AtomicBool,
 }
 
@@ -55,42 +59,41 @@ impl RunContext {
         HostContact { name: host.name.clone(), ip: host.address.to_string() }
     }
 
-    /// Runs a command of the recipe on a node, and returns its output. An error also goes to the node's log.
+    /// Runs a recipe command on a node and returns its output. Failures are also written to the node's log.
     fn run(&self, id: NodeId, values: &Placeholders, command: &Template) -> io::Result<String> {
         let host = &self.hosts[id.index()];
         let line = values.fill(command);
-        let answer = run_command(host, Path::new(&values.directory), &values.environment, &line);
-        if let Err(error) = &answer {
-            // Both texts can be long, and error messages of rumormill show only the end of the log.
+        let response = run_command(host, Path::new(&values.directory), &values.environment, &line);
+        if let Err(error) = &response {
+            // Keep the note short, because our errors quote only the tail of the log.
             let error = error.to_string();
             let why = error.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
             debug!(node = host.name, "the command \"{line:.80}\" failed: {why}");
             self.reader
                 .append_note(&host.name, &format!("rumormill: the command \"{line:.80}\" failed: {why}"));
         }
-        answer
+        response
     }
 }
 
-/// One node.
+/// One generation of a node.
 pub(crate) struct ProgramNode {
     pub(crate) id: NodeId,
-    /// The generation of the node.
     pub(crate) generation: u32,
     pub(crate) process: Option<Process>,
     /// Whether the program accepts connections.
     pub(crate) is_ready: bool,
-    /// Whether the node was told to leave. If its program ends after that, this is no error.
-    pub(crate) leaves: bool,
-    /// The time at which it accepted connections again. `None` before the first restart.
-    pub(crate) back_at: Option<Time>,
-    /// Whether it has ended, by a fault or by itself.
+    /// Whether the node was told to leave, in which case its exit is expected.
+    pub(crate) is_leaving: bool,
+    /// When the node became ready after a restart. `None` in its first generation.
+    pub(crate) restarted_at: Option<Time>,
+    /// Whether the program has exited or been killed.
     pub(crate) has_ended: bool,
-    /// The members to which it connects. The first one is its seed node.
+    /// The members to connect to, starting with the seed.
     pub(crate) peers: Vec<NodeId>,
     /// Copies of writes that it has received.
     pub(crate) copies: u64,
-    /// The numbers of the writes that the node was asked to make since it started. Other nodes can send earlier ones back.
+    /// Writes issued to this generation, as opposed to earlier ones that peers may send back.
     pub(crate) requested_writes: BTreeSet<u64>,
     known_writes: BTreeSet<Dot>,
     pub(crate) view: MemberView,
@@ -103,8 +106,8 @@ impl ProgramNode {
             generation: 0,
             process: None,
             is_ready: false,
-            leaves: false,
-            back_at: None,
+            is_leaving: false,
+            restarted_at: None,
             has_ended: false,
             peers: Vec::new(),
             copies: 0,
@@ -114,7 +117,6 @@ impl ProgramNode {
         }
     }
 
-    /// The next generation of the node.
     pub(crate) fn next_generation(&self, nodes: usize) -> Self {
         Self { generation: self.generation + 1, copies: self.copies, ..Self::new(self.id, nodes) }
     }
@@ -126,20 +128,22 @@ impl ProgramNode {
         self.known_writes.insert(dot).then_some(event)
     }
 
-    /// Whether the node has a write of this writer.
+    /// Whether the node has seen any write from `writer`.
     pub(crate) fn has_write_of(&self, writer: NodeId) -> bool {
         self.known_writes.iter().any(|dot| dot.writer == writer)
     }
 
-    /// Starts its program.
+    /// Writes the recipe's files and starts the program.
     pub(crate) fn start(&mut self, context: &RunContext) -> io::Result<()> {
         let recipe = &context.recipe;
         let host = &context.hosts[self.id.index()];
         let values = Placeholders::new(context, self.id, &self.peers);
+
         fs::create_dir_all(&values.directory)?;
         for (name, text) in &recipe.files {
             write_new(&Path::new(&values.directory).join(name), &values.fill(text))?;
         }
+
         let join = if self.peers.is_empty() { String::new() } else { values.fill(&recipe.join) };
         let line = format!("{} {join}", values.fill(&recipe.start).trim_end());
         let directory = Path::new(&values.directory);
@@ -148,15 +152,14 @@ impl ProgramNode {
         context.reader.follow(self.id, host, self.generation, output)
     }
 
-    /// Runs the commands that the recipe has for the time after the start, and then
-    /// [asks](Self::query_members) for members.
+    /// Runs the recipe's `then` commands, followed by [member queries](Self::query_members).
     pub(crate) fn run_post_start(&self, context: &Arc<RunContext>) -> io::Result<()> {
         let mut commands = context.recipe.then.clone();
         commands.retain(|command| !self.peers.is_empty() || !command.mentions_seed());
         self.run_commands(context, commands)
     }
 
-    /// If the log does not report members, asks the node for its list of members until the list is complete.
+    /// Polls the node's member list in the background until it is complete, if the recipe has a `view`.
     pub(crate) fn query_members(&self, context: &Arc<RunContext>) -> io::Result<()> {
         self.run_commands(context, Vec::new())
     }
@@ -165,44 +168,47 @@ impl ProgramNode {
         if commands.is_empty() && context.recipe.view.is_none() {
             return Ok(());
         }
+
         let context = context.clone();
         let id = self.id;
         let generation = self.generation;
         let peers = self.peers.clone();
-        thread::Builder::new().name("converse".to_owned()).spawn(move || {
+        thread::Builder::new().name("post-start".to_owned()).spawn(move || {
             let values = Placeholders::new(&context, id, &peers);
             for command in &commands {
-                // If a command fails, the node does not join the cluster.
+                // A failure is logged, and shows up as the node not joining.
                 let _ = context.run(id, &values, command);
             }
+
             let Some(view) = &context.recipe.view else { return };
             let alive = view.alive.for_node(&values.name, &values.ip);
             let mut known = 0;
             while !context.is_measuring.load(Ordering::Relaxed)
-                && known < context.expected.load(Ordering::Relaxed)
+                && known < context.expected_nodes.load(Ordering::Relaxed)
             {
-                let Ok(answer) = context.run(id, &values, &view.ask) else { return };
+                let Ok(response) = context.run(id, &values, &view.ask) else { return };
                 let at = Time::ZERO + context.epoch.elapsed();
-                let members: BTreeSet<&str> = alive.find_all(&answer).collect();
+                let members: BTreeSet<&str> = alive.find_all(&response).collect();
                 known = members.len();
-                for about in members {
+                for subject in members {
                     let line = LogLine {
                         at,
                         node: id,
                         generation,
                         line_kind: LineKind::Alive,
-                        about: about.to_owned(),
+                        subject: subject.to_owned(),
                     };
                     let _ = context.lines.send(line);
                 }
-                // A request can start a process, so all nodes together make at most 40 requests per second.
+
+                // Each query may spawn a process, so aim for 40 per second across the cluster.
                 thread::sleep(MEMBER_QUERY_INTERVAL * (1 + known as u32 / MEMBERS_PER_INTERVAL));
             }
         })?;
         Ok(())
     }
 
-    /// Runs a command of the recipe in the background. If it fails, the write counts as refused.
+    /// Runs a recipe command in the background. If it fails, `write` counts as rejected.
     pub(crate) fn spawn_command(
         &self,
         context: &Arc<RunContext>,
@@ -214,6 +220,7 @@ impl ProgramNode {
         let generation = self.generation;
         let peers = self.peers.clone();
         let command = command.clone();
+
         thread::Builder::new().name("command".to_owned()).spawn(move || {
             let mut values = Placeholders::new(&context, id, &peers);
             values.write = write;
@@ -222,7 +229,7 @@ impl ProgramNode {
             {
                 let at = Time::ZERO + context.epoch.elapsed();
                 let line =
-                    LogLine { at, node: id, generation, line_kind: LineKind::Rejected, about: write.name };
+                    LogLine { at, node: id, generation, line_kind: LineKind::Rejected, subject: write.name };
                 let _ = context.lines.send(line);
             }
         })?;
@@ -230,7 +237,7 @@ impl ProgramNode {
     }
 }
 
-/// Writes a file that replaces an earlier one. If the program left a symbolic link there, its target stays unchanged.
+/// Replaces a file without following a symlink that the program may have left there.
 fn write_new(path: &Path, text: &str) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -267,8 +274,9 @@ impl Placeholders {
         let HostContact { name, ip } = context.contact(node);
         let peers: Vec<_> = peers.iter().map(|peer| context.contact(*peer)).collect();
         let peer_ips: Vec<_> = peers.iter().map(|peer| peer.ip.as_str()).collect();
+
         let mut values = Self {
-            directory: context.home.path().join(&name).display().to_string(),
+            directory: context.work_dir.path().join(&name).display().to_string(),
             name,
             ip,
             peer_ips: peer_ips.join(" "),
@@ -280,6 +288,7 @@ impl Placeholders {
             environment: Vec::new(),
             write: None,
         };
+
         for (name, text) in &context.recipe.env {
             values.environment.push((name.clone(), values.fill(text)));
         }
@@ -296,12 +305,14 @@ impl Placeholders {
             ("dir", &self.directory),
             ("here", &self.here),
         ];
+
         if let Some(HostContact { name, ip }) = self.peers.first() {
             values.extend([("seed_name", name.as_str()), ("seed_ip", ip), ("peer_ips", &self.peer_ips)]);
         }
         if let Some(WriteTemplate { name, payload }) = &self.write {
             values.extend([("value", name.as_str()), ("payload", payload)]);
         }
+
         text.fill(&values)
     }
 }
@@ -311,13 +322,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_of_the_recipe_replaces_a_link_and_not_its_target() {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        let [target, file] = ["target", "conf"].map(|name| home.path().join(name));
+    fn writing_recipe_files_does_not_follow_symlinks() {
+        let work_dir = tempfile::tempdir().expect("a temporary directory");
+        let [target, file] = ["target", "conf"].map(|name| work_dir.path().join(name));
         fs::write(&target, "mine").expect("writable");
         std::os::unix::fs::symlink(&target, &file).expect("writable");
         write_new(&file, "new").expect("writable");
-        let read = [&target, &file].map(|path| fs::read_to_string(path).expect("it is there"));
+        let read = [&target, &file].map(|path| fs::read_to_string(path).expect("file should exist"));
         assert_eq!(read, ["mine", "new"]);
     }
 

@@ -1,10 +1,12 @@
+//! Minimal IPv4 header parsing.
+
 use std::net::Ipv4Addr;
 
 /// Protocol numbers (IANA).
 pub(crate) const TCP: u8 = 6;
 pub(crate) const UDP: u8 = 17;
 
-/// The fields of an IPv4 header that the switch needs (RFC 791, section 3.1).
+/// The fields of an IPv4 header that the virtual switch needs (RFC 791, section 3.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) to: Ipv4Addr,
@@ -12,7 +14,7 @@ pub(crate) struct Header {
 }
 
 impl Header {
-    /// Parses the header. `None` if this is no IPv4 packet.
+    /// Parses the header, or returns `None` if this isn't an IPv4 packet.
     pub(crate) fn read(packet: &[u8]) -> Option<Self> {
         let header: &[u8; 20] = packet.first_chunk()?;
         let to = Ipv4Addr::new(header[16], header[17], header[18], header[19]);
@@ -25,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_header_is_that_of_rfc_791() {
+    fn parses_an_ipv4_header() {
         let mut packet = [0; 28];
         packet[0] = 0x45;
         packet[9] = 6;

@@ -1,10 +1,13 @@
+//! Regular expressions for matching log lines.
+
 use anyhow::bail;
 use regex_lite::{Regex, escape};
 use serde::{Deserialize, Deserializer, de};
 
 use crate::template::Template;
 
-/// A regular expression for the output of a node. `{name}` and `{ip}` match the name and the address of this node.
+/// A regular expression for a node's output, in which `{name}` and `{ip}` match the node's own name and
+/// address.
 #[derive(Clone, Debug)]
 pub struct Pattern {
     text: Template,
@@ -16,32 +19,32 @@ impl Pattern {
         let filled = text.fill(&[("name", &escape(name)), ("ip", &escape(ip))]);
         match Regex::new(&filled) {
             Ok(regex) => Ok(Self { text, regex }),
-            Err(error) => bail!("\"{filled}\" is not a regular expression: {error}"),
+            Err(error) => bail!("invalid regular expression `{filled}`: {error}"),
         }
     }
 
-    /// The pattern for the output of one node.
+    /// Specializes the pattern for one node.
     pub(crate) fn for_node(&self, name: &str, ip: &str) -> Self {
         if !self.text.mentions("name") && !self.text.mentions("ip") {
             return self.clone();
         }
-        Self::new(self.text.clone(), name, ip).expect("it is valid with each name")
+        Self::new(self.text.clone(), name, ip).expect("pattern is valid for any node name")
     }
 
-    /// The text that the first group matches in a line. Empty if the pattern has no group. `None` if the line
-    /// does not match.
+    /// Returns the first capture group, or an empty string if the pattern has none. Returns `None` if the
+    /// line doesn't match.
     pub(crate) fn find<'a>(&self, line: &'a str) -> Option<&'a str> {
         self.find_all(line).next()
     }
 
-    /// The text that the first group matches, for each match in a text.
+    /// Like [`find`](Self::find), for every match in `text`.
     pub(crate) fn find_all<'a>(&self, text: &'a str) -> impl Iterator<Item = &'a str> {
         self.regex
             .captures_iter(text)
             .map(|found| found.iter().skip(1).flatten().next().map_or("", |group| group.as_str()))
     }
 
-    pub(crate) fn names_something(&self) -> bool {
+    pub(crate) fn has_capture_group(&self) -> bool {
         self.regex.captures_len() > 1
     }
 }
@@ -58,12 +61,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_finds_its_own_address_among_others() {
+    fn placeholders_match_only_the_nodes_own_address() {
         #[derive(Deserialize)]
         struct Own {
             id: Pattern,
         }
-        let own: Own = toml::from_str(r"id = 'join node=(\w{4}) addr={ip}:'").expect("it is valid");
+        let own: Own = toml::from_str(r"id = 'join node=(\w{4}) addr={ip}:'").expect("regex should be valid");
         let found = |ip: &str, line| own.id.for_node("n1", ip).find(line).map(str::to_owned);
         assert_eq!(found("10.77.0.2", "join node=01AB addr=10.77.0.2:9094"), Some("01AB".to_owned()));
         assert_eq!(found("10.77.0.2", "join node=01AB addr=10.77.0.21:9094"), None);

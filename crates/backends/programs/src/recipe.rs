@@ -1,4 +1,4 @@
-//! Describes how to start a program, and what its log lines mean.
+//! Recipes describe how to start a program and parse its log.
 
 use std::{
     collections::BTreeMap,
@@ -16,11 +16,10 @@ use serde::Deserialize;
 use tracing::debug;
 
 use crate::{
-    leave::Leave, line_kind::LineKind, pattern::Pattern, process::shell, steady_after::SteadyAfter,
+    leave::LeaveMethod, line_kind::LineKind, pattern::Pattern, process::shell, steady_after::SteadyAfter,
     template::Template,
 };
 
-/// The longest recipe file, in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The recipes that come with rumormill.
@@ -38,38 +37,38 @@ const BUILT_IN: [(&str, &str); 7] = [
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Recipe {
-    /// The command that prints the version of the program. The result shows the first number with a dot.
+    /// A command that prints the program's version. The first dotted number in its output is reported.
     pub version: Option<String>,
-    /// The command that installs the program. The user sees it if `version` fails.
+    /// An install command to suggest if `version` fails.
     pub install: Option<String>,
     /// The command that starts a node in the foreground.
     pub start: Template,
-    /// Text after `start` if there is a seed node.
+    /// Arguments appended to `start` for nodes that have a seed.
     #[serde(default)]
     pub join: Template,
     /// Environment variables.
     #[serde(default)]
     pub env: BTreeMap<String, Template>,
-    /// Files that each node finds in its directory.
+    /// Files to create in each node's directory, by name.
     #[serde(default)]
     pub files: BTreeMap<String, Template>,
     /// The line that a node logs when it accepts connections.
     pub ready: Pattern,
-    /// The line with which a node names an id that it has chosen.
+    /// Captures the ID that a node has chosen for itself.
     pub identity: Option<Pattern>,
-    /// Commands after the start.
+    /// Commands to run once the node is ready.
     #[serde(default)]
     pub then: Vec<Template>,
     /// The command that writes a value.
     pub write: Option<Template>,
-    /// The largest write, in bytes, its name included.
+    /// Maximum size of a write in bytes, including its name.
     pub write_bytes_max: Option<usize>,
     /// How a node leaves the cluster.
-    pub leave: Option<Leave>,
-    /// The time until all periodic traffic of a node has begun. Runs measure after it.
+    pub leave: Option<LeaveMethod>,
+    /// Time until all of a node's periodic traffic has started. The warm-up lasts at least this long.
     pub steady_after: Option<SteadyAfter>,
-    /// Whether the failure detector has fixed timeouts. Otherwise a fault soon after the boot gives a warning,
-    /// because a detector such as phi accrual becomes faster while the cluster runs.
+    /// Whether the failure detector has fixed timeouts. If not, a fault soon after boot triggers a warning,
+    /// because adaptive detectors such as phi accrual speed up over time.
     pub fixed_detector: Option<bool>,
     /// Settings that differ from the program's defaults, each with its reason. The result lists them.
     #[serde(default)]
@@ -77,14 +76,14 @@ pub struct Recipe {
     /// Patterns for the lines in which a node logs events.
     #[serde(default)]
     pub events: EventPatterns,
-    /// How to ask the program for its members, if it does not log who joins.
+    /// How to query the member list if the program doesn't log joins.
     pub view: Option<MemberQuery>,
-    /// The directory of the recipe's file. The program can be there too.
+    /// The directory containing the recipe, available as `{here}`.
     #[serde(skip)]
     pub(crate) here: String,
 }
 
-/// Patterns for the lines in which the program logs events. The first group names the member or the value.
+/// Patterns for logged events. The first capture group identifies the member or value.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EventPatterns {
@@ -92,8 +91,9 @@ pub struct EventPatterns {
     pub alive: Option<Pattern>,
     /// The line that a node logs when it suspects a member.
     pub suspect: Option<Pattern>,
-    /// The line that a node logs when it refutes a suspicion of itself. Nodes that suspected it then count it
-    /// as alive. With this pattern, suspicions of running nodes count only if such a line or a death follows.
+    /// The line that a node logs when it refutes a suspicion, after which all suspecting nodes consider it
+    /// alive. If this is set, a suspicion of a running node counts only if the node then refutes it or is
+    /// declared dead.
     pub refute: Option<Pattern>,
     /// The line that a node logs when it declares a member dead.
     pub dead: Option<Pattern>,
@@ -111,7 +111,7 @@ pub struct EventPatterns {
 pub struct MemberQuery {
     /// The command that lists the members.
     pub ask: Template,
-    /// The pattern of a live member. The first group names the member.
+    /// Matches each live member in the output. The first capture group identifies it.
     pub alive: Pattern,
 }
 
@@ -121,11 +121,10 @@ impl Recipe {
         BUILT_IN.iter().map(|(name, _)| *name)
     }
 
-    /// Reads a recipe file, or a built-in recipe. The name of a file must end with `.toml`. Also returns the
-    /// name of the program.
+    /// Loads a built-in recipe or a `.toml` file, and returns it with the program's name.
     ///
     /// # Errors
-    /// If there is no such recipe, or if it is not valid.
+    /// Fails if the recipe doesn't exist or is invalid.
     pub fn load(given: &str) -> Result<(String, Self), Error> {
         Self::find(given).map_err(Error::bad_input)
     }
@@ -137,46 +136,56 @@ impl Recipe {
                 return Self::parse(text).map(|recipe| (name.to_owned(), recipe));
             }
         }
+
         if NodeKind::from_name(given) != NodeKind::Program {
             let names: Vec<_> = Self::built_in().collect();
             bail!(
-                "there is no recipe \"{}\"; built in are {}, and a file of your own ends with .toml",
+                "unknown recipe `{}`\nhint: expected a .toml file or one of {}",
                 given.escape_debug(),
-                names.join(" and ")
+                names.join(", ")
             );
         }
-        // The name becomes the name of the program, and of the directory with its logs.
+
+        // The stem names both the program and its log directory, so it must be a safe path component.
         let Some(name) = stem(path) else {
             bail!(
-                "{}: the file name of a recipe must not begin with a dot or contain control characters",
+                "invalid recipe file name `{}`\n\
+                 hint: the name must not begin with a dot or contain control characters",
                 given.escape_debug()
             );
         };
+
         let (text, here) = read(path).map_err(|error| {
             let names: Vec<_> = Self::built_in().collect();
             anyhow::anyhow!(
-                "{given}: cannot read the recipe: {error}; give a file, or one of {}",
+                "cannot read recipe `{given}`: {error}\nhint: expected a .toml file or one of {}",
                 names.join(", ")
             )
         })?;
         if text.len() as u64 > FILE_BYTES_MAX {
-            bail!("{given}: the recipe is longer than {FILE_BYTES_MAX} bytes");
+            bail!("recipe `{given}` is larger than {FILE_BYTES_MAX} bytes");
         }
+
         let recipe = Self::parse(&text).with_context(|| given.to_owned())?;
         Ok((name.to_owned(), Self { here, ..recipe }))
     }
 
-    /// Reads a recipe from TOML. An error names the line and the problem.
+    /// Parses and validates a recipe.
     pub(crate) fn parse(text: &str) -> anyhow::Result<Self> {
         let recipe: Self = toml::from_str(text).map_err(|error| {
             let line = error.span().map(|span| 1 + text[..span.start].matches('\n').count());
             let position = line.map(|line| format!("line {line}: ")).unwrap_or_default();
-            anyhow!("{position}{}", error.message().replace('\n', " "))
+
+            // Join toml's multi-line messages, but keep our own hints on a separate line.
+            let parts: Vec<_> =
+                error.message().split("\nhint: ").map(|part| part.replace('\n', " ")).collect();
+            anyhow!("{position}{}", parts.join("\nhint: "))
         })?;
+
         recipe.check().map(|()| recipe)
     }
 
-    /// All patterns of log lines, with what they say.
+    /// Returns every log pattern with the kind of line that it matches.
     pub(crate) fn patterns(&self) -> Vec<(LineKind, Pattern)> {
         let events = &self.events;
         let all = [
@@ -193,64 +202,69 @@ impl Recipe {
         all.into_iter().filter_map(|(line_kind, pattern)| Some((line_kind, pattern?.clone()))).collect()
     }
 
-    /// The key of the pattern for this meaning.
+    /// Returns the recipe key that matches this kind of line.
     pub(crate) const fn key(&self, line_kind: LineKind) -> &'static str {
         match line_kind {
-            // Outside of runs, only the view reports joins if there is one.
+            // In a recipe check, joins come from the member query if there is one.
             LineKind::Alive if self.view.is_some() => "view.alive",
             line_kind => line_kind.key(),
         }
     }
 
-    /// Questions about the program that the recipe leaves open, and that no log answers.
-    pub fn open_questions(&self) -> Vec<&'static str> {
-        let mut questions = Vec::new();
+    /// Returns warnings about unset keys that can't be inferred from the logs.
+    pub fn warnings(&self) -> Vec<&'static str> {
+        let mut warnings = Vec::new();
         if self.steady_after.is_none() {
-            questions.push(
-                "steady_after is missing: after which time has all periodic traffic of a node begun? Runs measure after it",
+            warnings.push(
+                "`steady_after` is missing: set it to the time by which all periodic traffic has \
+                 started, so that measurement begins afterward",
             );
         }
         if self.fixed_detector.is_none() && self.events.dead.is_some() {
-            questions.push(
-                "fixed_detector is missing: set it to true if the failure detector has fixed timeouts, and to false if it learns \
-                 from heartbeats",
+            warnings.push(
+                "`fixed_detector` is missing: set it to true if the failure detector has fixed \
+                 timeouts, or to false if it adapts to heartbeats",
             );
         }
-        questions
+        warnings
     }
 
     /// Whether a node reports its members.
-    pub(crate) const fn names_members(&self) -> bool {
+    pub(crate) const fn reports_members(&self) -> bool {
         self.events.alive.is_some() || self.view.is_some()
     }
 
-    /// Whether a node connects to random members that the scenario gives it. Otherwise it finds its peers through a seed node.
+    /// Whether nodes connect to random members chosen by the scenario, rather than discovering peers through
+    /// a seed.
     pub fn dials_random_members(&self) -> bool {
         self.join.mentions("peer_ips")
     }
 
-    /// Asks the program for its version. Returns `None` if the recipe has no command for that.
+    /// Runs the recipe's `version` command. Returns `None` if there is none or it prints no version.
     ///
     /// # Errors
-    /// If the program is not installed.
+    /// Fails if the command does, usually because the program isn't installed.
     pub fn query_version(&self) -> Result<Option<String>, Error> {
         let Some(command) = &self.version else { return Ok(None) };
         let output = shell(command, Path::new("."), &[]).output();
-        let output = output.with_context(|| format!("cannot run \"{command}\"")).map_err(Error::bad_input)?;
-        debug!(command, %output.status, "asked the program for its version");
+        let output = output.with_context(|| format!("cannot run `{command}`")).map_err(Error::bad_input)?;
+        debug!(command, %output.status, "queried the program's version");
+
         if output.status.success() {
             let printed = String::from_utf8_lossy(&output.stdout);
-            let number = Regex::new(r"\d+\.\d+\S*").expect("it is valid");
+            let number = Regex::new(r"\d+\.\d+\S*").expect("regex should be valid");
             return Ok(number.find(&printed).map(|number| number.as_str().to_owned()));
         }
+
         let errors = String::from_utf8_lossy(&output.stderr);
-        let fix = self.install.as_ref().map(|install| format!("; install the program with: {install}"));
-        Err(Error::BadInput(format!("\"{command}\" fails: {}{}", errors.trim(), fix.unwrap_or_default())))
+        let fix =
+            self.install.as_ref().map(|install| format!("\nhint: install the program with `{install}`"));
+        Err(Error::BadInput(format!("`{command}` failed: {}{}", errors.trim(), fix.unwrap_or_default())))
     }
 
     fn check(&self) -> anyhow::Result<()> {
         let EventPatterns { alive, suspect, refute: _, dead, left, value, copy } = &self.events;
-        let naming = [
+        let capturing = [
             ("identity", &self.identity),
             ("events.alive", alive),
             ("events.suspect", suspect),
@@ -260,20 +274,22 @@ impl Recipe {
             ("events.copy", copy),
         ];
         let view = self.view.as_ref().map(|view| ("view.alive", &view.alive));
-        let naming = naming.into_iter().filter_map(|(key, pattern)| Some((key, pattern.as_ref()?)));
-        if let Some((key, _)) = naming.chain(view).find(|(_, pattern)| !pattern.names_something()) {
-            bail!("{key} needs a group, such as (\\S+), that matches the name");
+        let capturing = capturing.into_iter().filter_map(|(key, pattern)| Some((key, pattern.as_ref()?)));
+        if let Some((key, _)) = capturing.chain(view).find(|(_, pattern)| !pattern.has_capture_group()) {
+            bail!("`{key}` has no capture group\nhint: capture the name with a group such as `(\\S+)`");
         }
+
         if let Some(name) = self.files.keys().find(|name| !is_plain_file_name(name)) {
             bail!(
-                "files: \"{}\" is not a plain file name, but all files are in the directory of the node",
+                "invalid name `{}` in `files`\nhint: expected a plain file name without a directory",
                 name.escape_debug()
             );
         }
-        let everywhere =
+
+        let placeholders =
             ["name", "ip", "seed_name", "seed_ip", "peer_ips", "ips", "index", "nodes", "dir", "here"];
         let leave = match &self.leave {
-            Some(Leave::Command(command)) => Some(command),
+            Some(LeaveMethod::Command(command)) => Some(command),
             _ => None,
         };
         let commands = [("start", Some(&self.start)), ("join", Some(&self.join)), ("leave", leave)];
@@ -281,20 +297,25 @@ impl Recipe {
         let ask = self.view.as_ref().map(|view| ("view.ask", Some(&view.ask)));
         for (key, command) in commands.into_iter().chain(then).chain(ask) {
             if let Some(command) = command {
-                command.check(&everywhere).context(key)?;
+                command.check(&placeholders).context(key)?;
             }
         }
+
         let Some(write) = &self.write else { return Ok(()) };
-        let names: Vec<_> = everywhere.into_iter().chain(["value", "payload"]).collect();
+        let names: Vec<_> = placeholders.into_iter().chain(["value", "payload"]).collect();
         write.check(&names).context("write")?;
         if !write.mentions("value") {
-            bail!("write needs {{value}}, the name by which nodes log the write");
+            bail!(
+                "`write` does not use `{{value}}`\n\
+                 hint: pass `{{value}}` to the program so that nodes can log the write by name"
+            );
         }
         Ok(())
     }
 }
 
-/// The text of a recipe file, and its directory. Reads at most one byte more than allowed.
+/// Returns a recipe's contents and directory. Reads one byte past the limit so that the caller can detect
+/// oversized files.
 fn read(path: &Path) -> io::Result<(String, String)> {
     let mut text = String::new();
     File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_string(&mut text)?;
@@ -319,20 +340,29 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_named_with_its_line() {
-        let problem = |text: &str| format!("{:#}", Recipe::parse(text).expect_err("a mistake"));
+    fn errors_name_the_line_or_key() {
+        let problem =
+            |text: &str| format!("{:#}", Recipe::parse(text).expect_err("input should be rejected"));
         let valid = "start = 'a {name}'\nready = 'up'\n";
         assert!(Recipe::parse(valid).is_ok());
+
         let unknown = problem(&format!("{valid}redy = 'up'\n"));
-        assert!(unknown.starts_with("line 3: unknown field `redy`"), "{unknown}");
+        assert!(unknown.starts_with("line 3:"), "{unknown}");
+        assert!(unknown.contains("`redy`"), "{unknown}");
+
         let pattern = problem("start = 'a'\nready = '(up'\n");
-        assert!(pattern.contains("line 2") && pattern.contains("without closing"), "{pattern}");
+        assert!(pattern.starts_with("line 2:"), "{pattern}");
+        assert!(pattern.contains("`(up`"), "{pattern}");
+
         let group = problem(&format!("{valid}[events]\ndead = 'gone'\n"));
-        assert_eq!(group, "events.dead needs a group, such as (\\S+), that matches the name");
+        assert!(group.starts_with("`events.dead`"), "{group}");
+
         let placeholder = problem("start = 'a {nmae}'\nready = 'up'\n");
-        assert!(placeholder.starts_with("start: there is no {nmae}"), "{placeholder}");
+        assert!(placeholder.starts_with("start:"), "{placeholder}");
+        assert!(placeholder.contains("{nmae}"), "{placeholder}");
+
         assert!(problem(&format!("{valid}write = 'put'\n")).contains("{value}"));
-        assert!(problem("ready = 'up'").contains("missing field `start`"));
+        assert!(problem("ready = 'up'").contains("`start`"));
     }
 
     #[test]
@@ -341,34 +371,38 @@ mod tests {
             |name: &str| Recipe::parse(&format!("start = 'a'\nready = 'up'\n[files]\n'{name}' = ''\n"));
         assert!([".conf", "my conf", "a..b"].into_iter().all(|name| recipe(name).is_ok()));
         for name in ["", ".", "..", "../a", "/tmp/a", "a/b", "a/", "./a"] {
-            assert!(
-                recipe(name).is_err_and(|problem| problem.to_string().contains("plain file name")),
-                "{name}"
-            );
+            assert!(recipe(name).is_err_and(|problem| problem.to_string().contains("`files`")), "{name}");
         }
     }
 
     #[test]
-    fn a_recipe_is_never_named_like_a_parent_directory() {
-        let home = tempfile::tempdir().expect("a temporary directory");
+    fn recipe_names_cannot_traverse_paths() {
+        let work_dir = tempfile::tempdir().expect("a temporary directory");
+        let valid = "start = 'a'\nready = 'up'\n";
+        let path = work_dir.path().join("a.toml");
+        std::fs::write(&path, valid).expect("writable");
+        Recipe::load(path.to_str().expect("path should be UTF-8")).expect("only the name differs below");
+
         for name in [".toml", "..toml", "...toml", ".a.toml", "a\u{1b}.toml", "a\nb.toml"] {
-            let path = home.path().join(name);
-            std::fs::write(&path, "start = 'a'\nready = 'up'\n").expect("writable");
-            let problem =
-                Recipe::load(path.to_str().expect("text")).expect_err("the name is refused").to_string();
-            assert!(problem.contains("must not begin with a dot"), "{problem}");
+            let path = work_dir.path().join(name);
+            std::fs::write(&path, valid).expect("writable");
+            let problem = Recipe::load(path.to_str().expect("path should be UTF-8"))
+                .expect_err("the name is rejected")
+                .to_string();
+            assert!(problem.contains(&name.escape_debug().to_string()), "{problem}");
         }
     }
 
-    /// Redis sends most bytes at short node timeouts, so another one than its default of 15 s would mislead.
+    /// A short node timeout inflates Redis's traffic, so anything but the default of 15 s would mislead.
     #[test]
     fn redis_runs_with_its_default_node_timeout() {
         let (_, redis) = Recipe::load("redis-cluster").expect("built in");
         let start = format!("{:?}", redis.start);
-        assert!(start.contains("redis-server") && !start.contains("timeout"), "{start}");
+        assert!(start.contains("redis-server"), "{start}");
+        assert!(!start.contains("timeout"), "{start}");
     }
 
-    /// Lines of Serf 0.9.4, Redis 7.0.15 and Cassandra 5.0.9.
+    /// Log lines from Serf 0.9.4, Redis 7.0.15 and Cassandra 5.0.9.
     #[test]
     fn patterns_match_lines_of_the_real_programs() {
         let (_, serf) = Recipe::load("serf").expect("built in");
@@ -378,15 +412,21 @@ mod tests {
         let line = "2026/12/20 12:00:00 [INFO] serf: EventMemberFailed: n7 10.77.0.8";
         assert_eq!(found(&serf.events.dead, line), Some("n7"));
         assert_eq!(found(&serf.events.alive, line), None);
+
         let (_, redis) = Recipe::load("redis-cluster").expect("built in");
         let id = "0123456789abcdef0123456789abcdef01234567";
-        let line = "12:M 20 Dec 2026 12:00:00.000 * Node configuration loaded, I'm 0123456789abcdef0123456789abcdef01234567";
+        let line = "12:M 20 Dec 2026 12:00:00.000 * Node configuration loaded, I'm \
+            0123456789abcdef0123456789abcdef01234567";
         assert_eq!(found(&redis.identity, line), Some(id));
-        let view = redis.view.expect("it does not log who joins");
-        let nodes = "0123456789abcdef0123456789abcdef01234567 10.77.0.1:6379@16379 myself,master - 0 0 1 connected 0\n\
-                     ffff456789abcdef0123456789abcdef01234567 10.77.0.2:6379@16379 master - 0 1 2 disconnected 1\n\
-                     eeee456789abcdef0123456789abcdef01234567 10.77.0.3:6379@16379 master,fail - 1 1 3 connected 2\n";
+        let view = redis.view.expect("recipe should have a member query");
+        let nodes = "0123456789abcdef0123456789abcdef01234567 10.77.0.1:6379@16379 \
+                     myself,master - 0 0 1 connected 0\n\
+                     ffff456789abcdef0123456789abcdef01234567 10.77.0.2:6379@16379 \
+                     master - 0 1 2 disconnected 1\n\
+                     eeee456789abcdef0123456789abcdef01234567 10.77.0.3:6379@16379 \
+                     master,fail - 1 1 3 connected 2\n";
         assert_eq!(view.alive.find_all(nodes).collect::<Vec<_>>(), ["10.77.0.1"]);
+
         let (_, cassandra) = Recipe::load("cassandra").expect("built in");
         let line = "INFO InetAddress /10.77.0.12:7000 is now DOWN";
         assert_eq!(

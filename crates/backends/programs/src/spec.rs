@@ -1,3 +1,7 @@
+//! Configuration for a cluster of programs, and its record of unexpected exits.
+//!
+//! A program is an unmodified third-party executable, such as Serf, that runs as a node.
+
 use std::{
     path::PathBuf,
     sync::{Arc, Mutex, PoisonError},
@@ -10,40 +14,40 @@ use rumormill_net::NetworkConfig;
 
 use crate::recipe::Recipe;
 
-/// The description of a cluster of programs.
-pub struct Spec {
+/// Configuration for [`launch`](crate::launch).
+pub struct ProgramClusterSpec {
     /// How to run the program.
     pub recipe: Arc<Recipe>,
     /// Number of nodes, including those that join later.
     pub nodes: usize,
-    /// Seed of the modelled network.
+    /// Seed of the modeled network.
     pub seed: u64,
-    /// The modelled network.
+    /// The modeled network.
     pub network: NetworkConfig,
-    /// TCP's congestion control, by its name in Linux.
+    /// The Linux name of the TCP congestion control algorithm.
     pub congestion_control: &'static str,
-    /// Directory for the logs of nodes. Each line begins with the time of the run in seconds.
+    /// Directory for node logs. Each line is prefixed with the run time in seconds.
     pub logs: PathBuf,
-    /// After this real time, all programs are killed.
+    /// Wall time after which all programs are killed.
     pub time_limit: Duration,
     /// Whether the user interrupted the run.
     pub interrupted: Interrupted,
 }
 
-/// The congestion control that each Linux has, and each network namespace can use.
+/// The one congestion control algorithm that is available in every Linux network namespace.
 pub(crate) const RENO: &str = "reno";
 
-/// For programs that Ctrl-C ends without the help of this crate.
-pub(crate) fn never() -> Interrupted {
+/// An interrupt check that never fires.
+pub(crate) fn never_interrupted() -> Interrupted {
     Arc::new(|| false)
 }
 
-/// Programs that ended without a fault of the scenario.
+/// Programs that exited without the scenario stopping them.
 #[derive(Clone, Debug, Default)]
 pub struct UnexpectedExits(Arc<Mutex<Vec<Problem>>>);
 
 impl UnexpectedExits {
-    /// One problem each, with the last lines of the log.
+    /// Returns one problem per exit, including the tail of the log.
     pub fn problems(&self) -> Vec<Problem> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

@@ -1,24 +1,28 @@
+//! The `steady_after` key of a recipe.
+//!
+//! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
+
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::Context;
 use humantime::parse_duration;
 use serde::Deserialize;
 
-/// The longest allowed time.
 const TIME_MAX: Duration = Duration::from_secs(3_600);
 
-/// The time until all periodic traffic of a node has begun. It can depend on the size of the cluster.
+/// Time until all of a node's periodic traffic has started, optionally by cluster size.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "RawSteadyAfter")]
 pub struct SteadyAfter {
-    /// Times by the largest number of nodes for which they hold.
+    /// Keyed by the largest cluster size that each duration applies to.
     times: BTreeMap<usize, Duration>,
 }
 
 #[derive(Deserialize)]
 #[serde(
     untagged,
-    expecting = "steady_after needs a time such as \"2m\", or times such as { 32 = \"1m\", 64 = \"90s\" }"
+    expecting = "invalid value for `steady_after`\n\
+         hint: expected a duration such as \"2m\", or a table such as { 32 = \"1m\", 64 = \"90s\" }"
 )]
 enum RawSteadyAfter {
     Always(String),
@@ -33,24 +37,28 @@ impl TryFrom<RawSteadyAfter> for SteadyAfter {
             RawSteadyAfter::Always(time) => BTreeMap::from([(usize::MAX.to_string(), time)]),
             RawSteadyAfter::BySize(times) => times,
         };
+
         let mut times = BTreeMap::new();
         for (nodes, time) in given {
-            let size = nodes
-                .parse()
-                .ok()
-                .with_context(|| format!("steady_after: \"{nodes}\" is no number of nodes"))?;
+            let size = nodes.parse().ok().with_context(|| {
+                format!("invalid cluster size `{nodes}` in `steady_after`\nhint: expected an integer")
+            })?;
             let parsed = parse_duration(&time).ok().filter(|time| *time <= TIME_MAX);
             let parsed = parsed.with_context(|| {
-                format!("steady_after: \"{time}\" is no time of at most 1h, such as \"2m\"")
+                format!(
+                    "invalid value `{time}` for `steady_after`\n\
+                     hint: expected a duration of at most 1h, such as \"2m\""
+                )
             })?;
             times.insert(size, parsed);
         }
+
         Ok(Self { times })
     }
 }
 
 impl SteadyAfter {
-    /// The time for this number of nodes. Larger clusters than the recipe names have the last time.
+    /// Returns the duration for a cluster size. Sizes beyond the table use its last entry.
     pub fn for_nodes(&self, nodes: usize) -> Duration {
         let fitting = self.times.range(nodes..).next().or_else(|| self.times.last_key_value());
         fitting.map_or(Duration::ZERO, |(_, time)| *time)
@@ -65,16 +73,16 @@ mod tests {
     fn parse(steady_after: &str) -> Result<SteadyAfter, String> {
         let text = format!("start = 'a'\nready = 'up'\nsteady_after = {steady_after}");
         let recipe = Recipe::parse(&text).map_err(|error| format!("{error:#}"))?;
-        Ok(recipe.steady_after.expect("it is given"))
+        Ok(recipe.steady_after.expect("`steady_after` should be set"))
     }
 
-    /// memberlist waits for a random time of up to one interval, and then for one interval. Above 32 nodes, each doubling adds an
-    /// interval.
+    /// memberlist waits for a random time of up to one interval, and then for one interval. Above 32 nodes,
+    /// each doubling adds an interval.
     #[test]
     fn memberlist_is_steady_after_the_first_full_exchange_of_each_node() {
         let seconds = |program: &str, nodes: usize| {
             let (_, recipe) = Recipe::load(program).expect("built in");
-            recipe.steady_after.expect("it is given").for_nodes(nodes).as_secs()
+            recipe.steady_after.expect("`steady_after` should be set").for_nodes(nodes).as_secs()
         };
         assert_eq!(
             [3, 32, 33, 64, 100, 1_000].map(|nodes| seconds("serf", nodes)),
@@ -86,16 +94,14 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_named() {
+    fn errors_name_the_invalid_value_and_keep_their_hint() {
         assert_eq!(parse("'90s'").map(|steady| steady.for_nodes(500)), Ok(Duration::from_secs(90)));
-        for (mistake, problem) in [
-            ("60", "needs a time such as"),
-            ("'soon'", "\"soon\" is no time of at most 1h"),
-            ("'2h'", "\"2h\" is no time of at most 1h"),
-            ("{ few = '1m' }", "\"few\" is no number of nodes"),
-        ] {
-            let found = parse(mistake).expect_err("a mistake");
+        for (mistake, problem) in
+            [("60", "`steady_after`"), ("'soon'", "`soon`"), ("'2h'", "`2h`"), ("{ few = '1m' }", "`few`")]
+        {
+            let found = parse(mistake).expect_err("input should be rejected");
             assert!(found.contains(problem), "{found}");
+            assert!(found.contains("\nhint: "), "{found}");
         }
     }
 }

@@ -1,17 +1,20 @@
+//! Filters out suspicions that a program logs but then discards.
+//!
+//! A program is an unmodified third-party executable, such as Serf, that runs as a node.
+
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_harness::TimedEvent;
 use rumormill_protocol::{Event, NodeId, Time};
 
-/// A suspicion without a consequence after this time was ignored.
+/// A suspicion that is still unconfirmed after this long is assumed to have been discarded.
 const OPEN_MAX: Duration = Duration::from_secs(60);
 
-/// Suspicions of running nodes that no later line has confirmed. Only the latest one of each suspect is kept.
+/// The latest unconfirmed suspicion of each running node.
 ///
-/// memberlist logs a suspicion before it compares incarnations. If the suspect has refuted in the meantime,
-/// memberlist ignores the suspicion, and logs nothing more. A real suspicion of a running node always has a
-/// consequence: the suspect refutes it, or another node declares the suspect dead. So a suspicion counts
-/// from its own time, but only if one of these lines follows.
+/// memberlist logs a suspicion before comparing incarnations, and silently discards it if the suspect has
+/// already refuted. A real suspicion always ends with the suspect refuting it or being declared dead, so we
+/// count a suspicion, at its original time, only once one of those follows.
 #[derive(Debug, Default)]
 pub(crate) struct Suspicions(BTreeMap<NodeId, TimedEvent>);
 
@@ -23,24 +26,24 @@ impl Suspicions {
         );
     }
 
-    /// The suspect refutes. Returns the beginning and the end of the suspicion.
+    /// Confirms a suspicion by its refutation and returns its start and end events.
     pub(crate) fn record_refutation(&mut self, at: Time, suspect: NodeId) -> Option<[TimedEvent; 2]> {
         let began = self.0.remove(&suspect)?;
         Some([began, TimedEvent { at, event: Event::Alive(suspect), ..began }])
     }
 
-    /// A node declares the suspect dead. Returns the beginning of its suspicion.
-    pub(crate) fn record_death(&mut self, observer: NodeId, suspect: NodeId) -> Option<TimedEvent> {
+    /// Confirms a suspicion because `observer` declared the suspect dead, and returns its start event.
+    pub(crate) fn record_declared_dead(&mut self, observer: NodeId, suspect: NodeId) -> Option<TimedEvent> {
         self.0.remove(&suspect).map(|began| TimedEvent { node: observer, ..began })
     }
 
-    /// The suspect goes down. Returns the suspicion, which is right from now on.
+    /// Returns a pending suspicion of a node that just crashed, dated to the crash, when it became true.
     pub(crate) fn record_crash(&mut self, at: Time, suspect: NodeId) -> Option<TimedEvent> {
         let began = self.0.remove(&suspect).filter(|began| at < began.at + OPEN_MAX)?;
         Some(TimedEvent { at, ..began })
     }
 
-    /// The suspects whose suspicion can still have a consequence.
+    /// Returns the nodes whose suspicions may still be confirmed.
     pub(crate) fn suspects(&self, now: Time) -> impl Iterator<Item = NodeId> {
         self.0.iter().filter(move |(_, began)| now < began.at + OPEN_MAX).map(|(suspect, _)| *suspect)
     }
@@ -55,10 +58,10 @@ mod tests {
     const SUSPECT: NodeId = NodeId(2);
 
     #[test]
-    fn a_suspicion_without_consequence_never_counts() {
+    fn an_unconfirmed_suspicion_never_counts() {
         let mut suspicions = Suspicions::default();
         suspicions.begin(Time(10), A, SUSPECT);
-        // The suspect refutes a later one.
+        // The suspect refutes a later suspicion.
         suspicions.begin(Time(90), B, SUSPECT);
         let event = |at, event| TimedEvent { at: Time(at), node: B, event, delivery: None };
         let both = [event(90, Event::Suspected(SUSPECT)), event(95, Event::Alive(SUSPECT))];
@@ -67,18 +70,18 @@ mod tests {
     }
 
     #[test]
-    fn a_suspicion_that_ends_with_a_death_counts_from_its_beginning() {
+    fn a_confirmed_suspicion_counts_from_its_start() {
         let mut suspicions = Suspicions::default();
         suspicions.begin(Time(10), A, SUSPECT);
         let began = TimedEvent { at: Time(10), node: B, event: Event::Suspected(SUSPECT), delivery: None };
-        assert_eq!(suspicions.record_death(B, SUSPECT), Some(began));
+        assert_eq!(suspicions.record_declared_dead(B, SUSPECT), Some(began));
         suspicions.begin(Time(20), A, SUSPECT);
         assert_eq!(suspicions.record_crash(Time(30), SUSPECT).map(|found| found.at), Some(Time(30)));
         assert_eq!(suspicions.suspects(Time(30)).count(), 0);
     }
 
     #[test]
-    fn an_old_suspicion_says_nothing_about_a_later_crash() {
+    fn a_stale_suspicion_is_not_attributed_to_a_later_crash() {
         let mut suspicions = Suspicions::default();
         suspicions.begin(Time(0), A, SUSPECT);
         assert_eq!(suspicions.suspects(Time::ZERO + OPEN_MAX / 2).count(), 1);

@@ -1,5 +1,5 @@
-//! The network between nodes. One thread reads all packets of all nodes, applies the modelled network, and
-//! delivers each packet when it is due.
+//! A userspace switch. One thread reads every node's packets, applies the network model and delivers them
+//! when they are due.
 
 use std::{
     cmp::Reverse,
@@ -22,7 +22,7 @@ use nix::sys::{
 };
 use rumormill_harness::Impairment;
 use rumormill_net::{NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketProtocol, TrafficCounters, Uplink};
-use rumormill_protocol::{NodeId, Purpose, Time, stream};
+use rumormill_protocol::{NodeId, RandomStream, Time, derive_seed};
 use tun_rs::SyncDevice;
 
 use crate::{
@@ -31,21 +31,21 @@ use crate::{
     priority::raise_priority,
 };
 
-/// The longest packet of IPv4.
+/// Maximum size of an IPv4 packet.
 const PACKET_BYTES_MAX: usize = 65_535;
 
-/// The headers of IPv4 and UDP.
+/// Combined size of the IPv4 and UDP headers.
 const HEADER_BYTES: usize = 28;
-/// Maximum number of packets that are read from one node before the next node.
+/// Maximum packets to read from one node before moving on to the next.
 const TURN_PACKETS: usize = 32;
-/// Maximum number of events per call of epoll.
+/// Maximum events per `epoll_wait`.
 const EVENTS: usize = 64;
 
-/// The tags of events that do not belong to a node.
+/// An epoll token that can't collide with a node ID.
 const TIMER: u64 = u64::MAX;
 const WAKE_TOKEN: u64 = u64::MAX - 1;
 
-/// The handle of the switch. Its thread ends with it.
+/// Handle to the switch thread, which stops when this is dropped.
 pub(crate) struct PacketSwitch {
     requests: Option<Sender<SwitchRequest>>,
     waker: Arc<EventFd>,
@@ -73,7 +73,7 @@ enum SwitchRequest {
 }
 
 impl PacketSwitch {
-    /// Starts a switch for these devices, in the order of nodes. All nodes are disconnected at first.
+    /// Starts a switch for `devices`, indexed by node ID. All nodes start out unplugged.
     pub(crate) fn start(
         epoch: Instant,
         devices: Vec<SyncDevice>,
@@ -83,16 +83,18 @@ impl PacketSwitch {
         let (requests, inbox) = channel();
         let waker = Arc::new(EventFd::new()?);
         let late_ns = Arc::new(AtomicU64::new(0));
+
         let poll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         let timer =
             TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK)?;
         poll.add(&timer, EpollEvent::new(EpollFlags::EPOLLIN, TIMER))?;
         poll.add(&*waker, EpollEvent::new(EpollFlags::EPOLLIN, WAKE_TOKEN))?;
+
         let mut ports = Vec::with_capacity(devices.len());
         for (number, device) in devices.into_iter().enumerate() {
             poll.add(&device, EpollEvent::new(EpollFlags::EPOLLIN, number as u64))?;
             let node = NodeId(number as u32);
-            let seed = stream(seed, Purpose::Network, Some(node));
+            let seed = derive_seed(seed, RandomStream::Network, Some(node));
             ports.push(SwitchPort {
                 device,
                 uplink: Uplink::new(network.clone(), node, seed),
@@ -101,33 +103,34 @@ impl PacketSwitch {
                 in_flight: 0,
             });
         }
+
         let fabric = Fabric {
             epoch,
             ports,
-            flights: BinaryHeap::new(),
+            in_flight: BinaryHeap::new(),
             packet_count: 0,
             buffer: vec![0; PACKET_BYTES_MAX],
             late_ns: late_ns.clone(),
         };
+
         let thread_waker = waker.clone();
         let thread = thread::Builder::new().name("switch".to_owned());
         let thread = thread.spawn(move || fabric.run(&poll, &timer, &thread_waker, &inbox))?;
         Ok(Self { requests: Some(requests), waker, late_ns, thread: Some(thread) })
     }
 
-    /// Whether the switch still runs.
     pub(crate) fn is_running(&self) -> bool {
         self.thread.as_ref().is_some_and(|thread| !thread.is_finished())
     }
 
-    /// The maximum delay of a packet since the last call.
+    /// Returns the switch's worst lag since the last call.
     pub(crate) fn lateness(&self) -> Duration {
         Duration::from_nanos(self.late_ns.swap(0, Ordering::Relaxed))
     }
 
-    /// Connects or disconnects a node, and waits until this is done. Packets from the node that are already
-    /// on their way still arrive.
-    pub(crate) fn plug(&self, node: usize, plugged: bool) {
+    /// Connects or disconnects a node and waits for that to take effect. Packets that it already has in
+    /// flight are still delivered.
+    pub(crate) fn set_connected(&self, node: usize, plugged: bool) {
         let (done, is_done) = sync_channel(1);
         self.send_request(SwitchRequest::Plug { node, plugged, done });
         let _ = is_done.recv();
@@ -141,15 +144,14 @@ impl PacketSwitch {
         self.send_request(SwitchRequest::Heal { node, fault });
     }
 
-    /// The traffic counters of each node. `None` if the switch has ended.
+    /// Returns each node's traffic counters, or `None` if the switch has stopped.
     pub(crate) fn counters_by_node(&self) -> Option<Vec<TrafficCounters>> {
-        let (reply, answer) = sync_channel(1);
+        let (reply, response) = sync_channel(1);
         self.send_request(SwitchRequest::TrafficCounters(reply));
-        answer.recv().ok()
+        response.recv().ok()
     }
 
-    /// Sends a request. A switch that has ended does not answer, which [`is_running`](Self::is_running)
-    /// reports.
+    /// Ignores a stopped switch, which callers detect with [`is_running`](Self::is_running).
     fn send_request(&self, request: SwitchRequest) {
         if self.requests.as_ref().is_some_and(|requests| requests.send(request).is_ok()) {
             self.wake();
@@ -157,7 +159,7 @@ impl PacketSwitch {
     }
 
     fn wake(&self) {
-        // The write fails only if the counter is full. The switch then has a signal already.
+        // This fails only if the counter is full, in which case a wakeup is already pending.
         let _ = self.waker.write(1);
     }
 }
@@ -178,11 +180,11 @@ struct SwitchPort {
     uplink: Uplink,
     traffic_counters: TrafficCounters,
     is_plugged: bool,
-    /// The number of packets from this node that are on their way.
+    /// Packets in flight from this node.
     in_flight: usize,
 }
 
-/// A packet on its way. Packets are sorted by arrival time, and then by the order of sending.
+/// Ordered by arrival time, then by send order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct PacketInFlight {
     due: Time,
@@ -195,7 +197,7 @@ struct PacketInFlight {
 struct Fabric {
     epoch: Instant,
     ports: Vec<SwitchPort>,
-    flights: BinaryHeap<Reverse<PacketInFlight>>,
+    in_flight: BinaryHeap<Reverse<PacketInFlight>>,
     packet_count: u64,
     buffer: Vec<u8>,
     late_ns: Arc<AtomicU64>,
@@ -209,20 +211,23 @@ impl Fabric {
         waker: &EventFd,
         requests: &Receiver<SwitchRequest>,
     ) -> io::Result<()> {
-        // Programs that keep all cores busy must not make packets late.
+        // Deliver on time even when the programs saturate the CPU.
         raise_priority();
+
         let mut events = [EpollEvent::empty(); EVENTS];
         let mut alarm = None;
         loop {
-            let next = self.flights.peek().map(|Reverse(flight)| flight.due);
+            let next = self.in_flight.peek().map(|Reverse(flight)| flight.due);
             if next != alarm {
                 self.set_timer(timer, next)?;
                 alarm = next;
             }
+
             let count = match poll.wait(&mut events, EpollTimeout::NONE) {
                 Err(nix::errno::Errno::EINTR) => 0,
                 count => count?,
             };
+
             let woken = self.now();
             for event in &events[..count] {
                 match event.data() {
@@ -240,7 +245,8 @@ impl Fabric {
                 }
                 self.deliver();
             }
-            // A packet that arrived in the meantime has waited for this long.
+
+            // A packet that arrived during this iteration may have waited this long.
             self.record_lateness(self.now() - woken);
         }
     }
@@ -265,7 +271,7 @@ impl Fabric {
         self.late_ns.fetch_max(late.as_nanos() as u64, Ordering::Relaxed);
     }
 
-    /// Handles all requests. Returns whether the switch must continue.
+    /// Handles all queued requests. Returns `false` once the handle has been dropped.
     fn handle_requests(&mut self, requests: &Receiver<SwitchRequest>) -> bool {
         loop {
             match requests.try_recv() {
@@ -302,13 +308,15 @@ impl Fabric {
             if !port.is_plugged {
                 continue;
             }
+
             let Some(header) = Header::read(packet) else { continue };
             let bytes = payload_bytes(length);
             port.traffic_counters.packets += 1;
             port.traffic_counters.quic_bytes += bytes as u64;
-            let to = address::number(header.to, nodes);
-            let carrier = if header.protocol == UDP { PacketProtocol::Udp } else { PacketProtocol::Tcp };
-            let fate = port.uplink.send(now, to.map(|to| NodeId(to as u32)), carrier, bytes);
+
+            let to = address::node_index(header.to, nodes);
+            let protocol = if header.protocol == UDP { PacketProtocol::Udp } else { PacketProtocol::Tcp };
+            let fate = port.uplink.send(now, to.map(|to| NodeId(to as u32)), protocol, bytes);
             match header.protocol {
                 UDP => port.traffic_counters.udp_wire_bytes += length as u64,
                 TCP => {
@@ -317,8 +325,10 @@ impl Fabric {
                 }
                 _ => {}
             }
+
             for due in fate.arrival.into_iter().chain(fate.copy) {
-                // A packet is lost if its address is unknown, or if its sender has too many packets in flight.
+                // A packet is lost if its address is unknown, or if its sender has too many packets in
+                // flight.
                 if let Some(to) = to
                     && port.in_flight < PACKETS_IN_FLIGHT_MAX
                 {
@@ -326,9 +336,9 @@ impl Fabric {
                     self.packet_count += 1;
                     let flight =
                         PacketInFlight { due, number: self.packet_count, from, to, packet: packet.into() };
-                    self.flights.push(Reverse(flight));
+                    self.in_flight.push(Reverse(flight));
                 } else {
-                    port.uplink.lose(bytes);
+                    port.uplink.record_loss(bytes);
                 }
             }
         }
@@ -337,11 +347,12 @@ impl Fabric {
     /// Delivers all packets that are due.
     fn deliver(&mut self) {
         let now = self.now();
-        while self.flights.peek().is_some_and(|Reverse(flight)| flight.due <= now) {
-            let Some(Reverse(PacketInFlight { due, from, to, packet, .. })) = self.flights.pop() else {
+        while self.in_flight.peek().is_some_and(|Reverse(flight)| flight.due <= now) {
+            let Some(Reverse(PacketInFlight { due, from, to, packet, .. })) = self.in_flight.pop() else {
                 return;
             };
             self.record_lateness(now - due);
+
             let bytes = payload_bytes(packet.len());
             self.ports[from].in_flight -= 1;
             let receiver = &mut self.ports[to];
@@ -349,14 +360,14 @@ impl Fabric {
                 receiver.traffic_counters.packets_received += 1;
                 receiver.traffic_counters.wire_bytes_received += packet.len() as u64;
             } else {
-                self.ports[from].uplink.lose(bytes);
+                self.ports[from].uplink.record_loss(bytes);
             }
         }
     }
 }
 
-/// The length of a packet for the traffic counters, which add 28 bytes of headers to each packet. The sum is the
-/// length of the IP packet, also for TCP.
+/// The traffic counters add 28 header bytes to every packet, so subtracting them here yields the true IP
+/// length, even for TCP.
 const fn payload_bytes(packet_bytes: usize) -> usize {
     packet_bytes.saturating_sub(HEADER_BYTES)
 }

@@ -1,7 +1,11 @@
+//! Placeholder substitution for recipe commands, files and patterns.
+//!
+//! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
+
 use anyhow::bail;
 use serde::Deserialize;
 
-/// A text with placeholders such as `{name}`.
+/// A string with placeholders such as `{name}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(transparent)]
 pub struct Template(String);
@@ -22,23 +26,22 @@ impl Template {
         filled + rest
     }
 
-    /// The text after this prefix. `None` if the text begins differently.
     pub(crate) fn strip_prefix(&self, prefix: &str) -> Option<&str> {
         self.0.strip_prefix(prefix)
     }
 
-    /// Whether the text has this placeholder.
+    /// Whether the template uses the placeholder `wanted`.
     pub(crate) fn mentions(&self, wanted: &str) -> bool {
         self.names().any(|name| name == wanted)
     }
 
     /// Whether a shell reads each placeholder of this command as a plain word.
     /// Quotes, comments, substitutions and here-documents can change that.
-    pub(crate) fn has_plain_words(&self) -> bool {
+    pub(crate) fn has_unquoted_placeholders(&self) -> bool {
         !self.0.contains(['\'', '"', '`', '\\', '#', '$', '<', '('])
     }
 
-    /// Whether the text is for nodes that have a seed node.
+    /// Whether the template only makes sense for nodes that have a seed.
     pub(crate) fn mentions_seed(&self) -> bool {
         ["seed_ip", "seed_name", "peer_ips"].into_iter().any(|name| self.mentions(name))
     }
@@ -46,7 +49,9 @@ impl Template {
     /// Returns an error if the text has an unknown placeholder.
     pub(crate) fn check(&self, known: &[&str]) -> anyhow::Result<()> {
         match self.names().find(|name| !known.contains(name)) {
-            Some(name) => bail!("there is no {{{name}}}, but {{{}}}", known.join("}, {")),
+            Some(name) => {
+                bail!("unknown placeholder `{{{name}}}`\nhint: expected one of {{{}}}", known.join("}, {"))
+            }
             None => Ok(()),
         }
     }
@@ -61,7 +66,7 @@ impl Template {
     }
 }
 
-/// The text before the next placeholder, its name, and the text after it. A name has small letters and underscores.
+/// Splits `text` around the next placeholder, whose name consists of lowercase letters and underscores.
 fn next(text: &str) -> Option<(&str, &str, &str)> {
     text.match_indices('{').find_map(|(at, _)| {
         let (name, after) = text[at + 1..].split_once('}')?;
@@ -79,6 +84,7 @@ mod tests {
         let text = Template("{ \"a\": {name} } ${HOME} {name}{ip} {".to_owned());
         assert_eq!(text.fill(&[("name", "n1"), ("ip", "{name}")]), "{ \"a\": n1 } ${HOME} n1{name} {");
         assert_eq!(text.names().collect::<Vec<_>>(), ["name", "name", "ip"]);
-        assert!(text.check(&["name", "ip"]).is_ok() && text.check(&["name"]).is_err());
+        assert!(text.check(&["name", "ip"]).is_ok());
+        assert!(text.check(&["name"]).is_err());
     }
 }

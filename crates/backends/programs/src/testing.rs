@@ -1,9 +1,8 @@
-//! Help for unit tests.
+//! Unit test fixtures.
 
 use rumormill_harness::Registry;
 use rumormill_scenario::ScenarioBuilder;
 
-/// A builder with the keys of a preset.
 pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
     let mut builder = Registry::new([rumormill_node::all()]).builder();
     builder.apply_preset(preset).expect("a preset");

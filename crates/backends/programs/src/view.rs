@@ -1,8 +1,10 @@
+//! Reconstructs a node's membership view from its log.
+
 use rumormill_protocol::{Event, NodeId, Status};
 
 use crate::line_kind::LineKind;
 
-/// A node's beliefs about all members, according to its log.
+/// The status of every member as seen by one node.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberView {
     me: NodeId,
@@ -27,7 +29,7 @@ impl MemberView {
     }
 
     /// Applies a log line about a member. Returns an event if the line changes the status.
-    pub(crate) fn learn(&mut self, line_kind: LineKind, member: NodeId) -> Option<Event> {
+    pub(crate) fn apply_status(&mut self, line_kind: LineKind, member: NodeId) -> Option<Event> {
         let (status, event) = match line_kind {
             LineKind::Alive => (Status::Alive, Event::Alive(member)),
             LineKind::Suspect => (Status::Suspect, Event::Suspected(member)),
@@ -35,18 +37,20 @@ impl MemberView {
             LineKind::Left => (Status::Left, Event::Left(member)),
             _ => return None,
         };
+
         let known = &mut self.statuses[member.index()];
         // A late probe can fail after the target was declared dead. This suspicion is ignored.
         let is_old = status == Status::Suspect && matches!(known, Status::Dead | Status::Left);
         if member == self.me || *known == status || is_old {
             return None;
         }
+
         *known = status;
         Some(event)
     }
 
-    /// Applies the restart of a member. Returns an event if the node did not notice that the member was down.
-    /// The node then logs nothing about the restart.
+    /// Synthesizes an `Alive` event for a restarted member if the node never noticed the outage, because it
+    /// won't log one in that case.
     pub(crate) fn apply_restart(&self, member: NodeId) -> Option<Event> {
         (member != self.me && self.status(member) == Status::Alive).then_some(Event::Alive(member))
     }
@@ -57,17 +61,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_new_is_an_event() {
+    fn only_status_changes_produce_events() {
         let [me, other] = [0, 1].map(NodeId);
         let mut view = MemberView::new(me, 3);
-        assert_eq!(view.learn(LineKind::Alive, me), None);
-        assert_eq!(view.learn(LineKind::Alive, other), Some(Event::Alive(other)));
-        assert_eq!((view.learn(LineKind::Alive, other), view.alive_count()), (None, 2));
+        assert_eq!(view.apply_status(LineKind::Alive, me), None);
+        assert_eq!(view.apply_status(LineKind::Alive, other), Some(Event::Alive(other)));
+        assert_eq!((view.apply_status(LineKind::Alive, other), view.alive_count()), (None, 2));
         assert_eq!([view.apply_restart(me), view.apply_restart(other)], [None, Some(Event::Alive(other))]);
-        assert_eq!(view.learn(LineKind::Suspect, other), Some(Event::Suspected(other)));
+        assert_eq!(view.apply_status(LineKind::Suspect, other), Some(Event::Suspected(other)));
         assert_eq!((view.status(other), view.alive_count()), (Status::Suspect, 2));
-        assert_eq!(view.learn(LineKind::Dead, other), Some(Event::DeclaredDead(other)));
-        assert_eq!((view.learn(LineKind::Suspect, other), view.alive_count()), (None, 1));
+        assert_eq!(view.apply_status(LineKind::Dead, other), Some(Event::DeclaredDead(other)));
+        assert_eq!((view.apply_status(LineKind::Suspect, other), view.alive_count()), (None, 1));
         assert_eq!(view.apply_restart(other), None);
     }
 }

@@ -1,3 +1,5 @@
+//! Enforces a run's time limit.
+
 use std::{
     io,
     sync::{
@@ -9,17 +11,17 @@ use std::{
     time::Duration,
 };
 
-use crate::{priority::raise_priority, process::Groups};
+use crate::{priority::raise_priority, process::ProcessGroups};
 
-/// Kills all programs after the time limit, even if they keep the machine completely busy.
+/// Kills all programs after the time limit, even if they saturate the machine.
 pub(crate) struct Watchdog {
     has_fired: Arc<AtomicBool>,
-    /// When this sender is dropped, the watchdog's thread ends.
+    /// Dropping this stops the watchdog thread.
     _stop_sender: Sender<()>,
 }
 
 impl Watchdog {
-    pub(crate) fn start(limit: Duration, groups: Groups) -> io::Result<Self> {
+    pub(crate) fn start(limit: Duration, groups: ProcessGroups) -> io::Result<Self> {
         let (stop_sender, stop_receiver) = channel();
         let has_fired = Arc::new(AtomicBool::new(false));
         let fired_flag = has_fired.clone();

@@ -1,4 +1,5 @@
-//! The directory that contains a directory for each node. A killed run leaves it, and the next run removes it.
+//! The temporary directory that holds the nodes' working directories. If a killed run leaves one behind, the
+//! next run removes it.
 
 use std::{
     env, fs, io,
@@ -11,14 +12,12 @@ use rumormill_harness::Lock;
 use rumormill_metrics::is_host_name;
 use tempfile::TempDir;
 
-/// Name prefix of these directories.
 const PREFIX: &str = "rumormill-nodes-";
 
-/// Maximum number of attempts to lock a new directory. An attempt fails if another run takes it for an abandoned one
-/// before it is locked.
+/// Locking a new directory can fail if another run mistakes it for an abandoned one first, so we retry.
 const ATTEMPTS_MAX: usize = 10;
 
-/// A directory that is removed with this value.
+/// A locked directory that is removed on drop.
 pub(crate) struct WorkDir {
     directory: TempDir,
     /// Shows other runs that the directory is in use.
@@ -26,23 +25,25 @@ pub(crate) struct WorkDir {
 }
 
 impl WorkDir {
-    /// Creates a directory among the temporary files, and removes those of killed runs.
+    /// Creates a temporary directory, after removing those left by killed runs.
     pub(crate) fn new() -> io::Result<Self> {
         Self::within(&env::temp_dir())
     }
 
     fn within(parent: &Path) -> io::Result<Self> {
         for abandoned in abandoned(parent) {
-            // If programs of the killed run still write, the next run tries again.
+            // This can fail if the old programs are still writing. The next run will retry.
             let _ = fs::remove_dir_all(abandoned.path);
         }
+
         for _ in 0..ATTEMPTS_MAX {
             let directory = tempfile::Builder::new().prefix(PREFIX).tempdir_in(parent)?;
             if let Some(lock) = lock(directory.path()) {
                 return Ok(Self { directory, _lock: lock });
             }
         }
-        Err(io::Error::other("other runs remove the directory"))
+
+        Err(io::Error::other("concurrent runs keep removing the directory"))
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -57,14 +58,15 @@ struct Abandoned {
     _lock: Lock,
 }
 
-/// The directories of killed runs of this user.
+/// Finds and locks the directories left by this user's killed runs.
 fn abandoned(parent: &Path) -> Vec<Abandoned> {
     let mut abandoned = Vec::new();
     for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
         let has_prefix = entry.file_name().to_str().is_some_and(|name| name.starts_with(PREFIX));
-        // The metadata of an entry are those of a symbolic link itself.
+        // `DirEntry::metadata` doesn't follow symlinks.
         let is_own = entry.metadata().is_ok_and(|found| found.is_dir() && found.uid() == geteuid().as_raw());
         let path = entry.path();
+
         if has_prefix
             && is_own
             && let Some(lock) = lock(&path).filter(Lock::is_held)
@@ -73,13 +75,14 @@ fn abandoned(parent: &Path) -> Vec<Abandoned> {
             abandoned.push(Abandoned { path, _lock: lock });
         }
     }
+
     abandoned
 }
 
 /// Locks a directory. `None` if another run uses it or has removed it.
 fn lock(path: &Path) -> Option<Lock> {
-    let lock = Lock::take(path).ok()??;
-    lock.is_on(path).is_ok_and(|is_on| is_on).then_some(lock)
+    let lock = Lock::try_acquire(path).ok()??;
+    lock.matches_path(path).is_ok_and(|matches_path| matches_path).then_some(lock)
 }
 
 /// Whether a directory contains only the directories of nodes.
@@ -106,10 +109,11 @@ mod tests {
         let make = |name: &str, file: &str| {
             let directory = parent.path().join(name);
             let file = directory.join(file);
-            fs::create_dir_all(file.parent().expect("it has one")).expect("writable");
+            fs::create_dir_all(file.parent().expect("path should have a parent")).expect("writable");
             fs::write(file, "text").expect("writable");
             directory
         };
+
         let killed = make("rumormill-nodes-killed", "n12/data");
         let others = [
             make("rumormill-nodes-results", "result.json"),
@@ -119,10 +123,13 @@ mod tests {
         fs::create_dir(live.path().join("n0")).expect("writable");
         let link = parent.path().join("rumormill-nodes-link");
         std::os::unix::fs::symlink(&others[2], &link).expect("writable");
+
         drop(WorkDir::within(parent.path()).expect("writable"));
         assert!(!killed.exists());
         assert!(live.path().join("n0").exists(), "a live run uses it");
-        assert!(others.iter().all(|other| other.exists()) && link.exists(), "they belong to others");
+        assert!(others.iter().all(|other| other.exists()), "unrelated directories stay");
+        assert!(link.exists(), "symlinks stay");
+
         let path = live.path().to_owned();
         drop(live);
         assert!(!path.exists());

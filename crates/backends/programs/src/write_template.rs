@@ -1,4 +1,6 @@
-//! A write in the command of a recipe.
+//! Renders a write as the `{value}` and `{payload}` of a recipe's `write` command.
+//!
+//! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
 
 use rumormill_protocol::{Dot, NodeId};
 
@@ -14,24 +16,24 @@ pub(crate) struct WriteTemplate {
 }
 
 impl WriteTemplate {
-    /// The payload is the value itself if the command [`takes`] it.
-    /// Otherwise letters and digits fill the name up to the length of the value.
+    /// Uses the value itself as the payload if [`can_pass_unchanged`] allows it. Otherwise, the payload is
+    /// alphanumeric filler, sized so that name and payload add up to the value's length.
     pub(crate) fn new(dot: Dot, value: &[u8], command: &Template) -> Self {
         let name = format!("w{}x{}", dot.writer.0, dot.counter);
         let payload = match str::from_utf8(value) {
-            Ok(text) if takes(command, value) && is_tcp(command) => text.to_owned(),
-            Ok(text) if takes(command, value) => format!("'{}'", text.replace('\'', r"'\''")),
+            Ok(text) if can_pass_unchanged(command, value) && is_tcp(command) => text.to_owned(),
+            Ok(text) if can_pass_unchanged(command, value) => format!("'{}'", text.replace('\'', r"'\''")),
             _ => to_letters(value.get(name.len()..).unwrap_or_default()),
         };
         Self { name, payload }
     }
 }
 
-/// Whether a command can pass a value to its program unchanged. The value must be one line of text.
-/// A shell gets it in quotes, which are safe only among plain words.
-pub(crate) fn takes(command: &Template, value: &[u8]) -> bool {
+/// Whether `command` can pass `value` through unchanged. The value must be a single line of text, and a shell
+/// command must be simple enough for quoting to be safe.
+pub(crate) fn can_pass_unchanged(command: &Template, value: &[u8]) -> bool {
     let is_line = str::from_utf8(value).is_ok_and(|text| !text.contains(['\0', '\r', '\n']));
-    is_line && command.mentions("payload") && (is_tcp(command) || command.has_plain_words())
+    is_line && command.mentions("payload") && (is_tcp(command) || command.has_unquoted_placeholders())
 }
 
 fn is_tcp(command: &Template) -> bool {
@@ -69,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_binary_write_is_known_by_its_name_and_as_long_as_asked() {
+    fn a_binary_write_keeps_its_name_and_length() {
         let WriteTemplate { name, payload } =
             WriteTemplate::new(DOT, &[0xff; 256], &command("put {value} {payload}"));
         assert_eq!((parse(&name), name.len() + payload.len()), (Some(DOT), 256));
@@ -77,15 +79,16 @@ mod tests {
     }
 
     #[test]
-    fn a_shell_passes_a_text_unchanged_or_gets_letters() {
+    fn a_shell_gets_the_exact_text_or_filler() {
         let value = r#"{"it's": "$(exit 1); `exit 2` \ * {value} é"}"#;
         let printed = |text: &str| {
             let command = command(text);
             let line =
                 command.fill(&[("payload", &WriteTemplate::new(DOT, value.as_bytes(), &command).payload)]);
-            let output = shell(&line, Path::new("."), &[]).output().expect("there is a shell");
+            let output = shell(&line, Path::new("."), &[]).output().expect("shell should start");
             String::from_utf8(output.stdout).expect("the shell prints text")
         };
+
         assert_eq!(printed("printf %s {payload}"), value);
         for quoted in ["printf %s '{payload}'", r#"printf %s "{payload}""#] {
             assert!(printed(quoted).bytes().all(|byte| byte.is_ascii_alphanumeric()), "{quoted}");

@@ -1,4 +1,4 @@
-//! The backend `sim`: nodes in virtual time.
+//! The `sim` backend, which runs nodes in virtual time.
 
 use std::{
     fmt,
@@ -8,29 +8,29 @@ use std::{
 };
 
 use rumormill_harness::{
-    Backend, Cluster, Demand, Error, MEMORY_FRACTION, MeasuredVariant, Progress, Resources, Variant, cores,
-    idle_timeout, network,
+    Backend, Cluster, Error, MEMORY_FRACTION, MeasuredVariant, Progress, ResourceDemand, Resources, Variant,
+    cores, idle_timeout, network,
 };
 use rumormill_net::{QuicTemplate, tls::null, transport};
-use rumormill_protocol::{IpVersion, LinkConfig, MakeNode, NodeId, Transport};
+use rumormill_protocol::{IpVersion, MakeNode, NodeId, PoolConfig, Transport};
 use rumormill_scenario::{BackendKind, Fidelity, RunSettings, Scenario};
 
 use crate::{Template, Threads, address, cluster, message::congestion, quic_cluster};
 
-/// The minimum number of simulated nodes per thread. Threads synchronise at the end of every time window,
-/// which costs more than a second thread gains in smaller clusters.
+/// Minimum number of nodes per thread. With fewer, synchronizing after every time window costs more
+/// than the extra thread gains.
 const SHARD_NODES_MIN: usize = 500;
-/// The shortest latency of the network at which several threads are faster than one.
+/// Minimum network latency at which multithreading pays off.
 const SHARD_LATENCY_MIN: Duration = Duration::from_micros(500);
 
-/// The backend `sim`: nodes in virtual time.
+/// The `sim` backend, which runs nodes in virtual time.
 #[derive(Clone, Copy, Debug)]
 pub struct Sim {
     /// The unit of simulation: messages or packets.
     pub fidelity: Fidelity,
-    /// The largest number of threads. `None` means automatic.
+    /// Maximum number of threads, or `None` to choose automatically.
     pub shards: Option<usize>,
-    /// Whether to run even if the estimate says that this machine has too little memory.
+    /// Whether to skip the memory check.
     pub force: bool,
 }
 
@@ -49,8 +49,8 @@ impl Backend for Sim {
         Some(self.fidelity)
     }
 
-    fn demand(&self, variant: &Variant) -> Option<Demand> {
-        // An explicit number of threads is meant for one run at a time.
+    fn demand(&self, variant: &Variant) -> Option<ResourceDemand> {
+        // An explicit thread count applies to a single run, so don't run several in parallel.
         if self.shards > Some(1) {
             return None;
         }
@@ -61,7 +61,7 @@ impl Backend for Sim {
         } else {
             shards(scenario.total_nodes(), scenario.latency_min())
         };
-        Some(Demand {
+        Some(ResourceDemand {
             threads: self.shards.unwrap_or(threads),
             memory_bytes: self.memory_bytes(scenario, variant.factory.as_ref()?),
             sockets: 0,
@@ -77,11 +77,13 @@ impl Backend for Sim {
         if self.force {
             return Ok(());
         }
+
         let Some(available) = Resources::current().memory_available_bytes else { return Ok(()) };
         let problem = self.check_memory(&variant.scenario, factory, available as f64 * MEMORY_FRACTION);
         problem.map_err(|why| {
             Error::BadInput(format!(
-                "{why}; lower cluster.nodes or the rate of writes, free memory, or try it with --force"
+                "{why}\nhint: lower `cluster.nodes` or the write rate, free some memory, \
+                 or pass `--force` to run anyway"
             ))
         })
     }
@@ -95,15 +97,17 @@ impl Backend for Sim {
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         let factory = variant.require_factory()?;
         let scenario = &variant.scenario;
-        if let Some(sentence) = crate::memory::long_simulation(scenario) {
-            progress.notify(&format!("{}: {sentence}", variant.name));
+        if let Some(notice) = crate::memory::long_simulation(scenario) {
+            progress.notify(&format!("{}: {notice}", variant.name));
         }
+
         let links = factory.limits(scenario, self.name())?;
         let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()));
         let mut measured = variant.drive(cluster, progress)?;
+
         if self.fidelity == Fidelity::Message && factory.transport() == Transport::Quic {
             let result = &mut measured.variant;
-            result.limitations = result.limitations.take().or_else(|| congestion::omission(scenario));
+            result.limitations = result.limitations.take().or_else(|| congestion::limitation(scenario));
             if let Some(problem) = congestion::warning(scenario, result) {
                 result.verdict.add(problem);
             }
@@ -113,13 +117,12 @@ impl Backend for Sim {
 }
 
 impl Sim {
-    /// The backend that a scenario asks for.
+    /// Creates the backend from a scenario's `[run]` settings.
     pub const fn from_settings(run: &RunSettings) -> Self {
         Self { fidelity: run.fidelity, shards: None, force: false }
     }
 
-    /// Creates a cluster of these nodes.
-    fn cluster(&self, scenario: &Scenario, links: LinkConfig, make: MakeNode) -> Box<dyn Cluster> {
+    fn cluster(&self, scenario: &Scenario, links: PoolConfig, make: MakeNode) -> Box<dyn Cluster> {
         let nodes = scenario.total_nodes();
         let seed = scenario.run.seed;
         let mut network = network(scenario);
@@ -128,9 +131,16 @@ impl Sim {
             // The kernel drops duplicates.
             network.duplicate = 0.0;
         }
+
         let threads = Threads::AtMost(self.shards.unwrap_or_else(|| shards(nodes, network.latency_min())));
         let address_book = address_book(nodes, network.ip);
-        tracing::debug!(?transport, fidelity = self.fidelity.name(), cpu_per_packet = ?network.cpu_per_packet, "simulating");
+        tracing::debug!(
+            ?transport,
+            fidelity = self.fidelity.name(),
+            cpu_per_packet = ?network.cpu_per_packet,
+            "simulating"
+        );
+
         if transport == Transport::Quic && self.fidelity == Fidelity::Quic {
             return quic_cluster(nodes, threads, &network, quic_template(seed, links, make, address_book));
         }
@@ -139,16 +149,16 @@ impl Sim {
     }
 }
 
-/// The number of threads for a simulation. Threads synchronise once per network latency. With a short latency, waiting
-/// takes longer than the work.
+/// Chooses the thread count. Threads synchronize once per `latency_min`, so on a fast network they
+/// would spend more time waiting than working.
 fn shards(nodes: usize, latency_min: Duration) -> usize {
     if latency_min < SHARD_LATENCY_MIN { 1 } else { (nodes / SHARD_NODES_MIN).clamp(1, cores()) }
 }
 
-/// Nodes with a stand-in for TLS, which makes packets of the same size.
+/// Builds a node template with null encryption, which preserves the packet sizes of TLS.
 fn quic_template(
     seed: u64,
-    links: LinkConfig,
+    links: PoolConfig,
     make: MakeNode,
     address_book: Arc<[SocketAddr]>,
 ) -> QuicTemplate {
@@ -165,7 +175,6 @@ fn quic_template(
     }
 }
 
-/// The addresses of simulated nodes.
 fn address_book(nodes: usize, ip: IpVersion) -> Arc<[SocketAddr]> {
     (0..nodes as u32).map(|number| address(ip, NodeId(number))).collect()
 }

@@ -1,35 +1,42 @@
+//! Packet queues of a blocked node, whose timers keep running while its I/O is suspended.
+
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::Time;
 
 use crate::simulated::{Incoming, SentPacket};
 
-/// Maximum number of packets that wait for a paused or blocked node. Further packets are lost. The buffer of
-/// a real socket is smaller.
+/// Maximum number of packets queued for a paused or blocked node. The rest are dropped. Real socket
+/// buffers are smaller.
 pub(crate) const PACKETS_HELD_MAX: usize = 65_536;
 
-/// Packets that wait because a node is blocked, or because a released node has not read them yet.
-pub(crate) struct Blocked<P> {
+/// The packet backlog of a node that is blocked, or is still catching up after being unblocked.
+pub(crate) struct BlockedQueues<P> {
     arrived: VecDeque<Incoming<P>>,
     /// Outgoing packets. `None` before the node is blocked and after its release.
-    outgoing: Option<Outgoing<P>>,
-    /// Time that the node needs to read a packet.
-    reading: Duration,
+    outgoing: Option<HeldPackets<P>>,
+    /// Time it takes to drain one packet from the backlog.
+    read_time_per_packet: Duration,
     /// When the node will have read the next packet.
     read_at: Time,
 }
 
-/// The packets that a blocked node tries to send, in order. They leave when the node is released. Each has its latency.
-pub(crate) struct Outgoing<P>(Vec<(Duration, SentPacket<P>)>);
+/// Packets sent while blocked, each with its latency. They leave in order once the node is unblocked.
+pub(crate) struct HeldPackets<P>(Vec<(Duration, SentPacket<P>)>);
 
-impl<P> Default for Blocked<P> {
+impl<P> Default for BlockedQueues<P> {
     fn default() -> Self {
-        Self { arrived: VecDeque::new(), outgoing: None, reading: Duration::ZERO, read_at: Time::ZERO }
+        Self {
+            arrived: VecDeque::new(),
+            outgoing: None,
+            read_time_per_packet: Duration::ZERO,
+            read_at: Time::ZERO,
+        }
     }
 }
 
-impl<P> Blocked<P> {
-    /// Adds an incoming packet. It is lost if there is no room.
+impl<P> BlockedQueues<P> {
+    /// Queues an incoming packet, or drops it if the queue is full.
     pub(crate) fn arrive(&mut self, packet: Incoming<P>) {
         if self.arrived.len() < PACKETS_HELD_MAX {
             self.arrived.push_back(packet);
@@ -37,13 +44,13 @@ impl<P> Blocked<P> {
     }
 
     /// Blocks the node: outgoing packets wait, and nothing is read.
-    pub(crate) fn hold(&mut self, reading: Duration) {
-        self.outgoing = Some(Outgoing(Vec::new()));
-        self.reading = reading;
+    pub(crate) fn hold(&mut self, read_time_per_packet: Duration) {
+        self.outgoing = Some(HeldPackets(Vec::new()));
+        self.read_time_per_packet = read_time_per_packet;
     }
 
     /// The queue for outgoing packets. `None` if the node is not blocked.
-    pub(crate) const fn outgoing_mut(&mut self) -> Option<&mut Outgoing<P>> {
+    pub(crate) const fn outgoing_mut(&mut self) -> Option<&mut HeldPackets<P>> {
         self.outgoing.as_mut()
     }
 
@@ -52,10 +59,10 @@ impl<P> Blocked<P> {
         self.outgoing.is_some()
     }
 
-    /// Returns the outgoing packets, if the node is blocked. From now on the node reads the incoming packets.
-    pub(crate) fn release(&mut self, now: Time) -> Option<Outgoing<P>> {
+    /// Unblocks the node and returns its queued outgoing packets, or `None` if it wasn't blocked.
+    pub(crate) fn release(&mut self, now: Time) -> Option<HeldPackets<P>> {
         let outgoing = self.outgoing.take()?;
-        self.read_at = now + self.reading;
+        self.read_at = now + self.read_time_per_packet;
         Some(outgoing)
     }
 
@@ -69,16 +76,16 @@ impl<P> Blocked<P> {
         (!self.is_blocked() && !self.arrived.is_empty()).then_some(self.read_at)
     }
 
-    /// The next packet that the node has read by now. Packets are read one after the other.
+    /// Pops the next packet if the node has had time to read it.
     pub(crate) fn pop_due(&mut self, now: Time) -> Option<Incoming<P>> {
         self.next_read().filter(|at| *at <= now)?;
-        self.read_at = now + self.reading;
+        self.read_at = now + self.read_time_per_packet;
         self.arrived.pop_front()
     }
 }
 
-impl<P> Outgoing<P> {
-    pub(crate) const fn has_room(&self) -> bool {
+impl<P> HeldPackets<P> {
+    pub(crate) const fn has_capacity(&self) -> bool {
         self.0.len() < PACKETS_HELD_MAX
     }
 

@@ -1,3 +1,5 @@
+//! The simulator's [`Cluster`] implementation and address scheme.
+
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
@@ -5,47 +7,48 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, Contention, CounterSnapshot, Inspection, ProgressSample,
-    TimedEvent, Transfer,
+    Action, Capabilities, CapturedMessage, Cluster, ClusterError, ContentionDetector, CounterSnapshot,
+    Inspection, ProgressSample, TimedEvent,
 };
 use rumormill_metrics::MachineUsage;
 use rumormill_net::{
-    ContentQuery, ContentReader, ContentReport, NetworkConfig, QuicNode, QuicTemplate, TrafficCounters,
+    NetworkConfig, QuicNode, QuicTemplate, StateQuery, StateReader, StateReport, TrafficCounters,
 };
-use rumormill_protocol::{ExternalDriver, IpVersion, NodeId, NodeSet, Time, Transport};
+use rumormill_protocol::{ExternalRuntime, IpVersion, NodeId, NodeSet, Time, Transport};
 
 use crate::{
-    fingerprint::Fingerprint,
+    fingerprint::EventHasher,
     message::{MessageNode, Template},
     node::SimNode,
-    shard::{PacketCapture, Shard, by_number},
-    simulated::Simulated,
+    shard::{PacketCapture, Shard, merge_by_node_id},
+    simulated::SimTransport,
     sockets::SocketNode,
-    threads::on_threads,
+    threads::for_each_shard_in_parallel,
     windows::{self, ThreadTimes},
 };
 
-/// Maximum number of nodes in a cluster, limited by their addresses.
+/// Maximum cluster size, limited by the simulated address space.
 pub const NODES_MAX: usize = 1 << 24;
 
-/// The shortest network latency for several shards. With a shorter one, they would only wait for each other.
+/// Minimum network latency for sharding. Below it, shards would do nothing but wait for each other.
 const LOOKAHEAD_MIN: Duration = Duration::from_micros(1);
 
-/// Creates a cluster of nodes that are idle until they get commands. They have the transport of their protocol, with
-/// modelled packets. If the network's minimum latency is below 1 µs, there is only one shard, because several could
-/// not run in parallel.
+/// Creates a message-fidelity cluster whose nodes stay idle until they receive a command.
+///
+/// Each node uses a model of its protocol's transport. If the minimum network latency is below 1 µs,
+/// the cluster is single-threaded regardless of `threads`.
 pub fn cluster(nodes: usize, threads: Threads, template: Template) -> Box<dyn Cluster> {
     let seed = template.seed;
     let network = Arc::clone(&template.model.network);
     match template.make.transport() {
         Transport::Quic => Box::new(SimCluster::<MessageNode>::new(nodes, seed, threads, &network, template)),
-        Transport::Sockets | Transport::Tcp => {
+        Transport::UdpAndTcp | Transport::Tcp => {
             Box::new(SimCluster::<SocketNode>::new(nodes, seed, threads, &network, template))
         }
     }
 }
 
-/// Creates a cluster of real nodes, whose QUIC packets are simulated.
+/// Creates a cluster of nodes that run real QUIC over the simulated network.
 pub fn quic_cluster(
     nodes: usize,
     threads: Threads,
@@ -55,32 +58,32 @@ pub fn quic_cluster(
     Box::new(SimCluster::<QuicNode>::new(nodes, template.seed, threads, network, template))
 }
 
-/// The threads of a simulated cluster. Each one drives a shard of the nodes. They do not change the result.
+/// The thread count of a simulation, with one shard of nodes per thread. It never affects the result.
 #[derive(Clone, Copy, Debug)]
 pub enum Threads {
     /// Always this many.
     Exactly(usize),
-    /// At most this many. The cluster continues with one thread if they wait for each other for most of the time.
+    /// Up to this many. Falls back to one thread if they spend most of their time waiting for each other.
     AtMost(usize),
 }
 
 /// A cluster of nodes in virtual time.
-pub(crate) struct SimCluster<M: Simulated> {
+pub(crate) struct SimCluster<M: SimTransport> {
     template: M::Template,
     nodes: usize,
     shards: Vec<Shard<M>>,
     lookahead: Duration,
-    /// `None` if the number of shards stays as it is.
-    contention: Option<Contention>,
+    /// `None` if the shard count is fixed.
+    contention: Option<ContentionDetector>,
     /// The CPU time of all threads but the caller's, since the measured phase began.
     helper_cpu_time: Duration,
     ip: IpVersion,
     now: Time,
-    /// The driver of nodes that keep their own time.
-    driver: Option<Arc<dyn ExternalDriver>>,
+    /// Drives nodes that have their own virtual clock.
+    external_runtime: Option<Arc<dyn ExternalRuntime>>,
 }
 
-impl<M: Simulated> SimCluster<M> {
+impl<M: SimTransport> SimCluster<M> {
     fn new(
         nodes: usize,
         seed: u64,
@@ -91,22 +94,25 @@ impl<M: Simulated> SimCluster<M> {
         let lookahead = network.latency_min();
         let (shards, contention) = match threads {
             Threads::Exactly(shards) => (shards, None),
-            Threads::AtMost(shards) => (shards, Some(Contention::default())),
+            Threads::AtMost(shards) => (shards, Some(ContentionDetector::default())),
         };
-        let driver = M::driver(&template);
-        // A driver drives all nodes together.
-        let is_single = lookahead < LOOKAHEAD_MIN || driver.is_some();
+
+        let external_runtime = M::external_runtime(&template);
+        // An external runtime advances all nodes at once, so they can't be sharded.
+        let is_single = lookahead < LOOKAHEAD_MIN || external_runtime.is_some();
         let shards = if is_single { 1 } else { shards.clamp(1, nodes.max(1)) };
         tracing::debug!(nodes, threads = shards, ?lookahead, "creating simulated nodes");
+
         let shared_network = Arc::new(network.clone());
         let mut all = Vec::new();
         for number in 0..shards {
             let ids = (number..nodes).step_by(shards).map(|id| NodeId(id as u32));
             let nodes = ids.map(|id| SimNode::new(&template, id, Arc::clone(&shared_network), seed));
             let mut shard = Shard::new(number, shards, nodes.collect());
-            shard.driver.clone_from(&driver);
+            shard.external_runtime.clone_from(&external_runtime);
             all.push(shard);
         }
+
         let ip = network.ip;
         let now = Time::ZERO;
         Self {
@@ -118,23 +124,23 @@ impl<M: Simulated> SimCluster<M> {
             ip,
             now,
             template,
-            driver,
+            external_runtime,
         }
     }
 
     /// Runs a function on all shards in parallel, and returns the results in order.
     fn map_shards<T: Send>(&mut self, task: impl Fn(&mut Shard<M>) -> T + Sync) -> Vec<T> {
-        let (answers, cpu_time) = on_threads(&mut self.shards, |_, shard| task(shard));
+        let (results, cpu_time) = for_each_shard_in_parallel(&mut self.shards, |_, shard| task(shard));
         self.helper_cpu_time += cpu_time;
-        answers
+        results
     }
 
     fn continue_with_one_thread(&mut self) {
         self.shards = vec![Shard::join(std::mem::take(&mut self.shards))];
     }
 
-    fn fingerprint(&self, select: impl Fn(&Shard<M>) -> Fingerprint) -> Fingerprint {
-        let mut sum = Fingerprint::default();
+    fn fingerprint(&self, select: impl Fn(&Shard<M>) -> EventHasher) -> EventHasher {
+        let mut sum = EventHasher::default();
         for shard in &self.shards {
             sum.join(select(shard));
         }
@@ -157,8 +163,8 @@ pub fn node_at(address: SocketAddr) -> Option<NodeId> {
         IpAddr::V4(ip) if ip.octets()[0] == 10 && address.port() >= PORT => {
             Some(NodeId(u32::from(ip) & 0x00ff_ffff))
         }
-        IpAddr::V6(ip) if u128::from(ip) & !NODE_NUMBER_MASK == IPV6_PREFIX && address.port() >= PORT => {
-            Some(NodeId((u128::from(ip) & NODE_NUMBER_MASK) as u32))
+        IpAddr::V6(ip) if u128::from(ip) & !NODE_ID_MASK == IPV6_PREFIX && address.port() >= PORT => {
+            Some(NodeId((u128::from(ip) & NODE_ID_MASK) as u32))
         }
         _ => None,
     }
@@ -166,20 +172,23 @@ pub fn node_at(address: SocketAddr) -> Option<NodeId> {
 
 const PORT: u16 = 7_946;
 
-/// Prefix of the IPv6 addresses: fd00::, which is not routed. The last 24 bits are the node number.
+/// The unique local prefix `fd00::`. The low 24 bits of an address hold the node ID.
 const IPV6_PREFIX: u128 = 0xfd << 120;
-const NODE_NUMBER_MASK: u128 = NODES_MAX as u128 - 1;
+const NODE_ID_MASK: u128 = NODES_MAX as u128 - 1;
 
-impl<M: Simulated> Cluster for SimCluster<M> {
+impl<M: SimTransport> Cluster for SimCluster<M> {
     fn addresses(&self) -> Vec<SocketAddr> {
         (0..self.nodes as u32).map(|node| address(self.ip, NodeId(node))).collect()
     }
 
     fn capabilities(&self) -> Capabilities {
-        let unreported = self.driver.iter().flat_map(|driver| driver.unreported());
+        let unreported = self.external_runtime.iter().flat_map(|runtime| runtime.unreported());
         Capabilities {
             unreported: unreported.collect(),
-            reports_losses: self.driver.as_ref().is_some_and(|driver| driver.reports_losses()),
+            reports_lost_writes: self
+                .external_runtime
+                .as_ref()
+                .is_some_and(|runtime| runtime.reports_lost_writes()),
             ..Capabilities::default()
         }
     }
@@ -188,30 +197,32 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         self.now
     }
 
-    /// Virtual time is cheap, so this limit is higher than that of real clusters. With memberlist, a node can miss
-    /// the announcement of a member. It learns of this member when it exchanges tables, which takes 5 minutes in a
-    /// cluster of 10,000 nodes.
-    fn boot_max(&self, nodes: usize) -> Duration {
+    /// Virtual time is cheap, so this timeout is longer than for real clusters. A memberlist node that
+    /// misses an `Alive` message only catches up at its next push/pull, which takes 5 minutes with
+    /// 10,000 nodes.
+    fn boot_timeout(&self, nodes: usize) -> Duration {
         const BOOT_TIMEOUT_MIN: Duration = Duration::from_secs(20 * 60);
         const BOOT_TIMEOUT_PER_NODE: Duration = Duration::from_millis(60);
         BOOT_TIMEOUT_MIN.max(BOOT_TIMEOUT_PER_NODE * nodes as u32)
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         let ThreadTimes { waited, helper_cpu_time } =
             windows::run_until(&mut self.shards, self.now, until, self.lookahead);
         self.helper_cpu_time += helper_cpu_time;
         self.now = self.now.max(until);
-        if let Some(why) = self.driver.as_ref().and_then(|driver| driver.failure()) {
+
+        if let Some(why) = self.external_runtime.as_ref().and_then(|runtime| runtime.failure()) {
             return Err(ClusterError::Library(why));
         }
+
         let threads = self.shards.len();
         if threads > 1
             && let Some(contention) = &mut self.contention
-            && contention.add(threads, begun.elapsed(), waited)
+            && contention.record_and_check(threads, started_at.elapsed(), waited)
         {
-            tracing::debug!(threads, "the threads mostly wait for each other, so one of them continues");
+            tracing::debug!(threads, "high thread contention, falling back to one thread");
             self.continue_with_one_thread();
         }
         Ok(())
@@ -239,13 +250,13 @@ impl<M: Simulated> Cluster for SimCluster<M> {
 
     fn capture_packets(&mut self, nodes: Arc<NodeSet>) {
         for shard in &mut self.shards {
-            shard.followed = Some(PacketCapture { nodes: Arc::clone(&nodes), transfers: Vec::new() });
+            shard.capture = Some(PacketCapture { nodes: Arc::clone(&nodes), transfers: Vec::new() });
         }
     }
 
-    fn drain_transfers(&mut self, into: &mut dyn FnMut(Transfer)) {
-        let followed = self.shards.iter_mut().filter_map(|shard| shard.followed.as_mut());
-        for transfer in followed.flat_map(|followed| followed.transfers.drain(..)) {
+    fn drain_captured(&mut self, into: &mut dyn FnMut(CapturedMessage)) {
+        let capture = self.shards.iter_mut().filter_map(|shard| shard.capture.as_mut());
+        for transfer in capture.flat_map(|capture| capture.transfers.drain(..)) {
             into(transfer);
         }
     }
@@ -254,32 +265,34 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let mut snapshot = CounterSnapshot {
             event_hash: Some(
                 self.fingerprint(|shard| {
-                    let mut sum = shard.packet_fingerprint;
-                    sum.join(shard.event_fingerprint);
+                    let mut sum = shard.packet_hasher;
+                    sum.join(shard.event_hasher);
                     sum
                 })
                 .to_string(),
             ),
             packet_hash: M::SIMULATES_EVERY_PACKET
-                .then(|| self.fingerprint(|shard| shard.packet_fingerprint).to_string()),
+                .then(|| self.fingerprint(|shard| shard.packet_hasher).to_string()),
             ..CounterSnapshot::default()
         };
+
         let now = self.now;
         let nodes =
             self.map_shards(|shard| shard.nodes().iter().map(|node| node.snapshot(now)).collect::<Vec<_>>());
-        snapshot.nodes = by_number(nodes);
+        snapshot.nodes = merge_by_node_id(nodes);
         if let Some(elided) = M::elided_counters(&self.template) {
             for (id, node) in (0..).map(NodeId).zip(&mut snapshot.nodes) {
                 elided.add_traffic_to(id, &mut node.traffic_counters);
             }
         }
+
         Ok(snapshot)
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
         let now = self.now;
         let sent = |node: &SimNode<M>| node.snapshot(now).traffic_counters.wire_bytes(ip);
-        Ok(by_number(self.map_shards(|shard| shard.nodes().iter().map(sent).collect())))
+        Ok(merge_by_node_id(self.map_shards(|shard| shard.nodes().iter().map(sent).collect())))
     }
 
     fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
@@ -291,6 +304,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
             }
             (sent, shard.nodes().iter().map(|node| node.lifecycle.sample_progress()).collect::<Vec<_>>())
         });
+
         let mut sent = TrafficCounters::default();
         let mut nodes = Vec::new();
         for (shard_sent, progress_samples) in by_shard {
@@ -302,14 +316,14 @@ impl<M: Simulated> Cluster for SimCluster<M> {
                 elided.add_traffic_to(id, &mut sent);
             }
         }
-        Ok(ProgressSample { sent, nodes: by_number(nodes), ..ProgressSample::default() })
+        Ok(ProgressSample { sent, nodes: merge_by_node_id(nodes), ..ProgressSample::default() })
     }
 
-    fn content(&mut self, query: &ContentQuery) -> Result<ContentReport, ClusterError> {
+    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, ClusterError> {
         let by_shard = self.map_shards(|shard| {
-            let mut reader = ContentReader::default();
+            let mut reader = StateReader::default();
             for node in shard.nodes() {
-                node.lifecycle.show_content(query, &mut reader);
+                node.lifecycle.read_state(query, &mut reader);
             }
             reader.finish(query)
         });
@@ -330,14 +344,14 @@ impl<M: Simulated> Cluster for SimCluster<M> {
 #[cfg(test)]
 mod tests {
     use rumormill_node::{Config, Node};
-    use rumormill_protocol::{Command, LinkConfig, WarmBoot, make_nodes};
+    use rumormill_protocol::{Command, PoolConfig, WarmBoot, make_nodes};
 
     use super::*;
 
     const NODES: usize = 30;
 
-    /// Runs 20 s with a crash. With `joins`, one thread continues after 10 s.
-    fn event_hash(threads: usize, joins: bool) -> Option<String> {
+    /// Simulates 20 s with one crash. With `merge_shards`, the second half runs on one thread.
+    fn event_hash(threads: usize, merge_shards: bool) -> Option<String> {
         let network = NetworkConfig {
             latency: Duration::from_millis(5),
             jitter: Duration::from_millis(5),
@@ -347,17 +361,20 @@ mod tests {
         let make = make_nodes::<Node>(Arc::new(Config::default()));
         let idle_timeout = Duration::from_secs(30);
         let template =
-            Template::new(1, make, address_book, LinkConfig::default(), idle_timeout, network.clone());
+            Template::new(1, make, address_book, PoolConfig::default(), idle_timeout, network.clone());
         let mut cluster =
             SimCluster::<MessageNode>::new(NODES, 1, Threads::Exactly(threads), &network, template);
+
         let warm = Arc::new(WarmBoot::new(cluster.contacts(), Vec::new()));
         for node in (0..NODES as u32).map(NodeId) {
-            cluster.act(node, Action::Command(Command::Warm(warm.clone()))).expect("the node exists");
+            cluster.act(node, Action::Command(Command::WarmBoot(warm.clone()))).expect("the node exists");
         }
+
         cluster.advance_to(Time::ZERO + Duration::from_secs(5)).expect("a simulation cannot fail");
         cluster.act(NodeId(7), Action::Crash).expect("the node exists");
         cluster.advance_to(Time::ZERO + Duration::from_secs(10)).expect("a simulation cannot fail");
-        if joins {
+
+        if merge_shards {
             cluster.continue_with_one_thread();
             assert_eq!(cluster.shards.len(), 1);
         }
@@ -366,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_is_the_same_if_one_thread_continues_it() {
+    fn merging_shards_preserves_the_event_hash() {
         let expected = event_hash(1, false);
         assert_eq!(event_hash(3, false), expected);
         assert_eq!(event_hash(3, true), expected);

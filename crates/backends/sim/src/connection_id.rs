@@ -1,13 +1,15 @@
+//! Identifiers for simulated connections.
+
 use rumormill_protocol::NodeId;
 
 /// Number of low bits that count the dials of one generation.
 const DIAL_BITS: u32 = 40;
 
-/// The ID of a simulated connection. Each has its own.
+/// Uniquely identifies a simulated connection across the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ConnectionId {
     dialer: NodeId,
-    /// The client's generation and its number of dials.
+    /// The dialer's generation in the high bits, and its dial count in the low bits.
     serial: u64,
 }
 
@@ -16,7 +18,7 @@ impl ConnectionId {
         Self { dialer, serial: (u64::from(generation) << DIAL_BITS) | dials }
     }
 
-    /// The generation of the client.
+    /// The dialer's generation.
     pub(crate) const fn generation(self) -> u32 {
         (self.serial >> DIAL_BITS) as u32
     }

@@ -1,4 +1,4 @@
-//! The CPU of a simulated node, with `cluster.cpu_per_packet`.
+//! Per-node CPU model, enabled by `cluster.cpu_per_packet`.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -7,10 +7,10 @@ use rumormill_protocol::Time;
 
 use crate::simulated::Incoming;
 
-/// A packet is dropped if the work before it takes longer than this. The queues of links have the same length.
+/// Maximum queueing delay before packets are dropped, the same as for link queues.
 const QUEUE_MAX: Duration = Duration::from_secs(1);
 
-/// Handles one packet after the other. Sent and received packets wait in the same queue, and each takes the same time.
+/// A FIFO queue shared by sent and received packets, with a fixed service time per packet.
 pub(crate) struct Cpu<P> {
     per_packet: Duration,
     /// When all accepted work is done.
@@ -19,13 +19,13 @@ pub(crate) struct Cpu<P> {
     accepted: Duration,
     /// Received packets, each with the time at which it is handled.
     received: VecDeque<(Time, Incoming<P>)>,
-    /// The beginning of the present pause.
+    /// When the current pause began.
     paused_at: Option<Time>,
     dropped: u64,
 }
 
 impl<P> Cpu<P> {
-    /// Returns `None` if packets need no time.
+    /// Returns `None` if `per_packet` is zero.
     pub(crate) fn new(per_packet: Duration) -> Option<Self> {
         (!per_packet.is_zero()).then(|| Self {
             per_packet,
@@ -37,12 +37,14 @@ impl<P> Cpu<P> {
         })
     }
 
-    /// Accepts the work for some packets, and returns when it is done. `None` if the queue is full. Then all of them are dropped.
+    /// Reserves CPU time for `packets` and returns the completion time. Drops them all and returns
+    /// `None` if the queue is full.
     pub(crate) fn reserve(&mut self, now: Time, packets: u32) -> Option<Time> {
         if self.free_at.since(now) > QUEUE_MAX {
             self.dropped += u64::from(packets);
             return None;
         }
+
         let work = self.per_packet * packets;
         self.accepted += work;
         self.free_at = self.free_at.max(now) + work;
@@ -91,7 +93,8 @@ impl<P> Cpu<P> {
         }
     }
 
-    /// Forgets all waiting work. Sent packets still leave, as they do from the queue of the uplink.
+    /// Discards all queued work. Packets that were already sent still leave, as they do from the uplink
+    /// queue.
     pub(crate) fn crash(&mut self, now: Time) {
         self.accepted = self.busy_time(now);
         self.free_at = now;
@@ -115,21 +118,21 @@ mod tests {
     use rumormill_protocol::NodeId;
 
     use super::*;
-    use crate::simulated::Volume;
+    use crate::simulated::TrafficVolume;
 
     fn at_ms(ms: u64) -> Time {
         Time::ZERO + Duration::from_millis(ms)
     }
 
     fn cpu() -> Cpu<()> {
-        Cpu::new(Duration::from_millis(10)).expect("packets need time")
+        Cpu::new(Duration::from_millis(10)).expect("the cost is nonzero")
     }
 
     fn incoming(packets: u32) -> Incoming<()> {
         Incoming {
             from: NodeId(1),
             traveled: Duration::ZERO,
-            volume: Volume { packets, bytes: 1 },
+            volume: TrafficVolume { packets, bytes: 1 },
             packet: (),
         }
     }
@@ -140,14 +143,14 @@ mod tests {
         assert_eq!(cpu.reserve(at_ms(0), 3), Some(at_ms(30)));
         assert!(cpu.receive(at_ms(5), incoming(2)).is_ok());
         assert!(cpu.poll_received(at_ms(49)).is_none());
-        let handled = cpu.poll_received(at_ms(50)).expect("its time has come");
+        let handled = cpu.poll_received(at_ms(50)).expect("the packet is due");
         assert_eq!(handled.traveled, Duration::from_millis(45));
         assert_eq!(cpu.reserve(at_ms(100), 1), Some(at_ms(110)));
         assert_eq!(cpu.busy_time(at_ms(104)), Duration::from_millis(54));
     }
 
     #[test]
-    fn packets_are_dropped_while_more_than_a_second_of_work_waits() {
+    fn packets_are_dropped_when_the_backlog_exceeds_one_second() {
         let mut cpu = cpu();
         assert_eq!(cpu.reserve(at_ms(0), 150), Some(at_ms(1_500)));
         assert!(cpu.receive(at_ms(499), incoming(2)).is_err());

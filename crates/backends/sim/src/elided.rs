@@ -1,4 +1,6 @@
-//! Packets that the simulator counts without delivering them, such as acknowledgements. An event for each would double the work.
+//! Elided packets, such as pure ACKs, which are counted but never delivered.
+//!
+//! Simulating each one as an event would double the work.
 
 use std::sync::{
     Arc,
@@ -8,7 +10,7 @@ use std::sync::{
 use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::NodeId;
 
-/// The packets that all nodes have received by a [`ElidedPackets`]. Sums do not depend on the order of the threads.
+/// Per-receiver totals of [`ElidedPackets`]. Addition commutes, so thread scheduling can't affect them.
 pub(crate) struct ElidedCounters {
     network: Arc<NetworkConfig>,
     by_receiver: Box<[ReceivedCounts]>,
@@ -17,7 +19,7 @@ pub(crate) struct ElidedCounters {
 #[derive(Default)]
 struct ReceivedCounts {
     packets: AtomicU64,
-    /// With UDP and IP headers.
+    /// Includes UDP and IP headers.
     wire_bytes: AtomicU64,
 }
 
@@ -45,13 +47,13 @@ impl ElidedCounters {
 /// Counts the packets of one sender as received when they are sent.
 pub(crate) struct ElidedPackets {
     shared: Arc<ElidedCounters>,
-    /// Receivers and numbers of packets that no CPU has worked for yet. Empty if packets need no CPU time.
-    unpaid: Vec<(NodeId, u32)>,
+    /// Packet counts by receiver that haven't been charged to a CPU yet. Empty without a CPU model.
+    uncharged: Vec<(NodeId, u32)>,
 }
 
 impl ElidedPackets {
     pub(crate) fn new(shared: &Arc<ElidedCounters>) -> Self {
-        Self { shared: Arc::clone(shared), unpaid: Vec::new() }
+        Self { shared: Arc::clone(shared), uncharged: Vec::new() }
     }
 
     /// Counts packets for their sender and their receiver. `bytes` is their total UDP payload.
@@ -60,13 +62,14 @@ impl ElidedPackets {
         self.receive(to, packets, bytes);
     }
 
-    /// Like [`send`](Self::send), for packets that the receiver counts with the next flight. It gets only their bytes now.
+    /// Like [`send`](Self::send), but credits the receiver with only the bytes. It counts the packets
+    /// as part of the next flight.
     pub(crate) fn send_ahead(&self, sender: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
         self.shared.network.count(sender, to, packets, bytes);
         self.shared.add_bytes(to, packets, bytes);
     }
 
-    /// Counts packets only for their receiver, because the uplink of the sender has counted them.
+    /// Counts packets at the receiver only, for when the sender's uplink has already counted them.
     pub(crate) fn receive(&mut self, to: NodeId, packets: u64, bytes: u64) {
         if packets == 0 {
             return;
@@ -75,12 +78,12 @@ impl ElidedPackets {
         received.packets.fetch_add(packets, Ordering::Relaxed);
         self.shared.add_bytes(to, packets, bytes);
         if !self.shared.network.cpu_per_packet.is_zero() {
-            self.unpaid.push((to, packets as u32));
+            self.uncharged.push((to, packets as u32));
         }
     }
 
-    /// The receiver and the number of packets that still need CPU time at both ends.
+    /// Pops a receiver and a packet count that must still be charged to the CPUs at both ends.
     pub(crate) fn poll_uncharged(&mut self) -> Option<(NodeId, u32)> {
-        self.unpaid.pop()
+        self.uncharged.pop()
     }
 }

@@ -1,18 +1,17 @@
+//! The event hash, which is used to check that runs are deterministic.
+
 use rumormill_protocol::{Event, NodeId, Time};
 
-/// A hash of everything that happened in a run. Two different runs have different values. The hash is a sum,
-/// so the order in which shards add to it does not matter.
+/// A hash of everything that happened in a run. It is a sum, so shards can add to it in any order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Fingerprint(u64);
+pub(crate) struct EventHasher(u64);
 
-impl Fingerprint {
-    /// Adds a packet of this length that is sent at this time.
+impl EventHasher {
     #[inline]
     pub(crate) fn packet(&mut self, sent: Time, from: NodeId, to: NodeId, bytes: usize) {
         self.add([1, sent.nanos(), pair(from.0, to.0), bytes as u64]);
     }
 
-    /// Adds an event of a node.
     pub(crate) fn event(&mut self, at: Time, node: NodeId, event: &Event) {
         let (kind, subject, counter) = match *event {
             Event::Suspected(member) => (2, member, 0),
@@ -27,13 +26,14 @@ impl Fingerprint {
             Event::Decided { slot, value } => (10, NodeId(0), rumormill_protocol::mix(slot) ^ value),
             Event::Ignored(dot) => (16, dot.writer, dot.counter),
             Event::Dropped(dot) => (17, dot.writer, dot.counter),
-            Event::Lost(dot) => (19, dot.writer, dot.counter),
+            Event::WriteLost(dot) => (19, dot.writer, dot.counter),
             Event::Rejected { rejection, .. } => (11, NodeId(rejection as u32), 0),
             Event::Conflict(first, second) => {
                 let other = rumormill_protocol::mix(u64::from(second.writer.0)) ^ second.counter;
                 (12, first.writer, rumormill_protocol::mix(other) ^ first.counter)
             }
         };
+
         self.add([kind, at.nanos(), pair(node.0, subject.0), counter]);
     }
 
@@ -48,7 +48,7 @@ impl Fingerprint {
     }
 }
 
-impl std::fmt::Display for Fingerprint {
+impl std::fmt::Display for EventHasher {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(out, "{:016x}", self.0)
     }
@@ -63,16 +63,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_fingerprint_depends_on_everything_except_the_order() {
+    fn the_hash_covers_all_fields_and_ignores_order() {
         let packets = [(1, 2, 3, 4), (2, 1, 3, 4), (1, 2, 4, 3), (1, 3, 2, 4)];
         let fingerprint = |order: &[usize]| {
-            let mut sum = Fingerprint::default();
+            let mut sum = EventHasher::default();
             for &at in order {
                 let (sent, from, to, bytes) = packets[at];
                 sum.packet(Time(sent), NodeId(from), NodeId(to), bytes);
             }
             sum
         };
+
         assert_eq!(fingerprint(&[0, 1, 2, 3]), fingerprint(&[3, 1, 0, 2]));
         let alone: std::collections::BTreeSet<u64> = (0..4).map(|at| fingerprint(&[at]).0).collect();
         assert_eq!(alone.len(), 4);

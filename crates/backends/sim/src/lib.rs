@@ -1,6 +1,6 @@
 //! A deterministic discrete-event simulator for clusters of gossip nodes.
 //!
-//! [`Sim`] is the backend. In a test, [`simulate()`] is enough:
+//! [`Sim`] is the backend, and [`simulate()`] is a convenience wrapper for tests:
 //!
 //! ```
 //! use rumormill_harness::{Error, Registry};
@@ -15,16 +15,17 @@
 //! }
 //! ```
 //!
-//! To learn how the simulator works, read [`cluster()`] first. The trait `Simulated` describes a node together with
-//! its transport. There are three kinds:
+//! To learn how the simulator works, start at [`cluster()`]. The `SimTransport` trait represents a node
+//! together with its transport, and has three implementations:
 //!
-//! - `MessageNode` transfers whole messages and models the packets of QUIC.
-//! - [`QuicNode`](rumormill_net::QuicNode) runs real nodes, here with simulated packets.
+//! - `MessageNode` transfers whole messages and models QUIC's packet overhead.
+//! - [`QuicNode`](rumormill_net::QuicNode) runs real QUIC over the simulated network.
 //! - `SocketNode` is for protocols that use UDP and TCP.
 //!
-//! The same seed and settings always give the same run, with any number of shards. There are three reasons.
-//! Events are sorted by time, receiver and cause (`wheel`). Each node has its own random numbers. No shard is
-//! ahead of another by more than the network latency (`windows`). `fingerprint` computes a hash of the run.
+//! The same seed and settings produce the same run with any number of shards, because events are
+//! totally ordered by time, receiver and sender (`wheel`), every node has its own RNG, and no shard
+//! gets ahead of another by more than the network latency (`windows`). `fingerprint` hashes a run to
+//! verify this.
 
 mod backend;
 mod blocked;
@@ -50,4 +51,4 @@ mod windows;
 pub use backend::Sim;
 pub use cluster::{NODES_MAX, Threads, address, cluster, node_at, quic_cluster};
 pub use message::Template;
-pub use simulate::{simulate, simulate_each, simulated};
+pub use simulate::{build_experiment, simulate, simulate_each};

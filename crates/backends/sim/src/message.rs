@@ -1,5 +1,6 @@
-//! Message fidelity: messages to the same peer at the same time are one event. The packets of QUIC are
-//! modelled.
+//! Message fidelity, which models QUIC instead of running it.
+//!
+//! Messages sent to the same peer at the same time travel as a single event, called a flight.
 
 pub(crate) mod congestion;
 mod connection_state;

@@ -1,45 +1,47 @@
+//! The simulated host around a node: its links, CPU and injected faults.
+
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_harness::{Delivery, TransitTimes};
 use rumormill_net::{
     Action, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, PacketProtocol, TrafficCounters, Uplink,
 };
-use rumormill_protocol::{Event, NodeId, Purpose, Time, stream};
+use rumormill_protocol::{Event, NodeId, RandomStream, Time, derive_seed};
 
 use crate::{
-    blocked::{Blocked, PACKETS_HELD_MAX},
+    blocked::{BlockedQueues, PACKETS_HELD_MAX},
     cpu::Cpu,
-    simulated::{Incoming, Outbox, SendBuffers, SentPacket, Simulated, Volume, micros},
+    simulated::{Incoming, Outbox, SendBuffers, SentPacket, SimTransport, TrafficVolume, micros},
     tcp,
 };
 
-/// A node with its packets. A packet passes the sender's CPU and uplink, then the receiver's downlink and CPU.
-pub(crate) struct SimNode<M: Simulated> {
+/// A node and its host. Packets pass through the sender's CPU and uplink, then the receiver's downlink
+/// and CPU.
+pub(crate) struct SimNode<M: SimTransport> {
     pub(crate) lifecycle: Lifecycle<M>,
     /// Packets that arrived during a pause.
     paused: Vec<Incoming<M::Packet>>,
-    /// Packets that wait because the node is blocked. `None` when all have been read.
-    blocked: Option<Box<Blocked<M::Packet>>>,
-    /// Packets that waited while the node was blocked, and notices of lost packets. They leave with the next `transmit`.
+    /// The backlog of a blocked node, or `None` once it has been drained.
+    blocked: Option<Box<BlockedQueues<M::Packet>>>,
+    /// Unblocked packets, loss notifications and resets to send with the next `transmit`.
     released: Vec<SentPacket<M::Packet>>,
-    /// The network conditions of the node's packets. They survive crashes, because packets in flight do not
-    /// depend on their sender.
+    /// Outlives crashes, because packets in flight don't depend on their sender.
     uplink: Uplink,
-    /// `None` without a limit.
+    /// `None` if the downlink rate is unlimited.
     downlink: Option<Box<Downlink>>,
-    /// `None` if packets need no time.
+    /// `None` without a CPU model.
     cpu: Option<Box<Cpu<M::Packet>>>,
     /// Whether the process was killed, and its host refuses connections.
     is_killed: bool,
-    /// Number of segments that the host sent without the process.
+    /// Number of TCP resets that the host sent on behalf of a killed process.
     resets: u64,
     /// Number of packets sent so far.
     sent: u64,
     /// Bytes of the packets that arrived while the node was up, with UDP and IP headers.
     received_wire_bytes: u64,
-    /// Events of packets that came at the same time as the last one, or before a timeout or an action.
+    /// Events that have already been attributed to a packet, because another input followed it.
     caused: VecDeque<(Event, Option<Delivery>)>,
-    /// The packet that causes the next events.
+    /// The packet to which new events are attributed.
     last: Option<ReadPacket>,
 }
 
@@ -48,18 +50,18 @@ struct ReadPacket {
     from: NodeId,
     /// The time since it left its sender.
     traveled: Duration,
-    /// How long losses delayed it before.
+    /// Delay added by retransmissions.
     lost: Duration,
 }
 
-/// Packets that only take CPU time at their receiver, because their content took a shortcut.
-pub(crate) struct Work {
+/// Elided packets, whose only effect on the receiver is to consume CPU time.
+pub(crate) struct ElidedCpuWork {
     pub(crate) to: NodeId,
     pub(crate) arrival: Time,
     pub(crate) packets: u32,
 }
 
-impl<M: Simulated> SimNode<M> {
+impl<M: SimTransport> SimNode<M> {
     /// Creates a node that is idle until it gets commands.
     pub(crate) fn new(template: &M::Template, me: NodeId, network: Arc<NetworkConfig>, seed: u64) -> Self {
         Self {
@@ -69,7 +71,7 @@ impl<M: Simulated> SimNode<M> {
             released: Vec::new(),
             downlink: Downlink::for_node(me, &network).map(Box::new),
             cpu: Cpu::new(network.cpu_per_packet).map(Box::new),
-            uplink: Uplink::new(network, me, stream(seed, Purpose::Network, Some(me))),
+            uplink: Uplink::new(network, me, derive_seed(seed, RandomStream::Network, Some(me))),
             is_killed: false,
             resets: 0,
             sent: 0,
@@ -100,19 +102,20 @@ impl<M: Simulated> SimNode<M> {
         self.cpu.is_some()
     }
 
-    /// Returns when packets that arrive now have passed the downlink, or `None` if they need not pass one. See
-    /// [`Downlink::pass`].
+    /// Passes arriving packets through the downlink, or returns `None` if it doesn't apply. See
+    /// [`Downlink::enqueue`].
     pub(crate) fn arrive(
         &mut self,
         now: Time,
-        Volume { packets, bytes }: Volume,
+        TrafficVolume { packets, bytes }: TrafficVolume,
     ) -> Option<Result<Time, Time>> {
         if packets == 0 {
             return None;
         }
+
         let passed =
-            self.downlink.as_mut().map(|downlink| downlink.pass(now, packets as usize, bytes as usize));
-        // A notice of a loss has no bytes, and is no packet of the network.
+            self.downlink.as_mut().map(|downlink| downlink.enqueue(now, packets as usize, bytes as usize));
+        // Loss notifications are empty and don't count as traffic.
         if bytes > 0 && !matches!(passed, Some(Err(_))) && self.lifecycle.current().is_some() {
             let headers = u64::from(packets) * self.uplink.network().ip.header_bytes();
             self.received_wire_bytes += u64::from(bytes) + headers;
@@ -120,15 +123,22 @@ impl<M: Simulated> SimNode<M> {
         passed
     }
 
-    /// Tells the sender that a queue had no room for a packet. Later packets reveal the loss. They pass at `revealed`.
-    pub(crate) fn report_loss(&mut self, revealed: Time, from: NodeId, packet: M::Packet, volume: Volume) {
+    /// Notifies the sender that a full queue dropped its packet. `revealed` is when the next packet
+    /// gets through, which is how a real sender would find out.
+    pub(crate) fn report_loss(
+        &mut self,
+        revealed: Time,
+        from: NodeId,
+        packet: M::Packet,
+        volume: TrafficVolume,
+    ) {
         if let Some(packet) = M::loss_notification(packet, volume) {
             let arrival = revealed + self.uplink.latency_to(from);
             self.released.push(SentPacket { to: from, arrival, packets: 0, bytes: 0, packet });
         }
     }
 
-    /// Takes a packet that has passed the downlink. It waits for the CPU, if the node has one.
+    /// Accepts a packet from the downlink, queueing it for the CPU if one is modeled.
     pub(crate) fn receive(&mut self, now: Time, incoming: Incoming<M::Packet>) {
         match &mut self.cpu {
             Some(cpu) if incoming.volume.packets > 0 && self.lifecycle.running_mut(now).is_some() => {
@@ -141,7 +151,7 @@ impl<M: Simulated> SimNode<M> {
         }
     }
 
-    /// Spends CPU time for received packets whose content took a shortcut.
+    /// Charges the CPU for receiving elided packets.
     pub(crate) fn spend_cpu(&mut self, now: Time, packets: u32) {
         if let Some(cpu) = &mut self.cpu
             && self.lifecycle.running_mut(now).is_some()
@@ -150,19 +160,19 @@ impl<M: Simulated> SimNode<M> {
         }
     }
 
-    /// Spends CPU time for sent packets whose content took a shortcut. Returns the work for their receiver.
-    pub(crate) fn poll_work(&mut self, now: Time) -> Option<Work> {
+    /// Charges the CPU for sending elided packets, and returns the matching work for their receiver.
+    pub(crate) fn poll_elided_cpu_work(&mut self, now: Time) -> Option<ElidedCpuWork> {
         let cpu = self.cpu.as_mut()?;
         let elided = self.lifecycle.running_mut(now)?.0.elided()?;
         loop {
             let (to, packets) = elided.poll_uncharged()?;
             if let Some(ready_at) = cpu.reserve(now, packets) {
-                return Some(Work { to, arrival: ready_at + self.uplink.latency_to(to), packets });
+                return Some(ElidedCpuWork { to, arrival: ready_at + self.uplink.latency_to(to), packets });
             }
         }
     }
 
-    /// Passes a packet to the node, unless a fault holds it up.
+    /// Delivers a packet, or queues it while the node is paused or blocked.
     fn handle_packet(&mut self, now: Time, packet: Incoming<M::Packet>) {
         let reads = self.blocked.is_none() || M::is_for_kernel(&packet.packet);
         if reads && !self.lifecycle.is_paused() {
@@ -178,17 +188,18 @@ impl<M: Simulated> SimNode<M> {
     fn read(&mut self, now: Time, Incoming { from, traveled, packet, .. }: Incoming<M::Packet>) {
         self.collect_events(now);
         if self.is_killed
-            && let Some(refusal) = M::refusal(&packet, self.lifecycle.moves())
+            && let Some(refusal) = M::refusal(&packet, self.lifecycle.address_changes())
         {
             self.reset(now, from, refusal);
         }
-        let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
+
+        let Some((current, local_time)) = self.lifecycle.running_mut(now) else { return };
         let lost = M::delayed_by_losses(&packet);
-        current.handle_packet(own_time, from, packet);
+        current.handle_packet(local_time, from, packet);
         self.last = Some(ReadPacket { from, traveled, lost });
     }
 
-    /// Collects the events that the last packet caused, because another input follows at the same time.
+    /// Attributes pending events to the last packet before another input is handled.
     fn collect_events(&mut self, now: Time) {
         if self.last.is_none() {
             return;
@@ -201,40 +212,41 @@ impl<M: Simulated> SimNode<M> {
         }
     }
 
-    /// Handles an expired timeout.
     pub(crate) fn handle_timeout(&mut self, now: Time) {
         if self.lifecycle.is_paused() {
             return;
         }
+
         while let Some(packet) = self.cpu.as_mut().and_then(|cpu| cpu.poll_received(now)) {
             self.handle_packet(now, packet);
         }
         while let Some(packet) = self.blocked.as_mut().and_then(|blocked| blocked.pop_due(now)) {
             self.read(now, packet);
         }
-        // A CPU wakes its node for each packet.
+
+        // The CPU model wakes the node for every packet, so the protocol's timer may not be due yet.
         if !self.has_cpu() || self.lifecycle.poll_timeout().is_some_and(|due| due <= now) {
             self.collect_events(now);
-            let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
-            current.handle_timeout(own_time);
+            let Some((current, local_time)) = self.lifecycle.running_mut(now) else { return };
+            current.handle_timeout(local_time);
         }
+
         self.blocked.take_if(|blocked| blocked.is_over());
     }
 
-    /// Executes an action on the node.
     pub(crate) fn handle(&mut self, now: Time, template: &M::Template, action: Action) {
         self.collect_events(now);
         match action {
             Action::Command(command) => self.lifecycle.handle_command(now, command),
             Action::Crash => self.crash(now),
             Action::Kill => self.kill(now),
-            Action::Restart { moves } => {
+            Action::Restart { address_changes } => {
                 self.crash(now);
-                self.lifecycle.restart(now, template, moves);
+                self.lifecycle.restart(now, template, address_changes);
             }
             Action::Pause => self.pause(now),
             Action::Resume => self.resume(now),
-            Action::Block { reading } => self.block(now, reading),
+            Action::Block { read_time_per_packet } => self.block(now, read_time_per_packet),
             Action::Unblock => self.unblock(now),
             Action::ClockRate(clock_rate) => self.lifecycle.set_clock_rate(now, clock_rate),
             Action::Impair { fault, impairment } => self.uplink.impair(fault, impairment),
@@ -242,13 +254,12 @@ impl<M: Simulated> SimNode<M> {
         }
     }
 
-    /// Sends all packets.
     pub(crate) fn transmit(&mut self, now: Time, buffers: &mut SendBuffers<M::Packet>) {
         buffers.sent.append(&mut self.released);
-        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
+        if let Some((current, local_time)) = self.lifecycle.running_mut(now) {
             let held = self.blocked.as_mut().and_then(|blocked| blocked.outgoing_mut());
             current.transmit(
-                own_time,
+                local_time,
                 &mut Outbox::new(now, self.cpu.as_deref_mut(), &mut self.uplink, buffers, held),
             );
         }
@@ -259,7 +270,7 @@ impl<M: Simulated> SimNode<M> {
         self.caused.pop_front().or_else(|| self.next_event(now))
     }
 
-    /// The next event, which belongs to the last packet. After the last event, the next ones belong to no packet.
+    /// Polls the next event and attributes it to the last packet, which is forgotten once events run out.
     fn next_event(&mut self, now: Time) -> Option<(Event, Option<Delivery>)> {
         let next = self.lifecycle.running_mut(now).and_then(|(current, _)| current.poll_event());
         if next.is_none() {
@@ -274,10 +285,10 @@ impl<M: Simulated> SimNode<M> {
     fn times(&self, &ReadPacket { from, traveled, lost }: &ReadPacket) -> TransitTimes {
         let path = self.uplink.network().path(from, self.lifecycle.node());
         let is_limited = self.downlink.is_some() || self.uplink.is_limited() || self.has_cpu();
-        let distance = if is_limited { traveled.min(path.latency + path.jitter) } else { traveled };
+        let propagation = if is_limited { traveled.min(path.latency + path.jitter) } else { traveled };
         TransitTimes {
-            propagation_us: micros(distance),
-            queueing_us: micros(traveled - distance),
+            propagation_us: micros(propagation),
+            queueing_us: micros(traveled - propagation),
             retransmission_us: micros(lost),
         }
     }
@@ -291,6 +302,7 @@ impl<M: Simulated> SimNode<M> {
         counters.quic_bytes += reset_bytes;
         counters.tcp_bytes += reset_bytes;
         counters.tcp_overhead_bytes += reset_bytes;
+
         self.uplink.add_traffic_to(now, &mut snapshot.traffic_counters);
         snapshot.traffic_counters.wire_bytes_received = self.received_wire_bytes;
         snapshot.traffic_counters.downlink_drops +=
@@ -306,7 +318,7 @@ impl<M: Simulated> SimNode<M> {
         sent.add(&self.snapshot(now).traffic_counters);
     }
 
-    /// Ends the process. Its kernel closes its TCP connections.
+    /// Kills the process, whereupon the kernel resets its TCP connections.
     fn kill(&mut self, now: Time) {
         let resets = self.lifecycle.current().map(M::resets).unwrap_or_default();
         self.crash(now);
@@ -316,15 +328,15 @@ impl<M: Simulated> SimNode<M> {
         }
     }
 
-    /// Sends a TCP segment from the host. The kernel does not repeat a lost one.
+    /// Sends a TCP reset from the host. Resets are never retransmitted.
     fn reset(&mut self, now: Time, to: NodeId, packet: M::Packet) {
         let bytes = tcp::SEGMENT_OVERHEAD_BYTES;
         self.resets += 1;
-        let fate = self.uplink.send(now, Some(to), PacketProtocol::Tcp, bytes);
-        if let Some(arrival) = fate.copy {
+        let outcome = self.uplink.send(now, Some(to), PacketProtocol::Tcp, bytes);
+        if let Some(arrival) = outcome.copy {
             self.released.push(SentPacket { to, arrival, packets: 0, bytes, packet: packet.clone() });
         }
-        if let Some(arrival) = fate.arrival {
+        if let Some(arrival) = outcome.arrival {
             self.released.push(SentPacket { to, arrival, packets: 1, bytes, packet });
         }
     }
@@ -352,13 +364,13 @@ impl<M: Simulated> SimNode<M> {
         self.blocked.as_ref().is_some_and(|blocked| blocked.is_blocked())
     }
 
-    fn block(&mut self, now: Time, reading: Duration) {
+    fn block(&mut self, now: Time, read_time_per_packet: Duration) {
         if self.is_blocked() || self.lifecycle.current().is_none() {
             return;
         }
-        self.blocked.get_or_insert_default().hold(reading);
-        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
-            current.handle_blocked(own_time, true);
+        self.blocked.get_or_insert_default().hold(read_time_per_packet);
+        if let Some((current, local_time)) = self.lifecycle.running_mut(now) {
+            current.handle_blocked(local_time, true);
         }
     }
 
@@ -367,23 +379,24 @@ impl<M: Simulated> SimNode<M> {
         let Some(outgoing) = self.blocked.as_mut().and_then(|blocked| blocked.release(now)) else { return };
         self.released.extend(outgoing.send_all(now));
         self.blocked.take_if(|blocked| blocked.is_over());
-        if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
-            current.handle_blocked(own_time, false);
+        if let Some((current, local_time)) = self.lifecycle.running_mut(now) {
+            current.handle_blocked(local_time, false);
         }
         self.handle_due(now);
     }
 
-    /// Continues the node. It first handles waiting packets and timeouts, and then the commands that arrived
-    /// during the pause.
+    /// Resumes a paused node. Queued packets and timeouts are handled before queued commands.
     fn resume(&mut self, now: Time) {
         let Some(commands) = self.lifecycle.resume(now, self.is_blocked()) else { return };
         if let Some(cpu) = &mut self.cpu {
             cpu.resume(now);
         }
+
         for packet in std::mem::take(&mut self.paused) {
             self.receive(now, packet);
         }
         self.handle_due(now);
+
         for command in commands {
             self.lifecycle.handle_command(now, command);
         }
@@ -396,7 +409,6 @@ impl<M: Simulated> SimNode<M> {
     }
 }
 
-/// The earlier of two deadlines.
 fn earliest_deadline(first: Option<Time>, second: Option<Time>) -> Option<Time> {
     match (first, second) {
         (Some(first), Some(second)) => Some(first.min(second)),

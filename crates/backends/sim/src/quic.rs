@@ -8,7 +8,7 @@ use rumormill_protocol::{Event, IpVersion, NodeId, Time};
 
 use crate::{
     cluster::{address, node_at},
-    simulated::{Outbox, Simulated},
+    simulated::{Outbox, SimTransport},
 };
 
 /// A UDP datagram. It arrives only if the receiver still uses the destination port.
@@ -20,7 +20,7 @@ pub(crate) struct Datagram {
 }
 
 /// The unmodified real node on the simulated network.
-impl Simulated for QuicNode {
+impl SimTransport for QuicNode {
     type Packet = Datagram;
 
     const SIMULATES_EVERY_PACKET: bool = true;

@@ -1,60 +1,61 @@
+//! The event loop for one thread's nodes.
+
 use std::sync::Arc;
 
-use rumormill_harness::{Action, TimedEvent, Transfer};
-use rumormill_protocol::{ExternalDriver, NodeId, NodeSet, Time};
+use rumormill_harness::{Action, CapturedMessage, TimedEvent};
+use rumormill_protocol::{ExternalRuntime, NodeId, NodeSet, Time};
 
 use crate::{
-    fingerprint::Fingerprint,
-    node::{SimNode, Work},
-    simulated::{Incoming, SendBuffers, SentPacket, Simulated, Volume},
+    fingerprint::EventHasher,
+    node::{ElidedCpuWork, SimNode},
+    simulated::{Incoming, SendBuffers, SentPacket, SimTransport, TrafficVolume},
     wheel::{EventKind, QueuedEvent, Wheel},
 };
 
 const NEVER: Time = Time(u64::MAX);
 
-/// A part of the cluster's nodes with their pending events. With `s` shards, node `n` belongs to shard `n mod
-/// s`.
-pub(crate) struct Shard<M: Simulated> {
+/// A subset of the nodes and their pending events. With `s` shards, node `n` is in shard `n % s`.
+pub(crate) struct Shard<M: SimTransport> {
     number: usize,
     shards: usize,
     nodes: Vec<SimNode<M>>,
-    /// For each node: the time at which it must be woken, and the time for which a timeout is queued. They
-    /// are stored in separate vectors, so that an outdated timeout does not access the node. That access
-    /// would dominate the cost.
+    /// Each node's next deadline. This and `armed` are stored outside the nodes so that a stale timeout
+    /// doesn't touch node memory, which would dominate its cost.
     due: Vec<Time>,
+    /// The time of each node's queued timeout event.
     armed: Vec<Time>,
     wheel: Wheel<M::Packet>,
-    /// Packets for nodes of other shards that were not transferred yet.
-    pub(crate) departures: Vec<Vec<QueuedEvent<M::Packet>>>,
+    /// Outgoing packets for other shards, indexed by shard.
+    pub(crate) outbound: Vec<Vec<QueuedEvent<M::Packet>>>,
     /// Events in order, until they are drained.
     pub(crate) events: Vec<TimedEvent>,
-    /// The nodes whose packets are recorded, and these packets. `None` in a normal run.
-    pub(crate) followed: Option<PacketCapture>,
+    /// `None` unless packet capture is enabled.
+    pub(crate) capture: Option<PacketCapture>,
     /// Hash of the sent packets.
-    pub(crate) packet_fingerprint: Fingerprint,
-    /// Hash of the events in nodes.
-    pub(crate) event_fingerprint: Fingerprint,
+    pub(crate) packet_hasher: EventHasher,
+    /// Hash of the protocol events.
+    pub(crate) event_hasher: EventHasher,
     /// The packets that a node has just sent.
     buffers: SendBuffers<M::Packet>,
-    /// The driver of nodes that keep their own time.
-    pub(crate) driver: Option<Arc<dyn ExternalDriver>>,
+    /// Drives nodes that have their own virtual clock.
+    pub(crate) external_runtime: Option<Arc<dyn ExternalRuntime>>,
 }
 
-/// Recorded packets.
+/// Packets captured to or from a set of nodes.
 pub(crate) struct PacketCapture {
     pub(crate) nodes: Arc<NodeSet>,
-    pub(crate) transfers: Vec<Transfer>,
+    pub(crate) transfers: Vec<CapturedMessage>,
 }
 
 impl PacketCapture {
-    fn add(&mut self, transfer: Transfer) {
+    fn add(&mut self, transfer: CapturedMessage) {
         if self.nodes.contains(transfer.from) || self.nodes.contains(transfer.to) {
             self.transfers.push(transfer);
         }
     }
 }
 
-impl<M: Simulated> Shard<M> {
+impl<M: SimTransport> Shard<M> {
     pub(crate) fn new(number: usize, shards: usize, nodes: Vec<SimNode<M>>) -> Self {
         Self {
             number,
@@ -63,32 +64,34 @@ impl<M: Simulated> Shard<M> {
             armed: vec![NEVER; nodes.len()],
             nodes,
             wheel: Wheel::new(),
-            departures: (0..shards).map(|_| Vec::new()).collect(),
+            outbound: (0..shards).map(|_| Vec::new()).collect(),
             events: Vec::new(),
-            followed: None,
-            packet_fingerprint: Fingerprint::default(),
-            event_fingerprint: Fingerprint::default(),
+            capture: None,
+            packet_hasher: EventHasher::default(),
+            event_hasher: EventHasher::default(),
             buffers: SendBuffers::default(),
-            driver: None,
+            external_runtime: None,
         }
     }
 
-    /// Joins all shards of a cluster. All their packets must have been transferred.
+    /// Merges all shards into one. Their `outbound` queues must be empty.
     pub(crate) fn join(shards: Vec<Self>) -> Self {
         let mut joined = Self::new(0, 1, Vec::new());
         let mut nodes = Vec::new();
         let mut due = Vec::new();
         let mut armed = Vec::new();
+
         for mut shard in shards {
-            joined.packet_fingerprint.join(shard.packet_fingerprint);
-            joined.event_fingerprint.join(shard.event_fingerprint);
+            joined.packet_hasher.join(shard.packet_hasher);
+            joined.event_hasher.join(shard.event_hasher);
             joined.events.append(&mut shard.events);
-            if let Some(mut followed) = shard.followed {
-                match &mut joined.followed {
-                    Some(all) => all.transfers.append(&mut followed.transfers),
-                    None => joined.followed = Some(followed),
+            if let Some(mut capture) = shard.capture {
+                match &mut joined.capture {
+                    Some(all) => all.transfers.append(&mut capture.transfers),
+                    None => joined.capture = Some(capture),
                 }
             }
+
             for event in shard.wheel.drain() {
                 joined.wheel.push(event);
             }
@@ -96,7 +99,13 @@ impl<M: Simulated> Shard<M> {
             due.push(shard.due);
             armed.push(shard.armed);
         }
-        Self { nodes: by_number(nodes), due: by_number(due), armed: by_number(armed), ..joined }
+
+        Self {
+            nodes: merge_by_node_id(nodes),
+            due: merge_by_node_id(due),
+            armed: merge_by_node_id(armed),
+            ..joined
+        }
     }
 
     pub(crate) fn nodes(&self) -> &[SimNode<M>] {
@@ -115,36 +124,37 @@ impl<M: Simulated> Shard<M> {
                 has_effect |= self.handle_event(index, entry);
             }
             if has_effect {
-                self.settle(now, id, index);
+                self.flush_node(now, id, index);
             }
         }
     }
 
-    /// The next event before `end`. Nodes that keep their own time first run until then.
+    /// Pops the next event before `end`, after advancing externally driven nodes to its time.
     fn next_before(&mut self, end: Time) -> Option<QueuedEvent<M::Packet>> {
-        let Some(driver) = self.driver.clone() else { return self.wheel.pop_before(end) };
+        let Some(external_runtime) = self.external_runtime.clone() else { return self.wheel.pop_before(end) };
         let mut woken = Vec::new();
         loop {
             let next = self.wheel.pop_before(end);
             let until = next.as_ref().map_or(Time(end.nanos() - 1), |entry| entry.at);
-            let now = driver.run_until(until, &mut woken);
+            let now = external_runtime.run_until(until, &mut woken);
             if woken.is_empty() {
                 return next;
             }
+
+            // The woken nodes may send packets that arrive before this event, so put it back.
             if let Some(entry) = next {
                 self.wheel.push(entry);
             }
             for id in woken.drain(..) {
-                self.settle(now, id, self.index(id));
+                self.flush_node(now, id, self.index(id));
             }
         }
     }
 
-    /// Executes an action on a node.
     pub(crate) fn act(&mut self, now: Time, template: &M::Template, id: NodeId, action: Action) {
         let index = self.index(id);
         self.nodes[index].handle(now, template, action);
-        self.settle(now, id, index);
+        self.flush_node(now, id, index);
     }
 
     /// Adds packets from another shard.
@@ -154,9 +164,9 @@ impl<M: Simulated> Shard<M> {
         }
     }
 
-    /// The time of the next event, or an earlier time.
-    pub(crate) fn next_at_least(&mut self) -> Option<Time> {
-        self.wheel.next_at_least()
+    /// A lower bound on the time of the next event.
+    pub(crate) fn next_lower_bound(&mut self) -> Option<Time> {
+        self.wheel.next_lower_bound()
     }
 
     const fn index(&self, id: NodeId) -> usize {
@@ -168,7 +178,7 @@ impl<M: Simulated> Shard<M> {
         let QueuedEvent { at: now, from, sent, volume, .. } = entry;
         let node = &mut self.nodes[index];
         match entry.kind {
-            // The timeout is outdated, because the node was woken earlier.
+            // The timeout is stale, because the timer was rearmed for an earlier time.
             EventKind::Timeout if self.armed[index] != now => return false,
             EventKind::Timeout => {
                 self.armed[index] = NEVER;
@@ -184,7 +194,12 @@ impl<M: Simulated> Shard<M> {
                     let passed = if node.has_cpu() {
                         QueuedEvent { at, kind: EventKind::PastDownlink(Box::new(packet)), ..entry }
                     } else {
-                        QueuedEvent { at, volume: Volume::NONE, kind: EventKind::Packet(packet), ..entry }
+                        QueuedEvent {
+                            at,
+                            volume: TrafficVolume::NONE,
+                            kind: EventKind::Packet(packet),
+                            ..entry
+                        }
                     };
                     self.wheel.push(passed);
                     return false;
@@ -194,7 +209,7 @@ impl<M: Simulated> Shard<M> {
             EventKind::PastDownlink(packet) => {
                 node.receive(now, Incoming { from, traveled: now - sent, volume, packet: *packet });
             }
-            EventKind::Work => {
+            EventKind::ElidedCpuWork => {
                 node.spend_cpu(now, volume.packets);
                 return false;
             }
@@ -203,30 +218,32 @@ impl<M: Simulated> Shard<M> {
     }
 
     /// Sends a node's packets, records its events, and sets its next timeout.
-    fn settle(&mut self, now: Time, id: NodeId, index: usize) {
+    fn flush_node(&mut self, now: Time, id: NodeId, index: usize) {
         let node = &mut self.nodes[index];
         node.transmit(now, &mut self.buffers);
         while let Some((event, delivery)) = node.poll_event(now) {
-            self.event_fingerprint.event(now, id, &event);
+            self.event_hasher.event(now, id, &event);
             self.events.push(TimedEvent { at: now, node: id, event, delivery });
         }
-        if let Some(followed) = &mut self.followed {
+
+        if let Some(capture) = &mut self.capture {
             let lost = self.buffers.lost.iter().map(|&to| (to, None));
             let sent = self.buffers.sent.iter().map(|sent| (sent.to, Some(sent.arrival)));
             for (to, arrives) in lost.chain(sent) {
-                followed.add(Transfer { from: id, to, sent: now, arrives });
+                capture.add(CapturedMessage { from: id, to, sent: now, arrives });
             }
         }
         self.buffers.lost.clear();
+
         let mut send = |entry: QueuedEvent<M::Packet>| match entry.to.index() % self.shards {
             shard if shard == self.number => self.wheel.push(entry),
-            shard => self.departures[shard].push(entry),
+            shard => self.outbound[shard].push(entry),
         };
         for SentPacket { to, arrival, packets, bytes, packet } in self.buffers.sent.drain(..) {
-            self.packet_fingerprint.packet(now, id, to, bytes);
+            self.packet_hasher.packet(now, id, to, bytes);
             let sequence = node.take_sequence_number();
-            // A duplicate has 0 packets.
-            let volume = M::volume(&packet).unwrap_or(Volume::new(packets.max(1), bytes));
+            // Duplicates injected by the network have a packet count of 0.
+            let volume = M::volume(&packet).unwrap_or(TrafficVolume::new(packets.max(1), bytes));
             send(QueuedEvent {
                 at: arrival,
                 to,
@@ -237,9 +254,10 @@ impl<M: Simulated> Shard<M> {
                 kind: EventKind::Packet(packet),
             });
         }
-        while let Some(Work { to, arrival, packets }) = node.poll_work(now) {
+
+        while let Some(ElidedCpuWork { to, arrival, packets }) = node.poll_elided_cpu_work(now) {
             let sequence = node.take_sequence_number();
-            let volume = Volume { packets, bytes: 0 };
+            let volume = TrafficVolume { packets, bytes: 0 };
             send(QueuedEvent {
                 at: arrival,
                 to,
@@ -247,15 +265,16 @@ impl<M: Simulated> Shard<M> {
                 sequence,
                 sent: now,
                 volume,
-                kind: EventKind::Work,
+                kind: EventKind::ElidedCpuWork,
             });
         }
+
         self.due[index] = node.deadline().map_or(NEVER, |deadline| deadline.max(now));
         self.arm(id, index);
     }
 
-    /// Queues a timeout for a node. If its deadline has moved to a later time, the queued timeout is
-    /// corrected when it is due.
+    /// Queues a timeout if the deadline has moved earlier. A later deadline is picked up lazily, when
+    /// the queued timeout fires.
     fn arm(&mut self, id: NodeId, index: usize) {
         let at = self.due[index];
         if at < self.armed[index] {
@@ -267,18 +286,18 @@ impl<M: Simulated> Shard<M> {
                 from: id,
                 sequence: 0,
                 sent: at,
-                volume: Volume::NONE,
+                volume: TrafficVolume::NONE,
                 kind: EventKind::Timeout,
             });
         }
     }
 }
 
-/// Sorts values by node number. The input has one list per shard, in the order of the shard's nodes.
-pub(crate) fn by_number<T>(by_shard: Vec<Vec<T>>) -> Vec<T> {
+/// Interleaves per-shard lists into a single list indexed by node ID.
+pub(crate) fn merge_by_node_id<T>(by_shard: Vec<Vec<T>>) -> Vec<T> {
     let mut shards: Vec<_> = by_shard.into_iter().map(Vec::into_iter).collect();
     let mut nodes = Vec::with_capacity(shards.iter().map(ExactSizeIterator::len).sum());
-    // The first shard has the most nodes, or as many as the others.
+    // No shard has more nodes than the first.
     while shards.first().is_some_and(|first| first.len() > 0) {
         nodes.extend(shards.iter_mut().filter_map(Iterator::next));
     }

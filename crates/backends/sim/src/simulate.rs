@@ -1,10 +1,10 @@
-//! Short ways from a scenario to a simulated result.
+//! Convenience functions for simulating a scenario.
 
 use std::sync::Arc;
 
 use rumormill_harness::{
-    Error, Experiment, Interrupted, MeasuredVariant, Progress, Registry, Silent, Variant, max_parallel_runs,
-    pool,
+    Error, Experiment, Interrupted, MeasuredVariant, NoProgress, Progress, Registry, Variant,
+    max_parallel_runs, pool,
 };
 use rumormill_metrics::RunResult;
 use rumormill_scenario::Scenario;
@@ -14,11 +14,13 @@ use crate::Sim;
 /// Creates an experiment with one variant in virtual time.
 ///
 /// # Errors
-/// If the protocol of the scenario does not exist or cannot run it, or if the scenario is an epidemic.
-pub fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
+/// Fails if the scenario is an epidemic, or if its protocol is unknown or doesn't support it.
+pub fn build_experiment(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
     if scenario.epidemic.is_some() {
         return Err(Error::BadInput(
-            "spread makes this an epidemic, which has no cluster: use rumormill run".to_owned(),
+            "`spread` makes this scenario an epidemic, which has no cluster to simulate\n\
+             hint: use `rumormill run`"
+                .to_owned(),
         ));
     }
     let factory = registry.named("protocol", &scenario.protocol)?;
@@ -26,22 +28,24 @@ pub fn simulated(scenario: Scenario, registry: &Registry) -> Result<Experiment, 
     Experiment::new(scenario, vec![variant])
 }
 
-/// Simulates a preset with changed settings, such as `cluster.nodes=100`. This is the shortest way to a result in a test.
+/// Simulates a preset with overrides such as `cluster.nodes=100`. Mainly useful in tests.
 ///
 /// # Errors
-/// If there is no such preset or setting, or the protocol refuses the scenario.
+/// Fails if the preset or a setting is invalid, or if the protocol rejects the scenario.
 pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<RunResult, Error> {
     let mut builder = registry.builder();
     builder.apply_preset(preset)?;
     for setting in settings {
         builder.set(setting)?;
     }
-    let experiment = simulated(builder.finish()?, registry)?;
-    Ok(experiment.measure(0, registry, &mut Silent)?.0)
+    let experiment = build_experiment(builder.finish()?, registry)?;
+    Ok(experiment.measure(0, registry, &mut NoProgress)?.0)
 }
 
-/// Simulates many variants at the same time, each on one thread. Passes each result or failure with the number of its
-/// variant to `finish`, in any order. After an interruption, results are missing.
+/// Simulates variants in parallel, one thread each.
+///
+/// Calls `finish` with each variant's index and outcome, in no particular order. Interrupted variants
+/// are skipped.
 pub fn simulate_each(
     variants: &[Variant],
     interrupted: &Interrupted,
@@ -51,22 +55,23 @@ pub fn simulate_each(
     for variant in variants {
         memory_bytes = memory_bytes.max(variant.memory_bytes());
     }
-    let simulate = |number: usize, tell: &dyn Fn((usize, Result<MeasuredVariant, Error>))| {
+
+    let simulate = |index: usize, report: &dyn Fn((usize, Result<MeasuredVariant, Error>))| {
         if !interrupted() {
-            tell((number, variants[number].with_threads(1).measure(&mut NoProgress(interrupted))));
+            report((index, variants[index].with_threads(1).measure(&mut InterruptOnly(interrupted))));
         }
     };
-    pool(max_parallel_runs(memory_bytes), variants.len(), simulate, |news| match news {
+    pool(max_parallel_runs(memory_bytes), variants.len(), simulate, |update| match update {
         Some((_, Ok(measured))) if measured.variant.verdict.unfinished => {}
-        Some((number, outcome)) => finish(number, outcome),
+        Some((index, outcome)) => finish(index, outcome),
         None => {}
     });
 }
 
-/// Passes on interruptions, and shows nothing.
-struct NoProgress<'a>(&'a Interrupted);
+/// Forwards interruptions without displaying any progress.
+struct InterruptOnly<'a>(&'a Interrupted);
 
-impl Progress for NoProgress<'_> {
+impl Progress for InterruptOnly<'_> {
     fn interrupted(&self) -> bool {
         (self.0)()
     }

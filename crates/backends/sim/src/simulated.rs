@@ -1,10 +1,12 @@
+//! The interface between the simulator and a node's transport.
+
 use std::{sync::Arc, time::Duration};
 
 use rumormill_net::{NodeGeneration, PacketProtocol, Uplink};
-use rumormill_protocol::{Event, ExternalDriver, NodeId, Time};
+use rumormill_protocol::{Event, ExternalRuntime, NodeId, Time};
 
 use crate::{
-    blocked::Outgoing,
+    blocked::HeldPackets,
     cpu::Cpu,
     elided::{ElidedCounters, ElidedPackets},
 };
@@ -14,7 +16,7 @@ use crate::{
 /// The simulator makes one or several `handle_*` calls for the same time. Then it calls
 /// [`transmit`](Self::transmit) once and reads the events. It continues at
 /// [`poll_timeout`](NodeGeneration::poll_timeout) or at the next input.
-pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
+pub(crate) trait SimTransport: NodeGeneration<Template: Sync + Send> + Send {
     /// A packet between nodes.
     type Packet: Clone + Send;
 
@@ -22,19 +24,20 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
     /// receiver and size of all packets.
     const SIMULATES_EVERY_PACKET: bool;
 
-    /// The volume that passes the receiver's downlink and CPU. `None` means the volume that was just sent. They can
-    /// differ after a retransmission: the sender repeats only the lost packets, but the whole flight arrives.
-    fn volume(_packet: &Self::Packet) -> Option<Volume> {
+    /// The volume charged to the receiver's downlink and CPU, or `None` for the volume that was sent.
+    /// The two can differ because only lost packets are retransmitted, but the whole flight is
+    /// delivered.
+    fn volume(_packet: &Self::Packet) -> Option<TrafficVolume> {
         None
     }
 
-    /// Returns the notice that the sender receives if the receiver's downlink or CPU had no room for its packet.
-    /// `None` if the sender learns nothing, as with UDP.
-    fn loss_notification(_packet: Self::Packet, _volume: Volume) -> Option<Self::Packet> {
+    /// The notification to return to the sender when the receiver's downlink or CPU queue drops a
+    /// packet. `None` if the loss is silent, as with UDP.
+    fn loss_notification(_packet: Self::Packet, _volume: TrafficVolume) -> Option<Self::Packet> {
         None
     }
 
-    /// How long losses have delayed the packet before it left.
+    /// The delay that retransmissions added before this packet was sent.
     fn delayed_by_losses(_packet: &Self::Packet) -> Duration {
         Duration::ZERO
     }
@@ -50,41 +53,40 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
         Vec::new()
     }
 
-    /// The TCP segment with which a host without the process answers a packet. The node has changed its address `moves` times.
-    fn refusal(_packet: &Self::Packet, _moves: u16) -> Option<Self::Packet> {
+    /// The TCP reset that a host sends in response to `packet` after its process was killed.
+    /// `address_changes` counts the node's address changes.
+    fn refusal(_packet: &Self::Packet, _address_changes: u16) -> Option<Self::Packet> {
         None
     }
 
-    /// The driver of nodes that keep their own time. `None` if nodes act only when they are called.
-    fn driver(_template: &Self::Template) -> Option<Arc<dyn ExternalDriver>> {
+    /// The runtime for nodes that have their own virtual clock. `None` if nodes only act when called.
+    fn external_runtime(_template: &Self::Template) -> Option<Arc<dyn ExternalRuntime>> {
         None
     }
 
-    /// The counters of packets that are not delivered one by one. `None` if all packets are.
+    /// The shared counters for elided packets, or `None` if every packet is delivered.
     fn elided_counters(_template: &Self::Template) -> Option<&ElidedCounters> {
         None
     }
 
-    /// The node's access to these counters.
+    /// This node's handle to the counters for elided packets.
     fn elided(&mut self) -> Option<&mut ElidedPackets> {
         None
     }
 
-    /// Handles an incoming packet.
     fn handle_packet(&mut self, now: Time, from: NodeId, packet: Self::Packet);
 
-    /// Buffers the outputs of the protocol: requests for `transmit`, and events for `poll_event`. The simulator calls
-    /// this between two inputs, to attribute each event to the packet that caused it.
+    /// Buffers the outputs of the protocol: requests for `transmit`, and events for `poll_event`. The
+    /// simulator calls this between two inputs, to attribute each event to the packet that caused it.
     fn buffer_outputs(&mut self) {}
 
-    /// The next event of the node.
     fn poll_event(&mut self) -> Option<Event>;
 
     /// Finishes all work that is due at `now`, and sends packets.
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>);
 }
 
-/// The packets that a sender sends together.
+/// The size of a group of packets that are sent together.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FlightSize {
     pub(crate) packets: usize,
@@ -98,16 +100,17 @@ impl FlightSize {
     }
 }
 
-/// An amount of traffic. Like [`FlightSize`], but uses `u32` to save memory, because every queued event stores one.
+/// An amount of traffic. Like [`FlightSize`], but uses `u32` to save memory, because every queued event
+/// stores one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Volume {
+pub(crate) struct TrafficVolume {
     pub(crate) packets: u32,
     /// The total UDP payload.
     pub(crate) bytes: u32,
 }
 
-impl Volume {
-    /// The volume of something that is no packet of the network, such as a notice of a loss.
+impl TrafficVolume {
+    /// The volume of simulator-internal events, such as loss notifications.
     pub(crate) const NONE: Self = Self { packets: 0, bytes: 0 };
 
     pub(crate) const fn new(packets: usize, bytes: usize) -> Self {
@@ -115,12 +118,12 @@ impl Volume {
     }
 }
 
-/// The results of a node's sending. All nodes of a shard use the same buffers.
+/// Output buffers, reused by all nodes in a shard.
 pub(crate) struct SendBuffers<P> {
     pub(crate) sent: Vec<SentPacket<P>>,
     /// The receivers of lost packets.
     pub(crate) lost: Vec<NodeId>,
-    /// Room to build a packet.
+    /// Scratch space for building a packet.
     scratch: Vec<u8>,
 }
 
@@ -135,7 +138,7 @@ pub(crate) struct Incoming<P> {
     pub(crate) from: NodeId,
     /// The time since it left its sender.
     pub(crate) traveled: Duration,
-    pub(crate) volume: Volume,
+    pub(crate) volume: TrafficVolume,
     pub(crate) packet: P,
 }
 
@@ -143,23 +146,23 @@ pub(crate) struct Incoming<P> {
 pub(crate) struct SentPacket<P> {
     pub(crate) to: NodeId,
     pub(crate) arrival: Time,
-    /// Number of network packets. 0 for a duplicate that the network made.
+    /// Number of network packets, or 0 for a duplicate injected by the network.
     pub(crate) packets: usize,
     /// UDP payload bytes.
     pub(crate) bytes: usize,
     pub(crate) packet: P,
 }
 
-/// Sends the packets of a node. It applies the sender's CPU and network conditions, and computes the arrival time.
+/// Sends a node's packets, computing their arrival times from the CPU model and network conditions.
 pub(crate) struct Outbox<'a, P> {
     now: Time,
     cpu: Option<&'a mut Cpu<P>>,
     uplink: &'a mut Uplink,
     buffers: &'a mut SendBuffers<P>,
-    /// Index of the first packet whose share of the sender's rate is not final.
-    first_unshared_index: usize,
+    /// Index of the first packet that hasn't been interleaved yet.
+    interleave_from: usize,
     /// The queue for packets while the sender is blocked.
-    held: Option<&'a mut Outgoing<P>>,
+    held: Option<&'a mut HeldPackets<P>>,
 }
 
 impl<'a, P> Outbox<'a, P> {
@@ -168,10 +171,10 @@ impl<'a, P> Outbox<'a, P> {
         cpu: Option<&'a mut Cpu<P>>,
         uplink: &'a mut Uplink,
         buffers: &'a mut SendBuffers<P>,
-        held: Option<&'a mut Outgoing<P>>,
+        held: Option<&'a mut HeldPackets<P>>,
     ) -> Self {
-        let first_unshared_index = buffers.sent.len();
-        Self { now, cpu, uplink, buffers, first_unshared_index, held }
+        let interleave_from = buffers.sent.len();
+        Self { now, cpu, uplink, buffers, interleave_from, held }
     }
 
     /// A shared buffer to build packets.
@@ -179,17 +182,18 @@ impl<'a, P> Outbox<'a, P> {
         &mut self.buffers.scratch
     }
 
-    /// Sends a flight of several UDP packets. `bytes` is their total payload. The flight arrives with its last packet.
+    /// Sends a flight of several UDP packets. `bytes` is their total payload. The flight arrives with
+    /// its last packet.
     ///
     /// # Errors
-    /// If a packet is lost. Then the whole flight does not arrive.
+    /// Returns the whole flight if any of its packets is lost.
     pub(crate) fn send(
         &mut self,
         to: NodeId,
         packets: usize,
         bytes: usize,
         flight: P,
-    ) -> Result<(), Undelivered<P>>
+    ) -> Result<(), UndeliveredFlight<P>>
     where
         P: Clone,
     {
@@ -202,37 +206,38 @@ impl<'a, P> Outbox<'a, P> {
     /// The same as [`send`](Self::send).
     pub(crate) fn send_over(
         &mut self,
-        carrier: PacketProtocol,
+        protocol: PacketProtocol,
         to: NodeId,
         packets: usize,
         bytes: usize,
         flight: P,
-    ) -> Result<(), Undelivered<P>>
+    ) -> Result<(), UndeliveredFlight<P>>
     where
         P: Clone,
     {
-        if self.held.as_ref().is_some_and(|held| !held.has_room()) {
-            self.uplink.withdraw(packets, bytes);
-            return Err(Undelivered { lost: packets, uplink_drops: packets, flight });
+        if self.held.as_ref().is_some_and(|held| !held.has_capacity()) {
+            self.uplink.record_unsent(packets, bytes);
+            return Err(UndeliveredFlight { lost: packets, uplink_drops: packets, flight });
         }
+
         if let Some(cpu) = &mut self.cpu {
             let Some(ready_at) = cpu.reserve(self.now, packets as u32) else {
-                self.uplink.withdraw(packets, bytes);
+                self.uplink.record_unsent(packets, bytes);
                 self.buffers.lost.push(to);
-                return Err(Undelivered { lost: packets, uplink_drops: packets, flight });
+                return Err(UndeliveredFlight { lost: packets, uplink_drops: packets, flight });
             };
             self.uplink.delay_until(ready_at);
         }
 
-        let crowded_out_before = self.uplink.uplink_drops();
+        let drops_before = self.uplink.uplink_drops();
         let (arrival, lost) = if packets == 1 {
-            let fate = self.uplink.send(self.now, Some(to), carrier, bytes);
-            if let Some(arrival) = fate.copy {
+            let outcome = self.uplink.send(self.now, Some(to), protocol, bytes);
+            if let Some(arrival) = outcome.copy {
                 self.enqueue(SentPacket { to, arrival, packets: 0, bytes, packet: flight.clone() });
             }
-            (fate.arrival, usize::from(fate.arrival.is_none()))
+            (outcome.arrival, usize::from(outcome.arrival.is_none()))
         } else {
-            self.uplink.send_many(self.now, Some(to), carrier, packets, bytes)
+            self.uplink.send_many(self.now, Some(to), protocol, packets, bytes)
         };
 
         match arrival {
@@ -242,8 +247,8 @@ impl<'a, P> Outbox<'a, P> {
             }
             _ => {
                 self.buffers.lost.push(to);
-                let uplink_drops = (self.uplink.uplink_drops() - crowded_out_before) as usize;
-                Err(Undelivered { lost, uplink_drops, flight })
+                let uplink_drops = (self.uplink.uplink_drops() - drops_before) as usize;
+                Err(UndeliveredFlight { lost, uplink_drops, flight })
             }
         }
     }
@@ -252,13 +257,13 @@ impl<'a, P> Outbox<'a, P> {
     ///
     /// # Errors
     /// The same as [`send`](Self::send).
-    pub(crate) fn send_by_kernel(
+    pub(crate) fn send_even_if_blocked(
         &mut self,
         to: NodeId,
         packets: usize,
         bytes: usize,
         flight: P,
-    ) -> Result<(), Undelivered<P>>
+    ) -> Result<(), UndeliveredFlight<P>>
     where
         P: Clone,
     {
@@ -268,29 +273,29 @@ impl<'a, P> Outbox<'a, P> {
         sent
     }
 
-    /// Sends a packet whose content is not needed, so that it uses the sender's rate. Returns whether the
-    /// queue had room.
-    pub(crate) fn occupy(&mut self, to: NodeId, bytes: usize) -> bool {
-        self.uplink.occupy(self.now, Some(to), bytes)
+    /// Charges an elided packet to the uplink. Returns `false` if the queue is full.
+    pub(crate) fn consume_capacity(&mut self, to: NodeId, bytes: usize) -> bool {
+        self.uplink.consume_capacity(self.now, Some(to), bytes)
     }
 
-    /// Lets all flights of the same time share the sender's rate packet by packet, instead of one after the
-    /// other. Call this after all flights were sent.
+    /// Adjusts arrival times so that simultaneous flights share the uplink round-robin instead of going
+    /// out sequentially. Call this after sending all of them.
     pub(crate) fn interleave(&mut self) {
-        let first = std::mem::replace(&mut self.first_unshared_index, self.buffers.sent.len());
+        let first = std::mem::replace(&mut self.interleave_from, self.buffers.sent.len());
         let sent = &mut self.buffers.sent[first..];
         // Flights of a single packet keep their order.
         if !self.uplink.is_limited() || sent.iter().all(|flight| flight.packets <= 1) {
             return;
         }
-        // Duplicates have no packets of their own, and do not use the sender's rate.
+
+        // Duplicates don't consume uplink bandwidth.
         let flights: Vec<_> = sent.iter_mut().filter(|flight| flight.packets > 0).collect();
-        let turns = self.uplink.turns(flights.iter().map(|flight| (flight.to, flight.packets, flight.bytes)));
-        for (flight, (in_turns, in_order)) in flights.into_iter().zip(turns) {
-            // The arrival time assumes that the flights were sent one after the other. So replace the sending time
-            // `in_order` with `in_turns`.
-            let since_start = (flight.arrival + in_turns).since(Time::ZERO);
-            flight.arrival = Time::ZERO + since_start.saturating_sub(in_order);
+        let turns =
+            self.uplink.flight_times(flights.iter().map(|flight| (flight.to, flight.packets, flight.bytes)));
+        for (flight, (interleaved, sequential)) in flights.into_iter().zip(turns) {
+            // The arrival time assumed sequential transmission, so swap in the interleaved send time.
+            let since_start = (flight.arrival + interleaved).since(Time::ZERO);
+            flight.arrival = Time::ZERO + since_start.saturating_sub(sequential);
         }
     }
 
@@ -304,16 +309,16 @@ impl<'a, P> Outbox<'a, P> {
 
 /// A flight that lost packets.
 #[derive(Debug)]
-pub(crate) struct Undelivered<P> {
+pub(crate) struct UndeliveredFlight<P> {
     /// Number of lost packets.
     pub(crate) lost: usize,
-    /// Part of `lost`: packets that never left, because a queue of the sender was full.
+    /// How many of the `lost` packets were dropped by a full queue at the sender.
     pub(crate) uplink_drops: usize,
-    /// The flight, to send it again.
+    /// The flight, returned for retransmission.
     pub(crate) flight: P,
 }
 
-/// A time in microseconds, at most 35 minutes, so that two of them can be added.
+/// Converts to microseconds, saturating at about 35 minutes so that the sum of two can't overflow.
 pub(crate) fn micros(time: Duration) -> u32 {
     time.as_micros().min(u128::from(u32::MAX / 2)) as u32
 }

@@ -9,8 +9,8 @@ use std::{
 
 use rumormill_net::{Generation, NetworkConfig, NodeGeneration, PacketProtocol, TrafficCounters};
 use rumormill_protocol::{
-    AnyNode, BoxedMessage, Cause, Channel, Command, DelayQueue, Event, ExternalDriver, LinkEvent, NodeId,
-    Output, Sizes, Status, Time, Transport, View,
+    AnyNode, BoxedMessage, Channel, Command, ConnectionEvent, DelayQueue, Event, ExternalRuntime,
+    MessageCategory, MessageSizes, NodeId, Output, Status, Time, Transport, View,
 };
 
 use crate::{
@@ -18,49 +18,51 @@ use crate::{
     connection_id::ConnectionId,
     elided::{ElidedCounters, ElidedPackets},
     fragments::{Fragments, fragments, full_fragment_bytes},
-    simulated::{FlightSize, Outbox, Simulated, Undelivered, Volume},
+    simulated::{FlightSize, Outbox, SimTransport, TrafficVolume, UndeliveredFlight},
     tcp::{self, TcpTimeouts},
 };
 
 mod open;
 
-use open::{Connection, Open};
+use open::{Connection, PeerConnection};
 
-/// Timeout of an exchange without an answer, which is memberlist's `TCPTimeout`.
+/// How long an exchange waits for its response (memberlist's `TCPTimeout`).
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of accepted connections per node. Further ones are refused.
 const EXCHANGES_MAX: usize = 4_096;
 
-/// The longest payload of a UDP datagram over IPv4. The kernel refuses longer ones (`EMSGSIZE`).
+/// Maximum UDP payload over IPv4. The kernel rejects larger datagrams with `EMSGSIZE`.
 const DATAGRAM_BYTES_MAX: usize = 65_507;
 
-/// Runs a protocol with a UDP and a TCP socket. A datagram costs its payload and its headers. A stream
-/// message is a complete exchange over TCP: handshake, request, answer and close. Its cost includes all
-/// segments and acknowledgements. With [`Transport::Tcp`], it is a message on a connection that stays open.
+/// Runs a protocol over modeled UDP and TCP sockets.
+///
+/// By default, each stream message opens its own TCP connection and is charged for the whole exchange:
+/// handshake, request, response, close and all ACKs. With [`Transport::Tcp`], connections are
+/// persistent.
 pub(crate) struct SocketNode {
-    /// Whether connections stay open ([`Transport::Tcp`]).
+    /// Whether connections are persistent ([`Transport::Tcp`]).
     stays_connected: bool,
     generation: Generation,
     address_book: Arc<[SocketAddr]>,
-    /// How often members have moved, if the protocol sends to a later address than their first one.
-    moves: BTreeMap<NodeId, u16>,
+    /// For peers that have changed address, the number of changes that the protocol knows about.
+    address_changes: BTreeMap<NodeId, u16>,
     protocol: Box<dyn AnyNode>,
-    /// Whether the node was started. Before that it does not listen.
+    /// The node only listens once it has been started.
     started: bool,
     /// Exchanges that this node started.
     dialed: BTreeMap<ConnectionId, TcpExchange>,
-    /// Accepted connections without a request, and their timeouts.
+    /// Deadlines of accepted connections that are still waiting for a request.
     accepted: BTreeMap<ConnectionId, Time>,
-    /// The connections that stay open ([`Transport::Tcp`]), except the first one to each member.
-    open: BTreeMap<NodeId, Open>,
-    /// Senders and connections of requests that the protocol has not answered.
+    /// Persistent connections ([`Transport::Tcp`]). The initial connection to each member is implicit.
+    open: BTreeMap<NodeId, PeerConnection>,
+    /// Requests that the protocol hasn't responded to yet.
     unanswered: Vec<(NodeId, ConnectionId)>,
     /// TCP data that the kernel received since the process was blocked. `None` if the process is not blocked.
     unread: Option<Vec<(NodeId, FlightContent)>>,
-    ready: Vec<Departure>,
+    ready: Vec<Transmit>,
     /// Segments that are sent later: retransmissions, and messages that wait for the TCP window.
-    delayed_departures: DelayQueue<Departure>,
-    /// Requests of the protocol that `transmit` carries out.
+    delayed_transmits: DelayQueue<Transmit>,
+    /// Protocol outputs deferred until the next `transmit`.
     requests: VecDeque<Output<BoxedMessage>>,
     events: VecDeque<Event>,
     traffic_counters: TrafficCounters,
@@ -69,22 +71,24 @@ pub(crate) struct SocketNode {
     elided: ElidedPackets,
 }
 
-/// An exchange at its client.
+/// The client side of a request-response exchange.
 struct TcpExchange {
     peer: NodeId,
     deadline: Time,
-    /// The message to send after the handshake, with its cause.
-    request: Option<(Cause, BoxedMessage)>,
+    /// The message to send after the handshake, with its category.
+    request: Option<(MessageCategory, BoxedMessage)>,
 }
 
 /// The packets of a message, or a single segment.
 #[derive(Clone, Debug)]
 pub(crate) struct SocketFlight {
     packets: u32,
-    /// Selects the address that a datagram or a new connection goes to: how often the receiver has moved.
-    moves: u16,
-    /// Number of earlier attempts to send it, and how long their losses have delayed it.
+    /// The destination address of a datagram or SYN, expressed as the receiver's number of address
+    /// changes.
+    address_changes: u16,
+    /// Number of earlier transmission attempts.
     tries: u32,
+    /// Delay added by retransmissions.
     delayed: Duration,
     content: FlightContent,
 }
@@ -92,42 +96,45 @@ pub(crate) struct SocketFlight {
 impl SocketFlight {
     /// A single segment on a connection.
     const fn segment(content: FlightContent) -> Self {
-        Self { packets: 1, moves: 0, tries: 0, delayed: Duration::ZERO, content }
+        Self { packets: 1, address_changes: 0, tries: 0, delayed: Duration::ZERO, content }
     }
 }
 
 #[derive(Clone, Debug)]
 enum FlightContent {
     Datagram(BoxedMessage),
-    /// The client's first segment. `Welcome` is the answer, with the generation of the server.
-    Hello(ConnectionId),
-    Welcome(ConnectionId, u32),
-    /// The node does not listen.
+    Syn(ConnectionId),
+    /// Carries the server's generation.
+    SynAck(ConnectionId, u32),
+    /// Connection refused.
     Refusal(ConnectionId),
-    /// A message on an open connection, and the answer if the receiver does not know the connection.
+    /// A message on a persistent connection.
     Message(Connection, BoxedMessage),
+    /// The response to a `Message` on an unknown connection.
     Reset,
     Request(ConnectionId, BoxedMessage),
     /// Closes the connection, with or without a message.
-    Answer(ConnectionId, Option<BoxedMessage>),
-    /// The receiver's downlink or CPU had no room for these segments.
-    Lost(Box<FlightContent>, Volume),
+    Response(ConnectionId, Option<BoxedMessage>),
+    /// The receiver's downlink or CPU queue dropped these segments.
+    Lost(Box<FlightContent>, TrafficVolume),
 }
 
-struct Departure {
+/// A datagram or a run of segments that is waiting to be sent.
+struct Transmit {
     to: NodeId,
-    moves: u16,
+    address_changes: u16,
     content: FlightContent,
-    /// The message, if it is sent for the first time.
-    message: Option<(Cause, Sizes)>,
-    /// Packets of the whole message.
+    /// Accounting data for the message. `None` for retransmissions and control segments.
+    message: Option<(MessageCategory, MessageSizes)>,
+    /// Number of packets in the whole message.
     total_packets: usize,
-    /// Packets to send now. A retransmission has only those that were lost.
+    /// Number of packets to send now. Only lost packets are retransmitted.
     packets: usize,
-    /// Bytes of the packets to send now, without an IP and a UDP header for each.
+    /// Total size of `packets`, excluding an IP and a UDP header for each.
     bytes: usize,
-    /// Number of earlier attempts, and how long their losses have delayed it.
+    /// Number of earlier transmission attempts.
     tries: u32,
+    /// Delay added by retransmissions.
     delayed: Duration,
 }
 
@@ -140,7 +147,7 @@ impl NodeGeneration for SocketNode {
             stays_connected: template.make.transport() == Transport::Tcp,
             generation,
             address_book: Arc::clone(&template.address_book),
-            moves: BTreeMap::new(),
+            address_changes: BTreeMap::new(),
             protocol: template.make.node(&start, now),
             started: false,
             dialed: BTreeMap::new(),
@@ -149,7 +156,7 @@ impl NodeGeneration for SocketNode {
             unanswered: Vec::new(),
             unread: None,
             ready: Vec::new(),
-            delayed_departures: DelayQueue::new(),
+            delayed_transmits: DelayQueue::new(),
             requests: VecDeque::new(),
             events: VecDeque::new(),
             traffic_counters: TrafficCounters::default(),
@@ -171,7 +178,7 @@ impl NodeGeneration for SocketNode {
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
-        self.started |= matches!(command, Command::Warm(_) | Command::Join { .. });
+        self.started |= matches!(command, Command::WarmBoot(_) | Command::Join { .. });
         self.protocol.handle_command(now, command);
     }
 
@@ -193,21 +200,18 @@ impl NodeGeneration for SocketNode {
 
     fn poll_timeout(&self) -> Option<Time> {
         let deadline = self.dialed.values().map(|exchange| exchange.deadline).min();
-        [self.protocol.poll_timeout(), self.delayed_departures.next_at(), deadline]
-            .into_iter()
-            .flatten()
-            .min()
+        [self.protocol.poll_timeout(), self.delayed_transmits.next_at(), deadline].into_iter().flatten().min()
     }
 
     fn add_traffic_to(&self, _now: Time, sent: &mut TrafficCounters) {
         sent.add(&self.traffic_counters);
     }
 
-    fn links_up(&self) -> usize {
+    fn open_connections(&self) -> usize {
         0
     }
 
-    fn links_pending(&self) -> usize {
+    fn pending_connections(&self) -> usize {
         0
     }
 
@@ -220,7 +224,7 @@ impl NodeGeneration for SocketNode {
     }
 }
 
-impl Simulated for SocketNode {
+impl SimTransport for SocketNode {
     type Packet = SocketFlight;
 
     const SIMULATES_EVERY_PACKET: bool = false;
@@ -233,23 +237,23 @@ impl Simulated for SocketNode {
         Some(&mut self.elided)
     }
 
-    fn volume(flight: &Self::Packet) -> Option<Volume> {
-        matches!(flight.content, FlightContent::Lost(..)).then_some(Volume::NONE)
+    fn volume(flight: &Self::Packet) -> Option<TrafficVolume> {
+        matches!(flight.content, FlightContent::Lost(..)).then_some(TrafficVolume::NONE)
     }
 
     fn delayed_by_losses(flight: &Self::Packet) -> Duration {
         flight.delayed
     }
 
-    fn loss_notification(flight: Self::Packet, volume: Volume) -> Option<Self::Packet> {
+    fn loss_notification(flight: Self::Packet, volume: TrafficVolume) -> Option<Self::Packet> {
         if matches!(flight.content, FlightContent::Datagram(_)) {
             return None;
         }
         Some(SocketFlight { content: FlightContent::Lost(Box::new(flight.content), volume), ..flight })
     }
 
-    fn driver(template: &Self::Template) -> Option<Arc<dyn ExternalDriver>> {
-        template.make.driver()
+    fn external_runtime(template: &Self::Template) -> Option<Arc<dyn ExternalRuntime>> {
+        template.make.external_runtime()
     }
 
     fn is_for_kernel(flight: &Self::Packet) -> bool {
@@ -266,12 +270,12 @@ impl Simulated for SocketNode {
         peers.map(|peer| (peer, SocketFlight::segment(FlightContent::Reset))).collect()
     }
 
-    fn refusal(flight: &Self::Packet, moves: u16) -> Option<Self::Packet> {
+    fn refusal(flight: &Self::Packet, address_changes: u16) -> Option<Self::Packet> {
         Some(SocketFlight::segment(match flight.content {
-            FlightContent::Hello(connection_id) if flight.moves == moves => {
+            FlightContent::Syn(connection_id) if flight.address_changes == address_changes => {
                 FlightContent::Refusal(connection_id)
             }
-            FlightContent::Request(connection_id, _) => FlightContent::Answer(connection_id, None),
+            FlightContent::Request(connection_id, _) => FlightContent::Response(connection_id, None),
             FlightContent::Message(..) => FlightContent::Reset,
             _ => return None,
         }))
@@ -279,45 +283,51 @@ impl Simulated for SocketNode {
 
     fn handle_packet(&mut self, now: Time, from: NodeId, flight: Self::Packet) {
         if let FlightContent::Lost(content, volume) = flight.content {
-            self.repeat(now, from, SocketFlight { content: *content, ..flight }, volume);
+            self.retransmit(now, from, SocketFlight { content: *content, ..flight }, volume);
             return;
         }
-        let has_address = matches!(flight.content, FlightContent::Datagram(_) | FlightContent::Hello(_));
-        // Nobody has the former address of a node that has moved.
-        if has_address && flight.moves != self.generation.moves {
+
+        let has_address = matches!(flight.content, FlightContent::Datagram(_) | FlightContent::Syn(_));
+        // Nothing listens at a node's previous address.
+        if has_address && flight.address_changes != self.generation.address_changes {
             return;
         }
+
         // A duplicate is a single packet, even if its message has several.
         self.traffic_counters.packets_received += 1;
         let is_new = match &flight.content {
-            FlightContent::Datagram(_) | FlightContent::Welcome(..) | FlightContent::Lost(..) => true,
-            FlightContent::Hello(connection_id) => return self.accept(now, from, *connection_id),
-            FlightContent::Reset => return self.protocol.handle_link(now, from, LinkEvent::Down),
+            FlightContent::Datagram(_) | FlightContent::SynAck(..) | FlightContent::Lost(..) => true,
+            FlightContent::Syn(connection_id) => return self.accept(now, from, *connection_id),
+            FlightContent::Reset => {
+                return self.protocol.handle_connection_event(now, from, ConnectionEvent::Down);
+            }
             FlightContent::Message(connection, _) if connection.receiver != self.generation.number => {
                 return self.push_segments(now, from, FlightContent::Reset, 1, 0);
             }
             FlightContent::Message(..) => true,
             FlightContent::Refusal(connection_id) if self.stays_connected => {
-                return self.handle_answer(now, from, *connection_id, None);
+                return self.handle_dial_result(now, from, *connection_id, None);
             }
-            FlightContent::Refusal(connection_id) | FlightContent::Answer(connection_id, None) => {
+            FlightContent::Refusal(connection_id) | FlightContent::Response(connection_id, None) => {
                 return self.fail(now, *connection_id);
             }
-            // The first copy removes the connection, so a duplicate finds none.
+            // Handling the original removes the connection, so duplicates are ignored.
             FlightContent::Request(connection_id, _) => self.accepted.remove(connection_id).is_some(),
-            FlightContent::Answer(connection_id, Some(_)) => self.dialed.remove(connection_id).is_some(),
+            FlightContent::Response(connection_id, Some(_)) => self.dialed.remove(connection_id).is_some(),
         };
         if !is_new {
             return;
         }
+
         self.traffic_counters.packets_received += u64::from(flight.packets) - 1;
         if matches!(
             flight.content,
-            FlightContent::Request(..) | FlightContent::Answer(..) | FlightContent::Message(..)
+            FlightContent::Request(..) | FlightContent::Response(..) | FlightContent::Message(..)
         ) {
-            // The last acknowledgement of an answer also closes the connection.
+            // The last ACK of a response also closes the connection.
             self.acknowledge(from, flight.packets.div_ceil(2));
         }
+
         match &mut self.unread {
             Some(unread) if Self::is_for_kernel(&flight) => unread.push((from, flight.content)),
             _ => self.read(now, from, flight.content),
@@ -338,15 +348,16 @@ impl Simulated for SocketNode {
     }
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>) {
-        self.serve_protocol(now);
+        self.handle_protocol_outputs(now);
         for (peer, connection_id) in std::mem::take(&mut self.unanswered) {
-            self.answer(now, peer, connection_id, None);
+            self.respond(now, peer, connection_id, None);
         }
-        while let Some(departure) = self.delayed_departures.pop_due(now) {
-            self.ready.push(departure);
+
+        while let Some(transmit) = self.delayed_transmits.pop_due(now) {
+            self.ready.push(transmit);
         }
-        for departure in std::mem::take(&mut self.ready) {
-            self.depart(now, departure, outbox);
+        for transmit in std::mem::take(&mut self.ready) {
+            self.send_transmit(now, transmit, outbox);
         }
         outbox.interleave();
     }
@@ -356,168 +367,186 @@ impl SocketNode {
     /// Delivers received data to the protocol.
     fn read(&mut self, now: Time, from: NodeId, content: FlightContent) {
         match content {
-            // The kernel would answer "port unreachable", which has no effect on the sender.
+            // The kernel would reply "port unreachable", which has no effect on the sender.
             FlightContent::Datagram(_) if !self.started => {}
             FlightContent::Datagram(message)
-            | FlightContent::Answer(_, Some(message))
+            | FlightContent::Response(_, Some(message))
             | FlightContent::Message(_, message) => self.protocol.handle_message(now, from, message),
-            FlightContent::Welcome(connection_id, generation) => {
-                self.handle_welcome(now, from, connection_id, generation);
+            FlightContent::SynAck(connection_id, generation) => {
+                self.handle_syn_ack(now, from, connection_id, generation);
             }
             FlightContent::Request(connection_id, message) => {
                 self.unanswered.push((from, connection_id));
                 self.protocol.handle_message(now, from, message);
             }
-            FlightContent::Hello(_)
+            FlightContent::Syn(_)
             | FlightContent::Refusal(_)
             | FlightContent::Reset
-            | FlightContent::Answer(_, None)
+            | FlightContent::Response(_, None)
             | FlightContent::Lost(..) => {}
         }
     }
 
     /// Executes all requests of the protocol.
-    fn serve_protocol(&mut self, now: Time) {
+    fn handle_protocol_outputs(&mut self, now: Time) {
         while let Some(output) = self.requests.pop_front().or_else(|| self.protocol.poll_output()) {
             self.handle_output(now, output);
         }
-        // A burst can have a message for each member. Thousands of nodes must not keep that memory.
+        // Free the buffer. A burst can hold one message per member, which adds up over thousands of
+        // nodes.
         self.requests = VecDeque::new();
     }
 
     fn handle_output(&mut self, now: Time, output: Output<BoxedMessage>) {
         match output {
-            Output::Send { to, channel, cause, message } => self.send(now, to, channel, cause, message),
+            Output::Send { to, channel, category, message } => self.send(now, to, channel, category, message),
             Output::Event(event) => self.events.push_back(event),
-            Output::Introduce { id, address } => self.introduce(id, address),
-            Output::Connect(peer) if self.stays_connected => self.dial(now, peer),
-            Output::Release(peer) if self.stays_connected => self.close(peer),
-            // There are no permanent connections.
-            Output::Connect(_) | Output::Disconnect(_) | Output::Release(_) => {}
+            Output::SetAddress { id, address } => self.set_address(id, address),
+            Output::Pin(peer) if self.stays_connected => self.dial(now, peer),
+            Output::Close(peer) if self.stays_connected => self.close(peer),
+            // There are no persistent connections.
+            Output::Pin(_) | Output::Unpin(_) | Output::Close(_) => {}
         }
     }
 
     /// Stores the address for the next messages to a node.
-    fn introduce(&mut self, id: NodeId, address: SocketAddr) {
+    fn set_address(&mut self, id: NodeId, address: SocketAddr) {
         let Some(first) = self.address_book.get(id.index()) else { return };
         match address.port().saturating_sub(first.port()) {
-            0 => self.moves.remove(&id),
-            moves => self.moves.insert(id, moves),
+            0 => self.address_changes.remove(&id),
+            address_changes => self.address_changes.insert(id, address_changes),
         };
     }
 
     fn address_changes_of(&self, node: NodeId) -> u16 {
-        self.moves.get(&node).copied().unwrap_or_default()
+        self.address_changes.get(&node).copied().unwrap_or_default()
     }
 
-    fn send(&mut self, now: Time, to: NodeId, channel: Channel, cause: Cause, message: BoxedMessage) {
+    fn send(
+        &mut self,
+        now: Time,
+        to: NodeId,
+        channel: Channel,
+        category: MessageCategory,
+        message: BoxedMessage,
+    ) {
         assert!(to != self.generation.node, "a protocol must not send to itself");
-        if cause == Cause::Probe {
-            self.traffic_counters.checks += 1;
+        if category == MessageCategory::Probe {
+            self.traffic_counters.probes += 1;
         }
+
         if channel == Channel::Datagram {
             let sizes = message.sizes();
             if sizes.compressed > DATAGRAM_BYTES_MAX {
                 self.traffic_counters.send_errors += 1;
                 return;
             }
-            let Fragments { packets, missing_header_bytes } = fragments(self.network.ip, sizes.compressed);
-            self.ready.push(Departure {
+
+            let Fragments { packets, overcounted_header_bytes } =
+                fragments(self.network.ip, sizes.compressed);
+            self.ready.push(Transmit {
                 to,
-                moves: self.address_changes_of(to),
+                address_changes: self.address_changes_of(to),
                 content: FlightContent::Datagram(message),
-                message: Some((cause, sizes)),
+                message: Some((category, sizes)),
                 total_packets: packets,
                 packets,
-                bytes: sizes.compressed - missing_header_bytes,
+                bytes: sizes.compressed - overcounted_header_bytes,
                 tries: 0,
                 delayed: Duration::ZERO,
             });
             return;
         }
+
         if self.stays_connected {
             let connection = self.connection(to);
             let sizes = message.sizes();
-            self.push_message(now, to, FlightContent::Message(connection, message), Some((cause, sizes)));
+            self.push_message(now, to, FlightContent::Message(connection, message), Some((category, sizes)));
             return;
         }
+
+        // A stream message to a peer with an open request is the response to it.
         if let Some(index) = self.unanswered.iter().position(|(peer, _)| *peer == to) {
             let (peer, connection_id) = self.unanswered.remove(index);
-            self.answer(now, peer, connection_id, Some((cause, message)));
+            self.respond(now, peer, connection_id, Some((category, message)));
             return;
         }
+
         self.dials += 1;
         self.traffic_counters.dials += 1;
         let connection_id = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
         let deadline = now + EXCHANGE_TIMEOUT;
-        let exchange = TcpExchange { peer: to, deadline, request: Some((cause, message)) };
+        let exchange = TcpExchange { peer: to, deadline, request: Some((category, message)) };
         self.dialed.insert(connection_id, exchange);
-        self.push_segments(now, to, FlightContent::Hello(connection_id), 1, tcp::HELLO_BYTES);
+        self.push_segments(now, to, FlightContent::Syn(connection_id), 1, tcp::SYN_OPTIONS_BYTES);
     }
 
     fn accept(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) {
         self.accepted.retain(|_, deadline| *deadline > now);
-        // The process of a node that has left does not run.
+
+        // A node that has left has no process to accept the connection.
         let has_left = self.protocol.poll_timeout().is_none()
             && self.protocol.view().status(self.generation.node) == Status::Left;
         if !self.started || has_left || self.accepted.len() >= EXCHANGES_MAX {
             self.push_segments(now, from, FlightContent::Refusal(connection_id), 1, 0);
             return;
         }
+
         if self.stays_connected {
             self.open.entry(from).or_default().connection.receiver = connection_id.generation();
         } else {
             self.accepted.insert(connection_id, now + EXCHANGE_TIMEOUT);
         }
-        let welcome = FlightContent::Welcome(connection_id, self.generation.number);
-        self.push_segments(now, from, welcome, 1, tcp::HELLO_BYTES);
+        let syn_ack = FlightContent::SynAck(connection_id, self.generation.number);
+        self.push_segments(now, from, syn_ack, 1, tcp::SYN_OPTIONS_BYTES);
     }
 
     /// Sends the request after the handshake, or reports the open connection.
-    fn handle_welcome(&mut self, now: Time, from: NodeId, connection_id: ConnectionId, generation: u32) {
+    fn handle_syn_ack(&mut self, now: Time, from: NodeId, connection_id: ConnectionId, generation: u32) {
         if self.stays_connected {
-            return self.handle_answer(now, from, connection_id, Some(generation));
+            return self.handle_dial_result(now, from, connection_id, Some(generation));
         }
+
         let Some(exchange) = self.dialed.get_mut(&connection_id) else { return };
-        // For a duplicate there is no request any more.
-        let Some((cause, message)) = exchange.request.take() else { return };
+        // The request is already gone if this is a duplicate.
+        let Some((category, message)) = exchange.request.take() else { return };
         let peer = exchange.peer;
         let sizes = message.sizes();
+
         tcp::count_segments(&mut self.elided, &mut self.traffic_counters, peer, tcp::HANDSHAKE_ACK);
         let content = FlightContent::Request(connection_id, message);
-        self.push_message(now, peer, content, Some((cause, sizes)));
+        self.push_message(now, peer, content, Some((category, sizes)));
     }
 
-    fn answer(
+    fn respond(
         &mut self,
         now: Time,
         peer: NodeId,
         connection_id: ConnectionId,
-        message: Option<(Cause, BoxedMessage)>,
+        message: Option<(MessageCategory, BoxedMessage)>,
     ) {
         tcp::count_segments(&mut self.elided, &mut self.traffic_counters, peer, tcp::CLOSE_ACCEPTOR);
-        let sizes = message.as_ref().map(|(cause, message)| (*cause, message.sizes()));
-        let content = FlightContent::Answer(connection_id, message.map(|(_, message)| message));
+        let sizes = message.as_ref().map(|(category, message)| (*category, message.sizes()));
+        let content = FlightContent::Response(connection_id, message.map(|(_, message)| message));
         self.push_message(now, peer, content, sizes);
     }
 
-    /// Ends an exchange that will get no answer.
+    /// Aborts an exchange and reports the failure to the protocol.
     fn fail(&mut self, now: Time, connection_id: ConnectionId) {
         let Some(exchange) = self.dialed.remove(&connection_id) else { return };
         if exchange.request.is_some() {
             self.traffic_counters.handshakes_failed += 1;
         }
-        self.protocol.handle_link(now, exchange.peer, LinkEvent::DialFailed);
+        self.protocol.handle_connection_event(now, exchange.peer, ConnectionEvent::DialFailed);
     }
 
-    /// Sends a message on a new connection. A long message waits for acknowledgements when the TCP window is
-    /// full.
+    /// Queues a message over TCP, delayed by slow start if it exceeds the initial window.
     fn push_message(
         &mut self,
         now: Time,
         to: NodeId,
         content: FlightContent,
-        message: Option<(Cause, Sizes)>,
+        message: Option<(MessageCategory, MessageSizes)>,
     ) {
         let payload = message.map_or(0, |(_, sizes)| sizes.compressed);
         let packets = payload.div_ceil(tcp::SEGMENT_BYTES).max(1);
@@ -542,12 +571,12 @@ impl SocketNode {
         at: Time,
         to: NodeId,
         content: FlightContent,
-        message: Option<(Cause, Sizes)>,
+        message: Option<(MessageCategory, MessageSizes)>,
         FlightSize { packets, bytes: payload }: FlightSize,
     ) {
-        let departure = Departure {
+        let transmit = Transmit {
             to,
-            moves: self.address_changes_of(to),
+            address_changes: self.address_changes_of(to),
             content,
             message,
             total_packets: packets,
@@ -556,36 +585,38 @@ impl SocketNode {
             tries: 0,
             delayed: Duration::ZERO,
         };
-        self.delayed_departures.push(at, departure);
+        self.delayed_transmits.push(at, transmit);
     }
 
-    fn depart(&mut self, now: Time, departure: Departure, outbox: &mut Outbox<'_, SocketFlight>) {
-        let Departure { to, moves, content, message, total_packets, packets, bytes, tries, delayed } =
-            departure;
+    fn send_transmit(&mut self, now: Time, transmit: Transmit, outbox: &mut Outbox<'_, SocketFlight>) {
+        let Transmit { to, address_changes, content, message, .. } = transmit;
+        let Transmit { total_packets, packets, bytes, tries, delayed, .. } = transmit;
         let is_datagram = matches!(content, FlightContent::Datagram(_));
-        let is_dial = self.stays_connected && matches!(content, FlightContent::Hello(_));
+        let is_dial = self.stays_connected && matches!(content, FlightContent::Syn(_));
         if is_dial && self.is_current(to, &content) != Some(true) {
             return;
         }
-        if let Some((cause, sizes)) = message {
-            self.traffic_counters.message(cause, sizes);
+
+        if let Some((category, sizes)) = message {
+            self.traffic_counters.message(category, sizes);
         }
         let message_bytes = message.map_or(0, |(_, sizes)| sizes.compressed);
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += bytes as u64;
         if is_datagram {
-            self.traffic_counters.missing_header_bytes += (message_bytes - bytes) as u64;
+            self.traffic_counters.overcounted_header_bytes += (message_bytes - bytes) as u64;
         } else {
             self.traffic_counters.tcp_packets += packets as u64;
             self.traffic_counters.tcp_bytes += bytes as u64;
             self.traffic_counters.tcp_overhead_bytes += (bytes - message_bytes) as u64;
         }
-        let flight = SocketFlight { packets: total_packets as u32, moves, tries, delayed, content };
-        // A host that is down does not answer. The kernel repeats the first segment until it is up.
-        let again = is_dial.then(|| flight.clone());
+
+        let flight = SocketFlight { packets: total_packets as u32, address_changes, tries, delayed, content };
+        // The host may be down, so keep retransmitting the SYN until the dial completes.
+        let retry = is_dial.then(|| flight.clone());
         let sent = match flight.content {
-            FlightContent::Welcome(..) | FlightContent::Refusal(_) | FlightContent::Reset => {
-                outbox.send_by_kernel(to, packets, bytes, flight)
+            FlightContent::SynAck(..) | FlightContent::Refusal(_) | FlightContent::Reset => {
+                outbox.send_even_if_blocked(to, packets, bytes, flight)
             }
             FlightContent::Datagram(_) if packets > 1 => {
                 let full_bytes = full_fragment_bytes(self.network.ip);
@@ -594,42 +625,54 @@ impl SocketNode {
             FlightContent::Datagram(_) => outbox.send(to, packets, bytes, flight),
             _ => outbox.send_over(PacketProtocol::Tcp, to, packets, bytes, flight),
         };
-        let (lost, flight) = match (sent, again) {
-            (Err(Undelivered { lost, flight, .. }), _) => (lost, flight),
+
+        let (lost, flight) = match (sent, retry) {
+            (Err(UndeliveredFlight { lost, flight, .. }), _) => (lost, flight),
             (Ok(()), Some(flight)) => (packets, flight),
             (Ok(()), None) => return,
         };
         if !is_datagram {
-            self.repeat(now, to, flight, Volume::new(lost, lost * (bytes / packets)));
+            self.retransmit(now, to, flight, TrafficVolume::new(lost, lost * (bytes / packets)));
         }
     }
 
-    /// Sends lost segments of a flight again after TCP has noticed the loss, unless TCP gives up.
-    fn repeat(&mut self, now: Time, to: NodeId, flight: SocketFlight, volume: Volume) {
-        let SocketFlight { packets: total_packets, moves, tries, delayed, content } = flight;
+    /// Schedules lost segments for retransmission, unless TCP gives up.
+    fn retransmit(&mut self, now: Time, to: NodeId, flight: SocketFlight, volume: TrafficVolume) {
+        let SocketFlight { packets: total_packets, address_changes, tries, delayed, content } = flight;
         let total_packets = total_packets as usize;
         let mut packets = volume.packets as usize;
         let mut bytes = volume.bytes as usize;
+
         let has_timed_out =
-            self.is_current(to, &content).map_or(tries >= tcp::TRIES_MAX, |is_current| !is_current);
+            self.is_current(to, &content).map_or(tries >= tcp::RETRIES_MAX, |is_current| !is_current);
         if has_timed_out {
             return;
         }
+
         if matches!(content, FlightContent::Message(..)) && packets == total_packets {
-            // Without any answer, TCP repeats only the first segment.
+            // If nothing was acknowledged, TCP retransmits only the first segment.
             bytes /= packets;
             packets = 1;
         }
-        let is_handshake = matches!(content, FlightContent::Hello(_) | FlightContent::Welcome(..));
-        let wait = self.timeouts(to).repeats_after(is_handshake, total_packets, tries);
+
+        let is_handshake = matches!(content, FlightContent::Syn(_) | FlightContent::SynAck(..));
+        let wait = self.timeouts(to).retransmit_delay(is_handshake, total_packets, tries);
         let tries = tries + 1;
         let delayed = delayed + wait;
-        let again =
-            Departure { to, moves, content, message: None, total_packets, packets, bytes, tries, delayed };
-        self.delayed_departures.push(now + wait, again);
+        let retry = Transmit {
+            to,
+            address_changes,
+            content,
+            message: None,
+            total_packets,
+            packets,
+            bytes,
+            tries,
+            delayed,
+        };
+        self.delayed_transmits.push(now + wait, retry);
     }
 
-    /// Sends acknowledgements.
     fn acknowledge(&mut self, to: NodeId, segments: u32) {
         tcp::count_segments(&mut self.elided, &mut self.traffic_counters, to, segments);
     }
@@ -644,31 +687,34 @@ impl SocketNode {
 mod tests {
     use rumormill_models::{Memberlist, MemberlistConfig};
     use rumormill_net::Uplink;
-    use rumormill_protocol::{LinkConfig, make_nodes};
+    use rumormill_protocol::{PoolConfig, make_nodes};
 
     use super::*;
     use crate::{address, simulated::SendBuffers};
 
     #[test]
-    fn segments_that_never_left_do_not_count() {
+    fn unsent_segments_are_not_counted_as_traffic() {
         let network = NetworkConfig { rate_bits_per_second: Some(1_000_000), ..NetworkConfig::default() };
         let address_book = (0..2).map(|node| address(network.ip, NodeId(node))).collect();
         let make = make_nodes::<Memberlist>(MemberlistConfig::default());
         let template =
-            Template::new(1, make, address_book, LinkConfig::default(), Duration::ZERO, network.clone());
+            Template::new(1, make, address_book, PoolConfig::default(), Duration::ZERO, network.clone());
         let mut node = SocketNode::new(&template, Generation::first(NodeId(0)), Time::ZERO);
-        // The sender's queue has room for 256 KiB.
-        let answer = FlightContent::Answer(ConnectionId::new(NodeId(1), 0, 1), None);
-        node.push_segments(Time::ZERO, NodeId(1), answer, 1_000, 1_000_000);
+
+        // The uplink queue holds 256 KiB.
+        let response = FlightContent::Response(ConnectionId::new(NodeId(1), 0, 1), None);
+        node.push_segments(Time::ZERO, NodeId(1), response, 1_000, 1_000_000);
         let mut uplink = Uplink::new(network, NodeId(0), 1);
         let mut buffers = SendBuffers::default();
         let mut outbox = Outbox::new(Time::ZERO, None, &mut uplink, &mut buffers, None);
         node.transmit(Time::ZERO, &mut outbox);
+
         let mut traffic_counters = TrafficCounters::default();
         node.add_traffic_to(Time::ZERO, &mut traffic_counters);
         uplink.add_traffic_to(Time(u64::MAX), &mut traffic_counters);
-        assert!(traffic_counters.uplink_drops > 0 && traffic_counters.packets < 1_000);
-        let departed = traffic_counters.departed();
+        assert!(traffic_counters.uplink_drops > 0);
+        assert!(traffic_counters.packets < 1_000);
+        let departed = traffic_counters.scaled_to_transmitted();
         assert_eq!(
             (departed.tcp_packets, departed.tcp_bytes),
             (traffic_counters.packets, traffic_counters.quic_bytes)

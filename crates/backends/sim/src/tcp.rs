@@ -1,6 +1,7 @@
-//! Models the cost of messages on TCP connections between Linux hosts. Sizes are stated like UDP
-//! payloads, so that the same headers can be added to every packet. These are the IP header and 8 bytes of
-//! the TCP header.
+//! Segment sizes and timeouts of Linux TCP.
+//!
+//! Sizes exclude the IP header and 8 bytes of the TCP header. That makes them comparable to UDP
+//! payloads, so the same per-packet overhead applies to both.
 
 use std::time::Duration;
 
@@ -9,35 +10,34 @@ use rumormill_protocol::NodeId;
 
 use crate::elided::ElidedPackets;
 
-/// The bytes by which a TCP header with timestamps (32) is longer than a UDP header (8).
+/// A TCP header with timestamps (32 bytes), minus a UDP header (8 bytes).
 pub(crate) const SEGMENT_OVERHEAD_BYTES: usize = 32 - 8;
-/// Size of the options that only the first segment of each end has.
-pub(crate) const HELLO_BYTES: usize = 8;
-/// Message bytes per segment, for packets of 1,500 bytes. IPv4 would have room for 20 more.
+/// Size of the extra options in a SYN or SYN-ACK.
+pub(crate) const SYN_OPTIONS_BYTES: usize = 8;
+/// Payload per segment at an MTU of 1,500 bytes over IPv6. IPv4 would fit 20 more.
 pub(crate) const SEGMENT_BYTES: usize = 1_428;
 
-/// The segments that a new window holds (RFC 6928).
-const FIRST_WINDOW: usize = 10;
+/// Initial congestion window in segments (RFC 6928).
+const INITIAL_WINDOW: usize = 10;
 
-/// The client's acknowledgement at the end of the handshake.
+/// The client's acknowledgment at the end of the handshake.
 pub(crate) const HANDSHAKE_ACK: u32 = 1;
-/// The server's segments to close the connection, and to acknowledge the client's close.
+/// The server's FIN, and its ACK of the client's FIN.
 pub(crate) const CLOSE_ACCEPTOR: u32 = 2;
 
-/// Fast retransmit needs the lost segment and three duplicate acknowledgements (RFC 5681).
+/// Fast retransmit needs the lost segment and three duplicate acknowledgments (RFC 5681).
 const FAST_RETRANSMIT_SEGMENTS_MIN: usize = 4;
 /// The first retransmission timeout in a handshake (RFC 6298).
 const HANDSHAKE_RETRANSMISSION: Duration = Duration::from_secs(1);
-/// The retransmission timeout of Linux exceeds the round trip by at least this time.
+/// Minimum margin between the RTT and the retransmission timeout on Linux.
 const RETRANSMISSION_MARGIN: Duration = Duration::from_millis(200);
-/// Longest time between two retransmissions (`TCP_RTO_MAX`).
+/// Maximum retransmission timeout (`TCP_RTO_MAX`).
 const RETRANSMISSION_MAX: Duration = Duration::from_secs(120);
 
 /// Maximum number of retransmissions.
-pub(crate) const TRIES_MAX: u32 = 5;
+pub(crate) const RETRIES_MAX: u32 = 5;
 
-/// Counts segments without payload, such as acknowledgements. They are not simulated as events, so they count as
-/// received immediately.
+/// Counts empty segments, such as ACKs. They are elided, so they count as received immediately.
 pub(crate) fn count_segments(
     elided: &mut ElidedPackets,
     traffic_counters: &mut TrafficCounters,
@@ -63,15 +63,17 @@ impl TcpTimeouts {
         Self { round_trip: 2 * path.latency + path.jitter }
     }
 
-    /// How long the last of these segments waits for acknowledgements. The window starts with 10 segments and
+    /// How long slow start delays the last of these segments. The window starts with 10 segments and
     /// doubles with each round trip (RFC 6928, RFC 5681).
     pub(crate) fn slow_start(self, segments: usize) -> Duration {
-        self.round_trip * segments.div_ceil(FIRST_WINDOW).ilog2()
+        self.round_trip * segments.div_ceil(INITIAL_WINDOW).ilog2()
     }
 
-    /// Time until lost segments are sent again. With many segments in flight, the acknowledgements reveal the
-    /// loss. Otherwise TCP waits for a timeout, which doubles each time (RFC 6298). It begins with 1 s in a handshake.
-    pub(crate) fn repeats_after(self, is_handshake: bool, segments: usize, tries: u32) -> Duration {
+    /// The delay before lost segments are retransmitted.
+    ///
+    /// With enough segments in flight, fast retransmit takes one RTT. Otherwise TCP waits for a timeout
+    /// with exponential backoff, which starts at 1 s during the handshake (RFC 6298).
+    pub(crate) fn retransmit_delay(self, is_handshake: bool, segments: usize, tries: u32) -> Duration {
         if segments >= FAST_RETRANSMIT_SEGMENTS_MIN && tries == 0 {
             return self.round_trip;
         }
@@ -88,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_message_waits_for_the_window_to_grow() {
+    fn slow_start_delays_large_messages() {
         let path = NetworkConfig { latency: Duration::from_millis(5), ..NetworkConfig::default() }
             .path(NodeId(0), NodeId(1));
         let timeouts = TcpTimeouts::for_path(path);

@@ -1,3 +1,5 @@
+//! The simulator's event queue.
+
 use std::{
     cmp::{Ordering, Reverse},
     collections::BinaryHeap,
@@ -5,49 +7,43 @@ use std::{
 
 use rumormill_protocol::{NodeId, Time};
 
-use crate::simulated::Volume;
+use crate::simulated::TrafficVolume;
 
-/// A bucket covers 2¹⁹ ns, which is 0.5 ms. So buckets contain few events, and the next buckets stay in the
-/// CPU cache.
+/// Each bucket spans 2¹⁹ ns (0.5 ms), which keeps buckets small enough to stay in the CPU cache.
 const BUCKET_BITS: u32 = 19;
-/// 2¹² buckets cover 2.1 s. This is longer than a protocol period, so nearly all timers are in buckets.
+/// 2¹² buckets span 2.1 s, which exceeds a protocol period, so nearly all timers land in a bucket.
 const BUCKETS: usize = 1 << 12;
-/// The memory of a bucket is used again if it has room for up to this many events.
+/// Largest bucket capacity that is retained for reuse.
 const SPARE_CAPACITY_MAX: usize = 1 << 10;
 
 /// An event at a node: an incoming packet or a timeout.
 #[derive(Debug)]
 pub(crate) struct QueuedEvent<P> {
     pub(crate) at: Time,
-    /// The node.
     pub(crate) to: NodeId,
     /// The node that caused the event. For a timeout, this is the node itself.
     pub(crate) from: NodeId,
-    /// A number that the causing node assigned.
+    /// A per-sender sequence number that breaks ties.
     pub(crate) sequence: u64,
     /// When the packet left its sender.
     pub(crate) sent: Time,
     /// The packets that must still pass the node's downlink or CPU.
-    pub(crate) volume: Volume,
+    pub(crate) volume: TrafficVolume,
     pub(crate) kind: EventKind<P>,
 }
 
-/// The kind of event.
 #[derive(Debug)]
 pub(crate) enum EventKind<P> {
-    /// The node's timeout.
     Timeout,
-    /// An incoming packet.
     Packet(P),
-    /// A packet has passed the downlink, and needs the CPU. The box keeps all other events small.
+    /// A packet that has passed the downlink and is headed for the CPU. Boxed to keep other events small.
     PastDownlink(Box<P>),
-    /// Packets that only take CPU time, because their content took a shortcut.
-    Work,
+    /// Elided packets, which only consume CPU time.
+    ElidedCpuWork,
 }
 
 impl<P> QueuedEvent<P> {
-    /// The sort key of events. It depends only on the nodes and not on the shards. Events of the same node
-    /// and time are neighbours.
+    /// The sort key, which is independent of sharding and keeps a node's simultaneous events adjacent.
     const fn key(&self) -> (Time, NodeId, NodeId, u64) {
         (self.at, self.to, self.from, self.sequence)
     }
@@ -73,22 +69,25 @@ impl<P> Ord for QueuedEvent<P> {
     }
 }
 
-/// A priority queue for events (a calendar queue; R. Brown, CACM 31, 1988). Near events are in a ring of
-/// buckets, and only the open bucket is sorted. Later events are in a heap.
+/// A calendar queue (R. Brown, CACM 31, 1988).
+///
+/// Upcoming events are stored in a ring of buckets, of which only the open one is sorted. Events beyond
+/// the ring overflow into a heap.
 pub(crate) struct Wheel<P> {
     /// Bucket `n` is at position `n % BUCKETS`. All buckets up to the open one are empty.
     buckets: Vec<Vec<QueuedEvent<P>>>,
-    /// The memory of emptied buckets. If each bucket kept its own, all would slowly grow to the size of the largest burst.
+    /// Recycled allocations. If buckets kept their own, each would eventually grow to fit the largest
+    /// burst.
     spare: Vec<Vec<QueuedEvent<P>>>,
     /// Number of events in buckets.
     in_buckets: usize,
     /// Number of the open bucket.
     open: u64,
-    /// The events that were in the open bucket when it was opened. The latest is first.
+    /// The open bucket's initial events, latest first.
     sorted: Vec<QueuedEvent<P>>,
     /// Events up to the end of the open bucket that were added after it was opened.
     late: BinaryHeap<Reverse<QueuedEvent<P>>>,
-    beyond: BinaryHeap<Reverse<QueuedEvent<P>>>,
+    overflow: BinaryHeap<Reverse<QueuedEvent<P>>>,
 }
 
 impl<P> Wheel<P> {
@@ -100,7 +99,7 @@ impl<P> Wheel<P> {
             open: 0,
             sorted: Vec::new(),
             late: BinaryHeap::new(),
-            beyond: BinaryHeap::new(),
+            overflow: BinaryHeap::new(),
         }
     }
 
@@ -111,7 +110,7 @@ impl<P> Wheel<P> {
         } else if bucket - self.open < BUCKETS as u64 {
             self.push_to_bucket(entry);
         } else {
-            self.beyond.push(Reverse(entry));
+            self.overflow.push(Reverse(entry));
         }
     }
 
@@ -128,14 +127,14 @@ impl<P> Wheel<P> {
     /// Removes all events, in any order.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = QueuedEvent<P>> {
         self.in_buckets = 0;
-        let in_heaps = self.late.drain().chain(self.beyond.drain()).map(|Reverse(event)| event);
+        let in_heaps = self.late.drain().chain(self.overflow.drain()).map(|Reverse(event)| event);
         self.sorted
             .drain(..)
             .chain(self.buckets.iter_mut().flat_map(|bucket| bucket.drain(..)))
             .chain(in_heaps)
     }
 
-    /// The next event, if it belongs to this node and time.
+    /// Pops the next event if it is for node `to` at time `at`.
     pub(crate) fn pop_same(&mut self, at: Time, to: NodeId) -> Option<QueuedEvent<P>> {
         let is_same = |entry: &QueuedEvent<P>| entry.at == at && entry.to == to;
         if self.late.peek().is_some_and(|Reverse(late)| is_same(late)) {
@@ -164,6 +163,7 @@ impl<P> Wheel<P> {
                     return None;
                 }
             };
+
             let next =
                 if sorted_first { self.sorted.last() } else { self.late.peek().map(|Reverse(late)| late) };
             if next.is_none_or(|next| next.at >= end) {
@@ -173,38 +173,41 @@ impl<P> Wheel<P> {
         }
     }
 
-    /// A time shortly before the next event, or its exact time. `None` if there is no event.
-    pub(crate) fn next_at_least(&mut self) -> Option<Time> {
+    /// A lower bound on the time of the next event, or `None` if the queue is empty.
+    pub(crate) fn next_lower_bound(&mut self) -> Option<Time> {
         let open = self.sorted.last().map(|entry| entry.at).into_iter();
         let open = open.chain(self.late.peek().map(|Reverse(late)| late.at)).min();
         if open.is_some() {
             return open;
         }
-        let beyond = self.beyond.peek().map(|Reverse(entry)| entry.at);
+
+        let overflow = self.overflow.peek().map(|Reverse(entry)| entry.at);
         if self.in_buckets == 0 {
-            return beyond;
+            return overflow;
         }
+
         let mut bucket = self.open + 1;
         while self.buckets[bucket as usize % BUCKETS].is_empty() {
             bucket += 1;
         }
         // Events in the heap are after the end of the ring, which moves only when a bucket is opened.
         let begins = Time(bucket << BUCKET_BITS);
-        Some(beyond.map_or(begins, |beyond| beyond.min(begins)))
+        Some(overflow.map_or(begins, |overflow| overflow.min(begins)))
     }
 
     /// Opens the next bucket with events if it begins before `end`. Returns whether it did.
     fn open_next(&mut self, end: Time) -> bool {
         let last = bucket_of(Time(end.nanos().saturating_sub(1)));
         if self.in_buckets == 0 {
-            // Skips to the first event in the heap, which may be far away.
-            let Some(Reverse(first)) = self.beyond.peek() else { return false };
+            // Skip to the first event in the heap, which may be far away.
+            let Some(Reverse(first)) = self.overflow.peek() else { return false };
             let before = bucket_of(first.at) - 1;
             if before >= last {
                 return false;
             }
             self.open = self.open.max(before);
         }
+
         while self.open < last {
             self.open += 1;
             self.refill_ring();
@@ -215,23 +218,25 @@ impl<P> Wheel<P> {
                 }
                 continue;
             }
+
             self.in_buckets -= bucket.len();
             let emptied = std::mem::replace(&mut self.sorted, std::mem::take(bucket));
-            // After a burst, thousands of buckets must not keep the memory for it.
+            // Don't hold on to the large allocations left over from a burst.
             if emptied.capacity() <= SPARE_CAPACITY_MAX {
                 self.spare.push(emptied);
             }
             self.sorted.sort_unstable_by(|left, right| right.cmp(left));
             return true;
         }
+
         false
     }
 
     /// Moves events from the heap to the ring when they are near enough.
     fn refill_ring(&mut self) {
         let end = self.open + BUCKETS as u64;
-        while self.beyond.peek().is_some_and(|Reverse(entry)| bucket_of(entry.at) < end) {
-            let Some(Reverse(entry)) = self.beyond.pop() else { return };
+        while self.overflow.peek().is_some_and(|Reverse(entry)| bucket_of(entry.at) < end) {
+            let Some(Reverse(entry)) = self.overflow.pop() else { return };
             self.push_to_bucket(entry);
         }
     }
@@ -246,7 +251,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use rand::RngExt;
-    use rumormill_protocol::generator;
+    use rumormill_protocol::seeded_rng;
 
     use super::*;
 
@@ -257,20 +262,21 @@ mod tests {
             from: NodeId(to),
             sequence,
             sent: Time::ZERO,
-            volume: Volume::NONE,
+            volume: TrafficVolume::NONE,
             kind: EventKind::Timeout,
         }
     }
 
-    /// Compares the queue with an ordered set, while new events arrive between the steps.
+    /// Interleaves pushes and pops, using a `BTreeSet` as the reference.
     #[test]
     fn events_have_the_same_order_as_in_an_ordered_set() {
-        let mut random = generator(3);
+        let mut random = seeded_rng(3);
         let mut wheel = Wheel::new();
         let mut set = BTreeSet::new();
         let mut now = 0u64;
         let mut sequence = 0;
         let mut popped = 0;
+
         for _ in 0..20_000 {
             for _ in 0..random.random_range(0..4) {
                 let ahead = match random.random_range(0..4) {
@@ -284,19 +290,22 @@ mod tests {
                 wheel.push(next);
                 sequence += 1;
             }
+
             let end = Time(now + random.random_range(0..20_000_000));
             while let Some(next) = wheel.pop_before(end) {
                 assert_eq!(set.pop_first(), Some(next.key()));
                 popped += 1;
             }
             assert!(set.first().is_none_or(|first| first.0 >= end));
-            assert!(wheel.next_at_least() <= set.first().map(|first| first.0));
+            assert!(wheel.next_lower_bound() <= set.first().map(|first| first.0));
             now = end.nanos();
         }
+
         assert!(popped > 10_000);
         while let Some(next) = wheel.pop_before(Time(u64::MAX)) {
             assert_eq!(set.pop_first(), Some(next.key()));
         }
-        assert!(set.is_empty() && wheel.next_at_least().is_none());
+        assert!(set.is_empty());
+        assert!(wheel.next_lower_bound().is_none());
     }
 }

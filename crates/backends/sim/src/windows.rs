@@ -1,9 +1,10 @@
-//! Runs shards in parallel. A packet takes at least the minimum latency of the network. So each shard can be
-//! ahead of the others by that time (conservative synchronisation with lookahead; K. M. Chandy and J. Misra,
-//! CACM 24, 1981).
+//! Parallel execution of shards.
 //!
-//! There is no common barrier, so a shard that is briefly slower does not stop the others. The result does
-//! not depend on how far ahead each shard is.
+//! No packet is faster than the minimum network latency, so a shard can safely run that far ahead of
+//! the others (conservative synchronization with lookahead; K. M. Chandy and J. Misra, CACM 24, 1981).
+//!
+//! There is no global barrier, so a brief slowdown in one shard doesn't stall the rest. Results don't
+//! depend on how far ahead each shard is.
 
 use std::{
     sync::{
@@ -16,19 +17,18 @@ use std::{
 
 use rumormill_protocol::Time;
 
-use crate::{shard::Shard, simulated::Simulated, threads::on_threads, wheel::QueuedEvent};
+use crate::{shard::Shard, simulated::SimTransport, threads::for_each_shard_in_parallel, wheel::QueuedEvent};
 
 /// Number of checks before a waiting shard goes to sleep.
 const SPINS: u32 = 2_000;
 
-/// Number of steps for each lookahead. A shard reports its progress after each step, because the others wait
-/// for it.
+/// Number of progress reports per lookahead window. Reporting early unblocks the other shards.
 const STEPS: u32 = 2;
 
-/// How the threads spent their time, summed over them.
+/// Time totals across all threads.
 #[derive(Default)]
 pub(crate) struct ThreadTimes {
-    /// Waiting for each other.
+    /// Time spent waiting for other shards.
     pub(crate) waited: Duration,
     /// The CPU time of all threads but the caller's.
     pub(crate) helper_cpu_time: Duration,
@@ -36,7 +36,7 @@ pub(crate) struct ThreadTimes {
 
 /// Processes all events from `now` to `until`, with one thread per shard. `lookahead` is the minimum latency
 /// of the network. With several shards it must be at least [`STEPS`] ns, so that no step is empty.
-pub(crate) fn run_until<M: Simulated>(
+pub(crate) fn run_until<M: SimTransport>(
     shards: &mut [Shard<M>],
     now: Time,
     until: Time,
@@ -47,8 +47,10 @@ pub(crate) fn run_until<M: Simulated>(
         shards[0].run_until(end);
         return ThreadTimes::default();
     }
+
     let exchange = ShardExchange::<M>::new(shards.len(), lookahead);
-    let (waits, helper_cpu_time) = on_threads(shards, |number, shard| exchange.run(number, shard, now, end));
+    let (waits, helper_cpu_time) =
+        for_each_shard_in_parallel(shards, |number, shard| exchange.run(number, shard, now, end));
     ThreadTimes { waited: waits.into_iter().sum(), helper_cpu_time }
 }
 
@@ -56,7 +58,7 @@ pub(crate) fn run_until<M: Simulated>(
 type Mailbox<P> = Mutex<Vec<QueuedEvent<P>>>;
 
 /// The progress of all shards, and the packets between them.
-struct ShardExchange<M: Simulated> {
+struct ShardExchange<M: SimTransport> {
     lookahead: Duration,
     /// The mailboxes, by sending shard and then by receiving shard.
     mail: Vec<Vec<Mailbox<M::Packet>>>,
@@ -64,16 +66,15 @@ struct ShardExchange<M: Simulated> {
     asleep: AtomicUsize,
     sleep: Mutex<()>,
     wake: Condvar,
-    /// Whether a shard panicked.
-    broken: AtomicBool,
+    panicked: AtomicBool,
 }
 
-/// The progress of a shard. All packets that it sends before this time are in its mail. Each value has its
-/// own cache line, because the other shards read it continuously.
+/// The time before which all of a shard's packets have been posted. Padded to avoid false sharing,
+/// because the other shards spin on it.
 #[repr(align(128))]
 struct ShardProgress(AtomicU64);
 
-impl<M: Simulated> ShardExchange<M> {
+impl<M: SimTransport> ShardExchange<M> {
     fn new(shards: usize, lookahead: Duration) -> Self {
         Self {
             lookahead,
@@ -82,7 +83,7 @@ impl<M: Simulated> ShardExchange<M> {
             asleep: AtomicUsize::new(0),
             sleep: Mutex::new(()),
             wake: Condvar::new(),
-            broken: AtomicBool::new(false),
+            panicked: AtomicBool::new(false),
         }
     }
 
@@ -91,6 +92,7 @@ impl<M: Simulated> ShardExchange<M> {
         // Releases the other shards if this one panics.
         let _guard = Guard { exchange: self };
         self.report_progress(number, shard, now);
+
         let mut waited = Duration::ZERO;
         while now < end {
             let others = self.wait_for_others(number, &mut waited, |last| last + self.lookahead > now);
@@ -98,12 +100,13 @@ impl<M: Simulated> ShardExchange<M> {
             let bound = end.min(others + self.lookahead);
             while now < bound {
                 // If there are no events, progress can be reported in one step.
-                let next = shard.next_at_least().unwrap_or(bound).max(now);
+                let next = shard.next_lower_bound().unwrap_or(bound).max(now);
                 now = bound.min(next + self.lookahead / STEPS);
                 shard.run_until(now);
                 self.report_progress(number, shard, now);
             }
         }
+
         self.wait_for_others(number, &mut waited, |last| last >= end);
         self.deliver_mail(number, shard);
         waited
@@ -111,9 +114,9 @@ impl<M: Simulated> ShardExchange<M> {
 
     /// Transfers the shard's packets to the others, and reports its progress.
     fn report_progress(&self, number: usize, shard: &mut Shard<M>, time: Time) {
-        for (departures, mail) in shard.departures.iter_mut().zip(&self.mail[number]) {
-            if !departures.is_empty() {
-                mail.lock().expect("no shard panics while it holds mail").append(departures);
+        for (outbound, mail) in shard.outbound.iter_mut().zip(&self.mail[number]) {
+            if !outbound.is_empty() {
+                mail.lock().expect("mailbox lock should not be poisoned").append(outbound);
             }
         }
         self.progress[number].0.store(time.nanos(), Ordering::SeqCst);
@@ -124,20 +127,22 @@ impl<M: Simulated> ShardExchange<M> {
 
     fn deliver_mail(&self, number: usize, shard: &mut Shard<M>) {
         for from in &self.mail {
-            let mut mail = from[number].lock().expect("no shard panics while it holds mail");
+            let mut mail = from[number].lock().expect("mailbox lock should not be poisoned");
             shard.import_packets(mail.drain(..));
         }
     }
 
-    /// Waits until the progress of the slowest other shard is sufficient, and returns it. Adds the time to `waited`.
+    /// Blocks until the slowest other shard's progress satisfies `is_enough`, and returns that
+    /// progress. Adds the time spent to `waited`.
     fn wait_for_others(
         &self,
         number: usize,
         waited: &mut Duration,
         is_enough: impl Fn(Time) -> bool,
     ) -> Time {
-        let must_wait = || !is_enough(self.slowest_but(number)) && !self.broken.load(Ordering::SeqCst);
+        let must_wait = || !is_enough(self.slowest_other(number)) && !self.panicked.load(Ordering::SeqCst);
         let waiting_since = if must_wait() { Some(Instant::now()) } else { None };
+
         let mut spins = 0;
         while must_wait() {
             spins += 1;
@@ -145,20 +150,21 @@ impl<M: Simulated> ShardExchange<M> {
                 std::hint::spin_loop();
                 continue;
             }
-            // Sleeping is better than yielding. On a busy machine, a thread that yields repeatedly gets the
-            // CPU last.
+
+            // Sleep rather than yield, because a busy scheduler deprioritizes threads that keep yielding.
             let sleep = self.sleep.lock().unwrap_or_else(PoisonError::into_inner);
             self.asleep.fetch_add(1, Ordering::SeqCst);
             drop(self.wake.wait_while(sleep, |()| must_wait()));
             self.asleep.fetch_sub(1, Ordering::SeqCst);
         }
+
         *waited += waiting_since.map_or(Duration::ZERO, |waiting_since| waiting_since.elapsed());
-        assert!(!self.broken.load(Ordering::SeqCst), "another shard panicked");
-        self.slowest_but(number)
+        assert!(!self.panicked.load(Ordering::SeqCst), "another shard panicked");
+        self.slowest_other(number)
     }
 
     /// The progress of the slowest shard, apart from shard `number`.
-    fn slowest_but(&self, number: usize) -> Time {
+    fn slowest_other(&self, number: usize) -> Time {
         let others = self.progress.iter().enumerate().filter(|(other, _)| *other != number);
         Time(others.map(|(_, progress)| progress.0.load(Ordering::SeqCst)).min().unwrap_or(u64::MAX))
     }
@@ -172,14 +178,14 @@ impl<M: Simulated> ShardExchange<M> {
 }
 
 /// Releases the other shards if this thread panics.
-struct Guard<'a, M: Simulated> {
+struct Guard<'a, M: SimTransport> {
     exchange: &'a ShardExchange<M>,
 }
 
-impl<M: Simulated> Drop for Guard<'_, M> {
+impl<M: SimTransport> Drop for Guard<'_, M> {
     fn drop(&mut self) {
         if thread::panicking() {
-            self.exchange.broken.store(true, Ordering::SeqCst);
+            self.exchange.panicked.store(true, Ordering::SeqCst);
             self.exchange.wake_all();
         }
     }

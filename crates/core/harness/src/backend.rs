@@ -1,4 +1,4 @@
-//! The interface between the harness and the places where nodes run.
+//! The interface between the harness and the backends that run nodes.
 
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -7,54 +7,56 @@ use rumormill_scenario::{BackendKind, Fidelity};
 
 use crate::{Error, MeasuredVariant, Progress, Variant};
 
-/// A place where the nodes of a variant run, with its options. `Display` shows the command-line options that
-/// select the backend, without options that do not affect results.
+/// An environment that runs nodes, such as the simulator, local sockets or remote hosts.
+///
+/// `Display` prints the command-line options that select this backend, omitting those that don't affect
+/// results.
 pub trait Backend: fmt::Display + Send + Sync {
-    /// The name of the backend in a result.
+    /// The backend's name in results.
     fn name(&self) -> BackendKind;
 
-    /// Measures a variant. A backend with nodes starts a [`Cluster`](crate::Cluster), and passes it to [`Variant::drive`].
+    /// Measures a variant, typically by starting a [`Cluster`](crate::Cluster) and passing it to
+    /// [`Variant::drive`].
     ///
     /// # Errors
     /// If the cluster cannot start or continue.
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error>;
 
-    /// Checks that a variant can run here, before anything starts.
+    /// Runs preflight checks before anything is started.
     ///
     /// # Errors
-    /// If it cannot, with the reason and a fix.
+    /// Explains why the variant cannot run on this backend and what to change.
     fn check(&self, _variant: &Variant) -> Result<(), Error> {
         Ok(())
     }
 
-    /// The unit of simulation. `None` if the nodes are real.
+    /// Whether messages or QUIC packets are simulated, or `None` for real nodes.
     fn fidelity(&self) -> Option<Fidelity> {
         None
     }
 
-    /// Whether a repeated run needs this backend's command-line options, because no scenario key holds them.
-    fn has_own_options(&self) -> bool {
+    /// Whether reproducing a run requires command-line options that a scenario file can't express.
+    fn needs_cli_options(&self) -> bool {
         false
     }
 
-    /// What a run needs of a machine that it shares with others. `None` if other runs would distort its result, as in
-    /// real time.
-    fn demand(&self, _variant: &Variant) -> Option<Demand> {
+    /// The resources to reserve when running in parallel with other runs, or `None` if the run needs the
+    /// machine to itself, as it does in real time.
+    fn demand(&self, _variant: &Variant) -> Option<ResourceDemand> {
         None
     }
 
-    /// This backend with at most this many threads, or `None` if their number is fixed.
+    /// Returns a copy limited to `threads` threads, or `None` if the thread count is fixed.
     fn with_threads(&self, _threads: usize) -> Option<Arc<dyn Backend>> {
         None
     }
 
-    /// The estimated time of a variant on the wall clock. A run with a [`demand`](Self::demand) has one thread for it.
+    /// Estimates a run's wall-clock time, assuming one thread if it has a [`demand`](Self::demand).
     fn wall_time(&self, variant: &Variant) -> Duration {
         variant.scenario.expected_duration()
     }
 
-    /// The longer interval for full state or digests that this backend can keep up with. `None` if the requested interval
-    /// is possible.
+    /// Returns a longer sync interval if this backend can't keep up with the requested one.
     fn interval_adjustment(&self, _variant: &Variant) -> Option<IntervalAdjustment> {
         None
     }
@@ -62,8 +64,8 @@ pub trait Backend: fmt::Display + Send + Sync {
 
 /// The resources that a run occupies in this process.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Demand {
-    /// The number of threads with which it runs fastest.
+pub struct ResourceDemand {
+    /// The thread count at which it runs fastest.
     pub threads: usize,
     /// Its estimated peak memory.
     pub memory_bytes: f64,

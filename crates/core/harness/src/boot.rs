@@ -1,9 +1,11 @@
+//! Starts a cluster and measures how long it takes to form.
+
 use std::{sync::Arc, time::Duration};
 
-use rumormill_metrics::{BootResult as BootReport, Histogram, INITIAL_WRITE, bytes_by_cause, is_member};
+use rumormill_metrics::{BootResult as BootReport, Histogram, INITIAL_WRITE, bytes_by_category, is_member};
 use rumormill_protocol::{
-    Command, Contact, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Time, WarmBoot, generator,
-    stream,
+    Command, Contact, Entry, IpVersion, NodeId, ProtocolCapabilities, RandomStream, RngExt, Time, WarmBoot,
+    derive_seed, seeded_rng,
 };
 
 use crate::{
@@ -15,23 +17,23 @@ use crate::{
 };
 use rumormill_scenario::{Boot, Scenario};
 
-/// Shortest interval between two checks of a booting cluster.
+/// Minimum interval between polls of a booting cluster.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(200);
 
-/// Number of consecutive checks that must find all nodes up.
-/// A single check can succeed by chance during the boot.
+/// How many consecutive polls must find all nodes up, since a single one could catch a transient state.
 const CONSECUTIVE_CHECKS: usize = 2;
 
-/// Limit of random draws for each wanted peer.
+/// Bounds the rejection sampling in [`random_members`].
 const DRAWS_PER_PEER_MAX: usize = 8;
 
-/// Boots the cluster, lets each node write its keys, and fills in the report. A node is up when it knows all
-/// members and has once had all the connections that it wants. It need not have them now, because large
-/// clusters always have a node that is replacing a partner. With a partial view, a node must know only one
-/// other member.
+/// Boots the cluster with its initial state and fills in `report`.
 ///
-/// In a warm boot all nodes know everything from the start. Otherwise only the seeds know each other and
-/// their keys. All other nodes join through the seeds at the same time, then write their keys.
+/// In a warm boot, every node starts with the full membership and state. Otherwise only the seeds do, and the
+/// other nodes all join at once and then write their keys.
+///
+/// A node counts as up once it knows every member (any one, with a partial view) and has had all of its
+/// pinned connections at some point. We can't require them all at the same moment, because in a large cluster
+/// some node is always replacing a neighbor.
 pub(crate) fn boot(
     scenario: &Scenario,
     cluster: &mut ObservedCluster<'_>,
@@ -42,9 +44,11 @@ pub(crate) fn boot(
     if !ticker.is_remote {
         ticker.begin(Phase::Boot, cluster.now(), None);
     }
+
     let mut contacts = cluster.contacts();
     // The remaining nodes join later.
     contacts.truncate(scenario.cluster.nodes);
+
     let (mode, warm) = match scenario.cluster.boot {
         Boot::Warm => ("warm", contacts.len()),
         Boot::Join => ("join", scenario.cluster.seeds),
@@ -53,34 +57,43 @@ pub(crate) fn boot(
     let (seeds, others) = contacts.split_at(warm.min(contacts.len()));
     let warm_state = Arc::new(warm_boot(scenario, &contacts));
     let mut progress = BootProgress::new(cluster.now(), contacts.len(), scenario, report);
-    // Remote nodes get their commands ahead, so that near and distant ones start together.
+
+    // Schedule remote commands in advance so that all hosts start together, whatever their latency.
     cluster.await_connections();
     let first_at = cluster.earliest_action();
     let delay = first_at - cluster.now();
+
     for seed in seeds {
         ticker.check_interruption()?;
-        cluster.act_at(cluster.now() + delay, seed.id, Action::Command(Command::Warm(warm_state.clone())))?;
+        cluster.schedule_action(
+            cluster.now() + delay,
+            seed.id,
+            Action::Command(Command::WarmBoot(warm_state.clone())),
+        )?;
     }
     for other in others {
         ticker.check_interruption()?;
         let chosen = random_members(scenario, &contacts, other.id, Duration::ZERO);
         join(scenario, cluster, cluster.now() + delay, other.id, chosen.as_deref().unwrap_or(seeds))?;
     }
-    // Times count from the start of the last node.
+
+    // Measure from the moment the last node starts.
     progress.began_at = cluster.now() + delay;
     if ticker.is_remote {
-        // The boot begins when the commands take effect, and not when they leave.
+        // The phase begins when the commands take effect, not when they are sent.
         ticker.advance_cluster(&mut **cluster, progress.began_at)?;
         ticker.begin(Phase::Boot, first_at, None);
     }
+
     progress.wait(cluster, ticker, record)?;
-    let stamps = cluster.boot_times()?;
-    progress.record_stamps(first_at, &stamps);
+    let timestamps = cluster.boot_times()?;
+    progress.record_timestamps(first_at, &timestamps);
     Ok(())
 }
 
-/// The members and keys that the first nodes know from the start. These are all nodes in a warm boot,
-/// otherwise the seeds. The result depends only on the scenario and the contacts.
+/// Builds the initial membership and state for all nodes in a warm boot, or otherwise for the seeds.
+///
+/// The result depends only on the arguments, so each process can compute its own copy.
 pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
     let warm = match scenario.cluster.boot {
         Boot::Warm => scenario.cluster.nodes,
@@ -100,28 +113,34 @@ fn join(
     node: NodeId,
     seeds: &[Contact],
 ) -> Result<(), Abort> {
-    cluster.act_at(at, node, Action::Command(Command::Join { seeds: seeds.to_vec() }))?;
+    cluster.schedule_action(at, node, Action::Command(Command::Join { seeds: seeds.to_vec() }))?;
     for Entry { key, value, .. } in entries(scenario, node) {
-        cluster.act_at(at, node, Action::Command(Command::Put { number: INITIAL_WRITE, key, value }))?;
+        cluster.schedule_action(
+            at,
+            node,
+            Action::Command(Command::Put { number: INITIAL_WRITE, key, value }),
+        )?;
     }
     Ok(())
 }
 
-/// Random members that a node can dial at this time of the run. `None` if its protocol finds its peers through the seeds.
+/// Picks random peers for `node` to dial at time `at`, or returns `None` if the protocol discovers peers
+/// through the seeds.
 pub(crate) fn random_members(
     scenario: &Scenario,
     members: &[Contact],
     node: NodeId,
     at: Duration,
 ) -> Option<Vec<Contact>> {
-    if !scenario.node.traits.dials_random_members {
+    if !scenario.node.capabilities.dials_random_members {
         return None;
     }
+
     let seed = scenario.run.seed.wrapping_add(at.as_millis() as u64);
-    let mut random = generator(stream(seed, Purpose::Workload, Some(node)));
+    let mut random = seeded_rng(derive_seed(seed, RandomStream::Workload, Some(node)));
     let mut chosen = Vec::<Contact>::new();
     let wanted = scenario.connections_of(node);
-    // Some draws name a node twice.
+    // Allow extra draws to make up for duplicates.
     for _ in 0..DRAWS_PER_PEER_MAX * wanted {
         if chosen.len() == wanted || members.is_empty() {
             break;
@@ -132,19 +151,19 @@ pub(crate) fn random_members(
             chosen.push(drawn);
         }
     }
+
     Some(chosen)
 }
 
-/// Progress of a booting cluster.
 struct BootProgress<'a> {
     began_at: Time,
     report: &'a mut BootReport,
-    /// By node number, whether the node was ever seen to consider all members alive.
+    /// Whether each node has ever been seen with complete membership.
     knew_all: Vec<bool>,
-    /// By node number, whether any check found that the node had joined and had all wanted connections.
+    /// Whether each node has ever been seen with complete membership and all pinned connections up.
     was_linked: Vec<bool>,
-    know_all: Histogram,
-    traits: ProtocolTraits,
+    discovery_latency: Histogram,
+    capabilities: ProtocolCapabilities,
     ip: IpVersion,
 }
 
@@ -152,9 +171,17 @@ impl<'a> BootProgress<'a> {
     fn new(began: Time, nodes: usize, scenario: &Scenario, report: &'a mut BootReport) -> Self {
         let knew_all = vec![false; nodes];
         let was_linked = vec![false; nodes];
-        let traits = scenario.node.traits;
+        let capabilities = scenario.node.capabilities;
         let ip = scenario.network.ip;
-        Self { began_at: began, report, knew_all, was_linked, know_all: Histogram::default(), traits, ip }
+        Self {
+            began_at: began,
+            report,
+            knew_all,
+            was_linked,
+            discovery_latency: Histogram::default(),
+            capabilities,
+            ip,
+        }
     }
 
     fn wait(
@@ -164,15 +191,17 @@ impl<'a> BootProgress<'a> {
         record: &mut dyn FnMut(TimedEvent),
     ) -> Result<(), Abort> {
         let nodes = self.knew_all.len();
-        let deadline = self.began_at + cluster.boot_max(nodes);
-        let mut in_a_row = 0;
+        let deadline = self.began_at + cluster.boot_timeout(nodes);
+        let mut streak = 0;
         let mut sampled_at = self.began_at;
-        while in_a_row < CONSECUTIVE_CHECKS && cluster.now() < deadline {
+
+        while streak < CONSECUTIVE_CHECKS && cluster.now() < deadline {
             ticker.check_interruption()?;
             let until = cluster.now() + ticker.pause(POLL_INTERVAL_MIN);
             ticker.advance_cluster(&mut **cluster, until)?;
-            // Events of the boot count in no metric. Drain them so that they do not use memory.
+            // No metric uses boot events, but they would pile up unless drained.
             cluster.drain_events(record);
+
             let now = cluster.sample_time();
             if now <= sampled_at {
                 continue;
@@ -182,13 +211,15 @@ impl<'a> BootProgress<'a> {
             if ticker.is_due(now) {
                 ticker.tick(now, &sample, None);
             }
-            let was_up = in_a_row > 0;
-            in_a_row = if self.update_nodes_up(&sample) == nodes { in_a_row + 1 } else { 0 };
-            // The second check only confirms the first, so the first one sets the boot time.
-            if !(was_up && in_a_row > 0) {
+
+            let was_up = streak > 0;
+            streak = if self.update_nodes_up(&sample) == nodes { streak + 1 } else { 0 };
+            // The boot time comes from the first successful poll. The second one only confirms it.
+            if !(was_up && streak > 0) {
                 self.record_sample(now, &sample);
             }
         }
+
         Ok(())
     }
 
@@ -196,44 +227,47 @@ impl<'a> BootProgress<'a> {
         let nodes = self.knew_all.len();
         let nodes_up = self.update_nodes_up(sample) as u64;
         for (node, knew_all) in sample.nodes.iter().zip(&mut self.knew_all) {
-            if !*knew_all && is_member(&self.traits, node.alive, nodes) {
+            if !*knew_all && is_member(&self.capabilities, node.alive, nodes) {
                 *knew_all = true;
-                self.know_all.record(now - self.began_at);
+                self.discovery_latency.record(now - self.began_at);
             }
         }
+
         let wire_bytes = sample.sent.wire_bytes(self.ip);
         let report = &mut *self.report;
         report.nodes_up = nodes_up;
         report.known_pairs = sample.nodes[..nodes].iter().map(|node| node.alive as u64).sum();
         report.seconds = (now - self.began_at).as_secs_f64();
-        report.discovery_us = self.know_all.summary();
+        report.discovery_us = self.discovery_latency.summary();
         report.wire_bytes = wire_bytes;
-        report.by_cause_bytes = bytes_by_cause(&sample.sent, self.ip);
+        report.by_cause_bytes = bytes_by_category(&sample.sent, self.ip);
         report.wire_bytes_per_node = if nodes > 0 { wire_bytes as f64 / nodes as f64 } else { 0.0 };
     }
 
-    /// Replaces the polled boot times by the exact times that the nodes have recorded, if there are any.
-    fn record_stamps(&mut self, began: Time, stamps: &[BootTimes]) {
-        let Some(stamps) = stamps.get(..self.knew_all.len()) else { return };
-        let mut know_all = Histogram::default();
-        for at in stamps.iter().filter_map(|stamps| stamps.knew_all_at) {
-            know_all.record(at - began);
+    /// Replaces polled boot times with the nodes' own timestamps, if available.
+    fn record_timestamps(&mut self, began: Time, timestamps: &[BootTimes]) {
+        let Some(timestamps) = timestamps.get(..self.knew_all.len()) else { return };
+
+        let mut discovery_latency = Histogram::default();
+        for at in timestamps.iter().filter_map(|timestamps| timestamps.knew_all_at) {
+            discovery_latency.record(at - began);
         }
-        self.report.discovery_us = know_all.summary();
-        let up_at: Option<Vec<Time>> = stamps.iter().map(|stamps| stamps.up_at).collect();
-        let is_complete = self.report.nodes_up == stamps.len() as u64;
+        self.report.discovery_us = discovery_latency.summary();
+
+        let up_at: Option<Vec<Time>> = timestamps.iter().map(|timestamps| timestamps.up_at).collect();
+        let is_complete = self.report.nodes_up == timestamps.len() as u64;
         if is_complete && let Some(last) = up_at.into_iter().flatten().max() {
             self.report.seconds = (last - began).as_secs_f64();
         }
     }
 
-    /// Marks the nodes that have all their links now, and returns the number of nodes that are up.
+    /// Updates `was_linked` and returns the number of nodes that are up.
     fn update_nodes_up(&mut self, sample: &ProgressSample) -> usize {
         let nodes = self.knew_all.len();
         let mut up = 0;
         for (node, was_linked) in sample.nodes.iter().zip(&mut self.was_linked) {
-            let knows_all = is_member(&self.traits, node.alive, nodes) && !node.crashed;
-            *was_linked |= knows_all && node.links_pending == 0;
+            let knows_all = is_member(&self.capabilities, node.alive, nodes) && !node.crashed;
+            *was_linked |= knows_all && node.pending_connections == 0;
             if knows_all && *was_linked {
                 up += 1;
             }

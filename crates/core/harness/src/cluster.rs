@@ -1,65 +1,68 @@
+//! The interface through which the runner controls and observes a cluster.
+
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
     BootTimes, Capabilities, CounterSnapshot, FleetResult, Histogram, MachineUsage, ProgressSample,
     TimedEvent,
 };
-use rumormill_protocol::{Contact, DriverFailure, IpVersion, NodeId, NodeSet, Time};
+use rumormill_protocol::{Contact, IpVersion, NodeId, NodeSet, RuntimeFailure, Time};
 use thiserror::Error;
 
-use crate::{Action, ContentQuery, ContentReport, Inspection, RemoteCluster};
+use crate::{Action, Inspection, RemoteCluster, StateQuery, StateReport};
 
-/// A cluster of nodes in one of the backends. The runner drives every backend through this trait alone.
+/// A running cluster. This is the runner's only interface to a backend's nodes.
 ///
-/// Nodes are numbered from 0. They exist from the start, but send nothing until they get a command.
+/// Node IDs are consecutive from 0. All nodes exist from the start, but stay idle until they receive a
+/// command.
 pub trait Cluster {
-    /// The address of each node, in the order of node numbers.
+    /// Every node's address, indexed by node ID.
     fn addresses(&self) -> Vec<SocketAddr>;
 
-    /// The number of nodes, crashed nodes included.
+    /// The number of nodes, including crashed ones.
     fn nodes(&self) -> usize {
         self.addresses().len()
     }
 
-    /// The id and address of each node, in the order of node numbers.
+    /// Every node's ID and address, indexed by node ID.
     fn contacts(&self) -> Vec<Contact> {
         contacts(self.addresses())
     }
 
-    /// Properties of the cluster that the result reports.
+    /// Backend properties to record in the result.
     fn capabilities(&self) -> Capabilities;
 
     /// The time since the run began.
     fn now(&self) -> Time;
 
-    /// Runs the cluster until `until`. A cluster in real time sleeps, and all others compute.
+    /// Runs the cluster until `until`. In real time, this just sleeps.
     ///
     /// # Errors
     /// If the cluster cannot continue.
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError>;
 
-    /// Applies an action to a node now. Actions on one node take effect in the order of the calls.
+    /// Applies an action to a node immediately. Actions on the same node take effect in call order.
     ///
     /// # Errors
     /// If the cluster cannot continue.
     fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError>;
 
-    /// The additions of a cluster whose nodes run in other processes. `None` if actions take effect immediately.
+    /// The remote interface, if the nodes run in other processes and actions take time to reach them.
     fn remote(&mut self) -> Option<&mut dyn RemoteCluster> {
         None
     }
 
-    /// Applies an action to a node at a time. Only a [remote](Self::remote) cluster takes times in the future. Actions on
-    /// one node take effect in the order of their times, then in the order of the calls.
+    /// Schedules an action for time `at`, which may be in the future only for a [remote](Self::remote)
+    /// cluster. Actions on the same node take effect in time order, with ties broken by call order.
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
         assert!(at <= self.now(), "only a remote cluster can wait");
         self.act(node, action)
     }
 
-    /// The times that each node has noted during the boot, by node number. Empty if the nodes note none.
+    /// The boot timestamps that the nodes recorded themselves, indexed by node ID. Empty if unsupported.
     ///
     /// # Errors
     /// If the cluster cannot continue.
@@ -67,44 +70,46 @@ pub trait Cluster {
         Ok(Vec::new())
     }
 
-    /// The time limit for the boot of a cluster of `nodes` nodes. If the boot takes longer, the run continues
-    /// and its result is invalid. 10,000 real nodes that join need 211 s on two cores.
-    fn boot_max(&self, nodes: usize) -> Duration {
+    /// The boot timeout for a cluster of size `nodes`, after which the run continues but is marked invalid.
+    ///
+    /// For scale, 10,000 real nodes take 211 s to join on two cores.
+    fn boot_timeout(&self, nodes: usize) -> Duration {
         Duration::from_secs(60).max(Duration::from_millis(60) * nodes as u32)
     }
 
-    /// Starts to measure the usage of the cluster's machines, until [`end_usage`](Self::end_usage).
+    /// Starts measuring resource usage on the cluster's machines.
     fn begin_usage(&mut self) {}
 
-    /// Returns the usage of the cluster's machines since [`begin_usage`](Self::begin_usage).
-    /// `own` is the usage of this process. Outside real time, its CPU time is only that of the calling thread.
+    /// Returns the resource usage since [`begin_usage`](Self::begin_usage).
+    ///
+    /// `own` is this process's usage. Except in real time, its CPU time covers only the calling thread.
     fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
         own
     }
 
-    /// Whether later events decide if a suspicion was real. The cool-down waits for them.
-    /// Only logs of programs are unclear about suspicions.
-    fn has_open_suspicions(&self) -> bool {
+    /// Whether any suspicion can only be classified by events yet to come, in which case the cool-down waits.
+    /// This only happens with the ambiguous logs of external programs.
+    fn has_unresolved_suspicions(&self) -> bool {
         false
     }
 
-    /// Passes on all events since the last call. The events of one node come in order.
+    /// Drains the events reported since the last call. They are ordered per node, but not across nodes.
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent));
 
-    /// Records all packets from and to these nodes, until [`drain_transfers`](Self::drain_transfers).
-    /// Only simulated clusters can do this.
+    /// Starts capturing traffic to and from these nodes for [`drain_captured`](Self::drain_captured). Only
+    /// the simulator supports this.
     fn capture_packets(&mut self, _nodes: Arc<NodeSet>) {}
 
-    /// Passes on the packets of followed nodes since the last call, in any order.
-    fn drain_transfers(&mut self, _into: &mut dyn FnMut(Transfer)) {}
+    /// Drains the traffic captured since the last call, in no particular order.
+    fn drain_captured(&mut self, _into: &mut dyn FnMut(CapturedMessage)) {}
 
-    /// Reads the counters of every node.
+    /// Reads every node's counters.
     ///
     /// # Errors
     /// If the cluster cannot continue.
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError>;
 
-    /// Reads the part of a snapshot that progress reports need: total traffic and the state of each node.
+    /// Samples total traffic and per-node state, which is all that progress reports need.
     ///
     /// # Errors
     /// If the cluster cannot continue.
@@ -112,7 +117,8 @@ pub trait Cluster {
         self.snapshot().map(ProgressSample::from)
     }
 
-    /// Reads how late nodes woke up since the run began, without delaying them. Empty if the cluster cannot tell it immediately.
+    /// Returns the nodes' scheduling lag since the run began. This must not delay the nodes, so it is empty
+    /// if the data isn't readily available.
     ///
     /// # Errors
     /// If the cluster cannot continue.
@@ -120,8 +126,8 @@ pub trait Cluster {
         Ok(Histogram::default())
     }
 
-    /// Reads the bytes that each node has sent since the run began, with the headers of this IP version.
-    /// The runner calls it once per second, so it must not delay the nodes.
+    /// Returns each node's cumulative bytes sent, including UDP and IP headers. The runner calls this every
+    /// second, so it must not delay the nodes.
     ///
     /// # Errors
     /// If the cluster cannot continue.
@@ -129,48 +135,49 @@ pub trait Cluster {
         Ok(self.snapshot()?.sent_wire_bytes(ip))
     }
 
-    /// Asks every live node for its view of these members, and for its latest version of these writers' data.
+    /// Queries every live node for the status of `members` and the versions of `writers`.
     ///
     /// # Errors
     /// If the cluster cannot continue.
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError>;
 
-    /// Asks every live node for its keys and values. By default no node shows them.
+    /// Collects hashes of every live node's keys and values. The default reports none.
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn content(&mut self, _query: &ContentQuery) -> Result<ContentReport, ClusterError> {
-        Ok(ContentReport::default())
+    fn query_state(&mut self, _query: &StateQuery) -> Result<StateReport, ClusterError> {
+        Ok(StateReport::default())
     }
 
-    /// The agents that run the nodes, and how well their clocks agree. `None` if this process runs all nodes.
-    /// The caller fills in the bytes of each agent and [`FleetResult::negative_latencies`].
+    /// Describes the remote agents and their clock synchronization, or returns `None` if all nodes are local.
+    ///
+    /// The caller fills in per-agent traffic and [`FleetResult::negative_latencies`].
     fn fleet(&mut self) -> Option<FleetResult> {
         None
     }
 
-    /// Ends all nodes and frees their resources.
+    /// Stops all nodes and releases their resources.
     fn shut_down(self: Box<Self>) {}
 }
 
-/// The nodes with these addresses, numbered from 0.
+/// Assigns consecutive node IDs to `addresses`, starting from 0.
 pub fn contacts(addresses: impl IntoIterator<Item = SocketAddr>) -> Vec<Contact> {
     (0..).zip(addresses).map(|(number, address)| Contact { id: NodeId(number), address }).collect()
 }
 
-/// Tells whether the user interrupted the run.
+/// A callback that returns whether the user has interrupted the run.
 pub type Interrupted = Arc<dyn Fn() -> bool + Send + Sync>;
 
-/// A message, or several that leave together.
+/// A captured message, or a batch of messages sent together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Transfer {
+pub struct CapturedMessage {
     /// The sender.
     pub from: NodeId,
     /// The receiver.
     pub to: NodeId,
-    /// When it left.
+    /// When it was sent.
     pub sent: Time,
-    /// When it arrives. `None` if packets were lost.
+    /// When it arrives, or `None` if any of its packets were lost.
     pub arrives: Option<Time>,
 }
 
@@ -185,33 +192,34 @@ pub enum ClusterError {
         /// The error from the operating system.
         source: io::Error,
     },
-    /// The operating system refused a thread.
+    /// A thread could not be spawned.
     #[error(
-        "cannot start a thread: {0}. Raise the limit of processes, with ulimit -u or that of the container"
+        "failed to spawn a thread: {0}\n\
+         hint: raise the process limit with `ulimit -u`, or the container's PID limit"
     )]
     NoThread(io::Error),
-    /// A thread or process that runs nodes ended unexpectedly.
-    #[error("{0} ended unexpectedly")]
-    Lost(String),
-    /// The agents could not start or stop the cluster. Holds a full sentence.
+    /// A thread or process that runs nodes exited unexpectedly.
+    #[error("{0} exited unexpectedly")]
+    WorkerExited(String),
+    /// The agents could not start or stop the cluster. Holds the complete message.
     #[error("{0}")]
     Fleet(String),
-    /// A host has too few resources for its nodes. Holds a full sentence.
+    /// A host has insufficient resources for its nodes. Holds the complete message.
     #[error("{0}")]
     Rejected(String),
-    /// Programs cannot run as nodes, or one ended during the boot. Holds a full sentence.
+    /// External programs failed to start, or one exited during boot. Holds the complete message.
     #[error("{0}")]
     Programs(String),
-    /// A library in virtual time cannot continue.
+    /// An out-of-process library failed.
     #[error("{}", .0.message)]
-    Library(DriverFailure),
+    Library(RuntimeFailure),
     /// The user interrupted the run before it began.
     #[error("interrupted before the cluster was ready")]
     Interrupted,
 }
 
 impl ClusterError {
-    /// The error of an operation that needs the operating system or cryptography.
+    /// Wraps an OS or crypto error with a description of the operation that failed.
     pub fn system(what: impl Into<String>, error: impl Into<Box<dyn error::Error + Send + Sync>>) -> Self {
         Self::System { what: what.into(), source: io::Error::other(error) }
     }

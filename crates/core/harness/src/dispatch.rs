@@ -1,5 +1,8 @@
-//! Turns the schedule into actions for nodes, and into notes for the recorder.
-//! A remote cluster gets the actions seconds before the recorder gets the notes, so nothing here depends on the recorder.
+//! Turns scheduled steps into actions for the nodes and ground-truth notes for the [`Recorder`], which
+//! computes the metrics.
+//!
+//! A remote cluster receives actions well before the recorder sees the matching notes, so dispatching must
+//! not depend on the recorder's current state.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -16,19 +19,20 @@ use crate::{
     workload::WrittenValues,
 };
 
-/// The generator gives up a write if it is later than this. Otherwise an overloaded run would not end on time.
+/// Writes that fall further behind schedule than this are dropped, so that an overloaded run still ends on
+/// time.
 const WRITE_DELAY_MAX: Duration = Duration::from_secs(1);
 
-/// The source of all actions of one measurement.
+/// Produces all actions for one measurement.
 pub(crate) struct Dispatcher<'a> {
     scenario: &'a Scenario,
     schedule: Schedule,
-    /// The times at which nodes end after their goodbye.
+    /// When to stop nodes that have left gracefully.
     exits: VecDeque<(Time, NodeId)>,
     faults: FaultInjector<'a>,
     /// The nodes that are up after all steps so far.
     up: NodeSet,
-    last_write_number: u64,
+    last_sequence_number: u64,
 }
 
 /// The actions of one scheduled step.
@@ -39,19 +43,19 @@ pub(crate) struct Dispatch {
     pub(crate) note: RecorderNote,
 }
 
-/// The meaning of a step for the recorder.
+/// What the recorder needs to know about a step.
 pub(crate) enum RecorderNote {
-    /// The recorder needs it before the events that it causes.
+    /// Must be recorded before the events that it causes.
     Request(Request),
-    /// The recorder needs it after all earlier events, and before all later ones.
+    /// Must be recorded in time order with the nodes' events.
     Transition(Transition),
-    /// The step changes no ground truth.
+    /// The step doesn't change the ground truth.
     Nothing,
 }
 
-/// A part of the workload.
+/// A workload operation.
 pub(crate) enum Request {
-    /// A delete has no value.
+    /// A put, or a delete if `value_bytes` is `None`.
     Write {
         writer: NodeId,
         key: Key,
@@ -64,28 +68,29 @@ pub(crate) enum Request {
     },
 }
 
-/// A change of the faults or of the members.
+/// A change in membership or in the active faults.
 pub(crate) struct Transition {
     kind: TransitionKind,
-    /// The nodes whose pause begins (`true`) or ends.
+    /// The nodes being paused (`true`) or resumed (`false`).
     paused: Vec<(NodeId, bool)>,
 }
 
-/// Faults are numbered by their index in the plan.
+/// Faults are identified by their index in the plan.
 #[derive(Clone, Copy)]
 enum TransitionKind {
     Begin(usize),
     End(usize),
     Join(NodeId),
     Leave(NodeId),
-    /// A node of a crash round goes down.
+    /// A node goes down in the crash round.
     Crash(NodeId),
     /// A period of a recurring fault begins or ends.
     Period,
 }
 
 impl<'a> Dispatcher<'a> {
-    /// Creates the dispatcher of a warm-up that begins at `start`. Its writes have the numbers that `recorder` will give them.
+    /// Creates a dispatcher for a measurement whose warm-up begins at `start`. Write numbers continue from
+    /// `recorder`'s.
     pub(crate) fn new(
         scenario: &'a Scenario,
         contacts: Vec<Contact>,
@@ -98,7 +103,7 @@ impl<'a> Dispatcher<'a> {
             exits: exits(scenario, start),
             up: contacts.iter().map(|contact| contact.id).filter(|&node| recorder.is_up(node)).collect(),
             faults: FaultInjector::new(scenario, contacts),
-            last_write_number: recorder.last_write_number(),
+            last_sequence_number: recorder.last_sequence_number(),
         }
     }
 
@@ -107,12 +112,12 @@ impl<'a> Dispatcher<'a> {
         self.exits.front().map(|&(at, _)| at).into_iter().chain(self.schedule.next_at()).min()
     }
 
-    /// Whether all steps are done for which a run has to wait. Nodes that have left may still have to end.
+    /// Whether the schedule is exhausted. Pending exits don't count, because the run needn't wait for them.
     pub(crate) fn is_done(&self) -> bool {
         self.schedule.next_at().is_none()
     }
 
-    /// Removes the next step that is scheduled for `until` or earlier. `now` is the present time at the nodes.
+    /// Pops the next step due by `until`. `now` is the current time on the nodes.
     pub(crate) fn pop(&mut self, until: Time, now: Time, values: &mut WrittenValues<'_>) -> Option<Dispatch> {
         if let Some(&(at, node)) = self.exits.front()
             && at <= until
@@ -121,16 +126,18 @@ impl<'a> Dispatcher<'a> {
             self.exits.pop_front();
             return Some(Dispatch { at, actions: vec![(node, Action::Crash)], note: RecorderNote::Nothing });
         }
+
         let (at, step) = self.schedule.pop(until, values)?;
         let (actions, note) = match step {
             ScheduledStep::Write { .. } if now > at + WRITE_DELAY_MAX => {
                 (Vec::new(), RecorderNote::Request(Request::DroppedWrite))
             }
             ScheduledStep::Write { writer, key, value } => {
-                self.last_write_number += 1;
-                let number = self.last_write_number;
+                self.last_sequence_number += 1;
+                let number = self.last_sequence_number;
                 let value_bytes = value.as_ref().map(|value| value.len());
                 let note = RecorderNote::Request(Request::Write { writer, key: key.clone(), value_bytes });
+
                 let command = match value {
                     Some(value) => Command::Put { number, key, value },
                     None => Command::Delete { number, key },
@@ -168,10 +175,11 @@ impl<'a> Dispatcher<'a> {
                 self.transition(TransitionKind::Period, actions)
             }
         };
+
         Some(Dispatch { at, actions, note })
     }
 
-    /// The crash of a node in a crash round.
+    /// Crashes a node as part of the crash round.
     pub(crate) fn crash(node: NodeId) -> (Vec<(NodeId, Action)>, Transition) {
         (vec![(node, Action::Crash)], Transition { kind: TransitionKind::Crash(node), paused: Vec::new() })
     }
@@ -181,11 +189,12 @@ impl<'a> Dispatcher<'a> {
         kind: TransitionKind,
         mut actions: Vec<(NodeId, Action)>,
     ) -> (Vec<(NodeId, Action)>, RecorderNote) {
-        // A node that is down cannot be paused or blocked. A node that is about to leave still needs its
-        // faults to end, because it has to say goodbye first.
+        // Don't pause or block nodes that are down. Do let resumes through, because a node that was told to
+        // leave can't send its leave message while suspended.
         actions.retain(|(node, action)| {
             self.up.contains(*node) || !matches!(action, Action::Pause | Action::Block { .. })
         });
+
         let mut paused = Vec::new();
         for (node, action) in &actions {
             match action {
@@ -194,6 +203,7 @@ impl<'a> Dispatcher<'a> {
                 _ => {}
             }
         }
+
         let faults = &self.scenario.plan.faults;
         match kind {
             TransitionKind::Begin(fault) if faults[fault].kind == FaultKind::JoinStorm => {
@@ -209,6 +219,7 @@ impl<'a> Dispatcher<'a> {
             TransitionKind::Leave(node) | TransitionKind::Crash(node) => self.set_liveness(&[node], false),
             TransitionKind::Begin(_) | TransitionKind::End(_) | TransitionKind::Period => {}
         }
+
         (actions, RecorderNote::Transition(Transition { kind, paused }))
     }
 
@@ -231,7 +242,7 @@ impl Request {
                 recorder.schedule_write(writer, at, &key, value_bytes);
             }
             Self::DroppedWrite => recorder.drop_write(),
-            Self::Proposal { slot, proposers } => recorder.intend_to_settle(slot, at, &proposers),
+            Self::Proposal { slot, proposers } => recorder.schedule_proposal(slot, at, &proposers),
         }
     }
 }
@@ -251,26 +262,27 @@ impl Transition {
                 if matches!(fault.kind, FaultKind::JoinStorm | FaultKind::Leave) {
                     ticker.set_presence(fault.nodes.iter().copied(), fault.kind == FaultKind::JoinStorm);
                 }
-                recorder.begin(number, at);
+                recorder.begin_fault(number, at);
             }
             TransitionKind::End(number) => {
                 let fault = &scenario.plan.faults[number];
                 if fault.kind == FaultKind::Leave {
                     ticker.set_presence(fault.nodes.iter().copied(), true);
                 }
-                recorder.end(number, at);
+                recorder.end_fault(number, at);
             }
             TransitionKind::Join(node) => {
                 ticker.set_presence([node], true);
-                recorder.joined(node, at);
+                recorder.node_joined(node, at);
             }
             TransitionKind::Leave(node) => {
                 ticker.set_presence([node], false);
-                recorder.left(node, at);
+                recorder.node_left(node, at);
             }
-            TransitionKind::Crash(node) => recorder.crashed(node, at),
+            TransitionKind::Crash(node) => recorder.node_crashed(node, at),
             TransitionKind::Period => {}
         }
+
         for (node, is_paused) in self.paused {
             recorder.set_paused(node, at, is_paused);
         }

@@ -1,4 +1,4 @@
-//! A scenario with its variants.
+//! Experiments, which measure one or more variants of a scenario.
 
 use std::time::Duration;
 
@@ -10,12 +10,13 @@ use crate::{Error, Registry, Variant};
 
 mod run;
 
-/// A scenario with one or more variants, such as protocols. Each variant is a run of its own.
+/// A scenario and the variants to compare in it, such as protocols or sync strategies. Each variant is run
+/// separately.
 #[derive(Clone)]
 pub struct Experiment {
     /// The scenario that all variants have in common.
     pub scenario: Scenario,
-    /// In the order of the result. Never empty.
+    /// The variants in reporting order. Never empty.
     pub variants: Vec<Variant>,
 }
 
@@ -33,23 +34,26 @@ impl Experiment {
                 factory.check(&variant.scenario, variant.backend.name())?;
             }
         }
+
         let proposals = scenario.workload.proposals_per_second;
-        if proposals > 0.0 && !variants.iter().any(|variant| variant.scenario.node.traits.has_consensus) {
+        if proposals > 0.0 && !variants.iter().any(|variant| variant.scenario.node.capabilities.has_consensus)
+        {
             let protocols: Vec<_> = variants.iter().map(|variant| variant.protocol.to_owned()).collect();
             let problem = format!(
-                "workload.proposals_per_second is {proposals}, but nodes cannot propose values with {}: \
-                 use --protocol {RUMORMILL}, or leave it out",
+                "`workload.proposals_per_second` is {proposals}, but consensus is not supported by {}\n\
+                 hint: use `--protocol {RUMORMILL}`, or remove the key",
                 list(&protocols)
             );
             return Err(Error::BadInput(problem));
         }
+
         Ok(Self { scenario, variants })
     }
 
-    /// The same experiment with the random numbers of another repetition, counted from 0.
+    /// Returns this experiment reseeded for repetition `number`, counting from 0.
     ///
     /// # Errors
-    /// If the new random numbers make more nodes leave than are available.
+    /// Fails if the new seed makes more nodes leave than the cluster has.
     pub fn repetition(&self, number: u64) -> Result<Self, Error> {
         let mut repeated = self.clone();
         repeated.scenario = repeated.scenario.repetition(number)?;
@@ -62,7 +66,7 @@ impl Experiment {
     /// Whether all variants use the same protocol.
     pub fn has_one_protocol(&self) -> bool {
         let first = &self.variants[0];
-        // A program can have the name of a protocol.
+        // An external program may have the same name as a built-in protocol.
         self.variants.iter().all(|variant| {
             variant.protocol == first.protocol && variant.has_programs() == first.has_programs()
         })
@@ -70,17 +74,17 @@ impl Experiment {
 
     /// Whether the variants are several sync strategies of one protocol.
     fn compares_strategies(&self) -> bool {
-        let first = self.variants[0].scenario.node.traits.sync;
+        let first = self.variants[0].scenario.node.capabilities.sync;
         self.has_one_protocol()
-            && self.variants.iter().any(|variant| variant.scenario.node.traits.sync != first)
+            && self.variants.iter().any(|variant| variant.scenario.node.capabilities.sync != first)
     }
 
-    /// Whether the variants run in different backends.
-    pub fn crosses_backends(&self) -> bool {
+    /// Whether the variants run on different backends.
+    pub fn has_multiple_backends(&self) -> bool {
         self.variants.iter().any(|variant| !variant.shares_backend(&self.variants[0]))
     }
 
-    /// The estimated time of each variant on the wall clock, in seconds. It is never 0.
+    /// Each variant's estimated wall-clock time in seconds, which is always positive.
     pub fn wall_seconds(&self) -> Vec<f64> {
         self.variants
             .iter()
@@ -89,8 +93,8 @@ impl Experiment {
     }
 
     /// Keys that the user set but that affect no variant.
-    fn settings_without_effect(&self, registry: &Registry) -> Vec<String> {
-        let mut by_variant = self.variants.iter().map(|variant| variant.settings_without_effect(registry));
+    fn unused_settings(&self, registry: &Registry) -> Vec<String> {
+        let mut by_variant = self.variants.iter().map(|variant| variant.unused_settings(registry));
         let mut common = by_variant.next().unwrap_or_default();
         for others in by_variant {
             common.retain(|key| others.contains(key));
@@ -98,48 +102,53 @@ impl Experiment {
         common
     }
 
-    /// The scenario file that repeats this run or one of its variants.
+    /// Renders a scenario file that reproduces this experiment.
     pub fn scenario_toml(&self) -> String {
         let scenario = match self.has_one_protocol() {
             true => self.scenario.to_toml(),
             false => self.scenario.to_common_toml(),
         };
-        self.head() + &scenario
+        self.header() + &scenario
     }
 
-    /// The comment at the start of the scenario file. It tells how the run was measured.
-    pub fn head(&self) -> String {
-        let mut head = String::new();
+    /// Renders the scenario file's header comment, which lists what else is needed to reproduce the run.
+    pub fn header(&self) -> String {
+        let mut header = String::new();
         if self.scenario.values.file().is_some() {
-            head += "# The values come from a file. Give it with --values to repeat the run.\n";
+            header += "# The values come from a file. Pass it with --values to reproduce the run.\n";
         }
+
         let first = &self.variants[0];
-        if self.crosses_backends() {
+        if self.has_multiple_backends() {
             for variant in &self.variants {
-                head += &format!("# \"{}\" was measured with {}.\n", variant.name, variant.backend);
+                header += &format!("# \"{}\" was measured with {}.\n", variant.name, variant.backend);
             }
-        } else if first.backend.has_own_options() {
-            head += &format!("# Measured with {}.\n", first.backend);
+        } else if first.backend.needs_cli_options() {
+            header += &format!("# Measured with {}.\n", first.backend);
         }
+
         if !self.has_one_protocol() {
-            head += &format!(
-                "# What the variants have in common. This command measures them all again:\n\
+            header += &format!(
+                "# Settings shared by all variants. To rerun the comparison:\n\
                  # rumormill compare scenario.toml{}{}\n",
                 self.option("--protocols", false),
                 self.option("--programs", true)
             );
         }
+
         for Variant { name, interval_adjustment, .. } in &self.variants {
             let Some(interval_adjustment) = interval_adjustment else { continue };
             let used = format_duration(Duration::from_micros(interval_adjustment.used_interval_us));
-            head += &format!(
-                "# \"{name}\" was measured at a node.sync_interval of {used}, which this machine can keep up with.\n"
+            header += &format!(
+                "# \"{name}\" was measured with node.sync_interval raised to {used} \
+                 so that this machine could keep up.\n"
             );
         }
-        head
+
+        header
     }
 
-    /// The option of `compare` that names the protocols or the programs of the variants.
+    /// Formats the `compare` option that lists the variants' protocols or programs.
     fn option(&self, option: &str, programs: bool) -> String {
         let variants = self.variants.iter().filter(|variant| variant.has_programs() == programs);
         let mut names = Vec::new();

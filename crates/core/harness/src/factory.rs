@@ -1,25 +1,25 @@
-//! Connects the description of a protocol with a scenario.
+//! Configures a protocol's nodes from a scenario.
 
 use std::sync::Arc;
 
 use rumormill_protocol::{
-    AnySpec, ClusterShape, Configs, Footprint, LinkConfig, MakeNode, NodeSetup, Transport, Unsupported,
+    AnySpec, ClusterShape, Configs, Footprint, MakeNode, NodeSetup, PoolConfig, Transport, Unsupported,
 };
 use rumormill_scenario::{
     BackendKind, Boot, FaultKind, Fidelity, PlannedFault, ProtocolSettings, Protocols, RUMORMILL, Scenario,
-    without_effect,
+    unused_keys,
 };
 
 use crate::Error;
 
-/// Creates the nodes of one protocol for a scenario. Backends know a protocol only through this type.
+/// Creates a protocol's nodes for a scenario. This is a backend's only interface to the protocol.
 #[derive(Clone)]
 pub struct NodeFactory {
     pub(crate) spec: Arc<dyn AnySpec>,
 }
 
 impl NodeFactory {
-    /// The name of the protocol.
+    /// The protocol's name.
     pub fn name(&self) -> &'static str {
         self.spec.name()
     }
@@ -29,7 +29,7 @@ impl NodeFactory {
         self.spec.command()
     }
 
-    /// The way in which the nodes send their messages.
+    /// The transport that the protocol uses.
     pub fn transport(&self) -> Transport {
         self.spec.transport()
     }
@@ -37,85 +37,96 @@ impl NodeFactory {
     /// Checks that the protocol can run a scenario on a backend.
     ///
     /// # Errors
-    /// If it cannot, with the reason.
+    /// Fails if this combination doesn't support one of the faults, or the protocol rejects the scenario.
     pub fn check(&self, scenario: &Scenario, backend: BackendKind) -> Result<(), Error> {
         let protocol = self.name();
         let transport = self.spec.transport();
-        let moves = scenario.plan.faults.iter().any(PlannedFault::moves);
+
+        let changes_address = scenario.plan.faults.iter().any(PlannedFault::changes_address);
         let handles_address_changes =
-            transport == Transport::Quic || scenario.node.traits.handles_address_changes;
-        if moves && !(backend.has_virtual_time() && handles_address_changes) {
+            transport == Transport::Quic || scenario.node.capabilities.handles_address_changes;
+        if changes_address && !(backend.has_virtual_time() && handles_address_changes) {
             return Err(Error::BadInput(format!(
-                "fault.address is \"new\", but {protocol} on {backend} cannot change an address: \
-                 use --on sim with --protocol {RUMORMILL} or memberlist"
+                "`fault.address` is \"new\", but {protocol} cannot change addresses on `{backend}`\n\
+                 hint: use `--on sim` with `--protocol {RUMORMILL}` or `--protocol memberlist`"
             )));
         }
+
         let filters = scenario.faults.iter().any(|fault| fault.kind == FaultKind::Filter);
-        let has_packets = transport == Transport::Sockets || scenario.run.fidelity == Fidelity::Quic;
+        let has_packets = transport == Transport::UdpAndTcp || scenario.run.fidelity == Fidelity::Quic;
         if filters && backend.has_virtual_time() && !has_packets {
             return Err(Error::BadInput(format!(
-                "fault.kind is \"filter\", but {protocol} with fidelity message has no QUIC packets: use --fidelity quic"
+                "`fault.kind` is \"filter\", but {protocol} has no packets to filter at message fidelity\n\
+                 hint: use `--fidelity quic`"
             )));
         }
+
         self.limits(scenario, backend).map(drop)
     }
 
-    /// Returns the limits for the connections of a node.
+    /// Returns a node's connection limits.
     ///
     /// # Errors
-    /// If the protocol refuses the scenario.
-    pub fn limits(&self, scenario: &Scenario, backend: BackendKind) -> Result<LinkConfig, Error> {
+    /// Fails if the protocol rejects the scenario.
+    pub fn limits(&self, scenario: &Scenario, backend: BackendKind) -> Result<PoolConfig, Error> {
         self.spec.limits(&setup(scenario, backend)).map_err(|Unsupported(reason)| Error::BadInput(reason))
     }
 
-    /// Estimates the resources of a node.
+    /// Estimates a node's resource use.
     pub fn footprint(&self, scenario: &Scenario) -> Footprint {
-        self.footprint_among(scenario, scenario.total_nodes())
+        self.footprint_at_size(scenario, scenario.total_nodes())
     }
 
-    /// Like [`footprint`](Self::footprint), if the cluster had `total_nodes` nodes in all.
-    pub fn footprint_among(&self, scenario: &Scenario, total_nodes: usize) -> Footprint {
+    /// Like [`footprint`](Self::footprint), but for a hypothetical cluster of `total_nodes` nodes.
+    pub fn footprint_at_size(&self, scenario: &Scenario, total_nodes: usize) -> Footprint {
         let mut setup = setup(scenario, scenario.run.on);
         setup.cluster.nodes = setup.cluster.nodes.min(total_nodes);
         setup.cluster.total_nodes = total_nodes;
         self.spec.footprint(&setup)
     }
 
-    /// Returns the function that creates the nodes of one cluster.
+    /// Returns a node constructor for one cluster, with any per-group settings applied.
     pub fn nodes(&self, scenario: &Scenario, backend: BackendKind) -> MakeNode {
         let groups = scenario.groups().map(|(members, own)| (members, setup(&own, backend))).collect();
         self.spec.nodes(&Configs::new(setup(scenario, backend), groups))
     }
 
     /// Keys that the user set but that do not affect this protocol.
-    pub(crate) fn settings_without_effect(&self, scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
+    pub(crate) fn unused_settings(&self, scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
         let cluster = shape(scenario, scenario.run.on);
         let setup = |node: &ProtocolSettings| NodeSetup {
             values: node.values().to_vec(),
-            texts: node.texts(),
+            texts: node.explicit_strings(),
             cluster: cluster.clone(),
         };
-        let mut keys =
-            without_effect(scenario, protocols, |one, other| self.spec.is_same(&setup(one), &setup(other)));
-        let has_own_sockets = matches!(self.spec.transport(), Transport::Sockets | Transport::Tcp);
+        let mut keys = unused_keys(scenario, protocols, |one, other| {
+            self.spec.has_same_config(&setup(one), &setup(other))
+        });
+
+        let has_own_sockets = matches!(self.spec.transport(), Transport::UdpAndTcp | Transport::Tcp);
         if scenario.run.fidelity == Fidelity::Quic && has_own_sockets {
             keys.push("fidelity".to_owned());
         }
         if scenario.network.duplicate > 0.0 && matches!(self.spec.transport(), Transport::Tcp) {
             keys.push("network.duplicate".to_owned());
         }
+
         keys
     }
 }
 
-/// The requested number of nodes, as the start of an error message.
+/// Describes the requested cluster size, for use at the start of an error message.
 pub fn describe_size(scenario: &Scenario) -> String {
     shape(scenario, scenario.run.on).describe_size()
 }
 
 fn setup(scenario: &Scenario, backend: BackendKind) -> NodeSetup {
     let node = &scenario.node;
-    NodeSetup { values: node.values().to_vec(), texts: node.texts(), cluster: shape(scenario, backend) }
+    NodeSetup {
+        values: node.values().to_vec(),
+        texts: node.explicit_strings(),
+        cluster: shape(scenario, backend),
+    }
 }
 
 fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {

@@ -1,16 +1,20 @@
+//! Fault injection.
+//!
+//! Faults are identified by their index in the plan. As with [`PlannedFault::at`], times are measured from
+//! `phases.fault_lead_time` before the start of the measured phase.
+
 use std::{sync::Arc, time::Duration};
 
 use rumormill_metrics::INITIAL_WRITE;
 use rumormill_protocol::{Command, Contact, NodeId, NodeSet};
 
-use crate::{Action, ClockRate, Impairment, boot::random_members, moved, workload::entries};
-use rumormill_scenario::{Direction, FaultKind, Host, PlannedFault, Scenario};
+use crate::{Action, ClockRate, Impairment, address_after_changes, boot::random_members, workload::entries};
+use rumormill_scenario::{Direction, FaultKind, HostState, PlannedFault, Scenario};
 
-/// Translates faults, joins and leaves of a scenario into actions on nodes. Faults are numbered by their
-/// index in the plan.
+/// Translates a scenario's faults and joins into actions on individual nodes.
 pub(crate) struct FaultInjector<'a> {
     scenario: &'a Scenario,
-    /// All nodes of the run, later joiners included.
+    /// All nodes, including those that join later.
     contacts: Vec<Contact>,
 }
 
@@ -23,19 +27,20 @@ impl<'a> FaultInjector<'a> {
         &self.scenario.plan.faults
     }
 
-    /// The actions at the start of a fault.
+    /// Returns the actions that start a fault.
     pub(crate) fn begin(&self, number: usize) -> Vec<(NodeId, Action)> {
         let fault = &self.faults()[number];
         if fault.recurrence.is_some() {
             return Vec::new();
         }
+
         match fault.kind {
             FaultKind::Crash | FaultKind::Restart => match fault.settings.host {
-                Host::Down => action_for_each(&fault.nodes, &Action::Crash),
-                Host::Up => action_for_each(&fault.nodes, &Action::Kill),
+                HostState::Down => action_for_each(&fault.nodes, &Action::Crash),
+                HostState::Up => action_for_each(&fault.nodes, &Action::Kill),
             },
             FaultKind::Leave => action_for_each(&fault.nodes, &Action::Command(Command::Leave)),
-            FaultKind::Pause | FaultKind::Block => action_for_each(&fault.nodes, &hold_action(fault)),
+            FaultKind::Pause | FaultKind::Block => action_for_each(&fault.nodes, &suspend_action(fault)),
             FaultKind::Partition
             | FaultKind::Loss
             | FaultKind::Slow
@@ -46,7 +51,7 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
-    /// A new node joins at a time after the start of the measured phase, and writes its own keys.
+    /// Returns the commands that make a new node join and write its initial keys.
     pub(crate) fn join(&self, node: NodeId, at: Duration) -> Vec<(NodeId, Action)> {
         let initial_entries = entries(self.scenario, node).into_iter();
         let puts = initial_entries.map(|entry| Command::Put {
@@ -58,29 +63,33 @@ impl<'a> FaultInjector<'a> {
         std::iter::once(join).chain(puts).map(|command| (node, Action::Command(command))).collect()
     }
 
-    /// The seeds for a node that joins at a time after the start of the measured phase.
+    /// The seeds for a node that joins at time `at`.
     pub(crate) fn seeds(&self, node: NodeId, at: Duration) -> Vec<Contact> {
-        if self.scenario.node.traits.dials_random_members {
+        if self.scenario.node.capabilities.dials_random_members {
             return random_members(self.scenario, &self.members(at), node, at).unwrap_or_default();
         }
+
         let mut seeds = self.scenario.plan.seeds.clone();
         if seeds.is_empty() {
-            // In a rolling restart of all nodes there are no fixed seeds, so the first nodes that are up serve.
+            // A rolling restart of the whole cluster leaves no fixed seeds, so use the first live nodes.
             let others = self.members(at).into_iter().map(|contact| contact.id).filter(|id| *id != node);
             seeds = others.take(self.scenario.cluster.seeds).collect();
         }
+
         let mut contacts = Vec::new();
         for id in seeds {
-            let address = moved(self.contacts[id.index()].address, self.address_changes(id, at));
+            let address =
+                address_after_changes(self.contacts[id.index()].address, self.address_changes(id, at));
             contacts.push(Contact { id, address });
         }
         contacts
     }
 
-    /// The nodes that are up at a time after the start of the measured phase.
+    /// The nodes that are up at time `at`.
     fn members(&self, at: Duration) -> Vec<Contact> {
         let plan = &self.scenario.plan;
         let fault_lead_time = self.scenario.phases.fault_lead_time;
+
         let mut is_up = vec![false; self.contacts.len()];
         is_up[..self.scenario.cluster.nodes].fill(true);
         for (_, node) in plan.joins.iter().filter(|(joined, _)| fault_lead_time + *joined <= at) {
@@ -92,6 +101,7 @@ impl<'a> FaultInjector<'a> {
                 is_up[node.index()] = true;
             }
         }
+
         for (_, node) in plan.leaves.iter().filter(|(left, _)| fault_lead_time + *left <= at) {
             is_up[node.index()] = false;
         }
@@ -100,27 +110,29 @@ impl<'a> FaultInjector<'a> {
                 is_up[node.index()] = false;
             }
         }
+
         self.contacts.iter().filter(|contact| is_up[contact.id.index()]).copied().collect()
     }
 
-    /// How often the address of a node has changed, up to a time after the beginning of the measured phase.
+    /// How many times `node` has changed address by `until`.
     fn address_changes(&self, node: NodeId, until: Duration) -> u16 {
-        let mut moves = 0u16;
-        for fault in self.faults().iter().filter(|fault| fault.moves() && fault.nodes.contains(&node)) {
+        let mut address_changes = 0u16;
+        for fault in
+            self.faults().iter().filter(|fault| fault.changes_address() && fault.nodes.contains(&node))
+        {
             let end = fault.at + fault.duration.unwrap_or_default();
-            moves = moves.saturating_add(u16::from(end <= until));
+            address_changes = address_changes.saturating_add(u16::from(end <= until));
         }
-        moves
+        address_changes
     }
 
-    /// Sets the clock speed of a fault's nodes, at a time after the start of the measured phase. Overlapping
-    /// clock skews of one node multiply.
+    /// Recomputes the clock rate of each of the fault's nodes. Overlapping skews multiply.
     fn clock_speed_actions(&self, fault: &PlannedFault, at: Duration) -> Vec<(NodeId, Action)> {
         let mut actions = Vec::new();
         for &node in &fault.nodes {
             let mut clock_rate = 1.0;
             for other in self.faults() {
-                // Faults other than a clock skew have a drift of 0, so they leave the pace unchanged.
+                // Other kinds of fault have zero drift, so there is no need to filter them out.
                 if is_active(other, node, at) {
                     clock_rate *= 1.0 + other.settings.drift;
                 }
@@ -130,12 +142,13 @@ impl<'a> FaultInjector<'a> {
         actions
     }
 
-    /// The actions at the end of a fault.
+    /// Returns the actions that end a fault.
     pub(crate) fn end(&self, number: usize) -> Vec<(NodeId, Action)> {
         let fault = &self.faults()[number];
         if fault.recurrence.is_some() {
             return Vec::new();
         }
+
         let Some(duration) = fault.duration else { return Vec::new() };
         let at = fault.at + duration;
         match fault.kind {
@@ -143,7 +156,7 @@ impl<'a> FaultInjector<'a> {
             FaultKind::Leave | FaultKind::Restart => {
                 let mut actions = Vec::new();
                 for &node in &fault.nodes {
-                    actions.push((node, Action::Restart { moves: self.address_changes(node, at) }));
+                    actions.push((node, Action::Restart { address_changes: self.address_changes(node, at) }));
                     let join = Command::Join { seeds: self.seeds(node, at) };
                     actions.push((node, Action::Command(join)));
                 }
@@ -163,39 +176,40 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
-    /// The action when a recurring fault begins at one of its nodes, given by the index of the node.
+    /// Starts one period of a recurring fault on its `index`th node.
     pub(crate) fn begin_period(&self, number: usize, index: usize) -> (NodeId, Action) {
         let fault = &self.faults()[number];
-        (fault.nodes[index], hold_action(fault))
+        (fault.nodes[index], suspend_action(fault))
     }
 
-    /// The action when one period of a recurring fault ends at one of its nodes, at a time after the start
-    /// of the measured phase.
+    /// Ends one period of a recurring fault on its `index`th node.
     pub(crate) fn end_period(&self, number: usize, index: usize, at: Duration) -> Option<(NodeId, Action)> {
         let fault = &self.faults()[number];
         self.release(fault.kind, fault.nodes[index], at)
     }
 
-    /// Ends a pause or block of a node, unless another fault of this kind still affects the node.
+    /// Resumes or unblocks a node, unless an overlapping fault of the same kind still affects it.
     fn release(&self, kind: FaultKind, node: NodeId, at: Duration) -> Option<(NodeId, Action)> {
         let mut others = self.faults().iter().filter(|fault| fault.kind == kind);
         let action = if kind == FaultKind::Block { Action::Unblock } else { Action::Resume };
         (!others.any(|fault| is_active(fault, node, at))).then_some((node, action))
     }
 
-    /// Disturbs the packets between the two groups of a fault.
+    /// Impairs traffic between the two sides of a network fault.
     fn impair(&self, number: usize) -> Vec<(NodeId, Action)> {
         let fault = &self.faults()[number];
         let loss = if fault.kind.is_partition() { 1.0 } else { fault.settings.loss };
         let udp_bytes_max = (fault.kind == FaultKind::Filter).then_some(fault.settings.max_udp_bytes);
+
         let sides = self.sides(fault);
         let inside = Arc::new(NodeSet::from_iter(sides.inside));
         let outside = Arc::new(NodeSet::from_iter(sides.outside));
+
         let mut actions = Vec::new();
         for node in self.senders(fault) {
             let toward = Some(if inside.contains(node) { outside.clone() } else { inside.clone() });
             let delay = fault.settings.delay;
-            let impairment = Impairment { toward, loss, delay, udp_bytes_max, decides: None };
+            let impairment = Impairment { toward, loss, delay, udp_bytes_max, delivery_override: None };
             actions.push((node, Action::Impair { fault: as_u32(number), impairment }));
         }
         actions
@@ -216,7 +230,7 @@ impl<'a> FaultInjector<'a> {
     }
 
     fn sides(&self, fault: &PlannedFault) -> Sides {
-        let (inside, mut outside) = match &fault.apart {
+        let (inside, mut outside) = match &fault.first_side {
             Some(side) => (side, fault.nodes.clone()),
             None => (&fault.nodes, self.contacts.iter().map(|contact| contact.id).collect()),
         };
@@ -225,15 +239,15 @@ impl<'a> FaultInjector<'a> {
     }
 }
 
-/// The two groups of nodes between which a network fault affects packets.
+/// The two sides of a network fault.
 struct Sides {
     inside: Vec<NodeId>,
     outside: Vec<NodeId>,
 }
 
-/// Whether a fault affects a node at a time after the start of the measured phase.
+/// Whether `fault` affects `node` at time `at`.
 fn is_active(fault: &PlannedFault, node: NodeId, at: Duration) -> bool {
-    at.checked_sub(fault.at).is_some_and(|since| fault.disturbs(node, since, Duration::ZERO))
+    at.checked_sub(fault.at).is_some_and(|since| fault.is_active_on(node, since, Duration::ZERO))
 }
 
 fn action_for_each(nodes: &[NodeId], action: &Action) -> Vec<(NodeId, Action)> {
@@ -241,9 +255,13 @@ fn action_for_each(nodes: &[NodeId], action: &Action) -> Vec<(NodeId, Action)> {
 }
 
 /// The action that begins a pause or a block.
-fn hold_action(fault: &PlannedFault) -> Action {
-    let reading = fault.settings.drain_per_packet;
-    if fault.kind == FaultKind::Block { Action::Block { reading } } else { Action::Pause }
+fn suspend_action(fault: &PlannedFault) -> Action {
+    let drain_per_packet = fault.settings.drain_per_packet;
+    if fault.kind == FaultKind::Block {
+        Action::Block { read_time_per_packet: drain_per_packet }
+    } else {
+        Action::Pause
+    }
 }
 
 fn as_u32(number: usize) -> u32 {

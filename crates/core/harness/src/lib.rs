@@ -1,9 +1,10 @@
-//! Drives a run: it turns a scenario into a result. It knows no protocol and no backend, and prints nothing.
+//! Runs a scenario and produces a result, independently of any particular protocol or backend.
 //!
-//! Read [`Experiment`] first. It has one [`Variant`] for each cluster of a run. A variant has a [`NodeFactory`]
-//! from the [`Registry`] of protocols, and a [`Backend`]. The backend starts the nodes as a [`Cluster`].
-//! [`BootedCluster`] then drives the cluster through the phases, writes and faults of the scenario.
-//! A [`Progress`] receives the progress.
+//! Start with [`Experiment`], which holds one [`Variant`] for each thing being compared. A variant pairs a
+//! [`NodeFactory`] from the protocol [`Registry`] with a [`Backend`]. The backend starts the nodes as a
+//! [`Cluster`], and [`BootedCluster`] drives them through the scenario's phases, workload and faults.
+//!
+//! This crate prints nothing. Implement [`Progress`] to receive status updates.
 
 mod backend;
 mod boot;
@@ -33,22 +34,24 @@ mod testing;
 mod variant;
 mod workload;
 
-pub use backend::{Backend, Demand};
+pub use backend::{Backend, ResourceDemand};
 pub use boot::warm_boot;
 pub use change::Change;
-pub use cluster::{Cluster, ClusterError, Interrupted, Transfer, contacts};
+pub use cluster::{CapturedMessage, Cluster, ClusterError, Interrupted, contacts};
 pub use experiment::Experiment;
 pub use factory::{NodeFactory, describe_size};
 pub use failure::Error;
 pub use machine::{
-    Contention, Gauge, Lock, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter,
-    busy_fraction, cores, environment, interface_counters, max_parallel_runs, raise_descriptor_limit,
-    set_jobs, thread_cpu_time, usable_cores,
+    ContentionDetector, Lock, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter,
+    UsageSampler, busy_fraction, cores, environment, interface_counters, max_parallel_runs,
+    raise_descriptor_limit, set_jobs, thread_cpu_time, usable_cores,
 };
 pub use network::{idle_timeout, network};
 pub use observer::Observer;
 pub use pool::{parallel_map, pool, repeat};
-pub use progress::{LiveStatus, LiveWrites, LoadLevel, MachineLoad, NEW_LOGS, Progress, Silent};
+pub use progress::{
+    IN_PROGRESS_LOGS_DIR, LiveStatus, LiveWrites, LoadLevel, MachineLoad, NoProgress, Progress,
+};
 pub use registry::{Registry, SpecialNodes};
 pub use remote::{MeasurementSchedule, OUTAGE_MAX, RemoteCluster};
 pub use runner::BootedCluster;
@@ -56,9 +59,10 @@ pub use steps::Steps;
 pub use variant::{MeasuredVariant, Variant};
 
 pub use rumormill_metrics::{
-    BootTimes, Capabilities, CounterSnapshot, Delivery, Interface, Phase, ProgressSample, Stall, TimedEvent,
-    TransitTimes,
+    BootTimes, Capabilities, CounterSnapshot, Delivery, InterfaceCounter, Phase, ProgressSample, Stall,
+    TimedEvent, TransitTimes,
 };
 pub use rumormill_net::{
-    Action, ClockRate, ContentQuery, ContentReport, Impairment, Inspection, NodeProgress, NodeSnapshot, moved,
+    Action, ClockRate, Impairment, Inspection, NodeProgress, NodeSnapshot, StateQuery, StateReport,
+    address_after_changes,
 };

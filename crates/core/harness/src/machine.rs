@@ -1,4 +1,4 @@
-//! Properties, limits and usage of the machine. Unavailable values are `None` or 0.
+//! The local machine's hardware, limits and resource usage. Values that can't be read are `None` or 0.
 
 mod budget;
 mod contention;
@@ -12,7 +12,7 @@ mod stall_monitor;
 mod usage;
 
 pub use budget::{MEMORY_FRACTION, SPARE_DESCRIPTORS, cores, max_parallel_runs, set_jobs};
-pub use contention::Contention;
+pub use contention::ContentionDetector;
 pub use environment::environment;
 pub(crate) use kernel::descriptor_limit;
 pub use kernel::{raise_descriptor_limit, thread_cpu_time};
@@ -21,4 +21,4 @@ pub use proc::interface_counters;
 pub use quota::usable_cores;
 pub use resources::Resources;
 pub use stall_monitor::StallMonitor;
-pub use usage::{Gauge, UsageMeter, busy_fraction};
+pub use usage::{UsageMeter, UsageSampler, busy_fraction};

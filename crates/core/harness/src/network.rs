@@ -1,48 +1,51 @@
-//! Turns the network of a scenario into the settings of the network model.
+//! Builds the network model's configuration from a scenario.
 
 use std::{sync::Arc, time::Duration};
 
 use rumormill_net::{LinkCapacity, NetworkConfig, Path, Zones};
-use rumormill_protocol::LinkConfig;
+use rumormill_protocol::PoolConfig;
 use rumormill_scenario::{NetworkSettings, Scenario};
 
-/// A connection without packets for this long is closed, unless its protocol keeps it for longer.
+/// The minimum QUIC idle timeout.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The time after which a connection without packets is closed.
-pub fn idle_timeout(links: &LinkConfig) -> Duration {
-    IDLE_TIMEOUT.max(links.linger)
+/// Returns a QUIC idle timeout that is at least as long as the connection pool's own.
+pub fn idle_timeout(links: &PoolConfig) -> Duration {
+    IDLE_TIMEOUT.max(links.idle_timeout)
 }
 
-/// The modelled network of a scenario.
+/// Returns the network model configuration for `scenario`.
 pub fn network(scenario: &Scenario) -> NetworkConfig {
     let &NetworkSettings {
         ip,
         latency,
         jitter,
         loss,
-        loss_burst: burst,
+        loss_burst,
         rate,
         downlink_rate: down,
         reorder,
         duplicate,
         ..
     } = &scenario.network;
+
     let zones = scenario.zones.len();
     let mut paths = Vec::new();
     for from in 0..zones {
         paths.push((0..zones).map(|to| path(scenario, from, to)).collect());
     }
     let zones = (zones > 0).then(|| Arc::new(Zones::new(scenario.zone_of_nodes(), paths)));
-    let groups = scenario.rates().map(|(nodes, [up, down])| {
+
+    let groups = scenario.group_link_rates().map(|(nodes, [up, down])| {
         (nodes, LinkCapacity { up: up.bits_per_second, down: down.bits_per_second })
     });
+
     NetworkConfig {
         ip,
         latency,
         jitter,
         loss,
-        burst,
+        loss_burst,
         rate_bits_per_second: rate.bits_per_second,
         down_bits_per_second: down.bits_per_second,
         cpu_per_packet: scenario.cluster.cpu_per_packet,

@@ -1,3 +1,5 @@
+//! Hooks for watching a run as it happens.
+
 use std::{
     ops::{Deref, DerefMut},
     sync::Arc,
@@ -8,22 +10,22 @@ use rumormill_scenario::Scenario;
 
 use crate::{Action, Cluster, ClusterError, TimedEvent};
 
-/// Sees everything that happens in a cluster. The run does not notice it.
+/// Receives every action and event in a cluster.
 pub trait Observer: Send + Sync {
-    /// A cluster has started. It can be told to record packets.
-    fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster);
+    /// Called once the cluster exists, before it boots. This is the place to enable packet capture.
+    fn on_launch(&self, scenario: &Scenario, cluster: &mut dyn Cluster);
 
-    /// An action on a node takes effect at this time.
+    /// Called for each action, with the time at which it takes effect.
     fn on_action(&self, _at: Time, _node: NodeId, _action: &Action) {}
 
-    /// A node reported an event. The events of one node come in order.
+    /// Called for each event. Events are ordered per node, but not across nodes.
     fn on_event(&self, _event: &TimedEvent) {}
 
-    /// The cluster has run until this time, and all events until then were reported.
-    fn advanced(&self, _now: Time, _cluster: &mut dyn Cluster) {}
+    /// Called once all events up to `now` have been reported.
+    fn on_advance(&self, _now: Time, _cluster: &mut dyn Cluster) {}
 }
 
-/// The cluster of a run, with the observers that see its actions and events.
+/// A cluster wrapper that notifies observers of actions and events.
 pub(crate) struct ObservedCluster<'a> {
     cluster: &'a mut dyn Cluster,
     observers: &'a [Arc<dyn Observer>],
@@ -36,7 +38,7 @@ impl<'a> ObservedCluster<'a> {
         observers: &'a [Arc<dyn Observer>],
     ) -> Self {
         for observer in observers {
-            observer.launched(scenario, cluster);
+            observer.on_launch(scenario, cluster);
         }
         Self { cluster, observers }
     }
@@ -47,25 +49,30 @@ impl<'a> ObservedCluster<'a> {
         self.cluster.remote().map_or(now, |remote| remote.clock() + remote.latency())
     }
 
-    /// Waits for the end of an outage, if the cluster is remote.
+    /// Waits out any control connection outage, if the cluster is remote.
     pub(crate) fn await_connections(&mut self) {
         if let Some(remote) = self.cluster.remote() {
             remote.await_connections();
         }
     }
 
-    /// The time of the state that the next look returns.
+    /// The time that the next progress sample will reflect.
     pub(crate) fn sample_time(&mut self) -> Time {
         let now = self.cluster.now();
         self.cluster.remote().map_or(now, |remote| remote.sampled_at())
     }
 
-    /// See [`Cluster::act_at`].
-    pub(crate) fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    /// See [`Cluster::schedule_action`].
+    pub(crate) fn schedule_action(
+        &mut self,
+        at: Time,
+        node: NodeId,
+        action: Action,
+    ) -> Result<(), ClusterError> {
         for observer in self.observers {
             observer.on_action(at, node, &action);
         }
-        self.cluster.act_at(at, node, action)
+        self.cluster.schedule_action(at, node, action)
     }
 
     /// See [`Cluster::drain_events`].
@@ -77,7 +84,7 @@ impl<'a> ObservedCluster<'a> {
             into(event);
         });
         for observer in self.observers {
-            observer.advanced(self.cluster.now(), self.cluster);
+            observer.on_advance(self.cluster.now(), self.cluster);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Runs independent jobs on several threads.
+//! A minimal thread pool for independent jobs.
 
 use std::{
     cell::RefCell,
@@ -12,11 +12,13 @@ use std::{
 
 use crate::{Progress, cores};
 
-/// The longest time between two calls of `on_event`.
+/// The maximum interval between calls to `on_event`.
 const EVENT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Calls `job` with each index below `count`, on this many threads. A job can send events at any time.
-/// The calling thread passes them to `on_event`, and calls it with `None` if there were none for a while.
+/// Runs `job` for each index in `0..count` on up to `threads` threads.
+///
+/// Jobs can send events, which are passed to `on_event` on the calling thread. With more than one thread,
+/// `on_event` is also called with `None` after every 250 ms without an event.
 pub fn pool<E: Send>(
     threads: usize,
     count: usize,
@@ -32,6 +34,7 @@ pub fn pool<E: Send>(
         }
         return;
     }
+
     let next = AtomicUsize::new(0);
     let (sender, receiver) = mpsc::channel();
     thread::scope(|scope| {
@@ -44,11 +47,12 @@ pub fn pool<E: Send>(
                     if index >= count {
                         return;
                     }
-                    // Sending cannot fail, because the calling thread receives until all workers have ended.
+                    // This can't fail, because the receiver outlives all workers.
                     job(index, &|event| drop(sender.send(event)));
                 }
             });
         }
+
         loop {
             match receiver.recv_timeout(EVENT_TIMEOUT) {
                 Ok(event) => on_event(Some(event)),
@@ -59,7 +63,7 @@ pub fn pool<E: Send>(
     });
 }
 
-/// Like [`pool`], for jobs that only have a result. Returns the results in the order of the indexes.
+/// Maps `job` over `0..count` in parallel, returning the results in index order.
 pub fn parallel_map<T: Send>(threads: usize, count: usize, job: impl Fn(usize) -> T + Sync) -> Vec<T> {
     let mut done = Vec::new();
     pool(threads, count, |index, send| send((index, job(index))), |result| done.extend(result));
@@ -67,11 +71,10 @@ pub fn parallel_map<T: Send>(threads: usize, count: usize, job: impl Fn(usize) -
     done.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Runs `count` repetitions of a calculation on all cores, and reports their progress.
-/// Returns the results in the order of the indexes.
+/// Runs `count` repetitions on all cores while reporting progress, and returns the results in index order.
 ///
-/// `job` gets the index of a repetition, and a function that tells whether the user has interrupted the run.
-/// It can then return `None`.
+/// `job` receives the repetition's index and a callback that checks for interruption. It may return `None` to
+/// give up once interrupted.
 pub fn repeat<T: Send>(
     count: u64,
     progress: &mut dyn Progress,
@@ -81,6 +84,7 @@ pub fn repeat<T: Send>(
     let began_at = Instant::now();
     let mut reported_at = began_at;
     let mut done = Vec::new();
+
     let run = |index: usize, send: &dyn Fn((usize, T))| {
         if !interrupted()
             && let Some(result) = job(index as u64, &*interrupted)
@@ -88,6 +92,7 @@ pub fn repeat<T: Send>(
             send((index, result));
         }
     };
+
     pool(cores(), count as usize, run, |result| {
         done.extend(result);
         if reported_at.elapsed() >= EVENT_TIMEOUT {
@@ -95,6 +100,7 @@ pub fn repeat<T: Send>(
             progress.repetitions(done.len() as u64, count, began_at.elapsed());
         }
     });
+
     done.sort_unstable_by_key(|(index, _)| *index);
     done.into_iter().map(|(_, result)| result).collect()
 }

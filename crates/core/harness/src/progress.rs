@@ -1,3 +1,5 @@
+//! Live progress reporting and interruption.
+
 use std::{
     path::Path,
     sync::Arc,
@@ -6,71 +8,77 @@ use std::{
 
 use rumormill_metrics::{
     BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, Histogram, LAG_SATURATED_US, LAG_WARNING_US,
-    MachineUsage, Phase, Recent, STALLED_SATURATED_FRACTION, STALLED_WARNING_FRACTION, Sample, TimeSeries,
+    MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION, MachineUsage, Phase, RecentWriteStats,
+    Sample, TimeSeries,
 };
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 
-use crate::{Cluster, ClusterError, Interrupted, NodeProgress, ProgressSample, machine::Gauge, stop::Abort};
+use crate::{
+    Cluster, ClusterError, Interrupted, NodeProgress, ProgressSample, machine::UsageSampler, stop::Abort,
+};
 use rumormill_scenario::{Phases, Scenario};
 
-/// Interval between two reports of the progress.
+/// The interval between progress reports.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Reading the state of thousands of real nodes delays them. The pause after a reading is at least this many times its duration.
+/// Sampling thousands of real nodes delays them, so wait at least this many times as long as the last sample
+/// took before taking another.
 const SAMPLE_PAUSE_FACTOR: u32 = 50;
 
-/// Approximate wall-clock interval between two checks for interruption.
+/// Target wall-clock interval between interruption checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The first and shortest step of cluster time between two checks for interruption.
+/// The initial and minimum amount of cluster time between interruption checks.
 const STEP_MIN: Duration = Duration::from_micros(100);
 
-/// The directory for logs that are written during a run, below [`Progress::directory`]. Each variant has a directory in it.
-pub const NEW_LOGS: &str = "logs.new";
+/// The subdirectory of [`Progress::directory`] for the logs of a run in progress, with one directory per
+/// variant.
+pub const IN_PROGRESS_LOGS_DIR: &str = "logs.new";
 
-/// Receives the progress of a run. Each method has a default that does nothing.
+/// Receives progress updates from a run. All methods are optional.
 pub trait Progress {
-    /// A phase begins. `duration` is its duration or maximum duration, if known.
+    /// Called when a phase begins, with its exact or maximum duration if known.
     fn phase(&mut self, _phase: Phase, _duration: Option<Duration>) {}
 
     /// Called about once per second.
     fn tick(&mut self, _status: &LiveStatus) {}
 
-    /// The time since the phase began. Called several times per second, even if ticks are rare because the cluster is large.
+    /// Reports the time elapsed in the current phase. Called several times per second, even when a large
+    /// cluster makes ticks infrequent.
     fn clock(&mut self, _elapsed: Duration) {}
 
-    /// Whether the run must end now. The run keeps its measurements, but its result is invalid.
+    /// Whether to stop early. An interrupted run keeps its measurements but is marked invalid.
     fn interrupted(&self) -> bool {
         false
     }
 
-    /// A sentence about the run, such as an estimate of its duration.
-    fn notify(&mut self, _sentence: &str) {}
+    /// Shows a message to the user, such as a warning or a time estimate.
+    fn notify(&mut self, _message: &str) {}
 
-    /// A variant begins. `place` is its number among `variants`, from 1.
-    fn begin(&mut self, _variant: &str, _place: usize, _variants: usize) {}
+    /// Called when a variant begins, with its 1-based position and the total number of variants.
+    fn begin(&mut self, _variant: &str, _position: usize, _variants: usize) {}
 
-    /// The number of finished repetitions of an epidemic.
+    /// Reports how many repetitions of an epidemic simulation have finished.
     fn repetitions(&mut self, _done: u64, _total: u64, _elapsed: Duration) {}
 
-    /// The directory for files that a backend writes during the run, such as the logs of programs.
+    /// Where backends should write files during the run, such as the logs of external programs.
     fn directory(&self) -> &Path {
         Path::new(".")
     }
 
-    /// Tells threads of a backend whether the run has to end early.
+    /// Returns a version of [`interrupted`](Self::interrupted) that other threads can call.
     fn interruption(&self) -> Interrupted {
         Arc::new(|| false)
     }
 }
 
-/// Ignores all progress.
+/// A [`Progress`] that discards all updates.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Silent;
+pub struct NoProgress;
 
-impl Progress for Silent {}
+impl Progress for NoProgress {}
 
-/// The state of a run at one moment.
+/// A periodic status update from a running cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LiveStatus {
     /// The time since the run began.
@@ -84,39 +92,39 @@ pub struct LiveStatus {
     /// Nodes that are up. Excludes nodes that crashed, left or have not joined yet.
     pub nodes_up: usize,
     /// Established connections, each counted once.
-    pub links_up: usize,
-    /// Bytes per second that a live node sent, averaged since the last status.
+    pub open_connections: usize,
+    /// Mean outgoing bandwidth per live node since the last update.
     pub wire_bytes_per_node_per_second: f64,
-    /// How late nodes woke up since the last status, 99th percentile, in microseconds.
+    /// The p99 scheduling lag since the last update, in microseconds.
     pub lag_p99_us: u64,
-    /// Live nodes that consider exactly as many members alive as there are.
-    pub nodes_agreed: usize,
-    /// The maximum remaining time of this and the later phases. `None` before the warm-up.
-    /// The cool-down counts only in real time.
+    /// Live nodes whose count of live members is correct.
+    pub nodes_with_full_membership: usize,
+    /// An upper bound on the time left in this and later phases, or `None` before the warm-up. It includes
+    /// the cool-down only in real time.
     pub left: Option<Duration>,
-    /// The writes since the last status. `None` before the warm-up.
+    /// Write statistics since the last update, or `None` before the warm-up.
     pub writes: Option<LiveWrites>,
-    /// The usage of the machine. `None` in virtual time.
+    /// The machine's load, or `None` in virtual time.
     pub machine_load: Option<MachineLoad>,
-    /// The host whose CPU and memory `machine_load` shows. `None` for this machine.
+    /// The remote host that `machine_load` describes, or `None` for the local machine.
     pub busiest_host: Option<String>,
 }
 
-/// The writes between two status reports.
+/// Write throughput and latency between two status updates.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LiveWrites {
-    /// Writes per second that nodes were asked to make.
+    /// The offered write rate.
     pub offered_per_second: f64,
-    /// Writes per second that arrived at their receivers.
+    /// The rate at which writes were delivered.
     pub delivered_per_second: f64,
-    /// Median time until all nodes had a write, in microseconds. `None` if no write finished.
+    /// Median convergence latency in microseconds, or `None` if no write converged.
     pub convergence_p50_us: Option<u64>,
-    /// The 99th percentile of that time, in microseconds.
+    /// The p99 convergence latency in microseconds.
     pub convergence_p99_us: Option<u64>,
 }
 
 impl LiveWrites {
-    fn new(recent: &Recent, elapsed: Duration) -> Self {
+    fn new(recent: &RecentWriteStats, elapsed: Duration) -> Self {
         Self {
             offered_per_second: recent.offered as f64 / elapsed.as_secs_f64(),
             delivered_per_second: recent.delivered_writes / elapsed.as_secs_f64(),
@@ -126,25 +134,25 @@ impl LiveWrites {
     }
 }
 
-/// The usage of the machine since the last status, rated by the limits of the verdict.
+/// Machine load since the last update, graded by the same thresholds as the run's verdict.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct MachineLoad {
-    /// The share of the time in which the cores were busy, from 0 to 1. `None` if it cannot be read.
+    /// CPU utilization from 0 to 1, if available.
     pub busy_fraction: Option<f64>,
-    /// How late nodes woke up.
+    /// Scheduling lag.
     pub lag: LoadLevel,
-    /// CPU use.
+    /// CPU utilization.
     pub cpu: LoadLevel,
     /// Packets that the kernel dropped.
     pub drops: LoadLevel,
-    /// Swapping, and waiting for memory.
+    /// Swapping and memory pressure.
     pub memory: LoadLevel,
 }
 
-/// A rating by the limits of the verdict.
+/// How a load indicator would affect the run's verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LoadLevel {
-    /// Within all limits.
+    /// No effect.
     Good,
     /// Would cause a warning.
     Warning,
@@ -173,7 +181,7 @@ impl MachineLoad {
                 LAG_WARNING_US as f64,
                 LAG_SATURATED_US as f64,
             ),
-            // Busy cores alone spoil no metric.
+            // High CPU utilization alone doesn't invalidate any metric.
             cpu: LoadLevel::from_thresholds(
                 usage.machine_busy_fraction.unwrap_or(0.0),
                 BUSY_WARNING_FRACTION,
@@ -182,15 +190,17 @@ impl MachineLoad {
             drops: LoadLevel::from_thresholds(dropped_fraction, 0.0, DROPS_SATURATED_FRACTION),
             memory: match swapped_in {
                 true => LoadLevel::Saturated,
-                false => {
-                    LoadLevel::from_thresholds(stalled, STALLED_WARNING_FRACTION, STALLED_SATURATED_FRACTION)
-                }
+                false => LoadLevel::from_thresholds(
+                    stalled,
+                    MEMORY_STALL_WARNING_FRACTION,
+                    MEMORY_STALL_SATURATED_FRACTION,
+                ),
             },
         }
     }
 }
 
-/// Reports the status of the run about once per second.
+/// Tracks the current phase and emits a status update about once per second.
 pub(crate) struct Ticker<'a> {
     progress: &'a mut dyn Progress,
     phase: Phase,
@@ -205,18 +215,18 @@ pub(crate) struct Ticker<'a> {
     last_packets: u64,
     last_drops: u64,
     last_lag: Histogram,
-    /// The cluster time that the last reading of all nodes took.
+    /// How much cluster time the last sample took.
     sample_took: Duration,
     /// Nodes that have not joined yet or have left. They count as down.
     absent_nodes: NodeSet,
     series: TimeSeries,
     ip: IpVersion,
     wall: Instant,
-    /// The step of cluster time between two checks for interruption.
+    /// How much cluster time to advance between interruption checks.
     step: Duration,
-    /// Measures the usage of the machine. `None` in virtual time.
-    gauge: Option<Gauge>,
-    /// Whether the cluster is remote. Its looks have fixed times, and one of them is at each whole second.
+    /// `None` in virtual time.
+    gauge: Option<UsageSampler>,
+    /// Remote clusters are sampled on a fixed schedule that includes every whole second.
     pub(crate) is_remote: bool,
 }
 
@@ -246,7 +256,7 @@ impl<'a> Ticker<'a> {
             ip,
             wall: Instant::now(),
             step: STEP_MIN,
-            gauge: real_time.then(Gauge::start),
+            gauge: real_time.then(UsageSampler::start),
             is_remote: false,
         }
     }
@@ -262,7 +272,7 @@ impl<'a> Ticker<'a> {
         self.progress.phase(phase, duration);
     }
 
-    /// Notes that nodes joined or left.
+    /// Marks nodes as having joined or left.
     pub(crate) fn set_presence(&mut self, nodes: impl IntoIterator<Item = NodeId>, is_present: bool) {
         for node in nodes {
             if is_present {
@@ -278,8 +288,9 @@ impl<'a> Ticker<'a> {
         if self.progress.interrupted() { Err(Abort::Interrupted) } else { Ok(()) }
     }
 
-    /// Runs a cluster until `until`, unless the run is interrupted. The machine can need minutes for one
-    /// second of a simulated cluster, so the step size follows the wall clock. The step size does not change
+    /// Advances the cluster to `until` in steps, checking for interruption after each.
+    ///
+    /// One simulated second can take minutes, so the step size adapts to the wall clock. It has no effect on
     /// the result.
     pub(crate) fn advance_cluster(&mut self, cluster: &mut dyn Cluster, until: Time) -> Result<(), Abort> {
         loop {
@@ -288,10 +299,12 @@ impl<'a> Ticker<'a> {
             let end = until.min(now + self.step);
             cluster.advance_to(end)?;
             self.progress.clock(end - self.began_at);
+
             self.check_interruption()?;
             if cluster.remote().is_some_and(|remote| remote.has_lost_agent()) {
                 return Err(Abort::Interrupted);
             }
+
             let took = began.elapsed();
             if took > CHECK_INTERVAL {
                 let fraction = CHECK_INTERVAL.as_secs_f64() / took.as_secs_f64();
@@ -299,13 +312,14 @@ impl<'a> Ticker<'a> {
             } else if took < CHECK_INTERVAL / 4 {
                 self.step = (self.step * 2).min(TICK);
             }
+
             if end == until {
                 return Ok(());
             }
         }
     }
 
-    /// Whether a status is due.
+    /// Whether a status update is due.
     pub(crate) fn is_due(&self, now: Time) -> bool {
         if self.is_remote {
             return (now - Time::ZERO).as_secs() > (self.last - Time::ZERO).as_secs();
@@ -313,12 +327,12 @@ impl<'a> Ticker<'a> {
         now - self.last >= self.pause(TICK)
     }
 
-    /// The time until the next look. It is at least `pause`, and longer if looks are slow.
+    /// The delay before the next sample: at least `pause`, and longer if sampling is slow.
     pub(crate) fn pause(&self, pause: Duration) -> Duration {
         pause.max(self.sample_took * SAMPLE_PAUSE_FACTOR)
     }
 
-    /// Reads the state of the cluster and measures how long that takes.
+    /// Samples the cluster and remembers how long that took.
     pub(crate) fn take_timed_sample(
         &mut self,
         cluster: &mut dyn Cluster,
@@ -335,57 +349,63 @@ impl<'a> Ticker<'a> {
         nodes.filter(|(id, node)| !node.crashed && !self.absent_nodes.contains(*id)).map(|(_, node)| node)
     }
 
-    /// Whether all live nodes consider exactly as many members alive as there are.
+    /// Whether every live node's count of live members is correct.
     pub(crate) fn all_agree(&self, sample: &ProgressSample) -> bool {
         let nodes_up = self.live(sample).count();
         self.live(sample).all(|node| node.alive == nodes_up)
     }
 
-    /// Reports a status to the user and adds it to the time series.
-    pub(crate) fn tick(&mut self, now: Time, sample: &ProgressSample, recent: Option<Recent>) {
+    /// Emits a status update and appends it to the time series.
+    pub(crate) fn tick(&mut self, now: Time, sample: &ProgressSample, recent: Option<RecentWriteStats>) {
         let live: Vec<&NodeProgress> = self.live(sample).collect();
         let nodes_up = live.len();
+
         let wire_bytes = sample.sent.wire_bytes(self.ip);
         let node_seconds = nodes_up as f64 * (now - self.last).as_secs_f64();
         let new_bytes = wire_bytes.saturating_sub(self.last_wire_bytes) as f64;
+
         let packets = sample.sent.packets;
         let lag_p99_us = sample.lag.since(&self.last_lag).summary().p99;
         let new_packets = packets.saturating_sub(self.last_packets);
         let new_drops = sample.kernel_drops.saturating_sub(self.last_drops);
         let dropped_fraction = new_drops as f64 / new_packets.max(1) as f64;
+
         // Halve the sum, because both ends count each connection.
-        let links_up = sample.nodes.iter().map(|node| node.links_up).sum::<usize>() / 2;
-        let known_pairs = live.iter().map(|node| node.alive as u64).sum();
-        let nodes_agreed = live.iter().filter(|node| node.alive == nodes_up).count();
+        let open_connections = sample.nodes.iter().map(|node| node.open_connections).sum::<usize>() / 2;
+        let live_member_entries = live.iter().map(|node| node.alive as u64).sum();
+        let nodes_with_full_membership = live.iter().filter(|node| node.alive == nodes_up).count();
+
         self.series.sample_progress(Sample {
             at: now - Time::ZERO,
             wall: self.wall.elapsed(),
             phase: self.phase.name(),
             sent: sample.sent.clone(),
             nodes_up: nodes_up as u64,
-            links_up: links_up as u64,
-            known_pairs,
+            open_connections: open_connections as u64,
+            live_member_entries,
             lag_p99_us,
             delivered_writes: recent.map_or(0.0, |recent| recent.delivered_writes),
             convergence_p99_us: recent.and_then(|recent| recent.convergence_p99_us),
         });
+
         let (busiest_host, usage) = sample.busiest_host.clone().unzip();
-        let usage = usage.or_else(|| self.gauge.as_mut().map(Gauge::take_report));
+        let usage = usage.or_else(|| self.gauge.as_mut().map(UsageSampler::take_report));
         self.progress.tick(&LiveStatus {
             at: now,
             phase: self.phase,
             elapsed: now - self.began_at,
             duration: self.duration,
             nodes_up,
-            links_up,
+            open_connections,
             wire_bytes_per_node_per_second: if node_seconds > 0.0 { new_bytes / node_seconds } else { 0.0 },
             lag_p99_us,
-            nodes_agreed,
+            nodes_with_full_membership,
             left: self.time_left(now),
             writes: recent.map(|recent| LiveWrites::new(&recent, now - self.last)),
             machine_load: usage.map(|usage| MachineLoad::from_usage(lag_p99_us, &usage, dropped_fraction)),
             busiest_host,
         });
+
         self.last = now;
         self.last_wire_bytes = wire_bytes;
         self.last_lag = sample.lag.clone();
@@ -393,7 +413,7 @@ impl<'a> Ticker<'a> {
         self.last_drops = sample.kernel_drops;
     }
 
-    /// Sets the durations of the phases of the next measurement.
+    /// Sets the phase durations for the next measurement.
     pub(crate) fn plan(&mut self, phases: &Phases) {
         self.phases = phases.clone();
     }
@@ -412,9 +432,9 @@ impl<'a> Ticker<'a> {
         std::mem::replace(&mut self.series, TimeSeries::new(self.ip))
     }
 
-    /// The time of the cluster until the end of the run. `None` before the warm-up.
+    /// The cluster time left in the run, if known.
     fn time_left(&self, now: Time) -> Option<Duration> {
-        // A cool-down has no writes, and usually ends early. So it takes little of the wall clock, except in real time.
+        // The cool-down has no writes and usually ends early, so it is only worth counting in real time.
         let is_real_time = self.gauge.is_some();
         let cool_down = if is_real_time { self.phases.cool_down } else { Duration::ZERO };
         let later = match self.phase {
@@ -424,6 +444,7 @@ impl<'a> Ticker<'a> {
             Phase::CoolDown if is_real_time => Duration::ZERO,
             Phase::CoolDown | Phase::Crashes => return None,
         };
+
         Some(self.duration?.saturating_sub(now - self.began_at) + later)
     }
 }
@@ -451,7 +472,8 @@ mod tests {
 
     fn sample_progress(packets: u64) -> ProgressSample {
         let traffic_counters = TrafficCounters { packets, ..TrafficCounters::default() };
-        let live = NodeSnapshot { traffic_counters, links_up: 1, alive: 2, ..NodeSnapshot::default() };
+        let live =
+            NodeSnapshot { traffic_counters, open_connections: 1, alive: 2, ..NodeSnapshot::default() };
         let crashed = NodeSnapshot { crashed: true, ..NodeSnapshot::default() };
         ProgressSample::from(CounterSnapshot {
             nodes: vec![live.clone(), live, crashed],
@@ -460,17 +482,23 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_counts_what_was_sent_since_the_last_and_a_link_once() {
+    fn status_reports_recent_traffic_and_counts_each_link_once() {
         let mut seen = Seen::default();
         let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
         let mut ticker = Ticker::new(&mut seen, at(0), &scenario(), false);
-        assert!(!ticker.is_due(at(0)) && ticker.is_due(at(1)));
+        assert!(!ticker.is_due(at(0)));
+        assert!(ticker.is_due(at(1)));
+
         ticker.tick(at(2), &sample_progress(10), None);
         ticker.tick(at(4), &sample_progress(30), None);
+
         // An empty packet has 28 bytes of headers.
         let rates: Vec<_> = seen.0.iter().map(|snapshot| snapshot.wire_bytes_per_node_per_second).collect();
         assert_eq!(rates, [28.0 * 10.0 / 2.0, 28.0 * 20.0 / 2.0]);
-        assert_eq!((seen.0[1].nodes_up, seen.0[1].links_up, seen.0[1].nodes_agreed), (2, 1, 2));
+        assert_eq!(
+            (seen.0[1].nodes_up, seen.0[1].open_connections, seen.0[1].nodes_with_full_membership),
+            (2, 1, 2)
+        );
         assert_eq!((seen.0[1].left, seen.0[1].machine_load), (None, None));
     }
 
@@ -488,7 +516,7 @@ mod tests {
     }
 
     #[test]
-    fn ratings_follow_the_limits_of_the_verdict() {
+    fn load_levels_match_the_verdict_thresholds() {
         let usage = |busy| MachineUsage { machine_busy_fraction: Some(busy), ..MachineUsage::default() };
         let good = MachineLoad {
             busy_fraction: Some(0.65),
@@ -498,6 +526,7 @@ mod tests {
             memory: LoadLevel::Good,
         };
         assert_eq!(MachineLoad::from_usage(25_000, &usage(0.65), 0.0), good);
+
         let warned = MachineLoad {
             busy_fraction: Some(0.9),
             lag: LoadLevel::Warning,
@@ -506,6 +535,7 @@ mod tests {
             ..good
         };
         assert_eq!(MachineLoad::from_usage(100_000, &usage(0.9), 0.001), warned);
+
         let swapping = MachineUsage { swapped_in_pages: Some(1), ..usage(0.91) };
         let all = LoadLevel::Saturated;
         assert_eq!(

@@ -1,4 +1,4 @@
-//! The protocols that a program offers.
+//! The registry of available protocols.
 
 use std::sync::Arc;
 
@@ -7,19 +7,19 @@ use rumormill_scenario::{Protocols, Scenario, ScenarioBuilder, ValueFile};
 
 use crate::{Error, NodeFactory};
 
-/// The available protocols by name. Each crate of protocols lists its own in a function `all`.
+/// Maps names to protocols. By convention, each protocol crate exports an `all` function to populate it.
 #[derive(Clone, Default)]
 pub struct Registry {
     factories: Vec<NodeFactory>,
     protocols: Protocols,
-    /// The file that the user has given for scenarios that name its hash.
+    /// The `--values` file, for scenarios that refer to it by hash.
     values: Option<ValueFile>,
 }
 
-/// Nodes with a task that most others do not have.
+/// Nodes with a special role, such as a server or the seeds.
 #[derive(Clone, Debug)]
 pub struct SpecialNodes {
-    /// The task, such as `the server`.
+    /// The role, such as `the server`.
     pub name: &'static str,
     /// The nodes, in ascending order.
     pub nodes: Vec<NodeId>,
@@ -28,7 +28,7 @@ pub struct SpecialNodes {
 }
 
 impl Extend<Arc<dyn AnySpec>> for Registry {
-    /// Adds protocols. Each replaces an earlier one with the same name.
+    /// Adds protocols, replacing any with the same name.
     fn extend<I: IntoIterator<Item = Arc<dyn AnySpec>>>(&mut self, specs: I) {
         for spec in specs {
             self.protocols.insert(spec.as_ref());
@@ -39,7 +39,7 @@ impl Extend<Arc<dyn AnySpec>> for Registry {
 }
 
 impl Registry {
-    /// Creates a registry with the protocols of these lists.
+    /// Creates a registry from several lists of protocols.
     pub fn new(lists: impl IntoIterator<Item = Vec<Arc<dyn AnySpec>>>) -> Self {
         let mut registry = Self::default();
         registry.extend(lists.into_iter().flatten());
@@ -51,9 +51,9 @@ impl Registry {
         self.extend([spec::<P>()]);
     }
 
-    /// Explains a name that is no protocol. See [`Protocols::explain`].
-    pub fn explain(&mut self, name: &'static str, fix: String) {
-        self.protocols.explain(name, fix);
+    /// Registers a hint to show when the user selects an unavailable protocol. See [`Protocols::explain`].
+    pub fn add_unavailable_hint(&mut self, name: &'static str, hint: String) {
+        self.protocols.add_hint(name, hint);
     }
 
     /// The protocols and their declared settings.
@@ -61,22 +61,22 @@ impl Registry {
         &self.protocols
     }
 
-    /// A builder of a scenario that can use these protocols.
+    /// Returns a scenario builder that knows about these protocols.
     pub fn builder(&self) -> ScenarioBuilder {
         let mut builder = ScenarioBuilder::new(self.protocols.clone());
         if let Some(file) = &self.values {
-            builder.offer_values(file.clone());
+            builder.register_value_file(file.clone());
         }
         builder
     }
 
-    /// The same registry for scenarios whose values come from this file.
+    /// Returns a copy whose scenarios can take their values from this file.
     #[must_use]
     pub fn with_values(&self, values: Option<ValueFile>) -> Self {
         Self { values, ..self.clone() }
     }
 
-    /// The names of all protocols, in the order in which they were added.
+    /// All protocol names, in registration order.
     pub fn names(&self) -> impl Iterator<Item = &'static str> + '_ {
         self.factories.iter().map(NodeFactory::name)
     }
@@ -86,26 +86,27 @@ impl Registry {
         self.factories.iter().filter(|factory| factory.command().is_some()).map(NodeFactory::name)
     }
 
-    /// Finds a protocol by its name. `option` is the source of the name, for errors.
+    /// Looks up a protocol. `option` is the option or key that named it, for use in error messages.
     ///
     /// # Errors
-    /// If there is no such protocol, or if the name is the recipe of a program.
+    /// Fails if the protocol is unknown or the name refers to a program recipe.
     pub fn named(&self, option: &str, protocol: &str) -> Result<&NodeFactory, Error> {
         let found =
             self.protocols.find(protocol).map_err(|error| Error::BadInput(format!("{option}: {error}")))?;
-        // A scenario accepts recipes too, and they have no factory.
+        // `find` also accepts recipes, which have no factory.
         self.factories.iter().find(|factory| factory.name() == found.name).ok_or_else(|| {
             Error::BadInput(format!(
-                "{option} names {protocol}, the recipe of a program: use run --program, or compare --programs"
+                "invalid value `{protocol}` for `{option}`: this is a program recipe, not a protocol\n\
+                 hint: pass it to `run --program` or `compare --programs`"
             ))
         })
     }
 
-    /// The nodes with a special task: the protocol's server, and the scenario's seed nodes.
+    /// Returns the nodes with a special role: the protocol's server, if any, and the seeds.
     pub fn special_nodes(&self, scenario: &Scenario) -> Vec<SpecialNodes> {
         let factory = self.named("protocol", &scenario.protocol).ok();
-        let task = factory.and_then(|factory| factory.spec.first_node_role());
-        let first = task.map(|name| SpecialNodes { name, nodes: vec![NodeId(0)], are_seeds: false });
+        let role = factory.and_then(|factory| factory.spec.first_node_role());
+        let first = role.map(|name| SpecialNodes { name, nodes: vec![NodeId(0)], are_seeds: false });
         let seeds = scenario.plan.seeds.clone();
         let name = if seeds.len() == 1 { "the seed node" } else { "the seed nodes" };
         first.into_iter().chain([SpecialNodes { name, nodes: seeds, are_seeds: true }]).collect()

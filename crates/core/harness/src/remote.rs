@@ -1,51 +1,57 @@
-//! Clusters whose nodes run in other processes.
+//! Clusters whose nodes are hosted by *agents*: rumormill processes that the harness reaches over a TCP
+//! control connection.
 
 use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{IpVersion, Time};
 
-/// The longest tolerated silence of a connection. The nodes get their schedule this far ahead.
-/// TCP doubles its retransmission timeout, so it can need 60 s to recover from an outage of 30 s.
+/// The longest tolerated control connection outage, and hence how far ahead actions are sent.
+///
+/// Because of exponential backoff, TCP can take 60 s to recover from a 30 s outage.
 pub const OUTAGE_MAX: Duration = Duration::from_secs(90);
 
-/// The additions of a [`Cluster`](crate::Cluster) whose nodes run in other processes. The distance must not show in the result.
+/// Extensions for a [`Cluster`](crate::Cluster) whose nodes run in other processes.
 ///
-/// So the runner works at two times. It sends actions far ahead of the [`clock`](Self::clock). It records behind the clock, at
-/// [`Cluster::now`](crate::Cluster::now): all reports until this time have arrived.
+/// To keep control latency out of the results, the runner sends actions well ahead of the nodes'
+/// [`clock`](Self::clock) and records behind it. [`Cluster::now`](crate::Cluster::now) is the watermark up to
+/// which all reports have arrived.
 pub trait RemoteCluster {
-    /// The present time at the nodes.
+    /// The current time on the nodes.
     fn clock(&self) -> Time;
 
-    /// How long an action needs to reach any node, with a reserve.
+    /// How long an action takes to reach the farthest node, including a safety margin.
     fn latency(&self) -> Duration;
 
-    /// Schedules the readings of a measurement. The nodes take each reading on time.
-    /// The cluster returns a reading when it has advanced to that time.
+    /// Tells the agents in advance when to read their counters. Each reading becomes available once the
+    /// cluster has advanced to its time.
     fn schedule_queries(&mut self, measurement_schedule: &MeasurementSchedule);
 
-    /// Sends the waiting actions, and waits for a moment for the reports until this time. Returns whether all have arrived.
+    /// Flushes pending actions and waits briefly for reports. Returns whether all reports up to `until` have
+    /// arrived.
     fn poll_reports(&mut self, until: Time) -> bool;
 
-    /// Waits until each connection has carried a message in both directions. Call it before actions that cannot leave far ahead.
+    /// Waits for a round trip on every control connection. Call this before actions that can't be sent in
+    /// advance.
     fn await_connections(&mut self);
 
-    /// Whether an agent is permanently lost. The cluster's time then stops, and the run must end.
+    /// Whether an agent is permanently lost, in which case the watermark stops and the run must end.
     fn has_lost_agent(&self) -> bool;
 
-    /// The time of the state that [`Cluster::sample_progress`](crate::Cluster::sample_progress) returns. The nodes report it at regular times.
+    /// The time of the periodic sample that [`Cluster::sample_progress`](crate::Cluster::sample_progress)
+    /// currently returns.
     fn sampled_at(&self) -> Time;
 }
 
-/// The times of one measurement.
+/// When the readings for one measurement are taken.
 #[derive(Clone, Debug)]
 pub struct MeasurementSchedule {
     /// The start of the warm-up.
     pub start: Time,
-    /// The measured phase. It begins with a snapshot. The machine's usage is measured for the whole phase,
-    /// and the sent bytes are read after each second.
+    /// The measured phase, which starts with a snapshot. Machine usage is measured throughout, and byte
+    /// counters are read every second.
     pub measured: Range<Time>,
-    /// The end of each part of the measured phase, at which there is a snapshot.
+    /// The snapshot times that divide the measured phase into equal parts.
     pub part_ends: Vec<Time>,
-    /// The IP version whose headers count in the sent bytes.
+    /// The IP version, which determines the header overhead.
     pub ip: IpVersion,
 }

@@ -1,17 +1,19 @@
+//! Drives a cluster through warm-up, measurement, cool-down and the final consistency checks.
+
 mod crashes;
 mod send_ahead;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    InitialState, LAG_WARNING_US, MachineUsage, PARTS, Recorder, Recording, RunOutcome, TimedSnapshot,
-    VariantResult,
+    InitialState, LAG_WARNING_US, MachineUsage, Recorder, Recording, RunOutcome, SNAPSHOT_INTERVALS,
+    TimedSnapshot, VariantResult,
 };
 use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Action, Cluster, ClusterError, ContentReport, MeasurementSchedule, Observer, Phase, Progress, UsageMeter,
+    Action, Cluster, ClusterError, MeasurementSchedule, Observer, Phase, Progress, StateReport, UsageMeter,
     dispatch::{Dispatch, Dispatcher, RecorderNote, Request, Transition},
     observer::ObservedCluster,
     progress::Ticker,
@@ -23,23 +25,23 @@ use crate::{
 /// Interval at which events are collected.
 const COLLECT_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Interval at which the cool-down compares the content of the nodes, if it waits for nothing else.
-const CONTENT_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval between replica comparisons, once they are all that the cool-down is waiting for.
+const CONSISTENCY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The maximum number of members or writers in one inspection request. It limits the size of the answers.
-const INSPECTED_AT_ONCE: usize = 256;
+/// Maximum number of members or writers per inspection request, which bounds the response size.
+const INSPECTION_BATCH: usize = 256;
 
 /// Up to this cluster size, the final inspection covers all members. In larger clusters it covers only
 /// members that failed or were ever suspected.
 const ALL_PAIRS_NODES: usize = 2_000;
 
-/// Interval at which a cluster in real time is asked whether it has caught up with its first writes.
+/// How often to check whether an overloaded real-time cluster has caught up.
 const CATCH_UP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The cluster may need this many times the warm-up to catch up.
+/// The catch-up timeout, as a multiple of the warm-up.
 const CATCH_UP_FACTOR: u32 = 6;
 
-/// A cluster that has booted. It can be measured several times.
+/// A booted cluster, ready for one or more measurements.
 pub struct BootedCluster<'a> {
     cluster: ObservedCluster<'a>,
     ticker: Ticker<'a>,
@@ -48,17 +50,18 @@ pub struct BootedCluster<'a> {
     state: InitialState,
     values: WrittenValues<'a>,
     is_interrupted: bool,
-    /// Whether a warm-up has begun before.
+    /// Whether the first warm-up has started.
     is_warm: bool,
-    /// The beginning of the last warm-up.
+    /// When the latest warm-up started.
     warm_up_at: Time,
 }
 
 impl<'a> BootedCluster<'a> {
-    /// Boots a cluster, and waits for steady traffic. The observers see everything that happens from now on.
+    /// Boots a cluster and waits for its traffic to reach a steady state.
     ///
     /// # Errors
-    /// If the cluster cannot continue. An interruption is no error: the next result is then invalid.
+    /// Fails if the cluster cannot continue. An interruption is not an error, but invalidates the next
+    /// result.
     pub fn boot(
         scenario: &'a Scenario,
         cluster: &'a mut dyn Cluster,
@@ -69,8 +72,10 @@ impl<'a> BootedCluster<'a> {
         let mut ticker =
             Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().is_real_time());
         ticker.is_remote = cluster.remote().is_some();
+
         let mut formed = StableCluster::default();
         let is_interrupted = was_interrupted(formed.form_cluster(scenario, &mut cluster, &mut ticker))?;
+
         let nodes = (0..scenario.total_nodes() as u32).map(NodeId);
         let state = InitialState {
             at: cluster.now(),
@@ -80,6 +85,7 @@ impl<'a> BootedCluster<'a> {
             initial_keys: initial_keys(scenario).collect(),
             ..InitialState::default()
         };
+
         Ok(Self {
             cluster,
             ticker,
@@ -92,11 +98,11 @@ impl<'a> BootedCluster<'a> {
         })
     }
 
-    /// Runs the warm-up, the measured phase and the cool-down of a scenario. Returns the result with
-    /// the recorded data behind it. An interrupted run keeps what it has measured until then.
+    /// Runs the warm-up, measured phase and cool-down, returning the result and the raw data behind it. An
+    /// interrupted run returns what it has measured so far.
     ///
-    /// The scenario can differ from that of the boot in its workload, faults and phases.
-    /// A scenario with faults must be the last one.
+    /// `scenario` may differ from the boot scenario in its workload, faults and phases. No further
+    /// measurement may follow one with faults.
     ///
     /// # Errors
     /// If the cluster cannot continue.
@@ -106,19 +112,21 @@ impl<'a> BootedCluster<'a> {
         name: &str,
         protocol: &str,
     ) -> Result<(VariantResult, Recording), ClusterError> {
-        // A remote cluster needs time to answer, so this comes before the timetable.
+        // Querying a remote cluster takes time, so do it before fixing the schedule.
         let surviving_writes = self.surviving_initial_writes(scenario)?;
         self.cluster.await_connections();
         self.state.at = self.cluster.earliest_action();
         self.ticker.plan(&scenario.phases);
+
         let mut recorder = Recorder::new(scenario, &self.state);
-        // The recorder must start with the leader, the shard and the last initial write of each node.
+        // Tell the recorder each node's leader and last initial write.
         for event in std::mem::take(&mut self.formed.events) {
-            recorder.event(event);
+            recorder.record_event(event);
         }
         for (node, dot) in surviving_writes {
-            recorder.held_at_start(node, dot);
+            recorder.record_initial_version(node, dot);
         }
+
         self.warm_up_at = self.state.at;
         let is_first = !std::mem::replace(&mut self.is_warm, true);
         let mut is_interrupted = self.is_interrupted;
@@ -131,10 +139,12 @@ impl<'a> BootedCluster<'a> {
             }
             is_interrupted = was_interrupted(warm_up.and_then(|_| run.run_phases()))?;
         }
-        let ending =
+
+        let outcome =
             RunOutcome { name: name.to_owned(), protocol: protocol.to_owned(), ..run.end(is_interrupted)? };
         let state = run.recorder.continued_state(run.cluster.now());
-        let (mut variant, recording) = run.recorder.finish(&ending, run.ticker.take_series());
+        let (mut variant, recording) = run.recorder.finish(&outcome, run.ticker.take_series());
+
         self.state = state;
         self.is_interrupted = is_interrupted || variant.has_lost_host();
         if let Some(problem) = self.values.problem() {
@@ -143,7 +153,7 @@ impl<'a> BootedCluster<'a> {
         Ok((variant, recording))
     }
 
-    /// Begins a measurement whose warm-up starts at the time of `self.state`.
+    /// Begins a measurement whose warm-up starts at `self.state.at`.
     fn run<'run>(&'run mut self, scenario: &'run Scenario, recorder: Recorder<'run>) -> Run<'run, 'a> {
         Run {
             scenario,
@@ -161,18 +171,20 @@ impl<'a> BootedCluster<'a> {
         }
     }
 
-    /// For each writer that will restart, its latest write at a node that never goes down, with this node.
-    /// The events of the boot are not recorded, so only the nodes can tell which initial keys must survive a restart.
+    /// For each writer that will restart, finds its latest write held by a node that never goes down.
+    ///
+    /// These writes must survive the restart. We have to query the nodes because boot events aren't recorded.
     fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<(NodeId, Dot)>, ClusterError> {
-        let stopped: NodeSet = scenario.plan.stops().collect();
+        let stopped: NodeSet = scenario.plan.stopped_nodes().collect();
         let restarts =
             scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.duration.is_some());
         let mut writers: Vec<_> = restarts.flat_map(|fault| fault.nodes.iter().copied()).collect();
         writers.retain(|&writer| scenario.owner_index(writer).is_some());
         writers.sort_unstable();
         writers.dedup();
+
         let mut writes = Vec::new();
-        for writers in writers.chunks(INSPECTED_AT_ONCE) {
+        for writers in writers.chunks(INSPECTION_BATCH) {
             let mut survivors = self.cluster.inspect(&[], writers)?;
             survivors.retain(|inspection| !stopped.contains(inspection.node));
             for (index, &writer) in writers.iter().enumerate() {
@@ -182,24 +194,26 @@ impl<'a> BootedCluster<'a> {
                 );
             }
         }
+
         Ok(writes)
     }
 
-    /// The receiver of the progress.
     pub(crate) fn progress(&mut self) -> &mut dyn Progress {
         self.ticker.progress()
     }
 }
 
-/// The times of a measurement whose warm-up begins at `start`.
+/// Lays out a measurement whose warm-up begins at `start`.
 fn measurement_schedule(scenario: &Scenario, start: Time) -> MeasurementSchedule {
     let phases = &scenario.phases;
     let begin = start + phases.warm_up;
-    let part_ends = (1..=PARTS as u32).map(|part| begin + phases.measure * part / PARTS as u32).collect();
+    let part_ends = (1..=SNAPSHOT_INTERVALS as u32)
+        .map(|part| begin + phases.measure * part / SNAPSHOT_INTERVALS as u32)
+        .collect();
     MeasurementSchedule { start, measured: begin..begin + phases.measure, part_ends, ip: scenario.network.ip }
 }
 
-/// Tells an interruption from a failure.
+/// Separates interruptions from real errors.
 fn was_interrupted(ended: Result<(), Abort>) -> Result<bool, ClusterError> {
     match ended {
         Ok(()) => Ok(false),
@@ -208,7 +222,7 @@ fn was_interrupted(ended: Result<(), Abort>) -> Result<bool, ClusterError> {
     }
 }
 
-/// One measurement, from the warm-up on. The cluster and the ticker live for `'a`.
+/// The state of one measurement, starting with its warm-up.
 struct Run<'run, 'a> {
     scenario: &'run Scenario,
     cluster: &'run mut ObservedCluster<'a>,
@@ -218,7 +232,7 @@ struct Run<'run, 'a> {
     dispatcher: Dispatcher<'run>,
     measurement_schedule: MeasurementSchedule,
     recorder: Recorder<'run>,
-    /// Measures the usage of the machine during the measured phase.
+    /// Active during the measured phase.
     usage_meter: Option<UsageMeter>,
     machine_usage: MachineUsage,
     /// Steps that were sent ahead to a remote cluster but are not recorded yet, with their times.
@@ -226,28 +240,31 @@ struct Run<'run, 'a> {
     sent_transitions: VecDeque<(Time, Transition)>,
 }
 
-/// The end of a warm-up.
+/// The outcome of a warm-up.
 enum WarmUp {
     /// The measured phase can begin.
     Done,
-    /// The first writes were too much for the machine, and the cluster has had time to catch up. The warm-up must begin again.
+    /// The first writes overloaded the machine. It has had time to catch up, and the warm-up must be
+    /// repeated.
     Overloaded,
 }
 
 impl Run<'_, '_> {
     /// Runs the warm-up.
     ///
-    /// The first write of a cluster can cost 15 times as much as later ones, because it builds the tree.
-    /// In real time, this can last longer than the warm-up. A remote cluster cannot wait for it,
-    /// because its agents already have their timetable.
+    /// A cluster's first write can cost 15 times as much as later ones because it builds the broadcast tree.
+    /// In real time the backlog can outlast the warm-up, so we let it clear and start over. That isn't
+    /// possible for a remote cluster, whose agents already have their schedule.
     fn warm_up(&mut self, is_first: bool) -> Result<WarmUp, Abort> {
         let phases = &self.scenario.phases;
         if let Some(remote) = self.cluster.remote() {
             remote.schedule_queries(&self.measurement_schedule);
             self.send_ahead_until_reported(self.measurement_schedule.start)?;
         }
+
         let start = self.measurement_schedule.start;
         self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
+
         let can_repeat = is_first
             && self.cluster.capabilities().is_real_time()
             && self.cluster.remote().is_none()
@@ -256,20 +273,22 @@ impl Run<'_, '_> {
         if !can_repeat {
             return self.advance(start + phases.warm_up).map(|()| WarmUp::Done);
         }
+
         self.advance(start + phases.warm_up / 2)?;
-        if !self.is_late_during(|run| run.advance(start + phases.warm_up))? {
+        if !self.lags_during(|run| run.advance(start + phases.warm_up))? {
             return Ok(WarmUp::Done);
         }
+
         self.ticker.progress().notify(
-            "This machine is behind the first writes. The warm-up begins again when it has caught up.",
+            "The first writes overloaded this machine. The warm-up will restart once it has caught up.",
         );
         let deadline = self.cluster.now() + phases.warm_up * CATCH_UP_FACTOR;
-        while self.cluster.now() < deadline && self.is_late_during(Self::pause_writes)? {}
+        while self.cluster.now() < deadline && self.lags_during(Self::pause_writes)? {}
         Ok(WarmUp::Overloaded)
     }
 
-    /// Whether nodes wake up late while `work` runs.
-    fn is_late_during(&mut self, work: impl FnOnce(&mut Self) -> Result<(), Abort>) -> Result<bool, Abort> {
+    /// Whether the p99 scheduling lag exceeds the warning threshold while `work` runs.
+    fn lags_during(&mut self, work: impl FnOnce(&mut Self) -> Result<(), Abort>) -> Result<bool, Abort> {
         let before = self.cluster.lag()?;
         work(self)?;
         Ok(self.cluster.lag()?.since(&before).summary().p99 > LAG_WARNING_US)
@@ -297,23 +316,28 @@ impl Run<'_, '_> {
     /// Runs the measured phase, with a snapshot after each part.
     fn measure(&mut self) -> Result<(), Abort> {
         let snapshot = self.take_snapshot()?;
-        self.recorder.begin_measured(snapshot);
+        self.recorder.begin_measured_phase(snapshot);
         self.begin_usage();
+
         for part_end in self.measurement_schedule.part_ends.clone() {
             let began = self.cluster.now();
-            while let Some(second_end) = self.recorder.end_of_second().filter(|&end| end <= part_end) {
+            while let Some(second_end) =
+                self.recorder.next_bandwidth_sample_at().filter(|&end| end <= part_end)
+            {
                 self.advance(second_end)?;
-                self.recorder.end_second(&self.cluster.sent_wire_bytes(self.scenario.network.ip)?);
+                self.recorder.sample_bandwidth(&self.cluster.sent_wire_bytes(self.scenario.network.ip)?);
             }
+
             self.advance(part_end)?;
             let snapshot = self.take_snapshot()?;
-            self.recorder.end_part(&(began..self.cluster.now()), snapshot);
+            self.recorder.end_snapshot_interval(&(began..self.cluster.now()), snapshot);
         }
+
         self.end_usage();
         Ok(())
     }
 
-    /// Runs the cluster until `end` and carries out the scheduled actions before it.
+    /// Runs the cluster until `end`, performing scheduled actions along the way.
     fn advance(&mut self, end: Time) -> Result<(), Abort> {
         loop {
             let stop = (self.cluster.now() + COLLECT_INTERVAL).min(end);
@@ -322,6 +346,7 @@ impl Run<'_, '_> {
             } else {
                 self.act_until(stop)?;
             }
+
             self.ticker.advance_cluster(&mut **self.cluster, stop)?;
             self.collect()?;
             if stop == end {
@@ -331,7 +356,7 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Carries out each step before `stop` at its time.
+    /// Performs each step scheduled before `stop`, at its scheduled time.
     fn act_until(&mut self, stop: Time) -> Result<(), Abort> {
         while let Some(due) = self.dispatcher.next_at().filter(|&at| at < stop) {
             self.ticker.advance_cluster(&mut **self.cluster, due)?;
@@ -342,7 +367,7 @@ impl Run<'_, '_> {
                     RecorderNote::Request(request) => {
                         request.record(at, &mut self.recorder);
                         for (node, action) in actions {
-                            self.cluster.act_at(at, node, action)?;
+                            self.cluster.schedule_action(at, node, action)?;
                         }
                     }
                     RecorderNote::Transition(transition) => {
@@ -361,50 +386,55 @@ impl Run<'_, '_> {
     fn act_on_all(&mut self, at: Time, actions: Vec<(NodeId, Action)>) -> Result<(), Abort> {
         for (node, action) in actions {
             self.ticker.check_interruption()?;
-            self.cluster.act_at(at, node, action)?;
+            self.cluster.schedule_action(at, node, action)?;
         }
         Ok(())
     }
 
-    /// Waits until everything that was started has finished and all nodes have the same content, or until `end`.
+    /// Waits until nothing is in flight and all replicas have converged, or until `end`.
     fn cool_down(&mut self, end: Time) -> Result<(), Abort> {
         let mut next_comparison = self.cluster.now();
         while self.cluster.now() < end {
             let done = self.dispatcher.is_done()
                 && self.sent_requests.is_empty()
                 && self.sent_transitions.is_empty()
-                && !self.recorder.can_report_false_positive(self.cluster.now())
-                && self.recorder.settled()
-                && !self.cluster.has_open_suspicions();
+                && !self.recorder.is_in_fault_grace_period(self.cluster.now())
+                && self.recorder.is_settled()
+                && !self.cluster.has_unresolved_suspicions();
             if done && self.cluster.now() >= next_comparison && self.check_agreement()? {
-                let content = self.read_content()?;
-                if !self.recorder.content_differs(&content) {
+                let state = self.read_state()?;
+                if !self.recorder.states_differ(&state) {
                     return Ok(());
                 }
-                next_comparison = self.cluster.now() + CONTENT_INTERVAL;
+                next_comparison = self.cluster.now() + CONSISTENCY_CHECK_INTERVAL;
             }
+
             self.ticker.check_interruption()?;
             self.advance((self.cluster.now() + COLLECT_INTERVAL).min(end))?;
         }
+
         Ok(())
     }
 
-    /// Whether all live nodes have the same number of members, and know the latest generation of restarted
-    /// nodes. Events do not tell this about nodes that joined or restarted.
+    /// Whether all live nodes have the right member count and know the latest generation of restarted nodes.
+    /// After joins and restarts, events alone can't establish this.
     fn check_agreement(&mut self) -> Result<bool, ClusterError> {
         if self.cluster.capabilities().has_partial_views(self.scenario) {
             return Ok(true);
         }
+
         let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
         if !self.ticker.all_agree(&sample) {
             return Ok(false);
         }
-        for members in self.recorder.restarted().chunks(INSPECTED_AT_ONCE) {
+
+        for members in self.recorder.restarted_nodes().chunks(INSPECTION_BATCH) {
             let inspections = self.cluster.inspect(members, &[])?;
             if !self.recorder.all_know_generations(members, &inspections) {
                 return Ok(false);
             }
         }
+
         Ok(true)
     }
 
@@ -414,30 +444,32 @@ impl Run<'_, '_> {
         let now = self.cluster.sample_time();
         if self.ticker.is_due(now) {
             let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
-            self.ticker.tick(now, &sample, Some(self.recorder.take_recent()));
+            self.ticker.tick(now, &sample, Some(self.recorder.take_recent_write_stats()));
             self.recorder.sample_progress(now, &sample);
         }
         Ok(())
     }
 
-    /// Records the new events, and between them the steps that were sent ahead.
+    /// Records new events, interleaved with the steps that were sent ahead.
     fn drain(&mut self) {
         let now = self.cluster.now();
-        // The error of a clock can make a write seem older than its request. So requests come a little early.
+        // Clock error can make a write appear to precede its request, so record requests slightly early.
         let early = self.cluster.remote().map_or(Duration::ZERO, |remote| remote.latency());
         let count = self.sent_requests.partition_point(|(at, _)| *at < now + early);
         for (at, request) in self.sent_requests.drain(..count) {
             request.record(at, &mut self.recorder);
         }
+
         let mut events = Vec::new();
         self.cluster.drain_events(&mut |event| events.push(event));
-        // Events are ordered only per node, and a stable sort keeps that order. Events of one instant are
-        // sorted by node, so that the order does not depend on the number of shards.
+        // The stable sort preserves each node's event order. Breaking ties by node makes the result
+        // independent of the thread count.
         events.sort_by_key(|event| (event.at, event.node));
         for event in events {
             self.record_transitions(event.at);
-            self.recorder.event(event);
+            self.recorder.record_event(event);
         }
+
         // A step at the end of a phase belongs to the next one.
         self.record_transitions(Time(now.nanos().saturating_sub(1)));
     }
@@ -454,7 +486,7 @@ impl Run<'_, '_> {
         Ok(TimedSnapshot { at: self.cluster.now(), snapshot: self.cluster.snapshot()? })
     }
 
-    /// Takes the last readings. The names in the result are empty.
+    /// Takes the final readings. The caller fills in the variant and protocol names.
     fn end(&mut self, is_interrupted: bool) -> Result<RunOutcome, ClusterError> {
         self.drain();
         self.end_usage();
@@ -473,7 +505,7 @@ impl Run<'_, '_> {
 
     fn begin_usage(&mut self) {
         self.cluster.begin_usage();
-        // Other runs may share the process, unless this one is in real time. The cluster adds its own threads.
+        // Except in real time, other runs may share this process. The cluster adds its own threads.
         let is_real_time = self.cluster.capabilities().is_real_time();
         self.usage_meter = Some(if is_real_time { UsageMeter::start() } else { UsageMeter::for_thread() });
     }
@@ -487,7 +519,7 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Asks all live nodes for their final view of the members.
+    /// Records every live node's final membership view.
     fn inspect_members(&mut self) -> Result<(), Abort> {
         let nodes = self.cluster.nodes();
         let now = self.cluster.now();
@@ -496,32 +528,35 @@ impl Run<'_, '_> {
         } else if nodes <= ALL_PAIRS_NODES {
             (0..nodes as u32).map(NodeId).collect()
         } else {
-            self.recorder.doubted()
+            self.recorder.members_to_inspect()
         };
-        for members in members.chunks(INSPECTED_AT_ONCE) {
+
+        for members in members.chunks(INSPECTION_BATCH) {
             self.ticker.check_interruption()?;
             let inspections = self.cluster.inspect(members, &[])?;
-            self.recorder.inspected_members(now, members, &inspections);
+            self.recorder.record_final_views(now, members, &inspections);
         }
         Ok(())
     }
 
-    /// Asks all live nodes for their final view of members and data.
+    /// Records every live node's final membership view, versions and state.
     fn inspect(&mut self) -> Result<(), Abort> {
         let now = self.cluster.now();
         self.inspect_members()?;
-        for writers in self.recorder.writers().chunks(INSPECTED_AT_ONCE) {
+
+        for writers in self.recorder.writers().chunks(INSPECTION_BATCH) {
             self.ticker.check_interruption()?;
             let inspections = self.cluster.inspect(&[], writers)?;
-            self.recorder.inspected_writers(writers, &inspections);
+            self.recorder.record_final_versions(writers, &inspections);
         }
-        let content = self.read_content()?;
-        self.recorder.inspected_content(now, &content);
+
+        let state = self.read_state()?;
+        self.recorder.record_final_state(now, &state);
         Ok(())
     }
 
-    fn read_content(&mut self) -> Result<ContentReport, ClusterError> {
-        let query = self.recorder.content_query(self.cluster.now());
-        self.cluster.content(&query)
+    fn read_state(&mut self) -> Result<StateReport, ClusterError> {
+        let query = self.recorder.state_query(self.cluster.now());
+        self.cluster.query_state(&query)
     }
 }

@@ -1,3 +1,5 @@
+//! Merges a scenario's workload, churn and faults into one timeline.
+
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,
@@ -8,21 +10,18 @@ use rumormill_scenario::{FaultKind, FaultPlan, PlannedFault, Scenario};
 
 use crate::workload::{self, StepGenerator, Writers, WrittenValues};
 
-/// The actions of a scenario and their times. They are fixed before the run, so every variant gets the same
-/// ones.
+/// A scenario's steps in time order. They depend only on the scenario, so every variant gets the same ones.
 ///
-/// Writes come at random times, from the start of the warm-up to the end of the measured phase. Each write
-/// comes from a writer of the scenario that is up. It sets or deletes a random key of this node, or a shared key.
-/// The scenario can add writes at fixed times. Nodes join and leave during the measured phase.
-/// Faults begin in the measured phase or its head start, and may end after it.
+/// Random writes run from the start of the warm-up to the end of the measured phase. Each puts or deletes a
+/// shared key or one of a live writer's own. Fixed-time writes, joins and leaves happen in the measured
+/// phase. Faults may start up to `phases.fault_lead_time` before it and may end after it.
 pub(crate) struct Schedule {
-    /// Starts and ends of faults, joins and leaves, in the order of time.
+    /// Fault transitions, joins and leaves, in time order.
     events: VecDeque<(Time, ScheduledStep)>,
     generators: Vec<Box<dyn StepGenerator>>,
     writers: Writers,
 }
 
-/// A scheduled action.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ScheduledStep {
     Write {
@@ -33,15 +32,15 @@ pub(crate) enum ScheduledStep {
     },
     /// Each of these nodes proposes a value for a slot.
     Propose { slot: u64, values: Vec<(NodeId, Value)> },
-    /// A fault begins. Faults are numbered by their index in the plan.
+    /// The fault with this index in the plan begins.
     Begin(usize),
     /// A fault ends.
     End(usize),
-    /// A recurring fault begins at one of its nodes, given by the index of the node.
+    /// A period of a recurring fault begins. Holds the fault's index and an index into its nodes.
     BeginPeriod(usize, usize),
-    /// One period of a recurring fault ends at one of its nodes. The duration counts like `PlannedFault::at`.
+    /// A period of a recurring fault ends. The offset has the same origin as `PlannedFault::at`.
     EndPeriod(usize, usize, Duration),
-    /// A new node joins. The duration counts like `PlannedFault::at`.
+    /// A new node joins. The offset has the same origin as `PlannedFault::at`.
     Join(NodeId, Duration),
     /// A node leaves.
     Leave(NodeId),
@@ -52,18 +51,21 @@ impl Schedule {
     pub(crate) fn new(scenario: &Scenario, plan: &FaultPlan, start: Time) -> Self {
         let measured = start + scenario.phases.warm_up;
         let fault_lead_time = scenario.phases.fault_lead_time;
-        // Times of faults count from here.
+        // The origin of `PlannedFault::at`.
         let faults_from = start + (scenario.phases.warm_up - fault_lead_time);
         let mut events = Vec::new();
         let mut down = BTreeMap::<_, Vec<_>>::new();
-        // At the same time, the next key change comes before the end of the previous one. So no link works in between.
-        let mut key_changes = Vec::new();
+
+        // Sort each rekey's end after a simultaneous start of the next, so that links don't briefly recover
+        // in between.
+        let mut rekey_ends = Vec::new();
         for (number, fault) in plan.faults.iter().enumerate() {
             let at = faults_from + fault.at;
             events.push((at, ScheduledStep::Begin(number)));
             events.extend(periods(fault, number, faults_from));
-            let ends = if fault.kind == FaultKind::Rekey { &mut key_changes } else { &mut events };
+            let ends = if fault.kind == FaultKind::Rekey { &mut rekey_ends } else { &mut events };
             ends.extend(fault.ends_after().map(|duration| (at + duration, ScheduledStep::End(number))));
+
             let absence = match fault.kind {
                 FaultKind::JoinStorm => Time::ZERO..at,
                 kind if kind.stops_nodes() => {
@@ -75,7 +77,8 @@ impl Schedule {
                 down.entry(node).or_default().push(absence.clone());
             }
         }
-        events.append(&mut key_changes);
+        events.append(&mut rekey_ends);
+
         for &(at, node) in &plan.joins {
             events.push((measured + at, ScheduledStep::Join(node, fault_lead_time + at)));
             down.entry(node).or_default().push(Time::ZERO..measured + at);
@@ -85,6 +88,7 @@ impl Schedule {
             down.entry(node).or_default().push(measured + at..Time(u64::MAX));
         }
         events.sort_by_key(|(at, _)| *at);
+
         let writers = Writers::new(scenario, down);
         Self {
             events: events.into(),
@@ -99,13 +103,13 @@ impl Schedule {
         self.generators.iter().filter_map(|generator| generator.next_at()).chain(event).min()
     }
 
-    /// Removes the next action that is due by `now` and returns it with its scheduled time. Call it until it
-    /// returns `None`.
+    /// Pops the next step due by `now`, along with its scheduled time.
     pub(crate) fn pop(&mut self, now: Time, values: &mut WrittenValues<'_>) -> Option<(Time, ScheduledStep)> {
         let at = self.next_at().filter(|&at| at <= now)?;
         if self.events.front().is_some_and(|&(event_at, _)| event_at == at) {
             return self.events.pop_front();
         }
+
         let generator = self.generators.iter_mut().find(|generator| generator.next_at() == Some(at))?;
         let step = generator.next(&mut self.writers, values)?;
         if let ScheduledStep::Write { writer, key, value } = &step {
@@ -116,16 +120,17 @@ impl Schedule {
 }
 
 /// The start and end times of a recurring fault at each of its nodes.
-fn periods(fault: &PlannedFault, number: usize, measured: Time) -> Vec<(Time, ScheduledStep)> {
+fn periods(fault: &PlannedFault, number: usize, faults_from: Time) -> Vec<(Time, ScheduledStep)> {
     let Some(recurrence) = &fault.recurrence else { return Vec::new() };
     let Some(duration) = fault.duration else { return Vec::new() };
+
     let mut steps = Vec::new();
     for index in 0..fault.nodes.len() {
         for period in recurrence.periods(index, duration) {
             let begin = fault.at + period.start;
             let end = fault.at + period.end;
-            steps.push((measured + begin, ScheduledStep::BeginPeriod(number, index)));
-            steps.push((measured + end, ScheduledStep::EndPeriod(number, index, end)));
+            steps.push((faults_from + begin, ScheduledStep::BeginPeriod(number, index)));
+            steps.push((faults_from + end, ScheduledStep::EndPeriod(number, index, end)));
         }
     }
     steps
@@ -166,6 +171,7 @@ mod tests {
     fn writes_follow_their_rate_and_crashed_nodes_do_not_write() {
         let all = steps(Time::ZERO);
         assert!(all.is_sorted_by_key(|(at, _)| *at));
+
         let crash = Time::ZERO + Duration::from_secs(15);
         let faults: Vec<_> =
             all.iter().filter(|(_, step)| !matches!(step, ScheduledStep::Write { .. })).collect();
@@ -173,6 +179,7 @@ mod tests {
             faults,
             [&(crash, ScheduledStep::Begin(0)), &(crash + Duration::from_secs(90), ScheduledStep::End(0))]
         );
+
         let writes = all.len() - faults.len();
         assert_eq!(writes, 10_000, "100 writes per second for 100 s");
         for (at, step) in &all {
@@ -191,11 +198,12 @@ mod tests {
     }
 
     #[test]
-    fn each_seed_has_the_same_number_of_writes_at_other_times() {
+    fn seed_changes_write_times_but_not_their_count() {
         for (per_second, measure_ms, expected) in [(10.0, 10_000, 100), (0.1, 30_000, 3), (7.3, 2_500, 18)] {
             let mut scenario = scenario();
             scenario.workload.writes_per_second = per_second;
             scenario.phases.measure = Duration::from_millis(measure_ms);
+
             let mut first_times = BTreeSet::new();
             for seed in 1..=10 {
                 scenario.run.seed = seed;
@@ -223,32 +231,38 @@ mod tests {
             duration: Some(Duration::from_secs(10)),
             settings: FaultSettings::default(),
             nodes: nodes.iter().copied().map(NodeId).collect(),
-            apart: None,
+            first_side: None,
             recurrence: None,
         };
         let faults = vec![restart(10, &[0, 1]), restart(25, &[2, 3]), restart(40, &[0, 1, 2, 3])];
         let plan = FaultPlan { faults, ..FaultPlan::default() };
+
         let all = steps_of(&scenario(), &plan, Time::ZERO).into_iter();
         let writes = all.filter(|(_, step)| matches!(step, ScheduledStep::Write { .. }));
         let seconds: Vec<u64> = writes.map(|(at, _)| (at - Time::ZERO).as_secs()).collect();
         // The measured phase begins at 5 s, so all nodes are down from 45 s to 55 s.
-        assert!(seconds.contains(&44) && seconds.contains(&55));
+        assert!(seconds.contains(&44));
+        assert!(seconds.contains(&55));
         assert!(!seconds.iter().any(|second| (45..55).contains(second)));
     }
 
     #[test]
-    fn restarted_and_new_nodes_write_from_their_start_on() {
+    fn restarted_and_new_nodes_write_once_they_are_up() {
         for (writers, expected_new) in [("100%", 4), ("50%", 2), ("4", 0)] {
             let mut builder = crate::testing::builder();
             for setting in [
                 "cluster.nodes=4",
                 "workload.writes_per_second=100",
                 &format!("workload.writers={writers}"),
-                r#"fault=[{at = "0s", kind = "restart", for = "5s", nodes = [3]}, {at = "5s", kind = "join_storm", nodes = 4}]"#,
+                concat!(
+                    r#"fault=[{at = "0s", kind = "restart", for = "5s", nodes = [3]}, "#,
+                    r#"{at = "5s", kind = "join_storm", nodes = 4}]"#
+                ),
             ] {
                 builder.set(setting).expect("a valid setting");
             }
             let scenario = builder.finish().expect("a valid scenario");
+
             let start = Time::ZERO + scenario.phases.warm_up + Duration::from_secs(5);
             let mut early = BTreeSet::new();
             let mut late = BTreeSet::new();
@@ -258,23 +272,27 @@ mod tests {
                     seen.insert(writer);
                 }
             }
-            assert!(early.iter().all(|writer| writer.0 < 4) && early.is_subset(&late), "{early:?} {late:?}");
+
+            assert!(early.iter().all(|writer| writer.0 < 4), "{early:?}");
+            assert!(early.is_subset(&late), "{early:?} {late:?}");
             assert_eq!(late.len() - early.len(), expected_new);
         }
     }
 
     #[test]
-    fn fixed_writes_come_together_from_one_node_and_do_not_change_earlier_ones() {
-        let usual = steps(Time::ZERO);
+    fn fixed_write_batch_has_one_writer_and_leaves_earlier_writes_unchanged() {
+        let baseline = steps(Time::ZERO);
         for node in [None, Some(NodeId(3))] {
             let mut scenario = scenario();
             let at = Duration::from_secs(30);
             let blobs = FixedWrites { at, node, zone: None, count: 12, bytes: Some(700) };
             scenario.writes = vec![blobs.clone(), FixedWrites { count: 1, bytes: None, ..blobs }];
+
             let all = steps_of(&scenario, &scenario.plan, Time::ZERO);
             let fixed = Time::ZERO + Duration::from_secs(35);
             let index = all.iter().position(|(at, _)| *at == fixed).expect("the writes come at their time");
-            assert_eq!(all[..index], usual[..index]);
+            assert_eq!(all[..index], baseline[..index]);
+
             let mut writers = BTreeSet::new();
             let mut keys = BTreeSet::new();
             for (number, (at, step)) in all[index..index + 13].iter().enumerate() {
@@ -290,7 +308,7 @@ mod tests {
         }
     }
 
-    /// The writers and the times of the measured writes of a named workload.
+    /// The time and writer of each measured write in a named workload.
     fn writes_of(workload: &str, settings: &[&str]) -> Vec<(Duration, NodeId)> {
         let mut builder = crate::testing::builder();
         builder.set(&format!("workload.name={workload}")).expect("a workload");
@@ -301,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn each_node_of_a_ring_writes_every_15_seconds() {
+    fn ring_workload_writes_every_15_seconds_per_node() {
         let writes = writes_of("heartbeats", &["cluster.nodes=60", "phases.measure=2m"]);
         for node in (0..60).map(NodeId) {
             let times: Vec<_> =
@@ -315,12 +333,13 @@ mod tests {
     fn a_leader_writes_in_bursts_at_the_rate_of_the_scenario() {
         let writes = writes_of("config", &["phases.measure=30s"]);
         assert_eq!(writes.len(), 60);
-        assert!(writes.iter().all(|(at, writer)| at.as_secs() % 5 == 0 && *writer == writes[0].1));
+        assert!(writes.iter().all(|(at, _)| at.as_secs() % 5 == 0));
+        assert!(writes.iter().all(|(_, writer)| *writer == writes[0].1));
         assert_eq!(writes_of("config", &["phases.measure=7s"]).len(), 14);
     }
 
     #[test]
-    fn a_tenth_of_the_nodes_writes_and_each_seed_has_other_ones() {
+    fn seed_selects_which_nodes_write() {
         let writers = |seed: &str| -> BTreeSet<NodeId> {
             writes_of("services", &["workload.writers=10%", seed])
                 .into_iter()
@@ -339,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn no_action_comes_before_its_time() {
+    fn steps_are_not_popped_before_they_are_due() {
         let scenario = scenario();
         let mut schedule = Schedule::new(&scenario, &scenario.plan, Time::ZERO);
         let mut values = WrittenValues::new(&scenario);

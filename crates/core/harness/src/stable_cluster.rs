@@ -1,3 +1,5 @@
+//! Cluster formation: booting, then waiting for a steady state.
+
 use std::collections::BTreeMap;
 
 use rumormill_metrics::BootResult;
@@ -9,12 +11,12 @@ use crate::{
     stop::Abort,
 };
 
-/// A cluster that has formed.
+/// What we learned while the cluster formed.
 pub(crate) struct StableCluster {
     pub(crate) boot: BootResult,
     /// Whether traffic was steady at the end.
     pub(crate) is_steady: bool,
-    /// The last event of each node about its leader and its initial writes.
+    /// Each node's latest leadership event and last initial write.
     pub(crate) events: Vec<TimedEvent>,
 }
 
@@ -34,6 +36,7 @@ impl StableCluster {
     ) -> Result<(), Abort> {
         let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
         ticker.set_presence(newcomers.map(|number| NodeId(number as u32)), false);
+
         let mut leaders = BTreeMap::new();
         let mut initial = BTreeMap::new();
         let mut record = |timed: TimedEvent| {
@@ -43,6 +46,7 @@ impl StableCluster {
                 _ => None,
             };
         };
+
         boot(scenario, cluster, ticker, &mut self.boot, &mut record)?;
         ticker.begin(Phase::Settle, cluster.now(), None);
         self.is_steady = wait_until_steady(scenario, cluster, ticker, &mut self.boot, &mut record)?;

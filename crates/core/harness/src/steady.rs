@@ -1,3 +1,5 @@
+//! Waits for a freshly booted cluster's traffic to level off.
+
 use std::time::Duration;
 
 use rumormill_metrics::BootResult;
@@ -14,14 +16,15 @@ const WINDOWS_MAX: usize = 15;
 /// Largest relative difference between two consecutive windows of steady traffic.
 const CHANGE_MAX: f64 = 0.1;
 
-/// Less traffic than this per node and window counts as none. It is less than one probe packet.
+/// Per-node traffic below this in a window is treated as zero. It is less than one probe packet.
 const TINY_BYTES_PER_NODE: usize = 60;
 
 /// Interval at which interruption is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Waits until the cluster's total traffic is about the same in two consecutive windows. Returns whether that
-/// happened. A window covers two protocol periods, so that each contains the same number of probes.
+/// Waits until two consecutive windows have about the same total traffic, returning `false` on timeout.
+///
+/// Windows span two protocol periods so that each contains the same number of probes.
 pub(crate) fn wait_until_steady(
     scenario: &Scenario,
     cluster: &mut ObservedCluster<'_>,
@@ -29,16 +32,18 @@ pub(crate) fn wait_until_steady(
     report: &mut BootResult,
     record: &mut dyn FnMut(TimedEvent),
 ) -> Result<bool, Abort> {
-    let window = WINDOW_MIN.max(2 * scenario.node.traits.period);
+    let window = WINDOW_MIN.max(2 * scenario.node.capabilities.period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
     let began = cluster.now();
     let mut sent = cluster.sample_progress()?.sent.wire_bytes(scenario.network.ip);
     let mut last = None;
+
     for _ in 0..WINDOWS_MAX {
-        let lasted = run_idle(cluster, ticker, window, record)?;
+        let elapsed = run_idle(cluster, ticker, window, record)?;
         let total = cluster.sample_progress()?.sent.wire_bytes(scenario.network.ip);
-        let window_bytes = (total.saturating_sub(sent) as f64 * window.div_duration_f64(lasted)) as u64;
+        let window_bytes = (total.saturating_sub(sent) as f64 * window.div_duration_f64(elapsed)) as u64;
         sent = total;
+
         report.settle_seconds = (cluster.now() - began).as_secs_f64();
         if let Some(before) = last.replace(window_bytes) {
             let change = relative_change(before, window_bytes);
@@ -48,11 +53,12 @@ pub(crate) fn wait_until_steady(
             }
         }
     }
+
     Ok(false)
 }
 
-/// Runs the cluster without actions until its reported state is at least `time` newer.
-/// Passes the events to `record`, and returns the time between both states.
+/// Runs the cluster without actions until its sample time has advanced by at least `time`, and returns the
+/// actual amount. Events are passed to `record`.
 fn run_idle(
     cluster: &mut ObservedCluster<'_>,
     ticker: &mut Ticker<'_>,
@@ -64,7 +70,7 @@ fn run_idle(
     while cluster.sample_time() < end {
         ticker.check_interruption()?;
         let now = cluster.now();
-        // The next look of a remote cluster can come after the end.
+        // A remote cluster's next sample may fall after `end`.
         let until = if now < end || cluster.remote().is_none() {
             (now + CHECK_INTERVAL).min(end)
         } else {
@@ -72,16 +78,18 @@ fn run_idle(
         };
         ticker.advance_cluster(&mut **cluster, until)?;
         cluster.drain_events(record);
+
         let now = cluster.sample_time();
         if ticker.is_due(now) {
             let sample = ticker.take_timed_sample(&mut **cluster)?;
             ticker.tick(now, &sample, None);
         }
     }
+
     Ok(cluster.sample_time() - began)
 }
 
-/// The relative difference between two windows, as a share of the larger.
+/// The difference between two windows, as a fraction of the larger.
 fn relative_change(before: u64, after: u64) -> f64 {
     let larger = before.max(after);
     if larger == 0 { 0.0 } else { before.abs_diff(after) as f64 / larger as f64 }

@@ -1,4 +1,4 @@
-//! Several measurements after one boot, as in a load test.
+//! Repeated measurements on a single cluster, as in a load test.
 
 use std::time::Duration;
 
@@ -7,15 +7,16 @@ use rumormill_scenario::Scenario;
 
 use crate::Progress;
 
-/// Chooses the measurements of one cluster. Each step is a whole run, from the warm-up to the cool-down.
+/// Chooses a sequence of measurements for one cluster. Each step has its own warm-up and cool-down.
 pub trait Steps: Send {
-    /// The scenario of the first step. It can differ from that of the boot in its workload, faults and phases.
+    /// Returns the first step's scenario, which may differ from the boot scenario in its workload, faults and
+    /// phases.
     fn first(&mut self, progress: &mut dyn Progress) -> Scenario;
 
-    /// Takes the result of a step, and returns the scenario of the next one. `None` ends the cluster.
-    /// No step can follow one with faults.
+    /// Given a step's result, returns the next scenario or `None` to finish. A step with faults must be the
+    /// last.
     fn next(&mut self, finished: &VariantResult, progress: &mut dyn Progress) -> Option<Scenario>;
 
-    /// The longest time that all steps can take together.
+    /// An upper bound on the total duration of all steps.
     fn duration_max(&self) -> Duration;
 }

@@ -1,3 +1,5 @@
+//! Early termination of a run.
+
 use crate::ClusterError;
 
 /// Why a run ends early.

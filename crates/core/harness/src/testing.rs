@@ -1,4 +1,4 @@
-//! A scenario with the settings of rumormill's own node, for tests.
+//! Test helpers.
 
 use rumormill_node::NodeSettings;
 use rumormill_scenario::{Protocols, RUMORMILL, ScenarioBuilder};

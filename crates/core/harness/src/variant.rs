@@ -1,45 +1,45 @@
-//! One cluster of an experiment, and its measurement.
+//! Variants, the things that an experiment compares.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
-use rumormill_metrics::{IntervalAdjustment, Problem, Record, ReplicationResult, VariantResult};
+use rumormill_metrics::{IntervalAdjustment, Problem, RawData, ReplicationResult, VariantResult};
 use rumormill_protocol::NodeKind;
-use rumormill_scenario::{Scenario, without_effect};
+use rumormill_scenario::{Scenario, unused_keys};
 
 use crate::{
     Backend, BootedCluster, Capabilities, Cluster, Error, NodeFactory, Observer, Progress, Registry, Steps,
 };
 
-/// One variant of the result.
+/// One configuration to measure: a protocol, its settings and the backend that runs it.
 #[derive(Clone)]
 pub struct Variant {
-    /// The name in the result.
+    /// The variant's label in results.
     pub name: &'static str,
-    /// The name of the protocol in the result.
+    /// The protocol's name in results.
     pub protocol: &'static str,
-    /// Creates the nodes. `None` for programs.
+    /// Creates the nodes, or `None` for external programs.
     pub factory: Option<NodeFactory>,
-    /// The scenario with the settings of this variant.
+    /// The scenario, with this variant's settings applied.
     pub scenario: Scenario,
     /// The backend that runs the nodes.
     pub backend: Arc<dyn Backend>,
-    /// If set, nodes exchange state at a longer interval than requested.
+    /// Set if the sync interval was raised because the machine couldn't keep up.
     pub interval_adjustment: Option<IntervalAdjustment>,
-    /// Problems that are known before the run. They become a part of the verdict.
+    /// Problems known in advance, which are added to the verdict.
     pub warnings: Vec<Problem>,
-    /// Observers of all actions and events of the cluster.
+    /// Hooks that receive the cluster's actions and events.
     pub observers: Vec<Arc<dyn Observer>>,
-    /// If set, these steps are measured after the boot, instead of the phases of the scenario.
+    /// A sequence of measurements to run after boot, instead of the scenario's own phases.
     pub steps: Option<Arc<Mutex<dyn Steps>>>,
 }
 
 impl Variant {
-    /// Creates a variant whose nodes come from a factory. It is named after its sync strategy, or else its protocol.
+    /// Creates a variant, named after its sync strategy if it has one and otherwise after its protocol.
     pub fn new(scenario: Scenario, factory: &NodeFactory, backend: Arc<dyn Backend>) -> Self {
-        let name = scenario.node.traits.sync.map_or(factory.name(), |sync| sync.strategy);
+        let name = scenario.node.capabilities.sync.map_or(factory.name(), |sync| sync.strategy);
         Self {
             name,
             factory: Some(factory.clone()),
@@ -47,7 +47,7 @@ impl Variant {
         }
     }
 
-    /// Creates a variant whose backend has nodes of its own, such as programs.
+    /// Creates a variant whose backend supplies its own nodes, such as external programs.
     pub fn without_factory(scenario: Scenario, protocol: &'static str, backend: Arc<dyn Backend>) -> Self {
         Self {
             name: protocol,
@@ -67,30 +67,34 @@ impl Variant {
         (self.backend.name(), self.backend.fidelity()) == (other.backend.name(), other.backend.fidelity())
     }
 
-    /// The same variant with at most this many threads, unless its backend has a fixed number.
+    /// Returns a copy limited to `threads` threads, unless the backend's thread count is fixed.
     #[must_use]
     pub fn with_threads(&self, threads: usize) -> Self {
         let backend = self.backend.with_threads(threads).unwrap_or_else(|| Arc::clone(&self.backend));
         Self { backend, ..self.clone() }
     }
 
-    /// The estimated memory of a run that can share the machine, and otherwise 0.
+    /// The estimated peak memory, or 0 for runs that need the machine to themselves.
     pub fn memory_bytes(&self) -> f64 {
         self.backend.demand(self).unwrap_or_default().memory_bytes
     }
 
-    /// Whether the nodes are programs, which a scenario names by their recipe.
+    /// Whether the nodes are external programs launched from a recipe.
     pub fn has_programs(&self) -> bool {
         self.scenario.node.kind == NodeKind::Program
     }
 
-    /// Returns the factory of the nodes, for a backend that runs a protocol.
+    /// Returns the node factory, for backends that need one.
     ///
     /// # Errors
-    /// If the variant has none.
+    /// Fails if the variant has no factory.
     pub fn require_factory(&self) -> Result<&NodeFactory, Error> {
         let missing = || {
-            Error::BadInput(format!("{} is no protocol, so it cannot run with {}", self.name, self.backend))
+            Error::BadInput(format!(
+                "`{}` is not a built-in protocol or library, so it cannot run with `{}`\n\
+                 hint: run external programs with `--program`",
+                self.name, self.backend
+            ))
         };
         self.factory.as_ref().ok_or_else(missing)
     }
@@ -101,10 +105,10 @@ impl Variant {
     }
 
     /// Keys that the user set but that do not affect this variant.
-    pub fn settings_without_effect(&self, registry: &Registry) -> Vec<String> {
+    pub fn unused_settings(&self, registry: &Registry) -> Vec<String> {
         match &self.factory {
-            Some(factory) => factory.settings_without_effect(&self.scenario, registry.protocols()),
-            None => without_effect(&self.scenario, registry.protocols(), |_, _| false),
+            Some(factory) => factory.unused_settings(&self.scenario, registry.protocols()),
+            None => unused_keys(&self.scenario, registry.protocols(), |_, _| false),
         }
     }
 
@@ -119,7 +123,7 @@ impl Variant {
         self.backend.run(self, progress)
     }
 
-    /// The longest time from the end of the boot to the end of the cluster.
+    /// An upper bound on the time from the end of boot to shutdown.
     pub fn duration_max(&self) -> Duration {
         let phases = &self.scenario.phases;
         match self.lock_steps() {
@@ -130,8 +134,9 @@ impl Variant {
         }
     }
 
-    /// Boots a cluster, measures it, and ends it, also after an error. A backend calls this with the cluster
-    /// that it has started. With [`steps`](Self::steps), the result is that of the last step.
+    /// Boots and measures a cluster that a backend has started, then shuts it down, even on error.
+    ///
+    /// With [`steps`](Self::steps), this returns the last step's result.
     ///
     /// # Errors
     /// If the cluster cannot continue.
@@ -152,11 +157,13 @@ impl Variant {
     ) -> Result<MeasuredVariant, Error> {
         let capabilities = cluster.capabilities();
         let mut booted = BootedCluster::boot(&self.scenario, cluster, &self.observers, progress)?;
+
         let Some(mut steps) = self.lock_steps() else {
             let mut measured = self.measure_scenario(&self.scenario, &mut booted, &capabilities)?;
-            booted.measure_crashes(&self.scenario, &mut measured.variant, &mut measured.record)?;
+            booted.measure_crashes(&self.scenario, &mut measured.variant, &mut measured.raw_data)?;
             return Ok(measured);
         };
+
         let mut scenario = steps.first(booted.progress());
         loop {
             let measured = self.measure_scenario(&scenario, &mut booted, &capabilities)?;
@@ -171,7 +178,7 @@ impl Variant {
         Some(self.steps.as_ref()?.lock().expect("no thread panics with this lock"))
     }
 
-    /// Measures one scenario, and adds what only the variant knows.
+    /// Measures one scenario and adds this variant's metadata to the result.
     fn measure_scenario(
         &self,
         scenario: &Scenario,
@@ -179,6 +186,7 @@ impl Variant {
         capabilities: &Capabilities,
     ) -> Result<MeasuredVariant, Error> {
         let (mut variant, recording) = cluster.measure(scenario, self.name, self.protocol)?;
+
         variant.backend = Some(self.backend.name());
         variant.model_of = self.command().map(str::to_owned).or(variant.model_of.take());
         variant.fidelity = self.backend.fidelity().map(|fidelity| fidelity.name().to_owned());
@@ -187,22 +195,23 @@ impl Variant {
         for problem in self.warnings.iter().cloned() {
             variant.verdict.add(problem);
         }
-        let record = Record {
+
+        let raw_data = RawData {
             histograms: recording.histograms,
-            spans: recording.series.spans(),
+            time_series: recording.series.intervals(),
             status_changes: Some(recording.status_changes),
             nodes: recording.nodes,
         };
-        Ok(MeasuredVariant { variant, record, capabilities: capabilities.clone() })
+        Ok(MeasuredVariant { variant, raw_data, capabilities: capabilities.clone() })
     }
 }
 
-/// A measured variant.
+/// The outcome of measuring a [`Variant`].
 pub struct MeasuredVariant {
-    /// The metrics.
+    /// The computed metrics.
     pub variant: VariantResult,
-    /// The recorded data behind them.
-    pub record: Record,
-    /// The properties of the cluster.
+    /// The raw data behind them, such as histograms and time series.
+    pub raw_data: RawData,
+    /// The backend properties that the cluster reported.
     pub capabilities: Capabilities,
 }

@@ -1,4 +1,6 @@
-//! The workload of a scenario. Each part has its own file, its own random numbers, and a line in [`from_scenario`].
+//! Workload generation.
+//!
+//! Each generator has its own module and random stream, and is registered in [`from_scenario`].
 
 mod fixed_writes;
 mod initial;
@@ -10,7 +12,7 @@ mod slots;
 mod values;
 mod writers;
 
-use rumormill_protocol::{Purpose, Time};
+use rumormill_protocol::{RandomStream, Time};
 use rumormill_scenario::{Scenario, WriteStage};
 
 pub(crate) use self::{
@@ -21,17 +23,16 @@ pub(crate) use self::{
 };
 use crate::schedule::ScheduledStep;
 
-/// One part of the workload: steps at times that are fixed before the run.
+/// An open-loop source of workload steps, whose timing doesn't depend on how the cluster responds.
 pub(crate) trait StepGenerator {
     /// The time of the next step.
     fn next_at(&self) -> Option<Time>;
 
-    /// The step at [`next_at`](Self::next_at). Only nodes that write at this time take part.
+    /// Produces the step due at [`next_at`](Self::next_at), involving only nodes that are up at that time.
     fn next(&mut self, writers: &mut Writers, values: &mut WrittenValues<'_>) -> Option<ScheduledStep>;
 }
 
-/// All generators of a scenario, from the start of the warm-up to the end of the measured phase.
-/// If steps have the same time, those of earlier generators come first.
+/// Creates the generators for the warm-up and measured phase. Earlier generators win ties.
 pub(crate) fn from_scenario(
     scenario: &Scenario,
     start: Time,
@@ -44,10 +45,17 @@ pub(crate) fn from_scenario(
     if stages.is_empty() {
         stages.push(WriteStage::constant(scenario.phases.measure, rate));
     }
+
     vec![
         Box::new(proposals::Proposals::new(scenario, measured)),
         Box::new(fixed_writes::FixedWriteGenerator::new(scenario, measured, writers)),
-        Box::new(random_writes::RandomWrites::new(scenario, start, warm_up, Purpose::WarmUp, writers)),
-        Box::new(random_writes::RandomWrites::new(scenario, measured, stages, Purpose::Workload, writers)),
+        Box::new(random_writes::RandomWrites::new(scenario, start, warm_up, RandomStream::WarmUp, writers)),
+        Box::new(random_writes::RandomWrites::new(
+            scenario,
+            measured,
+            stages,
+            RandomStream::Workload,
+            writers,
+        )),
     ]
 }

@@ -1,10 +1,11 @@
+//! A growable bit set.
+
 use fixedbitset::FixedBitSet;
 
-/// A set of numbers, stored as a bitmap that grows.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Bits(FixedBitSet);
+pub(crate) struct BitSet(FixedBitSet);
 
-impl Bits {
+impl BitSet {
     pub(crate) fn contains(&self, number: usize) -> bool {
         self.0.contains(number)
     }
@@ -13,7 +14,7 @@ impl Bits {
         self.0.grow_and_insert(number);
     }
 
-    pub(crate) fn add(&mut self, other: &Self) {
+    pub(crate) fn union_with(&mut self, other: &Self) {
         self.0.union_with(&other.0);
     }
 

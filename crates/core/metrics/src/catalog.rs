@@ -1,24 +1,24 @@
-//! The catalogue of metrics. Each number that people compare has one row, and all tables and files read it from there.
+//! The catalog of all metrics, from which every table and export is generated.
 //!
-//! The rows are in the module of their family, such as [`detection`].
-//! This module lists the families, and finds metrics by their texts.
+//! Each group, such as [`detection`], defines its own entries. This module collects them and looks them up
+//! by name or path.
 
 use std::sync::LazyLock;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
-    Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus, content,
-    convergence, detection, election, epidemic, fault, membership, queues, throughput, usage, utilization,
-    workload,
+    Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus,
+    consistency, convergence, detection, election, epidemic, fault, membership, queues, throughput, usage,
+    utilization, workload,
 };
 
-/// All metrics, with those of the causes, failures and faults of these variants.
+/// All metrics, including the per-category, per-failure and per-fault ones of `variants`.
 fn catalog(variants: &[VariantResult]) -> Vec<Section> {
     vec![
         bandwidth::section(),
         bandwidth::by_layer(),
-        bandwidth::by_cause(variants),
+        bandwidth::by_category(variants),
         convergence::section(),
         throughput::section(),
         queues::section(),
@@ -26,7 +26,7 @@ fn catalog(variants: &[VariantResult]) -> Vec<Section> {
         fault::section(variants),
         churn::section(),
         membership::section(),
-        content::section(),
+        consistency::section(),
         election::section(),
         consensus::section(),
         conflicts::section(),
@@ -38,7 +38,7 @@ fn catalog(variants: &[VariantResult]) -> Vec<Section> {
     ]
 }
 
-/// The metrics that do not depend on a result: all but those of causes, single failures and faults.
+/// All metrics except the per-category, per-failure and per-fault ones, which depend on a result.
 pub fn metrics() -> &'static [Metric] {
     static METRICS: LazyLock<Vec<Metric>> =
         LazyLock::new(|| catalog(&[]).into_iter().flat_map(|section| section.metrics).collect());
@@ -52,7 +52,7 @@ pub fn all_sections() -> Vec<Section> {
     sections
 }
 
-/// The metrics that at least one of these variants has. Faults are always included, because charts refer to
+/// The metrics that at least one of these variants has. Faults are always included because charts refer to
 /// them by number.
 pub fn sections(variants: &[VariantResult]) -> Vec<Section> {
     let mut sections = catalog(variants);
@@ -66,24 +66,27 @@ pub fn sections(variants: &[VariantResult]) -> Vec<Section> {
 }
 
 impl Metric {
-    /// The metric with this short name or path, for texts from users and files. The name of a median can end in `-p50`.
-    /// The path of a cause is also valid if only another version has the cause.
+    /// Looks up a metric by short name or path. The `-p50` suffix of a median is optional.
+    ///
+    /// Paths of unknown categories are accepted, since they may come from another version.
     pub fn find(name_or_path: &str) -> Option<Self> {
-        let is_meant = |metric: &&Self| {
+        let matches = |metric: &&Self| {
             let is_median = metric.statistic == Some(Statistic::P50)
                 && name_or_path.strip_suffix("-p50") == Some(&metric.name);
             metric.path == name_or_path || metric.name == name_or_path || is_median
         };
-        if let Some(known) = metrics().iter().find(is_meant) {
+        if let Some(known) = metrics().iter().find(matches) {
             return Some(known.clone());
         }
-        let cause_in_name =
-            name_or_path.strip_prefix(bandwidth::CAUSE_PREFIX).filter(|cause| bandwidth::is_cause(cause));
-        let cause_in_path = name_or_path.strip_prefix(&bandwidth::cause_path(""));
-        Some(bandwidth::for_cause(cause_in_path.or(cause_in_name)?, 1.0))
+
+        let category_in_name = name_or_path
+            .strip_prefix(bandwidth::CATEGORY_PREFIX)
+            .filter(|category| bandwidth::is_category(category));
+        let category_in_path = name_or_path.strip_prefix(&bandwidth::category_path(""));
+        Some(bandwidth::for_category(category_in_path.or(category_in_name)?, 1.0))
     }
 
-    /// The maximum of the samples whose median this metric is. `None` for other metrics.
+    /// If this metric is a median, returns the corresponding maximum.
     pub fn maximum(&self) -> Option<&'static Self> {
         if self.statistic != Some(Statistic::P50) {
             return None;
@@ -92,7 +95,7 @@ impl Metric {
     }
 }
 
-/// Files contain the path of a metric.
+/// A metric is serialized as its path.
 impl Serialize for Metric {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.path)
@@ -102,6 +105,6 @@ impl Serialize for Metric {
 impl<'de> Deserialize<'de> for Metric {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let path = String::deserialize(deserializer)?;
-        Self::find(&path).ok_or_else(|| D::Error::custom(format!("there is no metric {path}")))
+        Self::find(&path).ok_or_else(|| D::Error::custom(format!("unknown metric `{path}`")))
     }
 }

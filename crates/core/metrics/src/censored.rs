@@ -1,3 +1,5 @@
+//! Histograms with right-censored samples.
+
 use std::time::Duration;
 
 use crate::{Histogram, LowerBounds, Summary, histogram::MAX_US};
@@ -8,9 +10,9 @@ const PERCENTILES: [f64; 4] = [0.5, 0.9, 0.99, 0.999];
 /// Relative error up to which a percentile counts as known.
 const PRECISION: f64 = 0.01;
 
-/// Times until an event, including events that had not happened when the run ended.
+/// A latency histogram that also counts events still outstanding at the end of the run.
 ///
-/// Without the missing events, a slow protocol would look fast, because only its quickest times would count.
+/// Dropping those would make a slow protocol look fast, because only its quickest events would be recorded.
 #[derive(Clone, Debug, Default)]
 pub struct CensoredHistogram {
     observed: Histogram,
@@ -33,8 +35,7 @@ impl CensoredHistogram {
         self.observed.count()
     }
 
-    /// All events. A missing event counts with its waiting time, so every percentile is a lower bound of the
-    /// true one.
+    /// Combines observed and censored samples, so every percentile is a lower bound on the true one.
     pub fn at_least(&self) -> Histogram {
         let mut all = self.observed.clone();
         all.add(&self.censored);
@@ -51,14 +52,15 @@ impl CensoredHistogram {
             let from = from.map_or(max, |fraction| all.counts().value_at_quantile(fraction));
             LowerBounds { missing, from: from.min(MAX_US), p50, p90, p99, p999, max }
         });
+
         let observed = self.observed.summary();
         Summary { at_least: at_least.or(observed.at_least), ..observed }
     }
 
-    /// Whether the missing events decide this percentile, so that its true value could be longer.
+    /// Whether censored samples could raise this percentile.
     fn is_lower_bound(&self, all: &Histogram, fraction: f64) -> bool {
         let rank = fraction * all.count() as f64;
-        // The middle of this rank. At its end, a rounding error could select the next event.
+        // Aim for the middle of the rank so that a rounding error can't select the next sample.
         let fraction_of_observed = (rank.ceil() - 0.5) / self.observed.count() as f64;
         rank > self.observed.count() as f64
             || self.observed.quantile(fraction_of_observed) as f64
@@ -90,52 +92,60 @@ mod tests {
     }
 
     #[test]
-    fn missing_events_count_with_their_waiting_time() {
-        let mut awaited = CensoredHistogram::default();
+    fn censored_samples_use_elapsed_time_as_lower_bound() {
+        let mut histogram = CensoredHistogram::default();
         for after in 1..=4 {
-            awaited.record_observed(s(after));
+            histogram.record_observed(s(after));
         }
-        (0..6).for_each(|_| awaited.record_censored(s(30)));
-        let summary = awaited.summary();
-        let all = awaited.summary().including_missing();
+        (0..6).for_each(|_| histogram.record_censored(s(30)));
+
+        let summary = histogram.summary();
+        let all = histogram.summary().including_missing();
         assert_eq!((summary.count, summary.at_least.map(|all| all.missing)), (4, Some(6)));
-        assert!(is_about(all.p50, 30) && is_about(all.max, 30), "{summary:?}");
-        assert!(summary.is_bound(all.p50) && !summary.is_bound(summary.max));
-        let came = awaited.into_observed().summary();
+        assert!(is_about(all.p50, 30), "{summary:?}");
+        assert!(is_about(all.max, 30), "{summary:?}");
+        assert!(summary.is_lower_bound(all.p50));
+        assert!(!summary.is_lower_bound(summary.max));
+
+        let observed = histogram.into_observed().summary();
         assert_eq!(
             Summary { at_least: None, ..summary },
-            came,
-            "the other values are those of the kept histogram"
+            observed,
+            "the other values are those of the observed samples"
         );
     }
 
     #[test]
     fn missing_events_do_not_change_lower_percentiles() {
-        let mut awaited = CensoredHistogram::default();
-        (1..=9).for_each(|after| awaited.record_observed(s(after)));
-        awaited.record_censored(s(20));
-        let all = awaited.summary().including_missing();
-        assert!(is_about(all.p50, 5) && !all.is_bound(all.p50), "{all:?}");
-        assert!(is_about(all.p99, 20) && all.is_bound(all.p99), "{all:?}");
+        let mut histogram = CensoredHistogram::default();
+        (1..=9).for_each(|after| histogram.record_observed(s(after)));
+        histogram.record_censored(s(20));
+        let all = histogram.summary().including_missing();
+        assert!(is_about(all.p50, 5), "{all:?}");
+        assert!(!all.is_lower_bound(all.p50), "{all:?}");
+        assert!(is_about(all.p99, 20), "{all:?}");
+        assert!(all.is_lower_bound(all.p99), "{all:?}");
     }
 
     #[test]
     fn one_missing_event_of_many_does_not_change_the_median() {
-        let mut awaited = CensoredHistogram::default();
-        (1..=1_000).for_each(|after| awaited.record_observed(Duration::from_millis(after)));
-        awaited.record_censored(Duration::from_millis(5));
-        let all = awaited.summary().including_missing();
-        assert!(!all.is_bound(all.p50) && !all.is_bound(all.p99) && all.is_bound(all.max), "{all:?}");
+        let mut histogram = CensoredHistogram::default();
+        (1..=1_000).for_each(|after| histogram.record_observed(Duration::from_millis(after)));
+        histogram.record_censored(Duration::from_millis(5));
+        let all = histogram.summary().including_missing();
+        assert!(!all.is_lower_bound(all.p50), "{all:?}");
+        assert!(!all.is_lower_bound(all.p99), "{all:?}");
+        assert!(all.is_lower_bound(all.max), "{all:?}");
     }
 
     #[test]
     fn the_median_is_known_if_only_the_slowest_event_is_missing() {
         for observed in 1..100 {
-            let mut awaited = CensoredHistogram::default();
-            (1..=observed).for_each(|after| awaited.record_observed(s(after)));
-            awaited.record_censored(s(200));
-            let all = awaited.summary().including_missing();
-            assert!(!all.is_bound(all.p50), "{observed} events: {all:?}");
+            let mut histogram = CensoredHistogram::default();
+            (1..=observed).for_each(|after| histogram.record_observed(s(after)));
+            histogram.record_censored(s(200));
+            let all = histogram.summary().including_missing();
+            assert!(!all.is_lower_bound(all.p50), "{observed} events: {all:?}");
         }
     }
 

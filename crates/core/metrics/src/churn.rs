@@ -1,4 +1,4 @@
-//! Metrics about nodes that join, leave or restart: their block of `result.json` and their rows of the catalogue.
+//! Metrics for nodes that join, leave or restart.
 
 mod collector;
 mod restarts;
@@ -7,13 +7,12 @@ use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::Neither,
-    Family,
+    DistributionSpec,
     Level::{Compared, Full, Matrix},
-    MetricSpec, Percentiles, Section, Summary,
+    MeasurementKind, MetricGroup, MetricSpec, Section, Summary,
     field::field,
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::ChurnCollector;
@@ -26,101 +25,97 @@ pub struct Churn {
     pub joined: u64,
     /// Nodes that left.
     pub left: u64,
-    /// For each node that joined, the time from the join command until all nodes that were up then considered it alive.
+    /// For each node that joined, the time from the join command until all nodes that were up then considered
+    /// it alive.
     pub join_propagation_us: Summary,
     /// For each node that joined, the time from the join command until it considered all nodes alive that
     /// were up for the whole run.
     pub join_discovery_us: Summary,
-    /// For each node that left, the time from its leave message until all nodes that were up for the whole run knew of it.
+    /// For each node that left, the time from its leave message until all nodes that were up for the whole
+    /// run knew of it.
     pub leave_propagation_us: Summary,
-    /// For each node that joined or restarted, the time from its start until it had all data that the cluster had then.
-    /// Empty if there were no data, or if the protocol does not store writes as state.
+    /// Catch-up time: how long each new or restarted node took to receive the data that existed when it
+    /// started. Empty if there was none, or if the protocol doesn't store writes.
     pub data_us: Summary,
-    /// How often a node stopped and was to start again: by a fault of kind `restart`, or `leave` with `for`.
+    /// Temporary stops, caused by a `restart` fault or a `leave` fault with `for`.
     pub restarts: u64,
-    /// Part of `restarts`: a live node declared the stopped node dead.
-    /// If a node stops again while others still miss it, both stops count as one.
+    /// Restarts during which the node was declared dead. Two stops count as one if the node hadn't fully
+    /// rejoined in between.
     pub restarts_declared_dead: u64,
     /// For each of these, the time from the stop until the first live node declared the stopped node dead.
     pub restart_dead_us: Summary,
-    /// For each stopped node that others noticed, the time for which it was missing. It starts when the first live node considers
-    /// the stopped node dead or gone. It ends when the node has started again and no live node does so any more.
+    /// Perceived downtime of each restart that others noticed: from when the first live node considers the
+    /// node dead or left until it is back up and none does.
     pub restart_missing_us: Summary,
 }
 
 impl Churn {
     /// Whether no node joined, left or restarted.
-    pub const fn is_nothing(&self) -> bool {
+    pub const fn is_empty(&self) -> bool {
         let no_data = self.data_us.count == 0 && self.data_us.at_least.is_none();
         self.joined == 0 && self.left == 0 && self.restarts == 0 && no_data
     }
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Churn, Basis::Times);
-const JOIN_OR_LEAVE_ROW: MetricGroup =
-    MetricGroup { is_measured: |variant| variant.churn.joined + variant.churn.left > 0, ..ROW };
-const RESTART_ROW: MetricGroup = MetricGroup { is_measured: |variant| variant.churn.restarts > 0, ..ROW };
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Churn, MeasurementKind::Times);
+const JOIN_OR_LEAVE_GROUP: MetricDefaults =
+    MetricDefaults { is_measured: |variant| variant.churn.joined + variant.churn.left > 0, ..DEFAULTS };
+const RESTART_GROUP: MetricDefaults =
+    MetricDefaults { is_measured: |variant| variant.churn.restarts > 0, ..DEFAULTS };
 
-/// The row of `churn.restarts_declared_dead`.
-pub const RESTARTS_DECLARED_DEAD: MetricSpec = RESTART_ROW
-    .named("restarts-dead", "Restarted nodes that were declared dead")
+/// The catalog entry for `churn.restarts_declared_dead`.
+pub const RESTARTS_DECLARED_DEAD: MetricSpec = RESTART_GROUP
+    .named("restarts-dead", "Restarted nodes declared dead")
     .one(field!(churn.restarts_declared_dead), Count, Neither, Compared);
 
-/// The row of `churn.restart_dead_us`.
-pub const RESTART_DEAD: Percentiles = ROW
-    .named("restart-dead", "A restarted node was declared dead after")
-    .times(field!(churn.restart_dead_us), Compared, Compared);
+/// The catalog entry for `churn.restart_dead_us`.
+pub const RESTART_DEAD: DistributionSpec = DEFAULTS.named("restart-dead", "Restart detection latency").times(
+    field!(churn.restart_dead_us),
+    Compared,
+    Compared,
+);
 
-/// The row of `churn.restart_missing_us`.
-pub const RESTART_MISSING: Percentiles = ROW
-    .named("restart-missing", "A restarted node was missing for")
+/// The catalog entry for `churn.restart_missing_us`.
+pub const RESTART_MISSING: DistributionSpec = DEFAULTS
+    .named("restart-missing", "Perceived restart downtime")
     .times(field!(churn.restart_missing_us), Matrix, Compared)
     .measuring_outages()
     .not_compared();
 
-/// The row of `churn.join_propagation_us`.
-pub const KNOWN: Percentiles = ROW.named("join-propagation", "All nodes know a new node").times(
-    field!(churn.join_propagation_us),
-    Compared,
-    Full,
-);
+/// The catalog entry for `churn.join_propagation_us`.
+pub const JOIN_PROPAGATION: DistributionSpec = DEFAULTS
+    .named("join-propagation", "Join propagation latency")
+    .times(field!(churn.join_propagation_us), Compared, Full);
 
-/// The row of `churn.join_discovery_us`.
-pub const KNOWS: Percentiles = ROW.named("join-discovery", "A new node knows all nodes").times(
-    field!(churn.join_discovery_us),
-    Compared,
-    Full,
-);
+/// The catalog entry for `churn.join_discovery_us`.
+pub const JOIN_DISCOVERY: DistributionSpec = DEFAULTS
+    .named("join-discovery", "Member discovery time after a join")
+    .times(field!(churn.join_discovery_us), Compared, Full);
 
-/// The row of `churn.data_us`.
-pub const DATA: Percentiles = ROW.named("data", "A new or restarted node has all data").times(
-    field!(churn.data_us),
-    Compared,
-    Compared,
-);
+/// The catalog entry for `churn.data_us`.
+pub const CATCH_UP: DistributionSpec =
+    DEFAULTS.named("data", "Catch-up time").times(field!(churn.data_us), Compared, Compared);
 
-/// The row of `churn.leave_propagation_us`.
-pub const MISSED: Percentiles = ROW.named("leave-propagation", "All nodes know that a node left").times(
-    field!(churn.leave_propagation_us),
-    Compared,
-    Full,
-);
+/// The catalog entry for `churn.leave_propagation_us`.
+pub const LEAVE_PROPAGATION: DistributionSpec = DEFAULTS
+    .named("leave-propagation", "Leave propagation latency")
+    .times(field!(churn.leave_propagation_us), Compared, Full);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
-    Section::new("Nodes that came and went")
-        .with(JOIN_OR_LEAVE_ROW.named("joined", "Nodes that joined")
+    Section::new("Churn")
+        .with(JOIN_OR_LEAVE_GROUP.named("joined", "Joins")
             .one(field!(churn.joined), Count, Neither, Full))
-        .with(JOIN_OR_LEAVE_ROW.named("left", "Nodes that left")
+        .with(JOIN_OR_LEAVE_GROUP.named("left", "Leaves")
             .one(field!(churn.left), Count, Neither, Full))
-        .with(RESTART_ROW.named("restarts", "Restarts")
+        .with(RESTART_GROUP.named("restarts", "Restarts")
             .one(field!(churn.restarts), Count, Neither, Full))
         .with(RESTARTS_DECLARED_DEAD)
         .with(RESTART_DEAD)
         .with(RESTART_MISSING)
-        .with(KNOWN)
-        .with(KNOWS)
-        .with(DATA)
-        .with(MISSED)
+        .with(JOIN_PROPAGATION)
+        .with(JOIN_DISCOVERY)
+        .with(CATCH_UP)
+        .with(LEAVE_PROPAGATION)
 }

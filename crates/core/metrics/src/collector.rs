@@ -1,85 +1,86 @@
-//! The interface between the recorder and the families of metrics.
+//! The interface between the recorder and each metric group.
 
-use rumormill_net::{ContentReport, Inspection};
+use rumormill_net::{Inspection, StateReport};
 use rumormill_protocol::{Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
     Anomaly, Capabilities, CounterSnapshot, Histograms, MachineUsage, ProgressSample,
     traffic::Traffic,
-    truth::{GroundTruth, Pair, Reach, WriteRequest},
+    truth::{GroundTruth, Pair, WriteCoverage, WriteRequest},
 };
 
-/// Computes one block of a result. A collector reads the ground truth, but no other collector.
+/// Computes one section of a result. Collectors may read the ground truth, but not each other.
 pub(crate) trait Collector {
-    /// The block of `result.json`.
+    /// This collector's section of `result.json`.
     type Block;
 
-    /// Takes an observation. Unless its kind states otherwise, the truth already contains it.
-    /// Every write at every node passes through this method, so implementations are `#[inline]`.
+    /// Handles an observation, which `truth` already reflects unless its variant says otherwise.
+    ///
+    /// This runs for every delivery, so implementations should be `#[inline]`.
     #[inline]
     fn observe(&mut self, _at: Time, _observation: &Observation<'_>, _truth: &GroundTruth) {}
 
-    /// Whether everything has happened that this collector waits for. The cool-down lasts until all collectors are settled.
+    /// Whether the collector has no outstanding events. The cool-down ends once all collectors are settled.
     fn is_settled(&self, _truth: &GroundTruth) -> bool {
         true
     }
 
-    /// Computes the block, and adds its histograms and anomalies to `details`.
+    /// Computes the section and adds its histograms and anomalies to `details`.
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Self::Block;
 }
 
-/// Something that happened in a run. Observations begin with the warm-up, so compare their time with [`GroundTruth::measured`].
+/// Something that happened in a run. Observations begin with the warm-up, so compare their time with
+/// [`GroundTruth::measured`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Observation<'a> {
-    /// A live node reported an event. The truth does not contain it yet.
-    /// Made, applied and received writes come as [`Wrote`](Self::Wrote) and [`Applied`](Self::Applied) instead.
+    /// A live node reported an event that the ground truth doesn't reflect yet. Writes and deliveries arrive
+    /// as [`Wrote`](Self::Wrote) and [`Applied`](Self::Applied) instead.
     Reported { node: NodeId, event: Event },
-    /// A node made a write other than its initial ones. `request` is missing if the run did not ask for it.
+    /// A node issued a write other than an initial one. `request` is `None` if the harness didn't request it.
     Wrote { node: NodeId, dot: Dot, request: Option<&'a WriteRequest> },
     /// A node applied or received a write, and had not lost this write before.
     Applied { node: NodeId, dot: Dot },
-    /// The generator gave up a write after the warm-up.
+    /// The load generator dropped a write after the warm-up.
     WriteDropped,
-    /// The truth is about to forget a write of the warm-up or the measured phase. The last write of each writer comes first.
-    /// Writes that are still open at the end never come, so a collector adds them in [`Collector::finish`].
-    WriteFinished(&'a Reach<'a>),
+    /// A write is about to be evicted from the ground truth. Each writer's writes arrive newest first. Writes
+    /// still open at the end are never observed, so add them in [`Collector::finish`].
+    WriteFinished(&'a WriteCoverage<'a>),
     /// Nodes were asked to propose values for a slot. The time is the scheduled one.
     Proposed { slot: u64, proposers: &'a [NodeId] },
-    /// An observer declared a member dead that is down.
+    /// An observer correctly declared a member dead.
     Detected(Pair),
-    /// An observer declared a member dead that is up again, and does not know this generation yet.
+    /// An observer declared a restarted member dead before learning of its new generation.
     DetectedLate(Pair),
-    /// An observer declared a live member dead that it did not consider dead before. It comes in all phases.
+    /// An observer newly declared a live member dead, in any phase.
     WronglyDeclaredDead(Pair),
-    /// A false positive counts. An observer declared a live member dead after the warm-up, or considers it dead
-    /// when the warm-up or the run ends. All metrics and stories about false positives begin here,
-    /// so that they have the same cases.
+    /// A false positive that counts: it occurred after the warm-up, or was in effect when the warm-up or the
+    /// run ended. Metrics and anomalies are both derived from this, so they always agree.
     FalsePositive(Pair),
-    /// An observer gave up a false positive, or one of both nodes went down.
+    /// An observer retracted a false positive, or either node went down.
     FalsePositiveEnded(Pair),
     /// A node joined or restarted.
     Up(NodeId),
     /// A node crashed, left or stopped.
     Down(&'a Departure),
-    /// A pause of a node began or ended.
+    /// A node was paused or resumed.
     Paused { node: NodeId, is_paused: bool },
-    /// The fault with this number began. Its nodes go down or join afterwards.
+    /// The fault with this index began. Its `Up` and `Down` observations follow.
     FaultBegan(usize),
-    /// The fault with this number ended, and its nodes are up again.
+    /// The fault with this index ended, and its nodes are back up.
     FaultEnded(usize),
-    /// The state of all nodes. It comes about once per second of the measured phase.
+    /// A progress sample, taken about once per second during the measured phase.
     ProgressSampled(&'a ProgressSample),
-    /// The counters of all nodes. They come at the start of the measured phase, and after each of its parts.
-    Counted(&'a CounterSnapshot),
-    /// The final views that nodes have of some members. Each member comes once.
+    /// A counter snapshot, taken at the start of the measured phase and after each of its parts.
+    CountersSampled(&'a CounterSnapshot),
+    /// The nodes' final views of a batch of members. Each member is in only one batch.
     Inspected { members: &'a [NodeId], inspections: &'a [Inspection] },
     /// The final view that a live observer has of one member, with the generation that it knows.
     FinalView { pair: Pair, status: Status, generation: u32 },
     /// The final view is a false positive.
     FalsePositivePersists(Pair),
     /// The final keys and values of the live nodes.
-    Content(&'a ContentReport),
+    FinalState(&'a StateReport),
     /// The run ended. This is the last observation.
     RunEnded,
 }
@@ -104,11 +105,11 @@ pub(crate) enum DepartureKind {
     Crash,
     /// The node leaves for good.
     Leave,
-    /// The node starts again later.
-    Stop,
+    /// The node stops, but will restart later.
+    Restart,
 }
 
-/// A run that has ended.
+/// What collectors need to know about a finished run.
 pub(crate) struct End<'a> {
     /// The end of the cool-down, or the time of the interruption.
     pub(crate) at: Time,
@@ -121,7 +122,7 @@ pub(crate) struct End<'a> {
     pub(crate) usage: &'a MachineUsage,
 }
 
-/// The parts of a result to which all families add.
+/// Output shared by all collectors.
 #[derive(Debug, Default)]
 pub(crate) struct Details {
     pub(crate) histograms: Histograms,

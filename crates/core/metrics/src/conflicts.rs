@@ -1,4 +1,4 @@
-//! Metrics about concurrent writes to shared keys: their block of `result.json` and their rows of the catalogue.
+//! Metrics for concurrent writes to shared keys.
 
 mod collector;
 
@@ -6,13 +6,11 @@ use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::{Lower, Neither},
-    Family,
     Level::Full,
-    Section,
+    MeasurementKind, MetricGroup, Section,
     field::field,
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::ConflictsCollector;
@@ -27,8 +25,8 @@ pub(crate) use collector::ConflictsCollector;
 pub struct Conflicts {
     /// Writes to shared keys.
     pub writes: u64,
-    /// Concurrent pairs. A pair counts only if, at the end, nodes have both writes, or later writes that replaced
-    /// them.
+    /// Concurrent pairs. A pair counts only if, at the end, nodes have both writes, or later writes that
+    /// replaced them.
     pub concurrent_pairs: u64,
     /// Concurrent pairs that a node reported as a conflict.
     pub reported_pairs: u64,
@@ -38,20 +36,20 @@ pub struct Conflicts {
     pub spurious_pairs: u64,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Conflicts, Basis::Times);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Conflicts, MeasurementKind::Times);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Conflicts on shared keys")
-        .with(ROW.named("shared-writes", "Writes to shared keys")
+        .with(DEFAULTS.named("shared-writes", "Writes to shared keys")
             .one(field!(conflicts?.writes), Count, Neither, Full))
-        .with(ROW.named("conflicts", "Pairs of concurrent writes to a shared key")
+        .with(DEFAULTS.named("conflicts", "Concurrent write pairs")
             .one(field!(conflicts?.concurrent_pairs), Count, Neither, Full))
-        .with(ROW.named("conflicts-reported", "Pairs reported as a conflict")
+        .with(DEFAULTS.named("conflicts-reported", "Reported conflicts")
             .one(field!(conflicts?.reported_pairs), Count, Neither, Full))
-        .with(ROW.named("conflicts-missed", "Pairs that no node reported as a conflict")
+        .with(DEFAULTS.named("conflicts-missed", "Missed conflicts")
             .one(field!(conflicts?.missed_pairs), Count, Lower, Full))
-        .with(ROW.named("conflicts-spurious", "Conflicts reported between writes in sequence")
+        .with(DEFAULTS.named("conflicts-spurious", "Spurious conflicts")
             .one(field!(conflicts?.spurious_pairs), Count, Lower, Full))
 }

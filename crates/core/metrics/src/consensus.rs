@@ -1,4 +1,4 @@
-//! Metrics about agreement on proposed values: their block of `result.json` and their rows of the catalogue.
+//! Consensus metrics.
 
 mod collector;
 
@@ -6,13 +6,12 @@ use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::{Higher, Lower, Neither},
-    Family,
-    Level::{Compared, Full, Judged},
-    Percentiles, Section, Summary,
+    DistributionSpec,
+    Level::{Compared, Full, Validated},
+    MeasurementKind, MetricGroup, Section, Summary,
     field::field,
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::ConsensusCollector;
@@ -23,17 +22,17 @@ pub(crate) use collector::ConsensusCollector;
 pub struct ConsensusResult {
     /// Slots for which nodes proposed values in the measured phase.
     pub proposals: u64,
-    /// Slots whose agreed value reached all nodes that were up in the whole run. After a rolling restart of all nodes,
-    /// the nodes that were up since the proposal count.
+    /// Slots whose agreed value reached all nodes that were up in the whole run. After a rolling restart of
+    /// all nodes, the nodes that were up since the proposal count.
     pub decided: u64,
-    /// For each settled slot, the time from the scheduled proposal until the value had reached all nodes that
-    /// were up in the whole run.
+    /// For each decided slot, the time from the scheduled proposal until the value reached every node that
+    /// was up for the whole run.
     pub agreement_us: Summary,
-    /// For each slot, the time until the first node acted on a value.
+    /// For each slot, the time until the first node decided a value.
     pub first_us: Summary,
-    /// Slots for which different values were acted on, by two nodes or by the same node.
+    /// Slots with more than one decided value, whether at different nodes or the same one.
     pub conflicting_decisions: u64,
-    /// Slots for which no node acted on a value, grouped by reason.
+    /// Slots for which no node decided a value, grouped by reason.
     pub open: Vec<OpenSlots>,
 }
 
@@ -47,40 +46,44 @@ pub struct OpenSlots {
     pub slots: Vec<u64>,
 }
 
-/// The reason why a slot stayed open.
+/// Why a slot stayed open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum OpenReason {
     /// All nodes that proposed a value went down afterwards.
     ProposersLost,
-    /// At least half of the nodes went down after the proposal and lost their votes, so the slot cannot
-    /// settle.
+    /// At least half of the nodes went down after the proposal and lost their votes, so the slot can't be
+    /// decided.
     VotesLost,
-    /// The run ended before the slot settled.
+    /// The run ended before the slot was decided.
     RunEnded,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Consensus, Basis::Times);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Consensus, MeasurementKind::Times);
 
-/// The row of `consensus.agreement_us`.
-pub const AGREEMENT: Percentiles =
-    ROW.named("decision", "All nodes act on a value").times(field!(consensus?.agreement_us), Judged, Full);
+/// The catalog entry for `consensus.agreement_us`.
+pub const AGREEMENT: DistributionSpec = DEFAULTS.named("decision", "Decision latency (all nodes)").times(
+    field!(consensus?.agreement_us),
+    Validated,
+    Full,
+);
 
-/// The row of `consensus.first_us`.
-pub const FIRST: Percentiles =
-    ROW.named("decision-first", "First node acts on a value").times(field!(consensus?.first_us), Full, Full);
+/// The catalog entry for `consensus.first_us`.
+pub const FIRST_DECISION: DistributionSpec = DEFAULTS
+    .named("decision-first", "Decision latency (first node)")
+    .times(field!(consensus?.first_us), Full, Full);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Consensus")
-        .with(ROW.named("proposals", "Slots (numbered decisions) with proposals")
+        .with(DEFAULTS.named("proposals", "Slots with proposals")
             .one(field!(consensus?.proposals), Count, Neither, Full))
-        .with(ROW.named("decided", "Slots that all nodes settled")
+        .with(DEFAULTS.named("decided", "Slots decided by all nodes")
             .one(field!(consensus?.decided), Count, Higher, Compared))
         .with(AGREEMENT)
-        .with(FIRST)
-        .with(ROW.named("conflicting-decisions", "Slots in which nodes acted on different values")
+        .with(FIRST_DECISION)
+        .with(DEFAULTS.named("conflicting-decisions", "Slots with conflicting decisions")
             .one(field!(consensus?.conflicting_decisions), Count, Lower, Full))
 }

@@ -1,4 +1,4 @@
-//! Metrics about the dissemination of writes: their block of `result.json` and their rows of the catalogue.
+//! Metrics for how quickly and reliably writes propagate.
 
 mod collector;
 mod critical_path;
@@ -12,226 +12,229 @@ use rumormill_protocol::Unit::{Count, Fraction, Micros, Precise};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::{Higher, Lower, Neither},
-    Family,
+    DistributionSpec,
     Level::{Compared, Full, Listed, Matrix},
-    MetricSpec, Percentiles, Section,
+    MeasurementKind, MetricGroup, MetricSpec, Section,
     Statistic::Mean,
     Summary, ZoneConvergence,
     field::field,
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::ConvergenceCollector;
 pub(crate) use staleness::StalenessCollector;
 
-/// How fast writes reached the nodes. Times are in microseconds, from the write until a node applied it.
+/// How quickly writes propagated. Latencies are in microseconds, from a write until a node applies it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Convergence {
-    /// Writes made in the measured phase.
+    /// Writes issued during the measured phase.
     pub writes: u64,
-    /// Pairs of a write and a node that should apply it. Equals the count of `pairs_us` if every write
-    /// reached every node. A node that restarted or joined counts from when it has caught up.
+    /// Expected deliveries, one per write per receiver. Equals the count of `pairs_us` if every write reached
+    /// every node. New and restarted nodes count once they have caught up.
     pub expected_deliveries: u64,
-    /// For each pair of a write and a live node that applied it, the time until the node applied it.
+    /// Delivery latency, with one sample per write per live node that applied it.
     pub pairs_us: Summary,
     /// For each write, the time until half of the live nodes had it.
     pub t50_us: Summary,
-    /// For each write, the time until 90 % of the live nodes had it.
+    /// For each write, the time until 90% of the live nodes had it.
     pub t90_us: Summary,
-    /// For each write, the time until 95 % of the live nodes had it.
+    /// For each write, the time until 95% of the live nodes had it.
     pub t95_us: Summary,
-    /// For each write, the time until 99 % of the live nodes had it.
+    /// For each write, the time until 99% of the live nodes had it.
     pub t99_us: Summary,
-    /// For each write, the time until all live nodes had it.
+    /// Convergence latency: for each write, the time until all live nodes had it.
     pub t100_us: Summary,
-    /// Mean number of hops of the last delivery, over the writes that reached all nodes. Only simulations know it.
+    /// Mean hop count to the last node, over writes that reached all nodes. Simulator only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_hops: Option<f64>,
-    /// The parts of the time until the last node had a write. Missing if the backend does not know it.
+    /// A breakdown of the convergence latency. Absent if the backend can't provide it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub critical_path: Option<CriticalPath>,
-    /// The mean share of live nodes that a write reached. Missing without writes.
+    /// The mean fraction of live nodes that a write reached. Absent without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reliability: Option<f64>,
-    /// The lowest `reliability` of any part in `over_time`. Missing without writes.
+    /// The lowest `reliability` of any window in `over_time`. Absent without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub min_reliability: Option<f64>,
-    /// How writes spread in each fiftieth of the measured phase. Parts without writes are missing.
+    /// Convergence in each of 50 equal windows of the measured phase, omitting those without writes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub over_time: Vec<ConvergenceWindow>,
-    /// Writes that a live node lacked at the end.
+    /// Writes that a live node was missing at the end.
     pub undelivered_writes: u64,
-    /// Pairs of a write and a node that joined or restarted before it, but lacked it at the end.
-    /// `undelivered_writes` leaves out such a node until it has received its first write.
-    /// Missing if no node joined or restarted.
+    /// Missed deliveries to nodes that joined or restarted before the write. `undelivered_writes` ignores
+    /// such a node until it receives its first write. Absent if no node joined or restarted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed_by_new_nodes: Option<u64>,
-    /// Pairs of a write and a live node that had it and lost it again in the measured phase or later.
-    /// Missing if nodes do not report this.
+    /// Deliveries that a live node later lost, during or after the measured phase. Absent if nodes don't
+    /// report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disappeared: Option<u64>,
-    /// The part of `disappeared` in which no fault hit the writer or the node.
+    /// The subset of `disappeared` where no fault affected the writer or the receiver.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disappeared_of_healthy: Option<u64>,
-    /// Writes and deletes that were scheduled in the measured phase, but refused by their nodes.
+    /// Writes and deletes that were scheduled in the measured phase, but rejected by their nodes.
     pub rejected_writes: u64,
-    /// Writes that were scheduled in the measured phase but never made, because their nodes were down or
+    /// Writes that were scheduled during the measured phase but never issued because the writer was down or
     /// paused.
     pub unissued_writes: u64,
-    /// Times until nodes applied a write, by the zone of these nodes. Empty without zones.
+    /// Latencies by the receiver's zone. Empty without zones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub by_zone: BTreeMap<String, ZoneConvergence>,
 }
 
-/// Where the time of a write went on its way to the last node, added up over the hops.
-/// Means over the writes that reached all nodes, in microseconds.
+/// A breakdown of the latency from a writer to the last node, summed over all hops. Values are in
+/// microseconds, averaged over the writes that reached all nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct CriticalPath {
-    /// The latency of the paths between the nodes.
+    /// Network propagation delay.
     pub propagation_us: u64,
-    /// Waiting for limited uplinks and downlinks, and passing them.
+    /// Queueing and transmission delay on rate-limited links.
     pub queueing_us: u64,
-    /// Waiting for packets that were lost.
+    /// Time spent waiting for retransmissions.
     pub retransmission_us: u64,
-    /// The rest, which passes in the nodes: validation, and waiting for the next heartbeat.
+    /// The remainder, spent inside nodes on validation or waiting for the next heartbeat.
     pub processing_us: u64,
 }
 
-/// How the writes of one part of the measured phase spread.
+/// Convergence of the writes in one window of the measured phase.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ConvergenceWindow {
-    /// Start of the part, in microseconds since the beginning of the measured phase.
+    /// Start of the window, in microseconds since the beginning of the measured phase.
     pub from_us: u64,
-    /// Writes that were due in the part.
+    /// Writes that were due in the window.
     pub writes: u64,
-    /// The mean share of live nodes that these writes reached.
+    /// The mean fraction of live nodes that these writes reached.
     pub reliability: f64,
-    /// Median time until 95 % of the live nodes had a write. Missing if no write reached as many.
+    /// Median time until 95% of the live nodes had a write. Absent if no write reached as many.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub t95_us: Option<u64>,
-    /// Mean number of hops of the last delivery. Only simulations know it.
+    /// Mean hop count to the last node. Simulator only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_hops: Option<f64>,
-    /// `duplicates_per_write` of `bandwidth`, for the tenth of the measured phase that contains this part.
+    /// `duplicates_per_write` of `bandwidth`, for the tenth of the measured phase that contains this window.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duplicates_per_write: Option<f64>,
-    /// `control_messages_per_write` of `bandwidth`, for the tenth of the measured phase that contains this part.
+    /// `control_messages_per_write` of `bandwidth`, for the tenth of the measured phase that contains this
+    /// window.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_messages_per_write: Option<f64>,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Convergence, Basis::Times);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Convergence, MeasurementKind::Times);
 
-/// The row of `convergence.writes`.
-pub const WRITES: MetricSpec = ROW
+/// The catalog entry for `convergence.writes`.
+pub const WRITES: MetricSpec = DEFAULTS
     .named("writes", "Writes")
     .one(field!(convergence.writes), Count, Neither, Compared)
-    .basis(Basis::Facts);
+    .basis(MeasurementKind::Facts);
 
-/// The row of `convergence.pairs_us`.
-pub const DELIVERY: Percentiles = ROW
-    .named("delivery", "Delivery (one node has a write)")
+/// The catalog entry for `convergence.pairs_us`.
+pub const DELIVERY: DistributionSpec = DEFAULTS
+    .named("delivery", "Delivery latency (per node)")
     .times(field!(convergence.pairs_us), Compared, Compared)
     .with_histogram();
 
 /// The mean of `convergence.t100_us`.
-pub const T100_MEAN: MetricSpec = ROW
-    .named("convergence-mean", "Convergence (all nodes have a write), mean")
-    .one(field!(convergence.t100_us).at(Mean), Micros, Lower, Full);
-/// The row of `convergence.min_reliability`.
-pub const LOWEST_RELIABILITY: MetricSpec = ROW
-    .named("reliability-min", "Share of live nodes that a write reaches, lowest in any fiftieth")
+pub const TIME_TO_ALL_MEAN: MetricSpec = DEFAULTS.named("convergence-mean", "Convergence latency, mean").one(
+    field!(convergence.t100_us).at(Mean),
+    Micros,
+    Lower,
+    Full,
+);
+
+/// The catalog entry for `convergence.min_reliability`.
+pub const LOWEST_RELIABILITY: MetricSpec = DEFAULTS
+    .named("reliability-min", "Reliability, worst of 50 windows")
     .one(field!(convergence.min_reliability), Fraction, Higher, Full);
 
-/// The row of `convergence.t50_us`.
-pub const T50: Percentiles = ROW
-    .named("convergence-50", "A write reaches 50% of the nodes")
+/// The catalog entry for `convergence.t50_us`.
+pub const TIME_TO_50_PERCENT: DistributionSpec = DEFAULTS
+    .named("convergence-50", "Time to reach 50% of nodes")
     .times(field!(convergence.t50_us), Compared, Full)
     .with_histogram();
 
-/// The row of `convergence.t90_us`.
-pub const T90: Percentiles = ROW
-    .named("convergence-90", "A write reaches 90% of the nodes")
+/// The catalog entry for `convergence.t90_us`.
+pub const TIME_TO_90_PERCENT: DistributionSpec = DEFAULTS
+    .named("convergence-90", "Time to reach 90% of nodes")
     .times(field!(convergence.t90_us), Full, Full)
     .with_histogram();
 
-/// The row of `convergence.t95_us`.
-pub const T95: Percentiles = ROW
-    .named("convergence-95", "A write reaches 95% of the nodes")
+/// The catalog entry for `convergence.t95_us`.
+pub const TIME_TO_95_PERCENT: DistributionSpec = DEFAULTS
+    .named("convergence-95", "Time to reach 95% of nodes")
     .times(field!(convergence.t95_us), Listed, Listed)
     .with_histogram();
 
-/// The row of `convergence.t99_us`.
-pub const T99: Percentiles = ROW
-    .named("convergence-99", "A write reaches 99% of the nodes")
+/// The catalog entry for `convergence.t99_us`.
+pub const TIME_TO_99_PERCENT: DistributionSpec = DEFAULTS
+    .named("convergence-99", "Time to reach 99% of nodes")
     .times(field!(convergence.t99_us), Compared, Full)
     .with_histogram();
 
-/// The row of `convergence.t100_us`.
-pub const T100: Percentiles = ROW
-    .named("convergence", "Convergence (all nodes have a write)")
+/// The catalog entry for `convergence.t100_us`.
+pub const TIME_TO_ALL: DistributionSpec = DEFAULTS
+    .named("convergence", "Convergence latency")
     .times(field!(convergence.t100_us), Matrix, Compared)
     .with_histogram();
 
-/// The row of `convergence.undelivered_writes`.
+/// The catalog entry for `convergence.undelivered_writes`.
 #[rustfmt::skip]
-pub const UNDELIVERED: MetricSpec = ROW
+pub const UNDELIVERED: MetricSpec = DEFAULTS
     .named("undelivered", "Undelivered writes")
     .one(field!(convergence.undelivered_writes), Count, Lower, Matrix);
 
-/// The row of `convergence.unissued_writes`.
-pub const UNISSUED: MetricSpec = ROW.named("unissued-writes", "Writes that were never made").one(
+/// The catalog entry for `convergence.unissued_writes`.
+pub const UNISSUED: MetricSpec = DEFAULTS.named("unissued-writes", "Unissued writes").one(
     field!(convergence.unissued_writes),
     Count,
     Lower,
     Compared,
 );
 
-/// The row of `staleness.fraction`.
-pub const STALE_READS: MetricSpec = MetricGroup { family: Family::Staleness, ..ROW }
+/// The catalog entry for `staleness.fraction`.
+pub const STALE_READS: MetricSpec = MetricDefaults { group: MetricGroup::Staleness, ..DEFAULTS }
     .named("stale", "Stale reads")
     .one(field!(staleness?.fraction), Fraction, Lower, Compared);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
-    Section::new("Convergence of writes")
+    Section::new("Convergence")
         .with(WRITES)
         .with(DELIVERY)
-        .with(ROW.named("delivery-mean", "Delivery (one node has a write), mean")
+        .with(DEFAULTS.named("delivery-mean", "Delivery latency (per node), mean")
             .one(field!(convergence.pairs_us).at(Mean), Micros, Lower, Listed))
-        .with(ROW.named("reliability", "Share of live nodes that a write reaches")
+        .with(DEFAULTS.named("reliability", "Reliability (live nodes reached)")
             .one(field!(convergence.reliability), Fraction, Higher, Listed))
         .with(LOWEST_RELIABILITY)
-        .with(T50)
-        .with(T90)
-        .with(T95)
-        .with(T99)
-        .with(T100)
-        .with(T100_MEAN)
-        .with(ROW.named("hops", "Hops of the last delivery of a write, mean")
+        .with(TIME_TO_50_PERCENT)
+        .with(TIME_TO_90_PERCENT)
+        .with(TIME_TO_95_PERCENT)
+        .with(TIME_TO_99_PERCENT)
+        .with(TIME_TO_ALL)
+        .with(TIME_TO_ALL_MEAN)
+        .with(DEFAULTS.named("hops", "Hops to the last node, mean")
             .one(field!(convergence.last_hops), Precise, Lower, Compared))
-        .with(ROW.named("critical-path-propagation", "Last delivery of a write: latency of the paths, mean")
+        .with(DEFAULTS.named("critical-path-propagation", "Critical path: propagation, mean")
             .one(field!(convergence.critical_path?.propagation_us), Micros, Lower, Full))
-        .with(ROW.named("critical-path-queueing", "Last delivery of a write: limited uplinks and downlinks, mean")
+        .with(DEFAULTS.named("critical-path-queueing", "Critical path: queueing, mean")
             .one(field!(convergence.critical_path?.queueing_us), Micros, Lower, Full))
-        .with(ROW.named("critical-path-retransmission", "Last delivery of a write: lost packets, mean")
+        .with(DEFAULTS.named("critical-path-retransmission", "Critical path: retransmission, mean")
             .one(field!(convergence.critical_path?.retransmission_us), Micros, Lower, Full))
-        .with(ROW.named("critical-path-processing", "Last delivery of a write: in the nodes, mean")
+        .with(DEFAULTS.named("critical-path-processing", "Critical path: processing, mean")
             .one(field!(convergence.critical_path?.processing_us), Micros, Lower, Full))
         .with(UNDELIVERED)
-        .with(ROW.named("undelivered-new", "Writes that new nodes missed, each node counted")
+        .with(DEFAULTS.named("undelivered-new", "Deliveries missed by new nodes")
             .one(field!(convergence.missed_by_new_nodes), Count, Lower, Compared))
-        .with(ROW.named("disappeared", "Writes that disappeared again, each node counted")
+        .with(DEFAULTS.named("disappeared", "Deliveries later lost")
             .one(field!(convergence.disappeared), Count, Lower, Compared))
-        .with(ROW.named("disappeared-healthy", "The same, without writers and nodes with a fault")
+        .with(DEFAULTS.named("disappeared-healthy", "Deliveries later lost, healthy nodes only")
             .one(field!(convergence.disappeared_of_healthy), Count, Lower, Full))
-        .with(ROW.named("rejected-writes", "Writes that nodes refused")
+        .with(DEFAULTS.named("rejected-writes", "Rejected writes")
             .one(field!(convergence.rejected_writes), Count, Lower, Full))
         .with(UNISSUED)
         .with(STALE_READS)

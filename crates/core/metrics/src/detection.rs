@@ -1,4 +1,4 @@
-//! Metrics about the detection of failures, and about false alarms: their block of `result.json` and their rows of the catalogue.
+//! Failure detection metrics: latency, false positives and recovery.
 
 mod collector;
 mod crash_cost;
@@ -13,27 +13,26 @@ use rumormill_protocol::Unit::{Bytes, Count, Micros};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::{Lower, Neither},
-    Family, Item,
-    Level::{Compared, Full, Judged, Listed, Matrix},
-    Metric, MetricSpec, MetricValue, Percentiles, Section, Summary, VariantResult, ZoneDetection,
+    DistributionSpec, Item,
+    Level::{Compared, Full, Listed, Matrix, Validated},
+    MeasurementKind, Metric, MetricGroup, MetricSpec, MetricValue, Section, Summary, VariantResult,
+    ZoneDetection,
     field::{Readable, field},
-    metric_spec::{ItemSpec, MetricGroup},
+    metric_spec::{ItemSpec, MetricDefaults},
 };
 
 pub(crate) use collector::DetectionCollector;
 pub use crash_cost::TrafficWindow;
 
-/// How fast failures were detected, and how many false alarms there were. Times are in microseconds since the
-/// failure.
+/// Failure detection latency and accuracy. Latencies are in microseconds since the failure.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Detection {
     /// Nodes that failed in the measured phase, or in the crash round after it.
     pub failures: u64,
-    /// The bytes that one crash of that round adds to the idle traffic of each live node. Missing if
-    /// the nodes sent no more than before.
+    /// Extra bytes that each live node sent per crash in the crash round, compared with an idle cluster.
+    /// Absent if traffic didn't increase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wire_bytes_per_node_per_crash: Option<u64>,
     /// For each failure, the time until the first live node suspected it.
@@ -42,7 +41,7 @@ pub struct Detection {
     pub first_dead_us: Summary,
     /// For each failure, the time until half of the live nodes had declared it dead.
     pub half_dead_us: Summary,
-    /// For each failure, the time until 99 % of the live nodes had declared it dead.
+    /// For each failure, the time until 99% of the live nodes had declared it dead.
     pub most_dead_us: Summary,
     /// For each failure, the time until all live nodes had declared it dead.
     pub all_dead_us: Summary,
@@ -53,21 +52,22 @@ pub struct Detection {
     /// How often a live node was suspected. Overlapping suspicions of several observers count once. If one of
     /// these observers suspects the node again, this counts again.
     pub false_suspicions: u64,
-    /// Live nodes that were declared dead by nodes that could reach them, from the beginning of the measured phase
-    /// to the end of the run. Also counts live nodes that such a node considered dead or gone at the end.
+    /// Live nodes that were declared dead by nodes that could reach them, from the beginning of the measured
+    /// phase to the end of the run. Also counts live nodes that such a node considered dead or gone at the
+    /// end.
     pub false_positives: u64,
-    /// Part of `false_positives`: at least two nodes considered the node dead at the same time.
+    /// The subset of `false_positives` where at least two nodes considered the node dead at the same time.
     pub false_positives_multi_observer: u64,
     /// When and for how long the nodes of `false_positives` were considered dead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub false_positive_details: Option<FalsePositiveDetails>,
-    /// How often a node without a fault was declared dead, counted for each observer (Lifeguard's false
-    /// positives). A fault with `between` hits the nodes of one group only in the view of the other group.
+    /// How often a healthy node was declared dead, counted per observer (Lifeguard's false positives). A
+    /// fault with `between` makes a node unhealthy only from the other group's point of view.
     pub false_positives_of_healthy: u64,
-    /// Part of `false_positives_of_healthy`: declarations by observers without a fault (Lifeguard's false
-    /// positives at healthy members).
+    /// The subset of `false_positives_of_healthy` reported by healthy observers (Lifeguard's false positives
+    /// at healthy members).
     pub false_positives_of_healthy_at_healthy: u64,
-    /// The longest `detected_50_us` of the partitions. Missing if there were none, or if one was not noticed.
+    /// The longest `detected_50_us` of the partitions. Absent if there were none, or if one was not noticed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_50_us: Option<u64>,
     /// The longest `detected_99_us` of the partitions.
@@ -76,8 +76,8 @@ pub struct Detection {
     /// The longest `detected_us` of the partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_us: Option<u64>,
-    /// The longest `no_false_positive_us` of the faults. Missing if no fault ended, or if a live node was considered dead
-    /// when the run ended.
+    /// The longest `no_false_positive_us` of the faults. Absent if no fault ended, or if a live node was
+    /// considered dead when the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_false_positive_us: Option<u64>,
     /// The longest `healed_95_us` of the faults.
@@ -86,36 +86,37 @@ pub struct Detection {
     /// The longest `healed_99_us` of the faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery_99_us: Option<u64>,
-    /// The longest `healed_us` of the faults. Missing if no fault ended, or if the effects of one lasted
-    /// until the end.
+    /// The longest `healed_us` of the faults. Absent if no fault ended, or if the effects of one lasted until
+    /// the end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery_us: Option<u64>,
     /// A lower bound of `recovery_us`, if a fault had not healed when the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_least: Option<RecoveryLowerBound>,
-    /// The times of each failure, ordered by node. Empty if there are 20 failures or more, because
-    /// percentiles describe them.
+    /// The times of each failure, ordered by node. Empty if there are 20 failures or more because percentiles
+    /// describe them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub per_failure: Vec<FailureTimes>,
-    /// Detection times and false alarms, by the zone of the detecting nodes. Empty without zones.
+    /// Detection latency and false positives by the observer's zone. Empty without zones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub by_zone: BTreeMap<String, ZoneDetection>,
 }
 
-/// Live nodes that were declared dead while no partition separated them from the observer. The times are those of the healthy
-/// nodes, if there are any. They are in microseconds.
+/// Live nodes that were declared dead by an observer that could reach them. Times are in microseconds and
+/// cover only the healthy nodes, if there are any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct FalsePositiveDetails {
-    /// Number of these nodes, the same as `false_positives`. A node that was declared dead several times counts once.
+    /// Number of these nodes, the same as `false_positives`. A node that was declared dead several times
+    /// counts once.
     pub nodes: u64,
-    /// Part of `nodes`: no fault of the scenario hits them.
+    /// How many of them were not affected by any fault.
     pub healthy: u64,
-    /// Part of `nodes`: nobody in reach declared them dead while they were up, but a node in reach considered them
-    /// dead or gone at the end. A partition or a restart that the cluster has not overcome leaves such nodes.
+    /// How many were never declared dead by a reachable observer while up, but were still considered dead or
+    /// left by one at the end. This happens when a cluster doesn't recover from a partition or restart.
     pub persistent: u64,
-    /// The position in `faults` of the fault that has hit the other nodes last before their death.
-    /// Missing unless it is the same for all.
+    /// Index in `faults` of the last fault to affect the unhealthy nodes before they were declared dead.
+    /// Absent unless it is the same for all of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<usize>,
     /// When the first of these nodes was declared dead, counted from the beginning of the measured phase.
@@ -141,7 +142,7 @@ pub struct RecoveryLowerBound {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct FailureTimes {
-    /// Number of the failed node.
+    /// ID of the failed node.
     pub node: u32,
     /// Time until the first live node suspected the failed node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -154,125 +155,127 @@ pub struct FailureTimes {
     pub all_dead_us: Option<u64>,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Detection, MeasurementKind::Times);
 
-/// The row of `detection.failures`.
-pub const FAILURES: MetricSpec = ROW
-    .named("failures", "Dead nodes")
+/// The catalog entry for `detection.failures`.
+pub const FAILURES: MetricSpec = DEFAULTS
+    .named("failures", "Failed nodes")
     .one(field!(detection.failures), Count, Neither, Compared)
-    .basis(Basis::Facts);
+    .basis(MeasurementKind::Facts);
 
-/// The row of `detection.first_suspect_us`.
-pub const FIRST_SUSPECT: Percentiles = ROW
-    .named("first-suspect", "First node suspects it")
+/// The catalog entry for `detection.first_suspect_us`.
+pub const FIRST_SUSPECT: DistributionSpec = DEFAULTS
+    .named("first-suspect", "Time to first suspicion")
     .times(field!(detection.first_suspect_us), Compared, Full)
     .with_histogram();
 
-/// The row of `detection.first_dead_us`.
-pub const FIRST_DEAD: Percentiles = ROW
-    .named("first-dead", "First node declares it dead")
+/// The catalog entry for `detection.first_dead_us`.
+pub const FIRST_DEAD: DistributionSpec = DEFAULTS
+    .named("first-dead", "Time to first detection")
     .times(field!(detection.first_dead_us), Compared, Full)
     .with_histogram();
 
-/// The row of `detection.half_dead_us`.
-pub const HALF_DEAD: Percentiles = ROW.named("detection-50", "Half of the nodes know that it is dead").times(
-    field!(detection.half_dead_us),
-    Judged,
-    Full,
-);
+/// The catalog entry for `detection.half_dead_us`.
+pub const HALF_DEAD: DistributionSpec = DEFAULTS
+    .named("detection-50", "Time to detection by 50% of nodes")
+    .times(field!(detection.half_dead_us), Validated, Full);
 
-/// The row of `detection.most_dead_us`.
-pub const MOST_DEAD: Percentiles = ROW.named("detection-99", "99% of the nodes know that it is dead").times(
-    field!(detection.most_dead_us),
-    Judged,
-    Full,
-);
+/// The catalog entry for `detection.most_dead_us`.
+pub const MOST_DEAD: DistributionSpec = DEFAULTS
+    .named("detection-99", "Time to detection by 99% of nodes")
+    .times(field!(detection.most_dead_us), Validated, Full);
 
-/// The row of `detection.all_dead_us`.
-pub const ALL_DEAD: Percentiles = ROW
-    .named("detection", "Detection (all nodes know of a death)")
+/// The catalog entry for `detection.all_dead_us`.
+pub const ALL_DEAD: DistributionSpec = DEFAULTS
+    .named("detection", "Detection latency")
     .times(field!(detection.all_dead_us), Matrix, Full)
     .with_histogram();
 
-/// The row of `detection.pairs_us`.
-pub const PAIRS: Percentiles = ROW
-    .named("detection-per-observer", "Detection by one node")
+/// The catalog entry for `detection.pairs_us`.
+pub const PER_OBSERVER: DistributionSpec = DEFAULTS
+    .named("detection-per-observer", "Detection latency per observer")
     .times(field!(detection.pairs_us), Compared, Compared)
     .with_histogram();
 
-/// The row of `detection.undetected`.
+/// The catalog entry for `detection.undetected`.
 #[rustfmt::skip]
-pub const UNDETECTED: MetricSpec = ROW
-    .named("undetected", "Dead nodes that some node missed")
+pub const UNDETECTED: MetricSpec = DEFAULTS
+    .named("undetected", "Undetected crashes")
     .one(field!(detection.undetected), Count, Lower, Matrix);
 
-/// The row of `detection.wire_bytes_per_node_per_crash`.
-pub const CRASH_BYTES: MetricSpec = ROW
-    .named("crash-bytes", "Bytes of a crash (sent per node)")
+/// The catalog entry for `detection.wire_bytes_per_node_per_crash`.
+pub const CRASH_BYTES: MetricSpec = DEFAULTS
+    .named("crash-bytes", "Bytes per node per crash")
     .one(field!(detection.wire_bytes_per_node_per_crash), Bytes, Lower, Compared)
-    .basis(Basis::Bytes);
+    .basis(MeasurementKind::Bytes);
 
-/// The row of `detection.partition_50_us`.
-pub const PARTITION_50: MetricSpec = ROW.named("partition-50", "Half of the views show a partition").one(
+/// The catalog entry for `detection.partition_50_us`.
+pub const PARTITION_50: MetricSpec = DEFAULTS.named("partition-50", "Partition detection, 50% of views").one(
     field!(detection.partition_50_us),
     Micros,
     Lower,
-    Judged,
+    Validated,
 );
 
-/// The row of `detection.partition_99_us`.
-pub const PARTITION_99: MetricSpec = ROW.named("partition-99", "99% of the views show a partition").one(
+/// The catalog entry for `detection.partition_99_us`.
+pub const PARTITION_99: MetricSpec = DEFAULTS.named("partition-99", "Partition detection, 99% of views").one(
     field!(detection.partition_99_us),
     Micros,
     Lower,
-    Judged,
+    Validated,
 );
 
-/// The row of `detection.partition_us`.
+/// The catalog entry for `detection.partition_us`.
 #[rustfmt::skip]
-pub const PARTITION: MetricSpec = ROW
-    .named("partition", "All nodes know of a partition")
-    .one(field!(detection.partition_us), Micros, Lower, Judged);
+pub const PARTITION: MetricSpec = DEFAULTS
+    .named("partition", "Partition detection, all views")
+    .one(field!(detection.partition_us), Micros, Lower, Validated);
 
-/// The row of `detection.false_suspicions`.
-pub const FALSE_SUSPICIONS: MetricSpec = ROW.named("false-suspicions", "False suspicions of live nodes").one(
+/// The catalog entry for `detection.false_suspicions`.
+pub const FALSE_SUSPICIONS: MetricSpec = DEFAULTS.named("false-suspicions", "False suspicions").one(
     field!(detection.false_suspicions),
     Count,
     Lower,
     Compared,
 );
 
-/// The row of `detection.false_positives`.
+/// The catalog entry for `detection.false_positives`.
 #[rustfmt::skip]
-pub const FALSE_POSITIVES: MetricSpec = ROW
+pub const FALSE_POSITIVES: MetricSpec = DEFAULTS
     .named("false-positives", "False positives (live nodes declared dead)")
     .one(field!(detection.false_positives), Count, Lower, Matrix);
 
-/// The row of `detection.false_positives_of_healthy`.
-pub const FALSE_POSITIVES_OF_HEALTHY: MetricSpec = ROW
+/// The catalog entry for `detection.false_positives_of_healthy`.
+pub const FALSE_POSITIVES_OF_HEALTHY: MetricSpec = DEFAULTS
     .named("false-positives-healthy", "False positives about healthy nodes, per observer")
     .one(field!(detection.false_positives_of_healthy), Count, Lower, Compared);
 
-/// The row of `detection.recovery_us`.
+/// The catalog entry for `detection.recovery_us`.
 #[rustfmt::skip]
-pub const RECOVERY: MetricSpec = ROW
-    .named("recovery-100", "Recovery of all views")
-    .one(field!(detection.recovery_us), Micros, Lower, Judged);
+pub const RECOVERY: MetricSpec = DEFAULTS
+    .named("recovery-100", "Recovery time, all views")
+    .one(field!(detection.recovery_us), Micros, Lower, Validated);
 
 /// The mean of `detection.all_dead_us`.
-pub const ALL_DEAD_MEAN: MetricSpec = ROW
-    .named("detection-mean", "Detection (all nodes know of a death), mean")
-    .one(field!(detection.all_dead_us).at(crate::Statistic::Mean), Micros, Lower, Full);
-/// The row of `detection.no_false_positive_us`.
-#[rustfmt::skip]
-pub const NO_FALSE_POSITIVE: MetricSpec = ROW
-    .named("recovery", "Recovery after the end of a fault")
-    .one(field!(detection.no_false_positive_us).read_by(|variant, _| recovery(variant)), Micros, Lower, Matrix);
+pub const ALL_DEAD_MEAN: MetricSpec = DEFAULTS.named("detection-mean", "Detection latency, mean").one(
+    field!(detection.all_dead_us).at(crate::Statistic::Mean),
+    Micros,
+    Lower,
+    Full,
+);
 
-/// The rows of the family in the order of the tables.
+/// The catalog entry for `detection.no_false_positive_us`.
+pub const NO_FALSE_POSITIVE: MetricSpec = DEFAULTS.named("recovery", "Recovery time after a fault").one(
+    field!(detection.no_false_positive_us).read_by(|variant, _| recovery(variant)),
+    Micros,
+    Lower,
+    Matrix,
+);
+
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section(variants: &[VariantResult]) -> Section {
-    Section::new("Detection of failures")
+    Section::new("Failure detection")
         .with(FAILURES)
         .with(FIRST_SUSPECT)
         .with(FIRST_DEAD)
@@ -280,7 +283,7 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(MOST_DEAD)
         .with(ALL_DEAD)
         .with(ALL_DEAD_MEAN)
-        .with(PAIRS)
+        .with(PER_OBSERVER)
         .with(each_failure(variants))
         .with(CRASH_BYTES)
         .with(UNDETECTED)
@@ -289,38 +292,39 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(PARTITION)
         .with(FALSE_SUSPICIONS)
         .with(FALSE_POSITIVES)
-        .with(ROW.named("false-positives-multi-observer", "False positives shared by several observers")
+        .with(DEFAULTS.named("false-positives-multi-observer", "False positives with multiple observers")
             .one(field!(detection.false_positives_multi_observer), Count, Lower, Listed))
         .with(FALSE_POSITIVES_OF_HEALTHY)
-        .with(ROW.named("false-positives-both-healthy", "False positives about healthy nodes, at healthy observers")
+        .with(DEFAULTS.named("false-positives-both-healthy", "False positives between healthy nodes")
             .one(field!(detection.false_positives_of_healthy_at_healthy), Count, Lower, Full))
-        .with(ROW.named("recovery-95", "Recovery of 95% of the views")
-            .one(field!(detection.recovery_95_us), Micros, Lower, Judged))
-        .with(ROW.named("recovery-99", "Recovery of 99% of the views")
-            .one(field!(detection.recovery_99_us), Micros, Lower, Judged))
+        .with(DEFAULTS.named("recovery-95", "Recovery time, 95% of views")
+            .one(field!(detection.recovery_95_us), Micros, Lower, Validated))
+        .with(DEFAULTS.named("recovery-99", "Recovery time, 99% of views")
+            .one(field!(detection.recovery_99_us), Micros, Lower, Validated))
         .with(RECOVERY)
         .with(NO_FALSE_POSITIVE)
 }
 
-/// The times of single failures. Results have them if there are too few failures for percentiles.
+/// Per-failure metrics, which results include when there are too few failures for percentiles.
 fn each_failure(variants: &[VariantResult]) -> Vec<Metric> {
     let all = variants.iter().map(|variant| &variant.detection.per_failure).max_by_key(|all| all.len());
     let all = all.map_or(&[][..], Vec::as_slice);
+
     let mut metrics = Vec::new();
     for (index, FailureTimes { node, .. }) in all.iter().enumerate() {
-        let label = format!("First node suspects node {node}");
+        let label = format!("Time to first suspicion of node {node}");
         metrics.push(failure_time(index, "first_suspect_us", label, |times| times.first_suspect_us));
-        let label = format!("First node declares node {node} dead");
+        let label = format!("Time to first detection of node {node}");
         metrics.push(failure_time(index, "first_dead_us", label, |times| times.first_dead_us));
-        let label = format!("All nodes know that node {node} is dead");
+        let label = format!("Detection latency for node {node}");
         metrics.push(failure_time(index, "all_dead_us", label, |times| times.all_dead_us));
     }
     metrics
 }
 
-/// One time of the failure with this index.
+/// Builds one metric for the failure at `index`.
 fn failure_time(index: usize, key: &str, label: String, time: fn(&FailureTimes) -> Option<u64>) -> Metric {
-    let row = ItemSpec {
+    let spec = ItemSpec {
         item: Item::Failure,
         field: "detection.per_failure",
         key: format!("{index}.{key}"),
@@ -330,18 +334,20 @@ fn failure_time(index: usize, key: &str, label: String, time: fn(&FailureTimes) 
         better: Neither,
         level: Full,
     };
-    row.metric(ROW, move |variant| time(variant.detection.per_failure.get(index)?).read(None))
+    spec.metric(DEFAULTS, move |variant| time(variant.detection.per_failure.get(index)?).read(None))
 }
 
-/// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a lower bound.
+/// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a
+/// lower bound.
 fn recovery(variant: &VariantResult) -> Option<MetricValue> {
     match (variant.detection.no_false_positive_us, variant.detection.at_least) {
         // A cluster that is split at the end hasn't recovered, even if it overcame an earlier fault.
-        (Some(us), _) => {
-            Some(MetricValue { value: us as f64, is_bound: variant.membership.false_positive_pairs > 0 })
-        }
+        (Some(us), _) => Some(MetricValue {
+            value: us as f64,
+            is_lower_bound: variant.membership.false_positive_pairs > 0,
+        }),
         (None, waited) => {
-            waited.map(|waited| MetricValue { value: waited.recovery_us as f64, is_bound: true })
+            waited.map(|waited| MetricValue { value: waited.recovery_us as f64, is_lower_bound: true })
         }
     }
 }

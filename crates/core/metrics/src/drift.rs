@@ -1,21 +1,23 @@
-//! Finds a state or a bandwidth that changes during the measured phase. The metrics then depend on its duration.
+//! Detects state size or bandwidth that trends up or down, which makes the metrics depend on the run's
+//! duration.
 
-use rumormill_protocol::{Cause, NodeId};
+use rumormill_protocol::{MessageCategory, NodeId};
 use rumormill_scenario::{Scenario, ValueFile};
 
 use crate::{
     mean,
-    traffic::{PartCounts, Traffic, changes_traffic},
+    traffic::{IntervalCounts, Traffic, changes_traffic},
     truth::GroundTruth,
 };
 
-/// A smaller relative change is no drift.
+/// The smallest relative change that counts as drift.
 const CHANGE_MIN: f64 = 0.05;
 
 /// A change must exceed this number of standard errors.
 const ERRORS_MIN: f64 = 3.0;
 
-/// The same for the error that the sizes of a file cause in the bandwidth. That error assumes that values are all of the traffic.
+/// Like [`ERRORS_MIN`], for bandwidth noise caused by varying value sizes. It is lower because that estimate
+/// assumes that values make up all of the traffic.
 const SIZE_ERRORS_MIN: f64 = 2.0;
 
 /// A quantity that grew or shrank during the measured phase.
@@ -35,7 +37,7 @@ pub enum Drift {
     },
 }
 
-/// The number, the sum and the sum of the squares of some values.
+/// Running sums for computing a mean and variance.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Moments {
     count: u64,
@@ -64,12 +66,13 @@ impl Moments {
     }
 }
 
-/// The change of the state of the nodes that were up all the time. The phase had this number of writes.
+/// Detects drift in the state size of always-up nodes, given the number of writes in the phase.
 pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<Drift> {
     let scenario = traffic.scenario;
-    if scenario.owners() == 0 {
+    if scenario.owner_count() == 0 {
         return None;
     }
+
     let mut before = Moments::default();
     let mut after = Moments::default();
     let pairs = traffic.before.snapshot.nodes.iter().zip(&traffic.after.snapshot.nodes);
@@ -83,6 +86,7 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
     }
     let from_bytes = before.mean()?;
     let to_bytes = after.mean()?;
+
     // Each replaced value adds the difference of two random sizes.
     let replaced = (writes as f64).min(scenario.initial_data().keys as f64);
     let error = (2.0 * replaced * file_sizes(scenario).variance()).sqrt();
@@ -91,26 +95,29 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
         .then_some(Drift::State { from_bytes, to_bytes })
 }
 
-/// The change of the bytes on the wire. `None` if faults, stages, joins or leaves explain one.
+/// Detects drift in wire bytes, unless faults, stages or churn would explain it.
 pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> {
     let scenario = traffic.scenario;
     if !scenario.faults.is_empty() || !scenario.stages.is_empty() || changes_traffic(scenario) {
         return None;
     }
+
     let parts = traffic.parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip) as f64);
     let bytes: Vec<f64> = parts.collect();
     let first_half_bytes: f64 = bytes[..bytes.len() / 2].iter().sum();
-    let has_events = scenario.node.traits.writes_are_events && scenario.has_writes();
+    let has_events = scenario.node.capabilities.writes_are_events && scenario.has_writes();
     let growth = if has_events { exchange_growth_bytes(&traffic.parts) / first_half_bytes } else { 0.0 };
     let change = change_between_halves(&bytes).or((growth > CHANGE_MIN).then_some(growth))?;
-    // Each half has other values of a file. A large one stays in several parts, so their variation does not show this error.
+
+    // The two halves write different values from the file. A large value affects several consecutive parts,
+    // so the variance between parts underestimates this noise.
     let sizes = file_sizes(scenario);
     let error =
         sizes.mean().map_or(0.0, |mean| (4.0 * sizes.variance() / writes.max(1) as f64).sqrt() / mean);
     (change.abs() > SIZE_ERRORS_MIN * error).then_some(Drift::Bandwidth { change })
 }
 
-/// The sizes of the values of the user's file, in bytes. Empty without a file, because other values have one size.
+/// Value sizes in the user's file. Empty without a file, since generated values have a fixed size.
 fn file_sizes(scenario: &Scenario) -> Moments {
     let mut sizes = Moments::default();
     for value in scenario.values.file().and_then(ValueFile::content).unwrap_or_default() {
@@ -119,15 +126,18 @@ fn file_sizes(scenario: &Scenario) -> Moments {
     sizes
 }
 
-/// The bytes that the second half of the phase gained because exchanges of member lists became longer. memberlist adds
-/// earlier writes to each exchange. Its exchanges are so rare that their random timing hides this growth in the bandwidth.
-fn exchange_growth_bytes(parts: &[PartCounts]) -> f64 {
-    let cause = Cause::Members.index();
-    let totals = |parts: &[PartCounts]| {
-        let messages: u64 = parts.iter().map(|part| part.traffic_counters.messages[cause]).sum();
-        let bytes: u64 = parts.iter().map(|part| part.traffic_counters.compressed[cause]).sum();
+/// Extra bytes in the second half of the phase due to growing push-pull messages.
+///
+/// memberlist includes earlier writes in each exchange, but exchanges are so rare that timing noise hides
+/// this growth in the total bandwidth.
+fn exchange_growth_bytes(parts: &[IntervalCounts]) -> f64 {
+    let category = MessageCategory::Members.index();
+    let totals = |parts: &[IntervalCounts]| {
+        let messages: u64 = parts.iter().map(|part| part.traffic_counters.messages[category]).sum();
+        let bytes: u64 = parts.iter().map(|part| part.traffic_counters.compressed[category]).sum();
         (messages as f64, bytes as f64)
     };
+
     let (first, second) = parts.split_at(parts.len() / 2);
     let (first_messages, first_bytes) = totals(first);
     let (second_messages, second_bytes) = totals(second);
@@ -141,12 +151,13 @@ fn change_between_halves(parts: &[f64]) -> Option<f64> {
         // Each half needs at least two parts for a standard error.
         return None;
     }
+
     let (first, second) = parts.split_at(parts.len() / 2);
     let (before, before_error) = mean(first);
     let (after, after_error) = mean(second);
     let change = after - before;
-    let least = (CHANGE_MIN * before).max(ERRORS_MIN * before_error.hypot(after_error));
-    (change.abs() > least && before > 0.0).then(|| change / before)
+    let threshold = (CHANGE_MIN * before).max(ERRORS_MIN * before_error.hypot(after_error));
+    (change.abs() > threshold && before > 0.0).then(|| change / before)
 }
 
 #[cfg(test)]

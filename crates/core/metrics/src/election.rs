@@ -1,4 +1,4 @@
-//! Metrics about the election of a leader: their block of `result.json` and their rows of the catalogue.
+//! Leader election metrics.
 
 mod collector;
 
@@ -6,13 +6,12 @@ use rumormill_protocol::Unit::{Count, Micros};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::{Lower, Neither},
-    Family,
-    Level::{Full, Judged},
-    MetricSpec, Percentiles, Section, Summary,
+    DistributionSpec,
+    Level::{Full, Validated},
+    MeasurementKind, MetricGroup, MetricSpec, Section, Summary,
     field::field,
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::ElectionCollector;
@@ -24,8 +23,8 @@ pub(crate) use collector::ElectionCollector;
 pub struct ElectionResult {
     /// How often all live nodes followed a new live leader, or the same leader in a new term.
     pub elections: u64,
-    /// For each election, the time in which not all live nodes followed the same live leader. After a crash
-    /// of the leader, it starts at the crash and not at its detection.
+    /// For each election, how long the live nodes had no common live leader. If the leader crashed, this is
+    /// measured from the crash rather than its detection.
     pub agreement_us: Summary,
     /// Time without a leader.
     pub without_leader_us: u64,
@@ -35,30 +34,30 @@ pub struct ElectionResult {
     pub not_following: u64,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Election, Basis::Times);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Election, MeasurementKind::Times);
 
-/// The row of `election.agreement_us`.
+/// The catalog entry for `election.agreement_us`.
 #[rustfmt::skip]
-pub const AGREEMENT: Percentiles = ROW
-    .named("election-latency", "All nodes follow a new leader")
-    .times(field!(election?.agreement_us), Judged, Full);
+pub const AGREEMENT: DistributionSpec = DEFAULTS
+    .named("election-latency", "Election latency")
+    .times(field!(election?.agreement_us), Validated, Full);
 
-/// The row of `election.without_leader_us`.
+/// The catalog entry for `election.without_leader_us`.
 #[rustfmt::skip]
-pub const WITHOUT_LEADER: MetricSpec = ROW
+pub const WITHOUT_LEADER: MetricSpec = DEFAULTS
     .named("leaderless", "Time without a leader")
-    .one(field!(election?.without_leader_us), Micros, Lower, Judged);
+    .one(field!(election?.without_leader_us), Micros, Lower, Validated);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Election")
-        .with(ROW.named("elections", "Elections")
+        .with(DEFAULTS.named("elections", "Elections")
             .one(field!(election?.elections), Count, Neither, Full))
         .with(AGREEMENT)
         .with(WITHOUT_LEADER)
-        .with(ROW.named("two-leaders", "Time with two leaders")
-            .one(field!(election?.two_leaders_us), Micros, Lower, Judged))
-        .with(ROW.named("not-following", "Nodes that did not follow the leader at the end")
+        .with(DEFAULTS.named("two-leaders", "Time with multiple leaders")
+            .one(field!(election?.two_leaders_us), Micros, Lower, Validated))
+        .with(DEFAULTS.named("not-following", "Nodes not following the final leader")
             .one(field!(election?.not_following), Count, Lower, Full))
 }

@@ -1,25 +1,26 @@
-//! The result of an epidemic: one rumor spreading through an abstract population, without a cluster or a network.
+//! The result of an epidemic: one rumor spreading through an abstract population, without a cluster or a
+//! network.
 
 use std::sync::Arc;
 
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
-use crate::{Basis, Better, Environment, Family, Level, Metric, Section, Verdict};
+use crate::{Better, Environment, Level, MeasurementKind, Metric, MetricGroup, Section, Verdict};
 
 /// One run of an epidemic, which includes all its repetitions. This is the content of its `result.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct EpidemicRun {
-    /// The version of the field names.
+    /// Schema version.
     pub schema_version: u32,
     /// The seed from which all repetitions derive theirs.
     pub seed: u64,
     /// The scenario's name.
     pub scenario: String,
-    /// The scenario file that repeats the run.
+    /// The scenario file that reproduces the run.
     pub scenario_toml: String,
-    /// The machine and the program.
+    /// The machine and build that produced the result.
     pub environment: Environment,
     /// Invalid if the run was interrupted.
     pub verdict: Verdict,
@@ -48,33 +49,34 @@ pub struct EpidemicResult {
     pub calls: String,
     /// The rule by which nodes stop spreading the rumor.
     pub stop: String,
-    /// Parameter k of the rule `stop`. Missing if nodes never stop.
+    /// Parameter k of the rule `stop`. Absent if nodes never stop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub k: Option<u64>,
     /// Number of repetitions.
     pub repetitions: u64,
     /// Rounds until half of the nodes knew the rumor.
     pub rounds_to_50: Rounds,
-    /// Rounds until 90 % of the nodes knew the rumor.
+    /// Rounds until 90% of the nodes knew the rumor.
     pub rounds_to_90: Rounds,
-    /// Rounds until 99 % of the nodes knew the rumor.
+    /// Rounds until 99% of the nodes knew the rumor.
     pub rounds_to_99: Rounds,
     /// Rounds until all nodes knew the rumor.
     pub rounds_to_100: Rounds,
-    /// Rounds until the last node that ever learnt the rumor did so.
+    /// Rounds until the last arrival, whether or not all nodes were informed.
     pub rounds_to_last: Rounds,
-    /// Rounds until a node learnt the rumor. Each repetition gives one value: the mean over the nodes that learnt it.
+    /// Rounds until a node learned the rumor. Each repetition gives one value: the mean over the nodes that
+    /// learned it.
     pub rounds_to_learn: Rounds,
-    /// The share of nodes that knew the rumor after 0, 1, 2, … rounds, averaged over the repetitions. Covers
-    /// the first 1,000 rounds.
+    /// The fraction of nodes that knew the rumor after 0, 1, 2, … rounds, averaged over the repetitions.
+    /// Covers the first 1,000 rounds.
     pub known_by_round: Vec<f64>,
-    /// Copies of the rumor sent until the last node learnt it, divided by the number of nodes.
+    /// Copies of the rumor sent until the last node learned it, divided by the number of nodes.
     pub copies_per_node: f64,
-    /// The share of nodes that never learnt the rumor.
+    /// The fraction of nodes that never learned the rumor.
     pub residue: f64,
     /// Copies of the rumor sent in total, divided by the number of nodes.
     pub traffic: f64,
-    /// The share of repetitions in which all nodes learnt the rumor.
+    /// The fraction of repetitions in which all nodes learned the rumor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub complete: Option<f64>,
     /// Standard errors of `copies_per_node`, `residue`, `traffic` and `complete`.
@@ -83,8 +85,8 @@ pub struct EpidemicResult {
     pub theory: EpidemicTheory,
 }
 
-/// Statistics of the number of rounds until an event, such as that half of the nodes know the rumor.
-/// Includes only repetitions that reached the event. All values are 0 if none did.
+/// Statistics on the rounds needed to reach a milestone, over the repetitions that reached it. All values are
+/// 0 if none did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Rounds {
@@ -110,7 +112,7 @@ pub struct StandardErrors {
     pub residue: f64,
     /// Standard error of the traffic.
     pub traffic: f64,
-    /// Standard error of the share of complete repetitions.
+    /// Standard error of the fraction of complete repetitions.
     pub complete: f64,
 }
 
@@ -121,29 +123,28 @@ pub struct StandardErrors {
 pub struct EpidemicTheory {
     /// Expected number of rounds until half of the nodes know the rumor.
     pub rounds_to_50: Option<f64>,
-    /// Expected number of rounds until 90 % of the nodes know the rumor.
+    /// Expected number of rounds until 90% of the nodes know the rumor.
     pub rounds_to_90: Option<f64>,
-    /// Expected number of rounds until 99 % of the nodes know the rumor.
+    /// Expected number of rounds until 99% of the nodes know the rumor.
     pub rounds_to_99: Option<f64>,
     /// Expected number of rounds until all nodes know the rumor.
     pub rounds_to_100: Option<f64>,
     /// Formula of the numbers of rounds.
     pub rounds_formula: Option<String>,
-    /// Expected share of nodes that never learn the rumor.
+    /// Expected fraction of nodes that never learn the rumor.
     pub residue: Option<f64>,
     /// Formula of the residue.
     pub residue_formula: Option<String>,
-    /// The residue that belongs to the measured traffic m, which is e^(−m). Only for push with nodes that
-    /// stop.
+    /// The residue e^(−m) predicted from the measured traffic m. Only for push with a stop rule.
     pub residue_of_traffic: Option<f64>,
 }
 
-/// The rounds until a share of the nodes knew the rumor.
+/// The rounds until a fraction of the nodes knew the rumor.
 #[derive(Clone, Copy, Debug)]
 pub struct Milestone<'a> {
     /// Its key in `result.json`.
     pub key: &'static str,
-    /// The share of the nodes.
+    /// The fraction of the nodes.
     pub fraction: f64,
     /// The measured rounds.
     pub rounds: &'a Rounds,
@@ -152,7 +153,7 @@ pub struct Milestone<'a> {
 }
 
 impl EpidemicResult {
-    /// The rounds until 50, 90, 99 and 100 % of the nodes knew.
+    /// The rounds until 50, 90, 99 and 100% of the nodes knew.
     pub fn milestones(&self) -> [Milestone<'_>; 4] {
         [
             ("rounds_to_50", 0.5, &self.rounds_to_50, self.theory.rounds_to_50),
@@ -219,72 +220,122 @@ struct Definition {
     read: fn(&EpidemicResult) -> Option<Estimate>,
 }
 
-#[rustfmt::skip]
 const DEFINITIONS: [Definition; 12] = [
     Definition {
-        name: "rounds-50", label: "Rounds until half knew, mean",
-        path: "epidemic.rounds_to_50.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        name: "rounds-50",
+        label: "Rounds to reach 50%, mean",
+        path: "epidemic.rounds_to_50.mean",
+        unit: Unit::Precise,
+        better: Better::Lower,
+        level: Level::Matrix,
         read: |result| Estimate::rounds(&result.rounds_to_50),
     },
     Definition {
-        name: "rounds-90", label: "Rounds until 90% knew, mean",
-        path: "epidemic.rounds_to_90.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Full,
+        name: "rounds-90",
+        label: "Rounds to reach 90%, mean",
+        path: "epidemic.rounds_to_90.mean",
+        unit: Unit::Precise,
+        better: Better::Lower,
+        level: Level::Full,
         read: |result| Estimate::rounds(&result.rounds_to_90),
     },
     Definition {
-        name: "rounds-99", label: "Rounds until 99% knew, mean",
-        path: "epidemic.rounds_to_99.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        name: "rounds-99",
+        label: "Rounds to reach 99%, mean",
+        path: "epidemic.rounds_to_99.mean",
+        unit: Unit::Precise,
+        better: Better::Lower,
+        level: Level::Matrix,
         read: |result| Estimate::rounds(&result.rounds_to_99),
     },
     Definition {
-        name: "rounds", label: "Rounds until all knew, mean",
-        path: "epidemic.rounds_to_100.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        name: "rounds",
+        label: "Rounds to reach all nodes, mean",
+        path: "epidemic.rounds_to_100.mean",
+        unit: Unit::Precise,
+        better: Better::Lower,
+        level: Level::Matrix,
         read: |result| Estimate::rounds(&result.rounds_to_100),
     },
     Definition {
-        name: "reached", label: "Repetitions in which all knew",
-        path: "epidemic.rounds_to_100.reached", unit: Unit::Count, better: Better::Neither, level: Level::Full,
+        name: "reached",
+        label: "Repetitions that reached all nodes",
+        path: "epidemic.rounds_to_100.reached",
+        unit: Unit::Count,
+        better: Better::Neither,
+        level: Level::Full,
         read: |result| Estimate::count(result.rounds_to_100.reached),
     },
     Definition {
-        name: "complete", label: "Share of repetitions in which all knew",
-        path: "epidemic.complete", unit: Unit::Fraction, better: Better::Higher, level: Level::Matrix,
+        name: "complete",
+        label: "Probability of reaching all nodes",
+        path: "epidemic.complete",
+        unit: Unit::Fraction,
+        better: Better::Higher,
+        level: Level::Matrix,
         read: |result| Estimate::new(result.complete?, result.standard_errors.complete, result.repetitions),
     },
     Definition {
-        name: "delay", label: "Rounds until a node knew, mean over nodes",
-        path: "epidemic.rounds_to_learn.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        name: "delay",
+        label: "Rounds to reach a node, mean",
+        path: "epidemic.rounds_to_learn.mean",
+        unit: Unit::Precise,
+        better: Better::Lower,
+        level: Level::Matrix,
         read: |result| Estimate::rounds(&result.rounds_to_learn),
     },
     Definition {
-        name: "delay-last", label: "Rounds until the last informed node knew",
-        path: "epidemic.rounds_to_last.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        name: "delay-last",
+        label: "Rounds until the last arrival",
+        path: "epidemic.rounds_to_last.mean",
+        unit: Unit::Precise,
+        better: Better::Lower,
+        level: Level::Matrix,
         read: |result| Estimate::rounds(&result.rounds_to_last),
     },
     Definition {
-        name: "repetitions", label: "Repetitions",
-        path: "epidemic.repetitions", unit: Unit::Count, better: Better::Neither, level: Level::Full,
+        name: "repetitions",
+        label: "Repetitions",
+        path: "epidemic.repetitions",
+        unit: Unit::Count,
+        better: Better::Neither,
+        level: Level::Full,
         read: |result| Estimate::count(result.repetitions),
     },
     Definition {
-        name: "copies", label: "Copies per node until the last node knew",
-        path: "epidemic.copies_per_node", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
-        read: |result| Estimate::new(result.copies_per_node, result.standard_errors.copies_per_node, result.repetitions),
+        name: "copies",
+        label: "Copies per node until the last arrival",
+        path: "epidemic.copies_per_node",
+        unit: Unit::Precise,
+        better: Better::Lower,
+        level: Level::Matrix,
+        read: |result| {
+            Estimate::new(result.copies_per_node, result.standard_errors.copies_per_node, result.repetitions)
+        },
     },
     Definition {
-        name: "traffic", label: "Copies per node in all",
-        path: "epidemic.traffic", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        name: "traffic",
+        label: "Total copies per node",
+        path: "epidemic.traffic",
+        unit: Unit::Precise,
+        better: Better::Lower,
+        level: Level::Matrix,
         read: |result| Estimate::new(result.traffic, result.standard_errors.traffic, result.repetitions),
     },
     Definition {
-        name: "residue", label: "Share that never knew",
-        path: "epidemic.residue", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        name: "residue",
+        label: "Residue (fraction never reached)",
+        path: "epidemic.residue",
+        unit: Unit::Precise,
+        better: Better::Lower,
+        level: Level::Matrix,
         read: |result| Estimate::new(result.residue, result.standard_errors.residue, result.repetitions),
     },
 ];
 
 impl EpidemicResult {
-    /// Reads a metric. Returns `None` for a cluster's metrics, and for a milestone that no repetition reached.
+    /// Reads a metric. Returns `None` for a cluster's metrics, and for a milestone that no repetition
+    /// reached.
     pub fn estimate(&self, metric: &Metric) -> Option<Estimate> {
         let definition = DEFINITIONS.iter().find(|definition| definition.path == metric.path)?;
         (definition.read)(self)
@@ -300,8 +351,8 @@ pub(crate) fn section() -> Section {
         unit: definition.unit,
         better: definition.better,
         level: definition.level,
-        basis: Basis::Times,
-        family: Family::Epidemic,
+        basis: MeasurementKind::Times,
+        group: MetricGroup::Epidemic,
         statistic: None,
         item: None,
         field: definition.path,
@@ -315,12 +366,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rounds_have_the_statistics_of_their_definitions() {
+    fn round_statistics_match_known_values() {
         let rounds = Rounds::over(vec![4.0, 2.0, 6.0]);
         assert_eq!((rounds.reached, rounds.mean, rounds.p99), (3, 4.0, 6.0));
-        assert!(
-            (rounds.sd - 2.0).abs() < 1e-12 && (rounds.standard_error - 2.0 / 3.0_f64.sqrt()).abs() < 1e-12
-        );
+        assert!((rounds.sd - 2.0).abs() < 1e-12);
+        assert!((rounds.standard_error - 2.0 / 3.0_f64.sqrt()).abs() < 1e-12);
         assert_eq!(Rounds::over(Vec::new()), Rounds::default());
         let one = Rounds { reached: 1, mean: 7.0, p99: 7.0, ..Rounds::default() };
         assert_eq!(Rounds::over(vec![7.0]), one);

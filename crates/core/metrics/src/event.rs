@@ -1,8 +1,8 @@
-//! The events of nodes, as a cluster passes them on.
+//! Node events, as delivered by a backend.
 
 use rumormill_protocol::{Event, NodeId, Time};
 
-/// The number of all initial writes, which do not count. Other writes have their own numbers.
+/// The sequence number shared by all initial writes, which are excluded from the metrics.
 pub const INITIAL_WRITE: u64 = 0;
 
 /// An event with its time and node.
@@ -14,27 +14,27 @@ pub struct TimedEvent {
     pub node: NodeId,
     /// The event.
     pub event: Event,
-    /// The message that caused the event. `None` if a timeout or a command caused it, or if the backend does not know.
+    /// The message that caused the event. `None` if a timeout or a command caused it, or if the backend does
+    /// not know.
     pub delivery: Option<Delivery>,
 }
 
-/// How a message came to a node.
+/// How a message reached a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Delivery {
     /// The node that sent it.
     pub from: NodeId,
-    /// The parts of its time on the way.
+    /// A breakdown of its latency.
     pub times: TransitTimes,
 }
 
-/// The parts of a message's time between its sender and its receiver, in microseconds.
-/// All are 0 if the backend does not know them.
+/// A breakdown of a message's latency in microseconds. All fields are 0 if the backend can't provide it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransitTimes {
-    /// The latency of the path.
+    /// Network propagation delay.
     pub propagation_us: u32,
-    /// Waiting for limited uplinks and downlinks, and passing them.
+    /// Queueing and transmission delay on rate-limited links.
     pub queueing_us: u32,
-    /// Waiting for packets that were lost.
+    /// Time spent waiting for retransmissions.
     pub retransmission_us: u32,
 }

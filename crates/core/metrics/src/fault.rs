@@ -1,4 +1,4 @@
-//! Metrics about the faults of a scenario: their block of `result.json` and their rows of the catalogue.
+//! Recovery metrics for each injected fault.
 
 mod collector;
 
@@ -7,65 +7,63 @@ use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::Neither,
-    Family, Item,
+    Item,
     Level::Full,
-    Metric, RecoveryLowerBound, Section, VariantResult,
+    MeasurementKind, Metric, MetricGroup, RecoveryLowerBound, Section, VariantResult,
     field::Readable,
-    metric_spec::{ItemSpec, MetricGroup},
+    metric_spec::{ItemSpec, MetricDefaults},
 };
 
 pub(crate) use collector::RecoveryCollector;
 
-/// A fault of the scenario, and how long its effects lasted.
+/// A scenario fault, and how long its effects lasted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct FaultReport {
     /// Kind of the fault, as in the scenario.
     #[cfg_attr(test, schemars(with = "String"))]
     pub kind: FaultKind,
-    /// Number of nodes that it hit.
+    /// Number of affected nodes.
     pub nodes: u64,
     /// Start, relative to the beginning of the measured phase. Negative if the fault began before it.
     pub at_us: i64,
-    /// End, relative to the beginning of the measured phase. Missing if the fault does not end.
+    /// End, relative to the beginning of the measured phase. Absent if the fault does not end.
     pub until_us: Option<i64>,
-    /// How long it lasted at each node. Missing if it does not end.
+    /// How long it lasted at each node. Absent if it does not end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_us: Option<u64>,
     /// For a partition: the number of its nodes that others declared dead before its end.
     pub declared_dead: u64,
     /// For a partition: time from its start until half of the separated pairs of nodes considered each other
-    /// dead. Missing if that was not reached, or if the partition separates only two groups of several.
+    /// dead. Absent if that was not reached, or if the partition separates only two groups of several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detected_50_us: Option<u64>,
-    /// The same for 99 % of the pairs.
+    /// The same for 99% of the pairs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detected_99_us: Option<u64>,
     /// The same for all pairs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detected_us: Option<u64>,
-    /// Time from the end of the fault until at least 95 % of all pairs of live nodes considered each other
-    /// alive, and stayed so. Missing for restarts and joins, because nodes then wait for news and have no
-    /// wrong view.
+    /// Time from the end of the fault until at least 95% of live node pairs saw each other as alive and
+    /// continued to. Absent for restarts and joins, where views are merely out of date.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub healed_95_us: Option<u64>,
-    /// The same for 99 % of the pairs.
+    /// The same for 99% of the pairs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub healed_99_us: Option<u64>,
-    /// Time from the end of the fault until no live node considered another live node dead. 0 if none did after the
-    /// end. Missing if one still did when the run ended, or if the fault does not end.
+    /// Time from the end of the fault until no live node considered another live node dead. 0 if none did
+    /// after the end. Absent if one still did when the run ended, or if the fault does not end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_false_positive_us: Option<u64>,
     /// Time from the end of the fault until no live node suspected another live node or considered it dead.
-    /// Missing if that was not reached, or if the fault does not end.
+    /// Absent if that was not reached, or if the fault does not end.
     ///
     /// For a `join_storm`, the time runs from its beginning until the new nodes and the earlier nodes knew
     /// each other.
     pub healed_us: Option<u64>,
     /// Time from the end of the fault until all nodes had the writes that they should have received before
-    /// its end. Missing if that was not reached, or if the fault does not end.
+    /// its end. Absent if that was not reached, or if the fault does not end.
     pub agreed_us: Option<u64>,
 }
 
@@ -80,8 +78,8 @@ impl FaultReport {
         Self::longest(faults, Self::has_ended, |fault| fault.healed_us)
     }
 
-    /// The longest of these times over the faults for which `counts` holds. `None` if there are none, or if one
-    /// has no such time.
+    /// The maximum `time` over the faults selected by `counts`, or `None` if there are none or any has no
+    /// such time.
     pub fn longest(
         faults: &[Self],
         counts: fn(&Self) -> bool,
@@ -90,8 +88,8 @@ impl FaultReport {
         faults.iter().filter(|fault| counts(fault)).map(time).collect::<Option<Vec<_>>>()?.into_iter().max()
     }
 
-    /// A lower bound of the recovery time. `None` if all faults that ended have healed. The run ended `end_us`
-    /// after the beginning of the measured phase.
+    /// A lower bound of the recovery time. `None` if all faults that ended have healed. The run ended
+    /// `end_us` after the beginning of the measured phase.
     pub fn recovery_at_least(faults: &[Self], end_us: u64) -> Option<RecoveryLowerBound> {
         let unhealed = faults.iter().filter(|fault| fault.healed_us.is_none());
         let ends = unhealed.filter_map(|fault| fault.until_us);
@@ -100,14 +98,14 @@ impl FaultReport {
     }
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Faults, Basis::Times);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Faults, MeasurementKind::Times);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 pub(crate) fn section(variants: &[VariantResult]) -> Section {
-    Section::new("Faults, and the time from their end until they healed").with(each_fault(variants))
+    Section::new("Recovery time by fault").with(each_fault(variants))
 }
 
-/// Maximum number of faults that have metrics. Later faults have none.
+/// Only this many faults get a metric of their own.
 const FAULTS_MAX: usize = 40;
 
 /// One metric for each of the first faults. Charts mark a fault with its number.
@@ -116,24 +114,24 @@ fn each_fault(variants: &[VariantResult]) -> Vec<Metric> {
     let mut metrics = Vec::new();
     for (index, fault) in all.into_iter().flatten().take(FAULTS_MAX).enumerate() {
         let FaultReport { kind, nodes, at_us, until_us, .. } = fault;
-        let until = until_us.map_or_else(String::new, |until| format!(" to {}", moment(until)));
-        let row = ItemSpec {
+        let until = until_us.map_or_else(String::new, |until| format!(" to {}", format_offset(until)));
+        let spec = ItemSpec {
             item: Item::Fault,
             field: "faults",
             key: format!("{index}.healed_us"),
             name: String::new(),
-            label: format!("{}: {kind} of {nodes} nodes, {}{until}", index + 1, moment(*at_us)),
+            label: format!("{}: {kind} of {nodes} nodes, {}{until}", index + 1, format_offset(*at_us)),
             unit: Micros,
             better: Neither,
             level: Full,
         };
-        metrics.push(row.metric(ROW, move |variant| variant.faults.get(index)?.healed_us.read(None)));
+        metrics.push(spec.metric(DEFAULTS, move |variant| variant.faults.get(index)?.healed_us.read(None)));
     }
     metrics
 }
 
 /// A time relative to the start of the measured phase.
-fn moment(us: i64) -> String {
+fn format_offset(us: i64) -> String {
     let sign = if us < 0 { "−" } else { "" };
     sign.to_owned() + &units::duration_us(us.unsigned_abs())
 }

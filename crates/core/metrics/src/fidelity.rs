@@ -4,17 +4,17 @@ use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    FEW_FAILURES, Family, Metric, Statistic, VariantResult,
+    FAILURE_DETAILS_LIMIT, Metric, MetricGroup, Statistic, VariantResult,
     bandwidth::{PACKETS, WIRE},
     catalog::sections,
 };
 
 /// Allowed relative difference of bytes on the wire.
-const WIRE_BAND: f64 = 0.03;
+const WIRE_TOLERANCE: f64 = 0.03;
 /// Allowed relative difference of packets.
-const PACKETS_BAND: f64 = 0.05;
+const PACKETS_TOLERANCE: f64 = 0.05;
 /// Allowed relative difference of median times.
-const TIMES_BAND: f64 = 0.10;
+const LATENCY_TOLERANCE: f64 = 0.10;
 
 /// The difference between a metric of one variant and the same metric of the reference. The two variants
 /// differ only in their backend.
@@ -31,11 +31,11 @@ pub struct Difference {
     pub value: f64,
     /// The value in the reference.
     pub expected: f64,
-    /// Largest allowed difference, in the unit of the metric. Missing for metrics without a limit.
+    /// Largest allowed difference, in the unit of the metric. Absent for metrics without a tolerance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allowed: Option<f64>,
-    /// Whether the difference is within the limit. Missing if there is no limit, if a median has fewer than
-    /// 20 failures or writes, or if the run ended before the events.
+    /// Whether the difference is within the tolerance. Absent if there is no tolerance, if a median has fewer
+    /// than 20 failures or writes, or if the run ended before the events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within: Option<bool>,
 }
@@ -57,7 +57,7 @@ impl Difference {
 }
 
 /// Compares all variants with the last one, metric by metric. The allowed difference of convergence times is
-/// at least one gossip interval, because a write waits up to that long.
+/// at least one gossip interval because a write waits up to that long.
 pub fn differences(variants: &[VariantResult], gossip_interval_us: u64) -> Vec<Difference> {
     let Some((reference, others)) = variants.split_last() else { return Vec::new() };
     let mut metrics: Vec<_> = sections(variants).into_iter().flat_map(|section| section.metrics).collect();
@@ -66,6 +66,7 @@ pub fn differences(variants: &[VariantResult], gossip_interval_us: u64) -> Vec<D
     metrics.retain(|metric| {
         metric.is_compared() && !metric.is_machine_cost() && metric.statistic != Some(Statistic::P99)
     });
+
     let mut all = Vec::new();
     for variant in others {
         all.extend(
@@ -85,16 +86,18 @@ fn difference(
 ) -> Option<Difference> {
     let value = metric.compared(variant)?;
     let expected = metric.compared(reference)?;
-    let band = match metric.unit {
-        _ if metric.is(WIRE) => Some(WIRE_BAND),
-        _ if metric.is(PACKETS) => Some(PACKETS_BAND),
-        Unit::Micros if metric.family == Family::Convergence => {
-            Some(TIMES_BAND.max(gossip_interval_us / expected.max(1.0)))
+
+    let tolerance = match metric.unit {
+        _ if metric.is(WIRE) => Some(WIRE_TOLERANCE),
+        _ if metric.is(PACKETS) => Some(PACKETS_TOLERANCE),
+        Unit::Micros if metric.group == MetricGroup::Convergence => {
+            Some(LATENCY_TOLERANCE.max(gossip_interval_us / expected.max(1.0)))
         }
-        Unit::Micros => Some(TIMES_BAND),
+        Unit::Micros => Some(LATENCY_TOLERANCE),
         _ => None,
     };
-    let allowed = band.map(|band| band * expected);
+    let allowed = tolerance.map(|tolerance| tolerance * expected);
+
     let within = if let Some(allowed) = allowed
         && is_reliable(metric, variant)
         && is_reliable(metric, reference)
@@ -103,6 +106,7 @@ fn difference(
     } else {
         None
     };
+
     Some(Difference {
         variant: variant.name.clone(),
         reference: reference.name.clone(),
@@ -116,17 +120,18 @@ fn difference(
 
 /// Whether a metric rests on enough independent samples, and the run didn't end before them.
 fn is_reliable(metric: &Metric, variant: &VariantResult) -> bool {
-    let samples = match metric.family {
-        Family::Convergence => Some(variant.convergence.writes),
+    let samples = match metric.group {
+        MetricGroup::Convergence => Some(variant.convergence.writes),
         // Nodes that join, leave or recover together aren't independent.
-        Family::Detection if metric.statistic.is_none() => Some(1),
-        Family::Churn => Some(1),
-        Family::Detection => Some(variant.detection.failures),
-        Family::Consensus => variant.consensus.as_ref().map(|consensus| consensus.proposals),
+        MetricGroup::Detection if metric.statistic.is_none() => Some(1),
+        MetricGroup::Churn => Some(1),
+        MetricGroup::Detection => Some(variant.detection.failures),
+        MetricGroup::Consensus => variant.consensus.as_ref().map(|consensus| consensus.proposals),
         _ => None,
     };
-    samples.is_none_or(|samples| samples >= FEW_FAILURES)
-        && !metric.get(variant).is_some_and(|measured| measured.is_bound)
+
+    samples.is_none_or(|samples| samples >= FAILURE_DETAILS_LIMIT)
+        && !metric.get(variant).is_some_and(|measured| measured.is_lower_bound)
 }
 
 #[cfg(test)]
@@ -159,7 +164,7 @@ mod tests {
                     ..NodeDistribution::default()
                 },
                 by_cause_bytes_per_node_per_second: [("probe", wire * 0.5), ("leave", wire * 0.001)]
-                    .map(|(cause, bytes)| (cause.to_owned(), bytes))
+                    .map(|(category, bytes)| (category.to_owned(), bytes))
                     .into(),
                 packets_per_node_per_second: packets,
                 ..Bandwidth::default()
@@ -181,16 +186,18 @@ mod tests {
     }
 
     #[test]
-    fn bytes_packets_and_times_have_different_limits() {
+    fn bytes_packets_and_latencies_have_different_tolerances() {
         let sim = variant("sim", 1_029.0, 10.6, (20, 1_090_000), (20, 390_000));
         let local = variant("local", 1_000.0, 10.0, (20, 1_000_000), (20, 200_000));
         let all = differences(&[sim, local], 200_000);
+
         let within = |metric| find(&all, metric).within;
         assert_eq!(within("bandwidth.wire_bytes_per_node_per_second.mean"), Some(true));
         assert_eq!(within("bandwidth.packets_per_node_per_second"), Some(false));
         assert_eq!(within("detection.first_dead_us.p50"), Some(true));
-        // The difference of 190 ms is 95 % of the reference, but less than one gossip interval.
+        // The difference of 190 ms is 95% of the reference, but less than one gossip interval.
         assert_eq!(within("convergence.t100_us.p50"), Some(true));
+
         let wire = find(&all, "bandwidth.wire_bytes_per_node_per_second.mean");
         assert_eq!((wire.variant.as_str(), wire.reference.as_str()), ("sim", "local"));
         assert!(wire.fraction().is_some_and(|fraction| (fraction - 0.029).abs() < 1e-9));
@@ -198,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn medians_of_few_events_are_not_judged_and_medians_of_none_are_left_out() {
+    fn medians_need_enough_samples_to_be_compared() {
         let few = variant("sim", 1.0, 1.0, (19, 5_000_000), (0, 0));
         let many = variant("local", 1.0, 1.0, (20, 1_000_000), (0, 0));
         let all = differences(&[few, many], 0);
@@ -208,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn variants_are_compared_with_the_last_and_small_causes_are_left_out() {
+    fn the_last_variant_is_the_reference_and_small_categories_are_omitted() {
         let variants = ["message", "quic", "local"].map(|name| variant(name, 1e3, 1.0, (0, 0), (0, 0)));
         let all = differences(&variants, 0);
         assert!(all.iter().all(|difference| difference.reference == "local"));
@@ -219,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_from_zero_has_no_share() {
+    fn a_difference_from_zero_has_no_fraction() {
         let mut nothing = find(&differences(&pair(), 0), "detection.undetected").clone();
         assert_eq!(nothing.fraction(), Some(0.0));
         nothing.value = 3.0;

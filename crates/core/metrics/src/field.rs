@@ -1,4 +1,4 @@
-//! Reads the numbers of a variant, and names their places in `result.json`.
+//! Accessors that tie a field of [`VariantResult`] to its path in `result.json`.
 
 use crate::{NodeDistribution, Summary, VariantResult};
 
@@ -7,11 +7,11 @@ use crate::{NodeDistribution, Summary, VariantResult};
 pub struct MetricValue {
     /// The number, in the unit of the metric.
     pub value: f64,
-    /// Whether the number is a lower bound, because the run ended first.
-    pub is_bound: bool,
+    /// Whether the number is a lower bound because the run ended first.
+    pub is_lower_bound: bool,
 }
 
-/// A number that describes many samples.
+/// A summary statistic of a distribution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statistic {
     /// The arithmetic mean.
@@ -41,7 +41,7 @@ impl Statistic {
         }
     }
 
-    /// The share of the samples that do not exceed it. `None` for the mean.
+    /// The corresponding quantile, or `None` for the mean.
     pub const fn quantile(self) -> Option<f64> {
         match self {
             Self::Mean => None,
@@ -59,7 +59,7 @@ impl Statistic {
 pub(crate) struct Field {
     /// The path in a variant of `result.json`.
     pub(crate) path: &'static str,
-    /// The statistic to read, if the field describes many samples.
+    /// The statistic to read, if the field is a distribution.
     pub(crate) statistic: Option<Statistic>,
     pub(crate) read: fn(&VariantResult, Option<Statistic>) -> Option<MetricValue>,
     /// Reads the whole field, if it is a summary.
@@ -67,7 +67,7 @@ pub(crate) struct Field {
 }
 
 impl Field {
-    /// Selects one statistic of a field that describes many samples.
+    /// Selects one statistic of a field that is a distribution.
     pub(crate) const fn at(self, statistic: Statistic) -> Self {
         Self { statistic: Some(statistic), ..self }
     }
@@ -81,7 +81,8 @@ impl Field {
     }
 }
 
-/// Names a [`Field`] by its path, as in `field!(detection.undetected)`. A `?` follows a block that may be missing.
+/// Creates a [`Field`] from its path, as in `field!(detection.undetected)`. Mark an optional section with
+/// `?`.
 macro_rules! field {
     ($block:ident? $(.$key:ident)+) => {
         field!(@ [$block $($key)+], |variant| variant.$block.as_ref()?$(.$key)+)
@@ -105,7 +106,7 @@ pub(crate) use field;
 
 /// The type of a field that metrics can read.
 pub(crate) trait Readable {
-    /// The number, or the statistic of many samples. `None` if there is none.
+    /// Reads the value, or the given statistic of a distribution.
     fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue>;
 
     /// The field itself, if it is a summary.
@@ -116,7 +117,7 @@ pub(crate) trait Readable {
 
 impl Readable for f64 {
     fn read(&self, _: Option<Statistic>) -> Option<MetricValue> {
-        self.is_finite().then_some(MetricValue { value: *self, is_bound: false })
+        self.is_finite().then_some(MetricValue { value: *self, is_lower_bound: false })
     }
 }
 
@@ -154,14 +155,15 @@ impl Readable for NodeDistribution {
     }
 }
 
-/// Percentiles include events that had not happened when the run ended. The mean does not, so such events make it a lower bound.
+/// Percentiles include events that had not happened when the run ended. The mean does not, so such events
+/// make it a lower bound.
 impl Readable for Summary {
     fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
         let all = self.including_missing();
         let is_incomplete = self.at_least.is_some();
         let value = match statistic? {
             Statistic::Mean => {
-                let mean = MetricValue { value: self.mean as f64, is_bound: is_incomplete };
+                let mean = MetricValue { value: self.mean as f64, is_lower_bound: is_incomplete };
                 return (self.count > 0).then_some(mean);
             }
             Statistic::P50 => all.p50,
@@ -170,7 +172,8 @@ impl Readable for Summary {
             Statistic::P999 => all.p999,
             Statistic::Max => all.max,
         };
-        let measured = MetricValue { value: value as f64, is_bound: self.is_bound(value) };
+
+        let measured = MetricValue { value: value as f64, is_lower_bound: self.is_lower_bound(value) };
         (self.count > 0 || is_incomplete).then_some(measured)
     }
 

@@ -1,3 +1,5 @@
+//! A thin wrapper around HDR histograms.
+
 use std::time::Duration;
 
 use hdrhistogram::Histogram as Hdr;
@@ -5,11 +7,11 @@ use hdrhistogram::Histogram as Hdr;
 /// The range of most exported histograms.
 const DAY_US: u64 = 86_400_000_000;
 
-/// The longest recorded time, one year. A longer time is recorded as this value, and a summary marks it as a lower bound.
+/// The largest recordable value, one year. Larger values are clamped and reported as lower bounds.
 pub(crate) const MAX_US: u64 = 365 * DAY_US;
 
-/// Times in microseconds, or numbers of bytes, with 3 significant digits. Histograms are merged by adding their counts. The size
-/// grows with the longest time, from 16 kB for 2 ms to 230 kB for one day.
+/// Times in microseconds, or numbers of bytes, with 3 significant digits. Histograms are merged by adding
+/// their counts. The size grows with the longest time, from 16 kB for 2 ms to 230 kB for one day.
 #[derive(Clone, Debug)]
 pub struct Histogram {
     counts: Hdr<u64>,
@@ -55,12 +57,11 @@ impl Histogram {
     }
 
     /// The number of values up to `value`, within the precision of the histogram.
-    pub fn count_until(&self, value: f64) -> u64 {
+    pub fn count_at_most(&self, value: f64) -> u64 {
         self.counts.count_between(0, self.counts.lowest_equivalent((value as u64).saturating_add(1)) - 1)
     }
 
-    /// The quantile: the smallest recorded value that at least `fraction` of all values do not
-    /// exceed. `fraction` is between 0 and 1.
+    /// The value at quantile `fraction`, which ranges from 0 to 1.
     pub fn quantile(&self, fraction: f64) -> u64 {
         self.counts.value_at_quantile(fraction.max(f64::MIN_POSITIVE))
     }
@@ -76,8 +77,7 @@ impl Histogram {
         Some(all)
     }
 
-    /// The recorded times in microseconds, each with its count. This is the form in which histograms are sent
-    /// between processes.
+    /// The recorded `(value, count)` pairs, used to send a histogram to another process.
     pub fn entries(&self) -> Vec<(u64, u64)> {
         let recorded = self.counts.iter_recorded();
         recorded.map(|value| (value.value_iterated_to(), value.count_at_value())).collect()
@@ -94,8 +94,8 @@ impl Histogram {
         self.counts.record_n(us.min(MAX_US), count).expect("the histogram grows automatically");
     }
 
-    /// The same counts in a histogram with a fixed range: one day, or one year if a time needs it. Equal times then give equal
-    /// histograms, whatever their history.
+    /// Copies the counts into a histogram with a fixed range of one day, or one year if needed, so that equal
+    /// samples always export identically.
     pub fn with_full_range(&self) -> Hdr<u64> {
         let range_us = if self.counts.max() <= DAY_US { DAY_US } else { MAX_US };
         let mut counts =
@@ -116,14 +116,14 @@ mod tests {
 
     #[test]
     fn entries_rebuild_the_same_histogram() {
-        let mut here = Histogram::default();
-        let mut there = Histogram::default();
+        let mut original = Histogram::default();
+        let mut rebuilt = Histogram::default();
         [0, 1, 77, 77, 5_000, 1_234_567, u64::from(u32::MAX)]
             .into_iter()
-            .for_each(|us| here.record(Duration::from_micros(us)));
-        there.add_entries(here.entries());
-        assert_eq!(here.counts(), there.counts());
-        assert_eq!(here.summary(), there.summary());
+            .for_each(|us| original.record(Duration::from_micros(us)));
+        rebuilt.add_entries(original.entries());
+        assert_eq!(original.counts(), rebuilt.counts());
+        assert_eq!(original.summary(), rebuilt.summary());
     }
 
     #[test]
@@ -133,14 +133,14 @@ mod tests {
         for fraction in [0.01, 0.5, 0.99, 1.0] {
             let us = histogram.quantile(fraction) as f64;
             let wanted = fraction * histogram.count() as f64;
-            assert!(histogram.count_until(us) as f64 >= wanted, "{fraction}");
-            assert!((histogram.count_until(us - 1.0) as f64) < wanted, "{fraction}");
+            assert!(histogram.count_at_most(us) as f64 >= wanted, "{fraction}");
+            assert!((histogram.count_at_most(us - 1.0) as f64) < wanted, "{fraction}");
         }
-        assert_eq!((histogram.count_until(0.0), Histogram::default().quantile(0.5)), (0, 0));
+        assert_eq!((histogram.count_at_most(0.0), Histogram::default().quantile(0.5)), (0, 0));
     }
 
     #[test]
-    fn a_phase_is_the_difference_of_two_copies() {
+    fn since_subtracts_an_earlier_snapshot() {
         let mut all = Histogram::default();
         (1..=500).for_each(|us| all.record(Duration::from_micros(us)));
         let earlier = all.clone();
@@ -149,6 +149,7 @@ mod tests {
             all.record(Duration::from_micros(us));
             phase.record(Duration::from_micros(us));
         }
+
         assert_eq!(all.since(&earlier).summary(), phase.summary());
         assert_eq!(all.since(&all).count(), 0);
         assert_eq!(all.since(&Histogram::default()).summary(), all.summary());

@@ -1,43 +1,49 @@
+//! The full distributions behind a result's percentiles.
+
 use std::collections::BTreeMap;
 
-use crate::{CensoredHistogram, Histogram, Percentiles, Summary, metrics};
+use crate::{CensoredHistogram, DistributionSpec, Histogram, Summary, metrics};
 
 /// The complete distributions of one variant, at most one for each of [`rows`](Self::rows).
 /// The result contains only their summaries. Each distribution takes about 220 kB.
 #[derive(Clone, Debug, Default)]
 pub struct Histograms {
-    /// By the path of the row.
+    /// Keyed by metric path.
     by_path: BTreeMap<&'static str, Histogram>,
-    /// For each stage, the times until all nodes had its writes.
+    /// Convergence latency for each stage.
     pub stages: Vec<Histogram>,
 }
 
 impl Histograms {
-    /// The rows whose distributions are stored beside a result, in the order of the catalogue.
-    pub fn rows() -> impl Iterator<Item = Percentiles> {
+    /// The metrics whose distributions are saved alongside a result, in catalog order.
+    pub fn rows() -> impl Iterator<Item = DistributionSpec> {
         metrics().iter().filter_map(|metric| metric.histogram)
     }
 
-    /// Stores the distribution of the times that were measured, if there were any. Returns a summary that also
-    /// contains the events that did not happen before the end of the run.
-    pub fn keep(&mut self, row: Percentiles, times: impl Into<CensoredHistogram>) -> Summary {
-        assert!(Self::rows().any(|known| known == row), "the row {} lacks `with_histogram`", row.path());
+    /// Stores the observed samples, if any, and returns a summary that includes the censored ones.
+    pub fn insert_and_summarize(
+        &mut self,
+        spec: DistributionSpec,
+        times: impl Into<CensoredHistogram>,
+    ) -> Summary {
+        assert!(Self::rows().any(|known| known == spec), "{} needs `with_histogram`", spec.path());
+
         let times = times.into();
         let summary = times.summary();
         if summary.count > 0 {
-            self.by_path.insert(row.path(), times.into_observed());
+            self.by_path.insert(spec.path(), times.into_observed());
         }
         summary
     }
 
-    /// The distribution of a row, if it has any times.
-    pub fn get(&self, row: Percentiles) -> Option<&Histogram> {
-        self.by_path.get(row.path())
+    /// A metric's distribution, if it has any samples.
+    pub fn get(&self, spec: DistributionSpec) -> Option<&Histogram> {
+        self.by_path.get(spec.path())
     }
 
     /// All stored distributions, in the order of [`rows`](Self::rows).
-    pub fn iter(&self) -> impl Iterator<Item = (Percentiles, &Histogram)> {
-        Self::rows().filter_map(|row| Some((row, self.get(row)?)))
+    pub fn iter(&self) -> impl Iterator<Item = (DistributionSpec, &Histogram)> {
+        Self::rows().filter_map(|spec| Some((spec, self.get(spec)?)))
     }
 }
 
@@ -49,12 +55,13 @@ mod tests {
     use crate::{VariantResult, detection};
 
     #[test]
-    fn a_path_leads_to_the_summary_in_the_written_variant() {
+    fn histogram_paths_match_serialized_summaries() {
         let mut variant = VariantResult::default();
         variant.convergence.t99_us.p50 = 99;
         variant.detection.all_dead_us.p50 = 100;
         variant.scheduler_lag_us.p50 = 7;
-        let json = serde_json::to_value(&variant).expect("a variant is plain data");
+
+        let json = serde_json::to_value(&variant).expect("serialization cannot fail");
         for metric in Histograms::rows() {
             let written = metric.path().split('.').fold(&json, |at, key| &at[key]);
             let summary: Summary = serde_json::from_value(written.clone()).expect("a summary");
@@ -64,11 +71,14 @@ mod tests {
 
     #[test]
     fn empty_distributions_are_not_stored() {
-        let mut kept = Histograms::default();
-        assert_eq!(kept.keep(detection::FIRST_DEAD, Histogram::default()), Summary::default());
+        let mut histograms = Histograms::default();
+        assert_eq!(
+            histograms.insert_and_summarize(detection::FIRST_DEAD, Histogram::default()),
+            Summary::default()
+        );
         let mut times = Histogram::default();
         times.record(Duration::from_millis(5));
-        assert_eq!(kept.keep(detection::ALL_DEAD, times.clone()), times.summary());
-        assert_eq!(kept.iter().map(|(metric, _)| metric).collect::<Vec<_>>(), [detection::ALL_DEAD]);
+        assert_eq!(histograms.insert_and_summarize(detection::ALL_DEAD, times.clone()), times.summary());
+        assert_eq!(histograms.iter().map(|(metric, _)| metric).collect::<Vec<_>>(), [detection::ALL_DEAD]);
     }
 }

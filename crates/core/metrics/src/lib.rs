@@ -1,8 +1,8 @@
-//! Turns the events of a run into metrics, statistics and a verdict. This crate does no I/O.
+//! Computes metrics, statistics and a validity verdict from a run's events. This crate does no I/O.
 //!
-//! Read [`RunResult`] first. It is the content of `result.json`. [`Recorder`] turns a run into one of its variants,
-//! and [`validate()`] decides whether that can be trusted. Each family of metrics is one module,
-//! such as [`detection`], with its block, its rows and its collector.
+//! Start with [`RunResult`], which is the content of `result.json`. A [`Recorder`] consumes events and
+//! produces a [`VariantResult`], and [`validate()`] decides whether it can be trusted. Each metric group,
+//! such as [`detection`], has a module with its result type, catalog entries and collector.
 
 pub mod bandwidth;
 mod bits;
@@ -13,17 +13,17 @@ pub mod churn;
 mod collector;
 pub mod conflicts;
 pub mod consensus;
-pub mod content;
+pub mod consistency;
 pub mod convergence;
 pub mod detection;
 mod drift;
 pub mod election;
 pub mod epidemic;
 mod event;
-mod family;
 pub mod fault;
 mod fidelity;
 mod field;
+mod group;
 mod histogram;
 mod histograms;
 mod log;
@@ -33,8 +33,8 @@ mod metric_spec;
 mod phase;
 mod problem;
 pub mod queues;
+mod raw_data;
 mod reading;
-mod record;
 mod recorder;
 mod recording;
 mod result;
@@ -57,54 +57,58 @@ pub mod workload;
 mod write_sample;
 mod zone_times;
 
-pub use bandwidth::{Bandwidth, Layers, bytes_by_cause, cause_path, causes, wire_bytes_by_cause};
+pub use bandwidth::{
+    Bandwidth, Layers, bytes_by_category, categories, category_path, wire_bytes_by_category,
+};
 pub use boot::{BootResult, is_member};
 pub use catalog::{all_sections, metrics, sections};
 pub use censored::CensoredHistogram;
 pub use churn::Churn;
 pub use conflicts::Conflicts;
 pub use consensus::{ConsensusResult, OpenReason, OpenSlots};
-pub use content::{ContentResult, NotChecked};
+pub use consistency::{ConsistencyResult, NotChecked};
 pub use convergence::{Convergence, ConvergenceWindow, CriticalPath};
 pub use detection::{Detection, FailureTimes, FalsePositiveDetails, RecoveryLowerBound, TrafficWindow};
 pub use drift::Drift;
 pub use election::ElectionResult;
 pub use epidemic::{EpidemicResult, EpidemicRun, EpidemicTheory, Milestone, Rounds, StandardErrors, mean};
 pub use event::{Delivery, INITIAL_WRITE, TimedEvent, TransitTimes};
-pub use family::{Family, Gap};
 pub use fault::FaultReport;
 pub use fidelity::{Difference, differences};
 pub use field::{MetricValue, Statistic};
+pub use group::{MetricGroup, UnsupportedMetric};
 pub use histogram::Histogram;
 pub use histograms::Histograms;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use membership::MembershipResult;
 pub use metric::{Better, Item, Level, Metric, Section};
-pub use metric_spec::{MetricSpec, Percentiles};
+pub use metric_spec::{DistributionSpec, MetricSpec};
 pub use phase::Phase;
 pub use problem::{
-    Awaited, Direction, Leaderless, LongestStall, MissingEvents, Problem, Remedy, Severity, Split,
-    StallEffect,
+    Direction, LongestStall, MissingEvents, NoLeaderReason, Problem, PropagatedEvent, Remedy, Severity,
+    SplitBrainCauses, StallEffect,
 };
 pub use queues::{QueueDepth, QueueDepths};
+pub use raw_data::{Measurement, RawData};
 pub use reading::ParseResultError;
-pub use record::{Measurement, Record};
-pub use recorder::{EarlierRuns, InitialState, Recent, Recorder, RunOutcome};
+pub use recorder::{EarlierRuns, InitialState, RecentWriteStats, Recorder, RunOutcome};
 pub use recording::{NodeTraffic, Recording, STATUS_CHANGES_MAX, StatusChange, StatusChanges};
 pub use result::*;
 pub use schema::RESULT_SCHEMA;
-pub use series::{SAMPLES_MAX, Sample, Span, TimeSeries};
-pub use snapshot::{BootTimes, Capabilities, CounterSnapshot, Interface, ProgressSample, TimedSnapshot};
+pub use series::{SAMPLES_MAX, Sample, SeriesInterval, TimeSeries};
+pub use snapshot::{
+    BootTimes, Capabilities, CounterSnapshot, InterfaceCounter, ProgressSample, TimedSnapshot,
+};
 pub use stages::StageResult;
 pub use stall::Stall;
 pub use threshold::{Selector, Threshold, ThresholdError};
 pub use throughput::Throughput;
-pub use traffic::PARTS;
+pub use traffic::SNAPSHOT_INTERVALS;
 pub use usage::{CpuQuota, MachineUsage};
 pub use utilization::{Busiest, Utilization};
 pub use validity::{
     BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION, Conditions, DROPS_SATURATED_FRACTION, DetectorWarmUp,
-    FEW_FAILURES, Handshaking, LAG_SATURATED_US, LAG_WARNING_US, ProbeTimeoutTooShort, RealTime,
-    STALLED_SATURATED_FRACTION, STALLED_WARNING_FRACTION, validate,
+    FAILURE_DETAILS_LIMIT, HandshakeCause, LAG_SATURATED_US, LAG_WARNING_US, MEMORY_STALL_SATURATED_FRACTION,
+    MEMORY_STALL_WARNING_FRACTION, ProbeTimeoutTooShort, RealTimeConditions, validate,
 };
 pub use workload::WorkloadResult;

@@ -1,4 +1,4 @@
-//! Names of programs that run as nodes, and of their logs beside a result.
+//! Host names and log file names for nodes that run as external programs (unmodified third-party binaries).
 
 use std::path::Path;
 
@@ -11,21 +11,21 @@ pub fn host_name(node: usize) -> String {
     format!("n{node}")
 }
 
-/// Whether a text is the host name of a node.
+/// Whether `text` is a node's host name.
 #[must_use]
 pub fn is_host_name(text: &str) -> bool {
     let node = text.strip_prefix('n').and_then(|node| node.parse().ok());
     node.is_some_and(|node| text == host_name(node))
 }
 
-/// The file name of the log of the node with this host name.
+/// The log file name for `host`.
 #[must_use]
 pub fn log_name(host: &str) -> String {
     format!("{host}{EXTENSION}")
 }
 
-/// The name of a file without its ending, if a directory can have this name. `None` if the name begins with a dot, as that of the
-/// parent directory does, or contains control characters.
+/// Returns the file's stem if it is safe to use as a directory name, meaning that it has no leading dot or
+/// control characters.
 #[must_use]
 pub fn stem(file: &Path) -> Option<&str> {
     let stem = file.file_stem()?.to_str()?;

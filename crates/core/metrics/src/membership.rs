@@ -1,4 +1,4 @@
-//! Metrics about the member lists at the end of a run: their block of `result.json` and their rows of the catalogue.
+//! Accuracy of the nodes' membership views at the end of a run.
 
 mod collector;
 
@@ -6,18 +6,16 @@ use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::{Higher, Lower},
-    Family,
     Level::Full,
-    MetricSpec, Section,
+    MeasurementKind, MetricGroup, MetricSpec, Section,
     field::field,
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::MembershipCollector;
 
-/// The member lists of live nodes at the end of the run. Counts pairs of an observer and a member.
+/// The live nodes' final membership views, counted in (observer, member) pairs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct MembershipResult {
@@ -39,31 +37,31 @@ pub struct MembershipResult {
     pub stale_generation_pairs: u64,
 }
 
-/// An interrupted run does not measure the block.
-const ROW: MetricGroup = MetricGroup {
+/// These metrics are missing from an interrupted run.
+const DEFAULTS: MetricDefaults = MetricDefaults {
     is_measured: |variant| variant.membership.observers > 0,
-    ..MetricGroup::new(Family::Membership, Basis::Times)
+    ..MetricDefaults::new(MetricGroup::Membership, MeasurementKind::Times)
 };
 
-/// The row of `membership.suspect_pairs`.
+/// The catalog entry for `membership.suspect_pairs`.
 #[rustfmt::skip]
-pub const SUSPECT_PAIRS: MetricSpec = ROW
-    .named("pairs-suspected", "Live, and suspected")
+pub const SUSPECT_PAIRS: MetricSpec = DEFAULTS
+    .named("pairs-suspected", "Live, seen as suspect")
     .one(field!(membership.suspect_pairs), Count, Lower, Full);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
-    Section::new("What nodes believed at the end, in pairs")
-        .with(ROW.named("pairs-alive", "Live, and believed to be alive")
+    Section::new("Final membership views, in observer-member pairs")
+        .with(DEFAULTS.named("pairs-alive", "Live, seen as alive")
             .one(field!(membership.alive_pairs), Count, Higher, Full))
         .with(SUSPECT_PAIRS)
-        .with(ROW.named("pairs-false-positive", "Live, and believed to be dead or gone")
+        .with(DEFAULTS.named("pairs-false-positive", "Live, seen as dead or left")
             .one(field!(membership.false_positive_pairs), Count, Lower, Full))
-        .with(ROW.named("pairs-unknown", "Live, and not known")
+        .with(DEFAULTS.named("pairs-unknown", "Live, but unknown")
             .one(field!(membership.unknown_pairs), Count, Lower, Full))
-        .with(ROW.named("pairs-phantom", "Gone, and believed to be alive")
+        .with(DEFAULTS.named("pairs-phantom", "Down, seen as alive")
             .one(field!(membership.phantom_pairs), Count, Lower, Full))
-        .with(ROW.named("pairs-outdated", "Restarted, and not known to be")
+        .with(DEFAULTS.named("pairs-outdated", "Restarted, seen with an old generation")
             .one(field!(membership.stale_generation_pairs), Count, Lower, Full))
 }

@@ -1,53 +1,55 @@
-//! A metric is a number that people compare. `metric_spec` has the rows from which metrics are made.
+//! A metric's name, unit and accessor. Metrics are declared with the builders in `metric_spec`.
 
 use std::sync::Arc;
 
 use derive_more::Debug;
 use rumormill_protocol::Unit;
 
-use crate::{Basis, Family, Gap, MetricValue, Percentiles, Statistic, VariantResult};
+use crate::{
+    DistributionSpec, MeasurementKind, MetricGroup, MetricValue, Statistic, UnsupportedMetric, VariantResult,
+};
 
-/// A number that the variants of a result may have.
+/// A named value that can be read from a [`VariantResult`].
 #[derive(Clone, Debug)]
 #[debug("{path}")]
 pub struct Metric {
-    /// Its place in a variant of `result.json`: keys and positions with dots between them.
+    /// Its dotted path within a variant in `result.json`.
     pub path: String,
-    /// A short name for command lines and column heads. Metrics of single nodes and faults have none.
+    /// A short name for command lines and column headers. Empty for per-failure and per-fault metrics.
     pub name: String,
-    /// Its name in tables.
+    /// A human-readable name for tables and charts.
     pub label: String,
     /// The unit of the number in `result.json`.
     pub unit: Unit,
-    /// The direction of an improvement.
+    /// Whether lower or higher is better.
     pub better: Better,
-    /// The tables that show it.
+    /// Determines which tables and exports include the metric.
     pub level: Level,
     /// The kind of measurement behind it.
-    pub basis: Basis,
-    /// Its family.
-    pub family: Family,
-    /// The statistic that it is, if it describes many samples.
+    pub basis: MeasurementKind,
+    /// The group of related metrics that it belongs to.
+    pub group: MetricGroup,
+    /// The statistic, if the underlying field is a distribution.
     pub statistic: Option<Statistic>,
-    /// The item that it is about, if results have one such metric for each item.
+    /// The category, failure or fault that the metric refers to, if any.
     pub item: Option<Item>,
     /// The path without the statistic and the item.
     pub field: &'static str,
-    /// Its row, if it is the median of a distribution that is stored beside a result.
-    pub(crate) histogram: Option<Percentiles>,
+    /// Set on the median of a distribution that is saved alongside the result.
+    pub(crate) histogram: Option<DistributionSpec>,
     pub(crate) read: Arc<Read>,
 }
 
 type Read = dyn Fn(&VariantResult) -> Option<MetricValue> + Send + Sync;
 
-/// One of several things in a result that have their own metrics.
+/// Something that gets its own metrics in a result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
-    /// The cause of bytes with this name.
-    Cause(String),
+    /// A traffic category, by name.
+    Category(String),
     /// A dead node.
     Failure,
-    /// A fault of the scenario.
+    /// A scenario fault.
     Fault,
 }
 
@@ -58,11 +60,11 @@ pub enum Better {
     Lower,
     /// More is better.
     Higher,
-    /// The metric describes the run. Comparisons leave it out.
+    /// The metric describes the run. Comparisons skip it.
     Neither,
 }
 
-/// The tables that show a metric: those of its level and of all lower levels.
+/// How prominent a metric is. It appears in the outputs of its own level and all lower ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// `metrics.prom`.
@@ -70,10 +72,10 @@ pub enum Level {
     /// The table of `--all-metrics`.
     Full,
     /// The verdict, which checks times against the machine's delay and clock error.
-    Judged,
+    Validated,
     /// `summary.csv` and `runs.csv`.
     Listed,
-    /// The charts of a matrix, and comparisons of results and of backends.
+    /// Sweep charts, and comparisons between results or backends.
     Compared,
     /// The charts of every sweep, and the columns of an epidemic's summary.
     Matrix,
@@ -93,14 +95,14 @@ impl Section {
         Self { title, metrics: Vec::new() }
     }
 
-    /// Appends the metrics of a row.
-    pub(crate) fn with(mut self, row: impl Into<Vec<Metric>>) -> Self {
-        self.metrics.append(&mut row.into());
+    /// Appends the metrics defined by `spec`.
+    pub(crate) fn with(mut self, spec: impl Into<Vec<Metric>>) -> Self {
+        self.metrics.append(&mut spec.into());
         self
     }
 }
 
-/// Metrics are equal if they have the same place in a result.
+/// Metrics are identified by their path.
 impl PartialEq for Metric {
     fn eq(&self, other: &Self) -> bool {
         self.path == other.path
@@ -121,36 +123,38 @@ impl Metric {
     /// Whether the nodes of the variant do not report the metric.
     pub fn is_unreported(&self, variant: &VariantResult) -> bool {
         variant.unsupported.iter().any(|gap| match gap {
-            Gap::Family(family) => *family == self.family,
-            Gap::Field(field) => field == self.field,
+            UnsupportedMetric::Group(group) => *group == self.group,
+            UnsupportedMetric::Field(field) => field == self.field,
         })
     }
 
-    /// The name of the cause, if the metric counts the bytes of one.
-    pub fn cause(&self) -> Option<&str> {
+    /// The name of the category, if the metric counts the bytes of one.
+    pub fn category(&self) -> Option<&str> {
         match &self.item {
-            Some(Item::Cause(cause)) => Some(cause),
+            Some(Item::Category(category)) => Some(category),
             _ => None,
         }
     }
 
-    /// The value for comparisons. A cause without bytes has the value 0.
+    /// The value to use in comparisons, where a traffic category that sent nothing counts as 0 rather than
+    /// missing.
     pub fn compared(&self, variant: &VariantResult) -> Option<f64> {
-        self.value(variant).or_else(|| self.cause().map(|_| 0.0))
+        self.value(variant).or_else(|| self.category().map(|_| 0.0))
     }
 
-    /// Whether comparisons judge it.
+    /// Whether comparisons include this metric.
     pub fn is_compared(&self) -> bool {
         self.level >= Level::Compared && self.better != Better::Neither
     }
 
-    /// Whether the metric counts something that went wrong, such as lost writes. Such counts add up over runs.
+    /// Whether the metric counts something that went wrong, such as lost writes. Such counts add up over
+    /// runs.
     pub fn is_error_count(&self) -> bool {
-        self.unit == Unit::Count && self.better == Better::Lower && self.family != Family::Queues
+        self.unit == Unit::Count && self.better == Better::Lower && self.group != MetricGroup::Queues
     }
 
     /// Whether the metric is a cost of the machine, such as CPU time, and not of the protocol.
     pub fn is_machine_cost(&self) -> bool {
-        self.family == Family::Machine
+        self.group == MetricGroup::Machine
     }
 }

@@ -1,62 +1,65 @@
-//! The rows of the catalogue. Each family makes its rows from a [`MetricGroup`], and names those that other code needs.
+//! Builders for entries in the metric catalog.
+//!
+//! Each metric group (bandwidth, detection and so on) declares its entries from shared [`MetricDefaults`] and
+//! exports those that other code refers to.
 
 use std::sync::Arc;
 
 use rumormill_protocol::Unit;
 
 use crate::{
-    Basis, Better, Family, Gap, Item, Level, Metric, MetricValue, Statistic, Summary, VariantResult,
-    field::Field,
+    Better, Item, Level, MeasurementKind, Metric, MetricGroup, MetricValue, Statistic, Summary,
+    UnsupportedMetric, VariantResult, field::Field,
 };
 
-/// The properties that several rows of a family share.
+/// Properties common to several metrics in a group.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct MetricGroup {
-    pub(crate) family: Family,
-    pub(crate) basis: Basis,
+pub(crate) struct MetricDefaults {
+    pub(crate) group: MetricGroup,
+    pub(crate) basis: MeasurementKind,
     /// Whether the variant has the metrics. Otherwise their fields only have defaults.
     pub(crate) is_measured: fn(&VariantResult) -> bool,
 }
 
-impl MetricGroup {
-    pub(crate) const fn new(family: Family, basis: Basis) -> Self {
-        Self { family, basis, is_measured: |_| true }
+impl MetricDefaults {
+    pub(crate) const fn new(group: MetricGroup, basis: MeasurementKind) -> Self {
+        Self { group, basis, is_measured: |_| true }
     }
 
-    /// Begins a row. `name` is for command lines, and `label` is for tables.
-    pub(crate) const fn named(self, name: &'static str, label: &'static str) -> NamedRow {
-        NamedRow { group: self, name, label }
+    /// Starts an entry. `name` is used on command lines and `label` in tables.
+    pub(crate) const fn named(self, name: &'static str, label: &'static str) -> SpecBuilder {
+        SpecBuilder { defaults: self, name, label }
     }
 }
 
-/// A row that has only its texts. [`one`](Self::one) or [`times`](Self::times) completes it.
+/// An incomplete entry. Finish it with [`one`](Self::one) or [`times`](Self::times).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct NamedRow {
-    group: MetricGroup,
+pub(crate) struct SpecBuilder {
+    defaults: MetricDefaults,
     name: &'static str,
     label: &'static str,
 }
 
-impl NamedRow {
-    /// A row with one metric.
+impl SpecBuilder {
+    /// Declares a single metric.
     pub(crate) const fn one(self, field: Field, unit: Unit, better: Better, level: Level) -> MetricSpec {
-        let Self { group, name, label } = self;
-        MetricSpec { group, field, name, label, suffix: Suffix::None, unit, better, level }
+        let Self { defaults, name, label } = self;
+        MetricSpec { defaults, field, name, label, suffix: Suffix::None, unit, better, level }
     }
 
-    /// A row with the percentiles of times, and the levels of the median and of the 99th percentile.
-    /// The short name alone means the median.
-    pub(crate) const fn times(self, field: Field, p50: Level, p99: Level) -> Percentiles {
+    /// Declares a latency distribution with separate levels for p50 and p99. The bare name refers to the
+    /// median.
+    pub(crate) const fn times(self, field: Field, p50: Level, p99: Level) -> DistributionSpec {
         let mut median = self.one(field.at(Statistic::P50), Unit::Micros, Better::Lower, p50);
         median.suffix = Suffix::Label;
-        Percentiles { median, p99, max: Level::Full, has_histogram: false }
+        DistributionSpec { median, p99, max: Level::Full, has_histogram: false }
     }
 }
 
-/// The row of one metric, such as [`bandwidth::WIRE`](crate::bandwidth::WIRE).
+/// The catalog entry for one metric, such as [`bandwidth::WIRE`](crate::bandwidth::WIRE).
 #[derive(Clone, Copy, Debug)]
 pub struct MetricSpec {
-    group: MetricGroup,
+    defaults: MetricDefaults,
     field: Field,
     name: &'static str,
     label: &'static str,
@@ -66,7 +69,7 @@ pub struct MetricSpec {
     level: Level,
 }
 
-/// The texts of a metric that end with the key of its statistic.
+/// Where to append the statistic's key, such as `p99`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Suffix {
     None,
@@ -83,9 +86,9 @@ impl MetricSpec {
         }
     }
 
-    /// The metric.
+    /// Builds the metric.
     pub fn metric(self) -> Metric {
-        let Self { group, field, name, label, suffix, unit, better, level } = self;
+        let Self { defaults, field, name, label, suffix, unit, better, level } = self;
         let key = field.statistic.map_or("", Statistic::key);
         Metric {
             path: self.path(),
@@ -94,65 +97,65 @@ impl MetricSpec {
             unit,
             better,
             level,
-            basis: group.basis,
-            family: group.family,
+            basis: defaults.basis,
+            group: defaults.group,
             statistic: field.statistic,
             item: None,
             field: field.path,
             histogram: None,
             read: Arc::new(move |variant| {
-                if (group.is_measured)(variant) { (field.read)(variant, field.statistic) } else { None }
+                if (defaults.is_measured)(variant) { (field.read)(variant, field.statistic) } else { None }
             }),
         }
     }
 
-    /// The gap of nodes that do not report the metric.
-    pub fn gap(self) -> Gap {
-        Gap::Field(self.field.path.to_owned())
+    /// The [`UnsupportedMetric`] that marks this metric as unreported.
+    pub fn as_unsupported(self) -> UnsupportedMetric {
+        UnsupportedMetric::Field(self.field.path.to_owned())
     }
 
     /// Replaces the basis of the group.
-    pub(crate) const fn basis(mut self, basis: Basis) -> Self {
-        self.group.basis = basis;
+    pub(crate) const fn basis(mut self, basis: MeasurementKind) -> Self {
+        self.defaults.basis = basis;
         self
     }
 }
 
 impl Metric {
-    /// Whether this is the metric of a row.
-    pub fn is(&self, row: MetricSpec) -> bool {
-        self.field == row.field.path && self.statistic == row.field.statistic
+    /// Whether this metric was built from `spec`.
+    pub fn is(&self, spec: MetricSpec) -> bool {
+        self.field == spec.field.path && self.statistic == spec.field.statistic
     }
 }
 
 impl From<MetricSpec> for Vec<Metric> {
-    fn from(row: MetricSpec) -> Self {
-        vec![row.metric()]
+    fn from(spec: MetricSpec) -> Self {
+        vec![spec.metric()]
     }
 }
 
-/// The row of the percentiles of a [`Summary`], such as [`detection::ALL_DEAD`](crate::detection::ALL_DEAD).
+/// The catalog entry for a distribution, such as [`detection::ALL_DEAD`](crate::detection::ALL_DEAD).
 #[derive(Clone, Copy, Debug)]
-pub struct Percentiles {
+pub struct DistributionSpec {
     median: MetricSpec,
     p99: Level,
     max: Level,
     has_histogram: bool,
 }
 
-impl PartialEq for Percentiles {
+impl PartialEq for DistributionSpec {
     fn eq(&self, other: &Self) -> bool {
         self.path() == other.path()
     }
 }
 
-impl Percentiles {
+impl DistributionSpec {
     /// The path of the summary in a variant of `result.json`.
     pub const fn path(self) -> &'static str {
         self.median.field.path
     }
 
-    /// The summary in a variant. It is empty if the variant lacks the block.
+    /// Reads the summary from `variant`, or returns an empty one if it is absent.
     pub fn summary(self, variant: &VariantResult) -> Summary {
         (self.median.field.summary)(variant).unwrap_or_default()
     }
@@ -162,7 +165,7 @@ impl Percentiles {
         self.median.unit
     }
 
-    /// The row of one percentile.
+    /// The entry for one percentile.
     pub const fn at(self, statistic: Statistic) -> MetricSpec {
         let level = match statistic {
             Statistic::P50 => return self.median,
@@ -174,9 +177,9 @@ impl Percentiles {
         MetricSpec { field, suffix: Suffix::NameAndLabel, level, ..self.median }
     }
 
-    /// The gap of nodes that do not report these times.
-    pub fn gap(self) -> Gap {
-        self.median.gap()
+    /// The [`UnsupportedMetric`] that marks this distribution as unreported.
+    pub fn as_unsupported(self) -> UnsupportedMetric {
+        self.median.as_unsupported()
     }
 
     /// Makes the samples rates in bytes per second. The short name of the median then ends in `-p50`.
@@ -186,34 +189,34 @@ impl Percentiles {
         self
     }
 
-    /// Stores the complete distribution beside a result.
-    /// The collector passes it to [`Histograms::keep`](crate::Histograms::keep).
+    /// Stores the complete distribution alongside a result. The collector passes it to
+    /// [`Histograms::insert_and_summarize`](crate::Histograms::insert_and_summarize).
     pub(crate) const fn with_histogram(self) -> Self {
         Self { has_histogram: true, ..self }
     }
 
-    /// Marks times without service. The table of several runs also shows the longest one.
+    /// Marks the samples as downtime, so that multi-run tables also show the maximum.
     pub(crate) const fn measuring_outages(self) -> Self {
         Self { max: Level::Listed, ..self }
     }
 
-    /// Removes the direction of improvement. Comparisons then leave the times out.
+    /// Excludes the distribution from comparisons.
     pub(crate) const fn not_compared(mut self) -> Self {
         self.median.better = Better::Neither;
         self
     }
 }
 
-impl From<Percentiles> for Vec<Metric> {
-    fn from(row: Percentiles) -> Self {
+impl From<DistributionSpec> for Vec<Metric> {
+    fn from(spec: DistributionSpec) -> Self {
         let all = [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::P999, Statistic::Max];
-        let mut metrics = Self::from(all.map(|statistic| row.at(statistic).metric()));
-        metrics[0].histogram = row.has_histogram.then_some(row);
+        let mut metrics = Self::from(all.map(|statistic| spec.at(statistic).metric()));
+        metrics[0].histogram = spec.has_histogram.then_some(spec);
         metrics
     }
 }
 
-/// The row of a metric that results have once for each item, such as each cause of bytes.
+/// The catalog entry for a per-item metric, such as the bandwidth of one category.
 pub(crate) struct ItemSpec {
     pub(crate) item: Item,
     /// The path of the list or map of all items.
@@ -228,10 +231,10 @@ pub(crate) struct ItemSpec {
 }
 
 impl ItemSpec {
-    /// The metric, which `read` finds in a variant.
+    /// Builds the metric, with `read` as its accessor.
     pub(crate) fn metric(
         self,
-        group: MetricGroup,
+        defaults: MetricDefaults,
         read: impl Fn(&VariantResult) -> Option<MetricValue> + Send + Sync + 'static,
     ) -> Metric {
         let Self { item, field, key, name, label, unit, better, level } = self;
@@ -242,8 +245,8 @@ impl ItemSpec {
             unit,
             better,
             level,
-            basis: group.basis,
-            family: group.family,
+            basis: defaults.basis,
+            group: defaults.group,
             statistic: None,
             item: Some(item),
             field,

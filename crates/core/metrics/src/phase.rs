@@ -1,3 +1,5 @@
+//! The phases of a run.
+
 use std::fmt;
 
 /// The phases of a run, in order.
@@ -13,7 +15,7 @@ pub enum Phase {
     Measure,
     /// The run waits for writes, failures and faults that are still in progress.
     CoolDown,
-    /// Nodes crash in rounds, without writes. Only some scenarios have this phase.
+    /// The optional crash round, which crashes nodes while no writes are issued.
     Crashes,
 }
 

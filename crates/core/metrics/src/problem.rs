@@ -1,19 +1,27 @@
-//! The problems of a measurement, as values. `validate` finds most of them, and `text` has the words of all.
+//! Problems that can affect a measurement.
+//!
+//! Most are found by [`validate()`](crate::validate). Their messages are in the `text` module.
 
 mod details;
 mod text;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use rumormill_protocol::RejectReason;
 
-pub use details::{Awaited, Direction, Leaderless, LongestStall, MissingEvents, Remedy, Split, StallEffect};
+pub use details::{
+    Direction, LongestStall, MissingEvents, NoLeaderReason, PropagatedEvent, Remedy, SplitBrainCauses,
+    StallEffect,
+};
 
 use crate::{CpuQuota, Drift, IntervalAdjustment, LostPackets, QueueDepth, VerdictStatus};
 
-/// A reason or a warning of a verdict. Its `Display` states the problem, and then the remedy. Shares range from 0 to 1.
+/// A problem reported in a verdict. `Display` prints what happened and what to do about it. Fractions range
+/// from 0 to 1.
 ///
-/// Variants that call for the same action share a [code](Self::code), which scripts rely on. `docs/reference/verdicts.md` lists all codes.
+/// Variants that call for the same action share a [code](Self::code), which scripts rely on. Reports show one
+/// message per code, so all of a code's messages must recommend that action. The codes are listed in
+/// `docs/reference/verdicts.md`.
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(strum::IntoStaticStr, strum::VariantNames))]
 #[expect(missing_docs, reason = "the comment of each variant explains its fields")]
@@ -23,54 +31,55 @@ pub enum Problem {
     Interrupted,
     /// The command ended before this run started.
     MissingVariant,
-    /// The cluster of this variant could not start or continue.
+    /// The cluster failed to start or stopped early.
     RunFailed,
-    /// The measured phase took no time, or nodes sent no packet in it.
+    /// The measured phase was empty, or no packets were sent during it.
     NothingMeasured,
     /// Only `booted` nodes knew all members when the measured phase began.
     IncompleteBoot { booted: u64, nodes: u64 },
-    /// Nodes ended without a fault of the scenario.
+    /// Nodes exited unexpectedly.
     LostNodes { lost: u64, nodes: u64 },
-    /// The program of a node ended without a fault of the scenario.
-    /// `exit` is its exit code or signal, and `log` has its last lines.
+    /// A node's process exited unexpectedly. `exit` is its exit code or signal, and `log` is the tail of its
+    /// log.
     ProgramEnded { node: String, exit: String, log: String },
     /// The scenario has writes, but none fell into the measured phase.
     NoWriteScheduled,
-    /// No node made any of the `due` writes.
-    NoWriteMade { due: u64, rejection: Option<RejectReason> },
+    /// None of the `due` writes was issued.
+    NoWriteIssued { due: u64, rejection: Option<RejectReason> },
 
     // The scenario and the nodes.
-    /// Nodes refused some of the `due` writes. `rejection` is the most frequent reason.
+    /// Nodes rejected some of the `due` writes. `rejection` is the most frequent reason.
     RejectedWrites { rejected: u64, due: u64, rejection: RejectReason },
     /// The scenario uses features that the program does not support or does not log.
     Unsupported { features: Vec<&'static str> },
     /// The user set these keys, but the run ignores them.
     SettingsWithoutEffect { settings: Vec<String> },
-    /// The machine could not carry the requested interval of full state.
+    /// The sync interval was raised because the machine couldn't sustain the requested one.
     SyncIntervalRaised(IntervalAdjustment),
-    /// Busy links let a periodic strategy complete only this share of its scheduled rounds.
+    /// Busy links let a periodic strategy complete only this fraction of its scheduled rounds.
     SyncBehind { fraction: f64 },
-    /// The traffic of writes needs a longer warm-up to become steady.
+    /// The warm-up was too short for write traffic to reach a steady state.
     ShortWarmUp { warm_up: Duration, needed: Duration },
-    /// The traffic still changed by this share between two windows when the warm-up began.
+    /// The traffic still changed by this fraction between two windows when the warm-up began.
     UnsteadyTraffic { change: f64 },
     /// The state or the bandwidth grew or shrank during the measured phase.
     Drift(Drift),
-    /// Of the `values` in one state, this number equalled another one.
+    /// Of the `values` in a state, `repeats` were duplicates.
     RepeatedValues { repeats: u64, values: u64 },
-    /// Nodes cannot take the values, and got letters instead.
+    /// The nodes can't store the configured values, so they were given alphanumeric text instead.
     ReplacedValues,
-    /// The recipe does not say when the traffic of its program is steady.
+    /// The recipe doesn't specify when its program reaches a steady state.
     RecipeWithoutSteadyAfter,
     /// The recipe changes these defaults of its program.
     RecipeChangesDefaults { changes: Vec<String> },
-    /// The same seed can give other metrics with this library.
+    /// The library can produce different metrics from the same seed.
     NondeterministicLibrary,
-    /// Live nodes miss the probe timeout. `needs_handshake` limits this to probes that first have to open a connection.
+    /// Live nodes miss the probe timeout. `needs_handshake` limits this to probes that first have to open a
+    /// connection.
     ShortProbeTimeout { round_trip_us: u64, timeout_us: u64, needs_handshake: bool },
-    /// A fault came while the failure detector was still learning.
-    /// `is_assumed` means that nobody knows whether this program's detector learns.
-    YoungDetector { age_us: u64, needed_us: u64, is_assumed: bool },
+    /// A fault began while an adaptive failure detector was still warming up. `is_assumed` is set if we don't
+    /// know whether the program's detector is adaptive.
+    ColdDetector { age_us: u64, needed_us: u64, is_assumed: bool },
     /// A fault stopped all `seeds` seed nodes together, and others replaced them.
     ReplacedSeeds { seeds: u64 },
     /// Events had not reached all nodes when the run ended.
@@ -78,74 +87,77 @@ pub enum Problem {
 
     // Agreement.
     /// The nodes had no leader in the whole measured phase.
-    NoLeader(Leaderless),
+    NoLeader(NoLeaderReason),
     /// The nodes had more than one leader for this time.
-    TwoLeaders { time_us: u64, cause: Split },
-    /// Nodes acted on different values for this number of slots.
-    ConflictingDecisions { slots: u64, cause: Split },
+    TwoLeaders { time_us: u64, cause: SplitBrainCauses },
+    /// Nodes decided different values for this many slots.
+    ConflictingDecisions { slots: u64, cause: SplitBrainCauses },
 
     // Links, queues and connections.
-    /// Packets exceeded the rate of their sender.
+    /// Packets were dropped at the sender's rate limit.
     UplinkDrops { packets: u64 },
-    /// Packets exceeded the rate of their receiver.
+    /// Packets were dropped at the receiver's rate limit.
     DownlinkDrops { packets: u64 },
-    /// Too much work waited for simulated CPUs.
+    /// Packets were dropped because simulated CPUs were overloaded.
     CpuDrops { packets: u64 },
-    /// Simulated nodes need no CPU time, but the busiest one would need this share of a real core.
+    /// Simulated nodes need no CPU time, but the busiest one would need this fraction of a real core.
     CpuNotModeled { packets_per_second: f64, core_fraction: f64 },
-    /// The simulation has no congestion control, which would limit a connection to about `limit_bytes_per_second`.
+    /// The simulation has no congestion control, which would limit a connection to about
+    /// `limit_bytes_per_second`.
     NoCongestionControl { limit_bytes_per_second: f64, sent_bytes_per_second: f64 },
-    /// Simulated nodes sent datagrams above the limit of UDP.
+    /// Simulated nodes sent datagrams larger than UDP allows.
     OversizedDatagrams { datagrams: u64 },
-    /// Messages about members filled the packets, so writes waited.
+    /// Membership updates crowded writes out of gossip packets.
     WritesBehindMembers { members: QueueDepth },
-    /// Nodes would log `warnings` lines about long queues. `depth_max` is the longest queue of a node, in messages.
+    /// Nodes would log `warnings` lines about long queues. `depth_max` is the longest queue of a node, in
+    /// messages.
     LongQueues { warnings: u64, depth_max: u64, dropped: u64 },
-    /// Connections were closed, because too much data waited for the peer.
-    /// `is_by_fault` means that a fault kept nodes from receiving.
+    /// Connections were closed because their send queues overflowed. `is_by_fault` is set if a fault kept
+    /// peers from receiving.
     SendQueueOverflow { connections: u64, is_by_fault: bool },
-    /// Handshakes make up this share of the bytes, because nodes connect for the first time.
+    /// Handshakes make up this fraction of the bytes because nodes connect for the first time.
     FirstContacts { fraction: f64 },
-    /// Handshakes make up this share of the bytes, because nodes try to reach crashed nodes.
+    /// Handshakes make up this fraction of the bytes because nodes try to reach crashed nodes.
     DialsToDeadNodes { fraction: f64, dials: u64, failed: u64 },
-    /// Handshakes make up this share of the bytes, because nodes open connections again and again.
+    /// Handshakes make up this fraction of the traffic because nodes keep reconnecting.
     RepeatedHandshakes { fraction: f64 },
 
-    // The machine of real nodes.
-    /// Nodes woke up late. `changes_bytes` means that late nodes share enough packets to lower the bytes.
+    // The machine running real nodes.
+    /// Scheduler lag was high. `changes_bytes` is set if it was high enough to lower the bandwidth, since
+    /// late nodes coalesce more messages per packet.
     Lag { severity: Severity, p99_us: u64, changes_bytes: bool, remedy: Remedy },
-    /// The machine can have added `delay_us` to the way of a message through the cluster.
-    /// That is a large part of a measured time.
+    /// Scheduling may have added up to `delay_us` to end-to-end latency, which is a large part of some
+    /// measured latency.
     DelayedTimes { delay_us: u64, lag_p99_us: u64, remedy: Remedy },
-    /// A process stood still after the warm-up began. Only a fleet has a `host`.
+    /// A process stalled after the warm-up began. Only a fleet has a `host`.
     Stall { stall: LongestStall, host: Option<String> },
-    /// A process stood still before the warm-up.
+    /// A process stalled before the warm-up.
     BootStall(LongestStall),
     /// Many short stalls changed a percentile.
     ShortStalls(StallEffect),
     /// Steps of a load test failed because of the machine. `reason` describes the last one.
     DisturbedSteps { steps: u64, repeated: u64, reason: String },
-    /// The operating system does not report the usage of the machine.
+    /// The operating system doesn't report CPU usage.
     UnknownLoad,
-    /// The cores were busy for this share of the time.
+    /// The cores were busy for this fraction of the time.
     BusyCores { severity: Severity, fraction: f64, remedy: Remedy },
-    /// Other programs used this share of the CPU.
+    /// Other programs used this fraction of the CPU.
     OtherPrograms { fraction: f64 },
     /// The kernel throttled the container.
     Throttled { severity: Severity, quota: CpuQuota },
     /// The machine read pages back from swap. About `fitting_nodes` fit into its memory.
     Swap { pages: u64, fitting_nodes: Option<u64> },
-    /// Processes waited for memory for this share of the time.
+    /// Processes waited for memory for this fraction of the time.
     MemoryWaits { severity: Severity, fraction: f64, fitting_nodes: Option<u64> },
-    /// Little memory was free beside that of the run.
+    /// The machine had little memory to spare.
     LittleMemory { free_bytes: u64, used_bytes: u64 },
-    /// The kernel dropped some of the `sent` packets, because socket buffers were full.
+    /// The kernel dropped some of the `sent` packets because socket buffers were full.
     KernelDrops { severity: Severity, dropped: u64, sent: u64, fitting_nodes: Option<u64> },
     /// The operating system refused to send packets.
     RefusedPackets { packets: u64 },
-    /// Nodes received packets that no node had sent.
+    /// Nodes received packets from outside the cluster.
     ForeignPackets { packets: u64 },
-    /// The kernel counted other bytes than the nodes.
+    /// The kernel's byte count differs from the nodes' own.
     ByteCountMismatch { node_bytes: u64, kernel_bytes: u64 },
 
     // The hosts of a fleet.
@@ -153,24 +165,25 @@ pub enum Problem {
     LateActions { severity: Severity, host: String, late_us: u64 },
     /// The real network lost test packets to or from one host, or between all.
     NetworkLoss { severity: Severity, host: Option<(Direction, String)>, packets: LostPackets },
-    /// The coordinator gave up an agent, whose last report came at this time of the run.
+    /// The coordinator lost contact with an agent, which last reported `at_us` into the run.
     LostHost { host: String, at_us: u64, why: String },
-    /// Some times are shorter than the error of the clocks.
+    /// Some latencies are smaller than the clock uncertainty between hosts.
     ClockUncertainty { severity: Severity, uncertainty_us: u64 },
-    /// The coordinator needed this multiple of the measured phase to record it.
+    /// The coordinator took `busy_fraction` seconds to record each second of the measured phase.
     SlowCoordinator { busy_fraction: f64 },
-    /// A problem of a machine, on the worst host of a fleet. `others` are as bad. It has the code of `problem`.
+    /// Attributes `problem` to the worst-affected host, keeping its code and severity. `others` lists the
+    /// hosts with the same status.
     OnHost { host: String, others: Vec<String>, problem: Box<Problem> },
 }
 
 /// The effect of a problem on the verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
-    /// The reader should know the problem, but the metrics are valid.
+    /// Worth knowing about, but the metrics are valid.
     Warning,
-    /// The machine was overloaded. That changed only times.
+    /// The machine was overloaded, which distorted latencies only.
     Delayed,
-    /// The machine was overloaded. That changed times and bytes.
+    /// The machine was overloaded, which distorted both latencies and bandwidth.
     Saturated,
     /// Data is missing.
     Invalid,
@@ -188,30 +201,6 @@ impl Severity {
 }
 
 impl Problem {
-    /// The codes that several variants share.
-    const SHARED_CODES: &[&str] = &[
-        "interrupted",
-        "nothing-measured",
-        "short-warm-up",
-        "node-exited",
-        "rejected-writes",
-        "link-drops",
-        "gossip-backlog",
-        "handshake-overhead",
-        "cpu-overload",
-        "stall",
-        "background-load",
-        "low-memory",
-        "kernel-drops",
-    ];
-
-    /// Whether two saved `(code, message)` pairs report the same problem, possibly with different figures.
-    ///
-    /// Results don't record the variant, so problems that share a code are told apart by their wording.
-    pub fn is_same((code, text): (&str, &str), (other_code, other_text): (&str, &str)) -> bool {
-        code == other_code && (!Self::SHARED_CODES.contains(&code) || wording(text) == wording(other_text))
-    }
-
     /// The name of the problem in `result.json`, such as `cpu-overload`.
     pub fn code(&self) -> &'static str {
         match self {
@@ -220,11 +209,11 @@ impl Problem {
             Self::NothingMeasured | Self::NoWriteScheduled => "nothing-measured",
             Self::IncompleteBoot { .. }
             | Self::ShortWarmUp { .. }
-            | Self::UnsteadyTraffic { .. }
-            | Self::YoungDetector { .. }
+            | Self::ColdDetector { .. }
             | Self::FirstContacts { .. } => "short-warm-up",
+            Self::UnsteadyTraffic { .. } => "unsteady-traffic",
             Self::LostNodes { .. } | Self::ProgramEnded { .. } => "node-exited",
-            Self::NoWriteMade { .. } | Self::RejectedWrites { .. } => "rejected-writes",
+            Self::NoWriteIssued { .. } | Self::RejectedWrites { .. } => "rejected-writes",
             Self::Unsupported { .. } => "unsupported",
             Self::SettingsWithoutEffect { .. } => "settings-without-effect",
             Self::SyncIntervalRaised(_) => "sync-interval-raised",
@@ -279,7 +268,7 @@ impl Problem {
             | Self::LostHost { .. }
             | Self::ProgramEnded { .. }
             | Self::NoWriteScheduled
-            | Self::NoWriteMade { .. } => Severity::Invalid,
+            | Self::NoWriteIssued { .. } => Severity::Invalid,
             Self::Stall { .. } => Severity::Saturated,
             Self::Swap { .. } | Self::DelayedTimes { .. } => Severity::Delayed,
             Self::Lag { severity, .. }
@@ -299,17 +288,6 @@ impl Problem {
     pub(crate) const fn is_unfinished(&self) -> bool {
         matches!(self, Self::Interrupted | Self::LostHost { .. } | Self::MissingVariant | Self::RunFailed)
     }
-}
-
-/// The words of a message, without figures and the units that follow them.
-fn wording(text: &str) -> BTreeSet<&str> {
-    let is_figure = |word: &str| word.contains(|c: char| c.is_ascii_digit());
-    let previous = std::iter::once("").chain(text.split_whitespace());
-    text.split_whitespace()
-        .zip(previous)
-        .filter(|(word, previous)| !is_figure(word) && !is_figure(previous))
-        .map(|(word, _)| word)
-        .collect()
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Metrics about messages that wait for gossip: their block of `result.json` and their rows of the catalogue.
+//! Gossip queue metrics.
 
 mod collector;
 
@@ -6,31 +6,29 @@ use rumormill_protocol::Unit::{Count, Precise};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::Lower,
-    Family,
     Level::Full,
-    MetricValue, Section, Statistic,
+    MeasurementKind, MetricGroup, MetricValue, Section, Statistic,
     Statistic::{Max, Mean},
     field::{Readable, field},
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::QueuesCollector;
 
-/// The queues in which messages wait for gossip, read once per second in the measured phase.
+/// Gossip queue depths, sampled once per second during the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct QueueDepths {
-    /// Messages about the state of members.
+    /// Membership updates.
     pub members: QueueDepth,
     /// Announcements of joins and leaves.
     pub intents: QueueDepth,
     /// Writes.
     pub writes: QueueDepth,
-    /// Messages that all nodes dropped, because a queue was too long.
+    /// Messages dropped from full queues, summed over all nodes.
     pub dropped: u64,
-    /// Log lines of all nodes that warn of a long queue.
+    /// Queue depth warnings logged, summed over all nodes.
     pub warnings: u64,
 }
 
@@ -44,27 +42,27 @@ pub struct QueueDepth {
     pub max: u64,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Queues, Basis::Times);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Queues, MeasurementKind::Times);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
-    Section::new("Messages that wait for gossip")
-        .with(ROW.named("queue-members", "Waiting messages about members, mean")
+    Section::new("Gossip queues")
+        .with(DEFAULTS.named("queue-members", "Queued membership updates, mean")
             .one(field!(queues?.members).at(Mean), Precise, Lower, Full))
-        .with(ROW.named("queue-members-max", "Waiting messages about members, max")
+        .with(DEFAULTS.named("queue-members-max", "Queued membership updates, max")
             .one(field!(queues?.members).at(Max), Count, Lower, Full))
-        .with(ROW.named("queue-intents", "Waiting joins and leaves, mean")
+        .with(DEFAULTS.named("queue-intents", "Queued joins and leaves, mean")
             .one(field!(queues?.intents).at(Mean), Precise, Lower, Full))
-        .with(ROW.named("queue-intents-max", "Waiting joins and leaves, max")
+        .with(DEFAULTS.named("queue-intents-max", "Queued joins and leaves, max")
             .one(field!(queues?.intents).at(Max), Count, Lower, Full))
-        .with(ROW.named("queue-writes", "Waiting writes, mean")
+        .with(DEFAULTS.named("queue-writes", "Queued writes, mean")
             .one(field!(queues?.writes).at(Mean), Precise, Lower, Full))
-        .with(ROW.named("queue-writes-max", "Waiting writes, max")
+        .with(DEFAULTS.named("queue-writes-max", "Queued writes, max")
             .one(field!(queues?.writes).at(Max), Count, Lower, Full))
-        .with(ROW.named("queue-dropped", "Messages dropped from long queues")
+        .with(DEFAULTS.named("queue-dropped", "Messages dropped from full queues")
             .one(field!(queues?.dropped), Count, Lower, Full))
-        .with(ROW.named("queue-warnings", "Log lines about long queues, all nodes")
+        .with(DEFAULTS.named("queue-warnings", "Queue depth warnings, all nodes")
             .one(field!(queues?.warnings), Count, Lower, Full))
 }
 

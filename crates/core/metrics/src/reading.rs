@@ -1,28 +1,27 @@
-//! Reads `result.json`, which may have been edited.
+//! Parses and sanity-checks `result.json`, which may have been edited by hand.
 
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{EpidemicRun, Measurement, Record, RunResult, SCHEMA_VERSION, bandwidth::WIRE};
+use crate::{EpidemicRun, Measurement, RawData, RunResult, SCHEMA_VERSION, bandwidth::WIRE};
 
-/// The reason why JSON is not a result.
+/// An error from parsing `result.json`.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum ParseResultError {
     /// A key is missing, or has the wrong type. The text comes from the parser.
     #[error("{0}")]
     Malformed(String),
-    /// The result has this later schema version.
-    #[error(
-        "schema_version is {0}, but this program reads only version {SCHEMA_VERSION}. Use a newer rumormill"
-    )]
+    /// The result has a newer schema version.
+    #[error("unsupported `schema_version` {0} (expected {SCHEMA_VERSION})\nhint: upgrade rumormill")]
     NewerSchema(u64),
-    /// The result has this earlier schema version.
+    /// The result has an older schema version.
     #[error(
-        "schema_version is {0}, but this program reads only version {SCHEMA_VERSION}. Measure it again with its scenario.toml"
+        "unsupported `schema_version` {0} (expected {SCHEMA_VERSION})\nhint: rerun the result's \
+         scenario.toml with this version of rumormill"
     )]
     OlderSchema(u64),
     /// A metric is below 0.
-    #[error("{path} of \"{variant}\" is {value:e}, below 0")]
+    #[error("invalid value {value:e} for `{path}` in variant `{variant}`\nhint: expected at least 0")]
     Negative {
         /// The name of the variant.
         variant: String,
@@ -32,7 +31,7 @@ pub enum ParseResultError {
         value: f64,
     },
     /// A number is far too large.
-    #[error("{path} is {value:e}, which no run can measure")]
+    #[error("invalid value {value:e} for `{path}`\nhint: expected a magnitude of at most {FLOAT_MAX:e}")]
     Huge {
         /// The path of the number in the result.
         path: String,
@@ -48,10 +47,10 @@ impl From<serde_json::Error> for ParseResultError {
 }
 
 impl Measurement {
-    /// Reads the content of `result.json`. The record stays empty, because its data is in other files.
+    /// Reads the content of `result.json`. The raw data stays empty because it is in other files.
     ///
     /// # Errors
-    /// If the input is no result, has another schema version, or contains an impossible value.
+    /// Fails if `json` is malformed, has a different schema version or contains an impossible value.
     pub fn read(json: &Value) -> Result<Self, ParseResultError> {
         // Other versions have other keys, so the version is checked first.
         match json["schema_version"].as_u64() {
@@ -63,6 +62,7 @@ impl Measurement {
             }
             _ => {}
         }
+
         if let Some((path, value)) = huge_number(json, "") {
             return Err(ParseResultError::Huge { path, value });
         }
@@ -73,7 +73,7 @@ impl Measurement {
 
         let result = RunResult::deserialize(json)?;
         if result.variants.len() != 1 {
-            return Err(ParseResultError::Malformed("variants must have exactly one entry".to_owned()));
+            return Err(ParseResultError::Malformed("`variants` must have exactly one entry".to_owned()));
         }
         for variant in &result.variants {
             for (path, value) in [
@@ -85,18 +85,19 @@ impl Measurement {
                 }
             }
         }
-        Ok(Self::Cluster(Box::new(result), Record::default()))
+
+        Ok(Self::Cluster(Box::new(result), RawData::default()))
     }
 }
 
-/// The largest fraction that a result may contain. No metric comes near it in its base unit.
-const FRACTION_MAX: f64 = 1e18;
+/// The largest float that a result may contain. No real metric comes close.
+const FLOAT_MAX: f64 = 1e18;
 
-/// The first number beyond [`FRACTION_MAX`], with its path.
+/// The first number beyond [`FLOAT_MAX`], with its path.
 fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
     match json {
         Value::Number(number) => {
-            let value = number.as_f64().filter(|value| number.is_f64() && value.abs() > FRACTION_MAX)?;
+            let value = number.as_f64().filter(|value| number.is_f64() && value.abs() > FLOAT_MAX)?;
             Some((path.trim_start_matches('.').to_owned(), value))
         }
         Value::Array(all) => {

@@ -1,14 +1,16 @@
-//! Turns a run into its result. [`Recorder`] keeps the ground truth, and passes observations to the collectors of all families.
+//! Turns a run's actions and events into a result.
 //!
-//! This file records the actions of the driver, `events` the events of nodes, and `inspection` their final state. `folding` keeps
-//! the memory bounded.
+//! The [`Recorder`] maintains the ground truth (what actually happened) and forwards observations to the
+//! collectors, which each compute one group of metrics. This module handles the harness's actions (writes,
+//! faults, joins and leaves), `events` handles node events, `inspection` the nodes' final state, and
+//! `eviction` drops finished writes to bound memory.
 
 mod collectors;
 mod conditions;
 mod continuation;
 mod crashes;
 mod events;
-mod folding;
+mod eviction;
 mod inspection;
 mod recent;
 mod result;
@@ -29,8 +31,8 @@ use crate::{
 };
 use collectors::Collectors;
 pub use continuation::EarlierRuns;
-use folding::FoldSchedule;
-pub use recent::Recent;
+use eviction::EvictionSchedule;
+pub use recent::RecentWriteStats;
 use recent::RecentWrites;
 pub use result::RunOutcome;
 
@@ -41,33 +43,35 @@ pub struct InitialState {
     pub at: Time,
     /// The number of all nodes, including those that join later.
     pub nodes: usize,
-    /// The properties of the cluster.
+    /// Which clock the backend uses, and what its nodes can report.
     pub capabilities: Capabilities,
-    /// By node number, the counter of the last write with which a node starts. These writes do not count.
+    /// The version of each node's last preloaded write, indexed by node ID. Initial writes are excluded from
+    /// the metrics.
     pub initial_versions: Vec<u64>,
-    /// The keys of each node that starts with writes.
+    /// The keys that are preloaded before the run. Every node with initial writes uses this same set.
     pub initial_keys: BTreeSet<Key>,
-    /// The state that earlier runs have left in the cluster. It is empty after a boot. See [`Recorder::continued_state`].
+    /// The state that earlier runs have left in the cluster. It is empty for a newly started cluster. See
+    /// [`Recorder::continued_state`].
     pub earlier_runs: EarlierRuns,
 }
 
 /// Records a run from its warm-up on, and [computes its result](Self::finish).
 ///
-/// Events and actions must arrive in the order of time.
-/// Before an action, all earlier events must have been recorded, and no later ones.
+/// Events and actions must arrive in chronological order. Before an action, all earlier events must have been
+/// recorded, and no later ones.
 #[derive(Debug)]
 pub struct Recorder<'a> {
     scenario: &'a Scenario,
     start: InitialState,
     truth: GroundTruth,
     collectors: Collectors,
-    /// The readings of the measured phase. `None` before it.
+    /// Counter readings. `None` until the measured phase begins.
     meter: Option<Meter>,
-    /// Writes requested in the measured phase.
-    writes_due: u64,
+    /// Writes scheduled in the measured phase.
+    scheduled_writes: u64,
     /// Writes applied so far, summed over all nodes.
     applied_writes: u64,
-    folds: FoldSchedule,
+    eviction_schedule: EvictionSchedule,
     recent: RecentWrites,
     leader_events: BTreeMap<NodeId, TimedEvent>,
 }
@@ -82,15 +86,17 @@ impl<'a> Recorder<'a> {
         let versions = start.initial_versions.clone();
         let mut truth =
             GroundTruth::new(initial_nodes, start.nodes - initial_nodes, measured, versions, faults);
+
         truth.keys = ExpectedKeys::new(scenario, start);
         truth.zones = ZoneMap::from_scenario(scenario);
-        truth.writes.from_origin = start.capabilities.writes_count_from_origin;
+        truth.writes.measures_latency_from_issue = start.capabilities.measures_latency_from_issue;
         if scenario.workload.measured_nodes == MeasuredNodes::Healthy {
-            truth.writes.ignored_nodes = truth.faults.all_hit();
+            truth.writes.ignored_nodes = truth.faults.all_targets();
         }
         // A probe that began during a fault can fail up to one protocol period later.
-        truth.faults.late_alarms = scenario.node.traits.period;
+        truth.faults.grace_period = scenario.node.capabilities.period;
         truth.has_partial_views = start.capabilities.has_partial_views(scenario);
+
         let mut recorder = Self::with_truth(scenario, start.clone(), truth);
         recorder.continue_after(&start.earlier_runs);
         recorder
@@ -101,9 +107,12 @@ impl<'a> Recorder<'a> {
             scenario,
             collectors: Collectors::new(scenario, &truth),
             meter: None,
-            writes_due: 0,
+            scheduled_writes: 0,
             applied_writes: 0,
-            folds: FoldSchedule::new(start.capabilities.is_real_time(), truth.generations.nodes()),
+            eviction_schedule: EvictionSchedule::new(
+                start.capabilities.is_real_time(),
+                truth.generations.nodes(),
+            ),
             recent: RecentWrites::default(),
             leader_events: BTreeMap::new(),
             start,
@@ -111,89 +120,92 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// The warm-up ends and the measured phase begins with this snapshot. False alarms that exist at this moment count.
-    pub fn begin_measured(&mut self, snapshot: TimedSnapshot) {
+    /// Begins the measured phase. False suspicions and false positives from the warm-up count toward the
+    /// result if they haven't been retracted yet.
+    pub fn begin_measured_phase(&mut self, snapshot: TimedSnapshot) {
         for member in self.truth.false_suspicions.members().collect::<Vec<_>>() {
             self.truth.false_suspicions.count(member);
         }
         for member in self.truth.false_positives.members().collect::<Vec<_>>() {
-            for observer in self.truth.false_positives.holders(member) {
+            for observer in self.truth.false_positives.observers(member) {
                 self.observe(
                     self.truth.measured.start,
                     Observation::FalsePositive(Pair { observer, member }),
                 );
             }
         }
-        self.observe(snapshot.at, Observation::Counted(&snapshot.snapshot));
+
+        self.observe(snapshot.at, Observation::CountersSampled(&snapshot.snapshot));
         self.meter = Some(Meter::new(self.scenario, &self.truth, snapshot, self.applied_writes));
     }
 
-    /// The time at which the recorder needs the next call of [`end_second`](Self::end_second). `None` if it needs no more.
-    pub fn end_of_second(&self) -> Option<Time> {
-        // The last snapshot ends the last second.
-        self.meter.as_ref().map(Meter::end_of_second).filter(|&end| end < self.truth.measured.end)
+    /// When [`sample_bandwidth`](Self::sample_bandwidth) should next be called, if at all.
+    pub fn next_bandwidth_sample_at(&self) -> Option<Time> {
+        // The phase's final snapshot supplies the last sample, so don't ask for another one.
+        self.meter.as_ref().map(Meter::next_bandwidth_sample_at).filter(|&end| end < self.truth.measured.end)
     }
 
-    /// A second of the measured phase ends. `sent_wire_bytes` has the bytes that each node has sent since the run began.
-    pub fn end_second(&mut self, sent_wire_bytes: &[u64]) {
+    /// Takes the once-per-second bandwidth sample. `sent_wire_bytes` holds each node's cumulative byte count.
+    pub fn sample_bandwidth(&mut self, sent_wire_bytes: &[u64]) {
         if let Some(meter) = &mut self.meter {
-            meter.end_second(&self.truth, sent_wire_bytes);
+            meter.sample_bandwidth(&self.truth, sent_wire_bytes);
         }
     }
 
-    /// A part of the measured phase, which lasted for `time`, ends with this snapshot.
-    /// The phase has [`PARTS`](crate::PARTS) parts.
-    pub fn end_part(&mut self, time: &Range<Time>, snapshot: TimedSnapshot) {
-        self.observe(snapshot.at, Observation::Counted(&snapshot.snapshot));
+    /// Ends one of the measured phase's [`SNAPSHOT_INTERVALS`](crate::SNAPSHOT_INTERVALS), which spanned
+    /// `time`.
+    pub fn end_snapshot_interval(&mut self, time: &Range<Time>, snapshot: TimedSnapshot) {
+        self.observe(snapshot.at, Observation::CountersSampled(&snapshot.snapshot));
         if let Some(meter) = &mut self.meter {
-            meter.end_part(&self.truth, time, snapshot, self.applied_writes);
+            meter.end_snapshot_interval(&self.truth, time, snapshot, self.applied_writes);
         }
     }
 
-    /// Records the state of all nodes. It counts only in the measured phase.
+    /// Records a progress sample, ignoring those outside the measured phase.
     pub fn sample_progress(&mut self, at: Time, sample: &ProgressSample) {
         if self.is_measuring() {
             self.observe(at, Observation::ProgressSampled(sample));
         }
     }
 
-    /// A node will be asked to write a key. `at` is the scheduled time. A delete has no `value_bytes`.
-    /// Returns the number of the write.
+    /// Registers a write scheduled for `at` and returns its sequence number. `value_bytes` is `None` for a
+    /// delete.
     pub fn schedule_write(&mut self, writer: NodeId, at: Time, key: &Key, value_bytes: Option<usize>) -> u64 {
         if self.is_measuring() {
-            self.writes_due += 1;
+            self.scheduled_writes += 1;
         }
-        self.recent.record_offer();
+        self.recent.record_scheduled();
         self.truth.writes.schedule_write(WriteRequest { writer, at, key: key.clone(), value_bytes })
     }
 
-    /// The number of the last [intended](Self::schedule_write) write. Each write gets the next number.
-    pub const fn last_write_number(&self) -> u64 {
+    /// The sequence number of the last [scheduled](Self::schedule_write) write.
+    pub const fn last_sequence_number(&self) -> u64 {
         self.truth.writes.last_number()
     }
 
-    /// The generator gives up a write, instead of calling [`schedule_write`](Self::schedule_write). Calls before
-    /// [`begin_measured`](Self::begin_measured) do not count.
+    /// Records a write that the load generator dropped instead of [scheduling](Self::schedule_write). Ignored
+    /// before [`begin_measured_phase`](Self::begin_measured_phase).
     pub fn drop_write(&mut self) {
         if self.meter.is_some() {
             self.observe(self.truth.measured.start, Observation::WriteDropped);
         }
     }
 
-    /// The writes since the last call, in all phases. The call has no effect on the result.
-    pub fn take_recent(&mut self) -> Recent {
+    /// Returns write statistics since the last call. This works in any phase and doesn't affect the result.
+    pub fn take_recent_write_stats(&mut self) -> RecentWriteStats {
         self.recent.take()
     }
 
-    /// Some nodes were asked to propose values for a slot. `at` is the scheduled time.
-    pub fn intend_to_settle(&mut self, slot: u64, at: Time, proposers: &[NodeId]) {
+    /// Records that `proposers` were scheduled to propose values for `slot` at `at`.
+    pub fn schedule_proposal(&mut self, slot: u64, at: Time, proposers: &[NodeId]) {
         self.observe(at, Observation::Proposed { slot, proposers });
     }
 
-    /// The fault with this index in the plan begins now.
-    pub fn begin(&mut self, fault: usize, at: Time) {
+    /// Records the start of a fault, identified by its index in the plan.
+    pub fn begin_fault(&mut self, fault: usize, at: Time) {
         let planned = self.truth.faults.begin(fault, at).clone();
         self.observe(at, Observation::FaultBegan(fault));
+
         for node in planned.nodes {
             match planned.kind {
                 FaultKind::JoinStorm => self.join(node, at),
@@ -201,58 +213,61 @@ impl<'a> Recorder<'a> {
                     self.record_node_down(node, at, DepartureKind::Leave);
                 }
                 FaultKind::Crash => self.record_node_down(node, at, DepartureKind::Crash),
-                kind if kind.stops_nodes() => self.record_node_down(node, at, DepartureKind::Stop),
+                kind if kind.stops_nodes() => self.record_node_down(node, at, DepartureKind::Restart),
                 _ => {}
             }
             if planned.kind == FaultKind::Leave {
                 self.record_leave(node, at);
             }
         }
+
         self.check_recovery(at);
     }
 
-    /// The fault with this index in the plan ends now.
-    pub fn end(&mut self, fault: usize, at: Time) {
+    /// Records the end of a fault, identified by its index in the plan.
+    pub fn end_fault(&mut self, fault: usize, at: Time) {
         let planned = self.truth.faults.end(fault, at);
         if planned.kind.stops_nodes() {
             for node in planned.nodes.clone() {
                 self.record_node_up(node, at);
             }
         }
+
         self.observe(at, Observation::FaultEnded(fault));
         self.check_recovery(at);
     }
 
-    /// A new node joins now.
-    pub fn joined(&mut self, node: NodeId, at: Time) {
+    /// Records that a new node joined.
+    pub fn node_joined(&mut self, node: NodeId, at: Time) {
         self.join(node, at);
         self.check_recovery(at);
     }
 
-    /// A node leaves now.
-    pub fn left(&mut self, node: NodeId, at: Time) {
+    /// Records a graceful leave.
+    pub fn node_left(&mut self, node: NodeId, at: Time) {
         self.record_node_down(node, at, DepartureKind::Leave);
         self.record_leave(node, at);
         self.check_recovery(at);
     }
 
-    /// A pause of a node begins or ends.
+    /// Records that a node was paused or resumed.
     pub fn set_paused(&mut self, node: NodeId, at: Time, is_paused: bool) {
         self.observe(at, Observation::Paused { node, is_paused });
     }
 
     /// Whether a node should be up after all actions so far.
     pub fn is_up(&self, node: NodeId) -> bool {
-        self.truth.generations.is_up_at_end(node)
+        self.truth.generations.is_up_now(node)
     }
 
-    /// Whether a fault that has ended can still cause new false alarms.
-    pub fn can_report_false_positive(&self, now: Time) -> bool {
+    /// Whether a fault ended recently enough to still cause false suspicions.
+    pub fn is_in_fault_grace_period(&self, now: Time) -> bool {
         self.truth.faults.recently_ended(now).next().is_some()
     }
 
-    /// Whether all expected events have happened.
-    pub fn settled(&self) -> bool {
+    /// Whether the cool-down can end, because no collector is still waiting for something to propagate, such
+    /// as a write, a crash or a join.
+    pub fn is_settled(&self) -> bool {
         self.collectors.are_settled(&self.truth)
     }
 
@@ -267,7 +282,7 @@ impl<'a> Recorder<'a> {
 
     fn record_leave(&mut self, node: NodeId, at: Time) {
         self.truth.keys.record_leave(node);
-        if self.scenario.node.traits.key_expiry.after_leave.is_some() {
+        if self.scenario.node.capabilities.key_expiry.after_leave.is_some() {
             self.truth.writes.record_leave(node, at);
             self.truth.catch_up.record_leave(node);
         }
@@ -285,15 +300,18 @@ impl<'a> Recorder<'a> {
             node,
             kind,
             was_always_up: truth.generations.is_always_up(node),
-            was_suspected: !truth.false_suspicions.holders(node).is_empty(),
-            declared_dead_by: truth.false_positives.holders(node),
+            was_suspected: !truth.false_suspicions.observers(node).is_empty(),
+            declared_dead_by: truth.false_positives.observers(node),
         };
+
         truth.joins.record_down(at, node, departure.was_always_up);
         truth.generations.end(node, at);
         truth.writes.record_down(node);
         truth.keys.record_down(node, at);
         truth.catch_up.record_down(node);
         truth.false_suspicions.record_down(node);
+
+        // A false positive ends when either the member or the observer goes down.
         for &observer in &departure.declared_dead_by {
             self.retract_false_positive(at, Pair { observer, member: node });
         }

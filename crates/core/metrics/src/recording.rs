@@ -1,3 +1,5 @@
+//! Detailed run data that is saved alongside `result.json`.
+
 use rumormill_protocol::{Event, Time};
 
 use crate::{Histograms, TimeSeries, collector::Observation, time::micros, truth::GroundTruth};
@@ -8,11 +10,11 @@ use crate::{Histograms, TimeSeries, collector::Observation, time::micros, truth:
 pub struct Recording {
     /// The distributions behind the summaries.
     pub histograms: Histograms,
-    /// The course of the run over time.
+    /// The run's time series.
     pub series: TimeSeries,
-    /// The changes of opinions in the measured phase and after it.
+    /// Membership status changes from the measured phase onward.
     pub status_changes: StatusChanges,
-    /// The traffic of each node, by its number.
+    /// Traffic, indexed by node ID.
     pub nodes: Vec<NodeTraffic>,
 }
 
@@ -29,33 +31,33 @@ pub struct NodeTraffic {
     pub received_wire_bytes: u64,
 }
 
-/// The opinions of nodes about each other, in the order of time.
+/// Changes to the nodes' membership views, in chronological order.
 #[derive(Clone, Debug, Default)]
 pub struct StatusChanges {
     /// The first changes, at most [`STATUS_CHANGES_MAX`].
     pub changes: Vec<StatusChange>,
-    /// The number of later ones.
+    /// How many further changes were dropped.
     pub omitted: u64,
 }
 
-/// Maximum number of opinions that a run keeps. They take 4 MB in a file.
+/// The most status changes that a run records, which take about 4 MB on disk.
 pub const STATUS_CHANGES_MAX: usize = 100_000;
 
-/// A node changes its opinion of a member.
+/// A change in one node's view of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StatusChange {
     /// Microseconds since the start of the measured phase.
     pub at_us: u64,
-    /// The number of the node.
+    /// The observer's ID.
     pub node: u32,
-    /// Its opinion from now on: `alive`, `suspect`, `dead` or `left`.
+    /// The new status: `alive`, `suspect`, `dead` or `left`.
     pub status: &'static str,
-    /// The number of the member.
+    /// The member's ID.
     pub member: u32,
 }
 
 impl StatusChanges {
-    /// Adds an observation if it is a change of an opinion after the warm-up.
+    /// Records `observation` if it is a status change after the warm-up.
     #[inline]
     pub(crate) fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         let Observation::Reported { node, event } = *observation else { return };
@@ -66,6 +68,7 @@ impl StatusChanges {
             Event::Left(member) => ("left", member),
             _ => return,
         };
+
         if at >= truth.measured.start {
             self.add(StatusChange {
                 at_us: micros(at - truth.measured.start),
@@ -77,9 +80,9 @@ impl StatusChanges {
     }
 
     /// Adds a change.
-    pub fn add(&mut self, opinion: StatusChange) {
+    pub fn add(&mut self, change: StatusChange) {
         if self.changes.len() < STATUS_CHANGES_MAX {
-            self.changes.push(opinion);
+            self.changes.push(change);
         } else {
             self.omitted += 1;
         }

@@ -1,4 +1,4 @@
-//! The schema of `result.json`. Read [`RunResult`] first, then [`VariantResult`].
+//! The types behind `result.json`. Start with [`RunResult`] and [`VariantResult`].
 
 mod anomaly;
 mod environment;
@@ -22,26 +22,26 @@ pub use self::{
     replication::*, staleness::*, summary::*, transport::*, verdict::*, zones::*,
 };
 use crate::{
-    Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
-    ElectionResult, FaultReport, Gap, MachineUsage, MembershipResult, Metric, QueueDepths, StageResult,
-    Throughput, Utilization, WorkloadResult,
+    Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ConsistencyResult, Convergence, Detection,
+    ElectionResult, FaultReport, MachineUsage, MembershipResult, Metric, QueueDepths, StageResult,
+    Throughput, UnsupportedMetric, Utilization, WorkloadResult,
 };
 
-/// Version of the field names. It increases if a field is renamed, removed or gets another unit.
+/// Schema version, incremented whenever a field is renamed, removed or changes its unit.
 pub const SCHEMA_VERSION: u32 = 4;
 
-/// Version of the measuring method. Results with different versions are not comparable.
+/// Version of the measurement method. Results with different versions are not comparable.
 pub const METHOD_VERSION: u32 = 1;
 
 /// One run of a cluster: one variant at one sweep point with one seed. This is the content of `result.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RunResult {
-    /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
+    /// Schema version, incremented whenever a field is renamed, removed or changes its unit.
     pub schema_version: u32,
-    /// Version of the measuring method. Results with different versions are not comparable.
+    /// Version of the measurement method. Results with different versions are not comparable.
     pub method_version: u32,
-    /// Name and version of the program that made it.
+    /// Name and version of the program that produced the result.
     pub tool: String,
     /// Seed of the run.
     pub seed: u64,
@@ -49,13 +49,13 @@ pub struct RunResult {
     pub backend: BackendKind,
     /// Name of the scenario.
     pub scenario: String,
-    /// The complete scenario file, to repeat the run.
+    /// The complete scenario file, which reproduces the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scenario_toml: Option<String>,
-    /// The settings that differ from the defaults of the program that made the result.
+    /// The settings that differ from that program's defaults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_settings: Option<Vec<String>>,
-    /// The machine and the program that made it.
+    /// The machine and build that produced the result.
     pub environment: Environment,
     /// Whether the metrics can be trusted.
     pub verdict: Verdict,
@@ -75,31 +75,32 @@ pub struct VariantResult {
     /// For nodes in another process, the command that started them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub model_of: Option<String>,
-    /// A sentence that says what the model of a protocol or of QUIC leaves out.
+    /// What the protocol or QUIC model omits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limitations: Option<String>,
-    /// The sync strategy. Missing for protocols that offer no choice.
+    /// The sync strategy. Absent for protocols that offer no choice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<ReplicationResult>,
-    /// Version of the program that ran as each node. Missing if its recipe has no command for that.
+    /// Version of the program that ran as each node. Absent if its recipe has no command for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program_version: Option<String>,
-    /// TCP's congestion control between programs.
+    /// The TCP congestion control algorithm used by external programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub congestion_control: Option<String>,
-    /// The reasons why real nodes were cheaper than separate processes. Each node always has its own socket.
+    /// Optimizations that made real nodes cheaper than separate processes. Each node always has its own
+    /// socket.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub optimizations: Vec<Optimization>,
     /// Backend in which the nodes ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backend: Option<BackendKind>,
-    /// The clock of real nodes. Missing for simulated nodes.
+    /// The clock of real nodes. Absent for simulated nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<Clock>,
-    /// Level of detail of simulated connections. Missing for real nodes.
+    /// Level of detail of simulated connections. Absent for real nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fidelity: Option<String>,
-    /// IP version of the nodes' packets. It decides the size of the headers.
+    /// IP version, which determines the header size.
     #[serde(default)]
     pub ip: IpVersion,
     /// Number of nodes at boot.
@@ -109,10 +110,10 @@ pub struct VariantResult {
     pub measured_seconds: f64,
     /// Whether the metrics can be trusted.
     pub verdict: Verdict,
-    /// The start of the cluster.
+    /// Cluster startup.
     #[serde(default)]
     pub boot: BootResult,
-    /// The measured state and writes. Missing if nodes have neither.
+    /// The measured state and writes. Absent if nodes have neither.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<WorkloadResult>,
     /// Sent bytes and packets.
@@ -121,40 +122,40 @@ pub struct VariantResult {
     /// How fast writes reached the nodes.
     #[serde(default)]
     pub convergence: Convergence,
-    /// Whether the cluster kept up with the writes. Missing without writes.
+    /// Whether the cluster kept up with the writes. Absent without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub throughput: Option<Throughput>,
-    /// The metrics of each `[[stage]]`. Missing without stages.
+    /// The metrics of each `[[stage]]`. Absent without stages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stages: Vec<StageResult>,
-    /// How many reads are stale. Missing without writes.
+    /// How many reads are stale. Absent without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub staleness: Option<Staleness>,
-    /// Concurrent writes to shared keys. Missing without shared keys.
+    /// Concurrent writes to shared keys. Absent without shared keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflicts: Option<Conflicts>,
     /// How fast failures were detected.
     #[serde(default)]
     pub detection: Detection,
-    /// Nodes that joined, left or restarted. Missing if there were none.
-    #[serde(default, skip_serializing_if = "Churn::is_nothing")]
+    /// Nodes that joined, left or restarted. Absent if there were none.
+    #[serde(default, skip_serializing_if = "Churn::is_empty")]
     pub churn: Churn,
     /// The member lists at the end.
     #[serde(default)]
     pub membership: MembershipResult,
     /// Whether all live nodes had the same keys and values at the end.
     #[serde(default)]
-    pub content: ContentResult,
+    pub content: ConsistencyResult,
     /// Faults of the scenario, in order of time.
     #[serde(default)]
     pub faults: Vec<FaultReport>,
-    /// The anomalies of the run, the worst first. After ten, only the first one of each further kind follows.
+    /// Anomalies, worst first. Beyond the first ten, only one of each remaining kind is listed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub anomalies: Vec<Anomaly>,
-    /// Whether there was one leader. Missing if nodes elect none.
+    /// Whether there was one leader. Absent if nodes elect none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub election: Option<ElectionResult>,
-    /// Whether nodes agreed on proposed values. Missing if there were none.
+    /// Whether nodes agreed on proposed values. Absent if there were none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consensus: Option<ConsensusResult>,
     /// Direct liveness checks per protocol period, for the whole cluster.
@@ -163,7 +164,7 @@ pub struct VariantResult {
     /// How late nodes woke up for their timers.
     #[serde(default)]
     pub scheduler_lag_us: Summary,
-    /// The queues in which messages wait for gossip. Missing for protocols without such queues.
+    /// Gossip queue depths. Absent for protocols without such queues.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queues: Option<QueueDepths>,
     /// Connections and packets.
@@ -172,34 +173,35 @@ pub struct VariantResult {
     /// The busiest links and CPUs.
     #[serde(default)]
     pub utilization: Utilization,
-    /// The CPU time of one real node in one second of its clock, with the kernel's part. Missing for simulated nodes.
+    /// User and system CPU time per real node per second of node time. Absent for simulated nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_us_per_node_per_second: Option<f64>,
-    /// Load of the machine in the measured phase. The fields are part of this object.
+    /// Machine load during the measured phase, flattened into this object.
     #[serde(flatten)]
     pub load: MachineUsage,
-    /// Hash of all events. Only the simulator has one, because its runs are repeatable.
+    /// Hash of all events. Only the simulator has one because its runs are deterministic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub event_hash: Option<String>,
-    /// Hash of all packets. Only the simulator has one, because its runs are repeatable.
+    /// Hash of all packets. Only the simulator has one because its runs are deterministic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packet_hash: Option<String>,
-    /// Metrics that the nodes of this variant do not report, as prefixes of their paths. Their values are 0 and have no meaning.
+    /// Path prefixes of the metrics that these nodes don't report. Their values are 0 and should be ignored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(test, schemars(with = "Vec<String>"))]
-    pub unsupported: Vec<Gap>,
-    /// The agents that ran the nodes. Missing if the backend is not `fleet`.
+    pub unsupported: Vec<UnsupportedMetric>,
+    /// The agents that ran the nodes. Absent if the backend is not `fleet`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fleet: Option<FleetResult>,
 }
 
 impl VariantResult {
-    /// Whether the nodes were a library in another process. A result shows this only in the name of the protocol.
+    /// Whether the nodes ran as a library in another process, judging by the protocol name.
     pub fn is_library(&self) -> bool {
         NodeKind::from_name(&self.protocol) == NodeKind::Library
     }
 
-    /// Whether the value of a metric is valid despite overload, missing data and clock errors. Tables mark other values.
+    /// Whether a metric is unaffected by overload, missing data and clock error. Tables mark those that are
+    /// affected.
     pub fn trusts(&self, metric: &Metric) -> bool {
         if self.is_within_clock_error(metric) {
             return false;
@@ -209,18 +211,18 @@ impl VariantResult {
         !is_delayed
     }
 
-    /// Whether a metric is a time between two hosts, and is shorter than the error of their clocks.
+    /// Whether a metric is a cross-host latency smaller than the clock uncertainty.
     pub fn is_within_clock_error(&self, metric: &Metric) -> bool {
         let Some(fleet) = &self.fleet else { return false };
         metric.value(self).is_some_and(|value| metric.is_below_clock_error(value, fleet.time_uncertainty_us))
     }
 
-    /// Whether the run ended early, because the coordinator lost an agent.
+    /// Whether the run ended early because the coordinator lost an agent.
     pub fn has_lost_host(&self) -> bool {
         self.fleet.iter().flat_map(|fleet| &fleet.agents).any(|agent| agent.lost)
     }
 
-    /// The mean number of bytes on the wire per node and second.
+    /// The mean number of bytes on the wire per node per second.
     pub const fn wire_rate(&self) -> f64 {
         self.bandwidth.wire_bytes_per_node_per_second.mean
     }
@@ -231,7 +233,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::{Layers, RecoveryLowerBound};
+    use crate::{Layers, ParseResultError, RecoveryLowerBound, bandwidth::WIRE};
 
     fn result() -> RunResult {
         let variant = VariantResult {
@@ -255,6 +257,7 @@ mod tests {
             load: MachineUsage { machine_busy_fraction: Some(0.25), ..MachineUsage::default() },
             ..VariantResult::default()
         };
+
         RunResult {
             schema_version: SCHEMA_VERSION,
             method_version: METHOD_VERSION,
@@ -270,7 +273,7 @@ mod tests {
         }
     }
 
-    fn read(json: &Value) -> Result<RunResult, crate::ParseResultError> {
+    fn read(json: &Value) -> Result<RunResult, ParseResultError> {
         let crate::Measurement::Cluster(result, _) = crate::Measurement::read(json)? else {
             panic!("a cluster")
         };
@@ -278,11 +281,11 @@ mod tests {
     }
 
     fn json() -> Value {
-        serde_json::to_value(result()).expect("a result is plain data")
+        serde_json::to_value(result()).expect("serialization cannot fail")
     }
 
     #[test]
-    fn backends_and_states_are_lower_case_and_missing_hashes_are_left_out() {
+    fn json_uses_lowercase_names_and_omits_absent_hashes() {
         let json = json();
         assert_eq!(json["backend"], "local");
         assert_eq!(json["verdict"]["status"], "valid");
@@ -291,34 +294,39 @@ mod tests {
     }
 
     #[test]
-    fn a_written_result_reads_back_unchanged() {
-        let text = serde_json::to_string(&result()).expect("a result is plain data");
-        assert_eq!(serde_json::from_str::<RunResult>(&text).expect("written above"), result());
+    fn result_round_trips() {
+        let text = serde_json::to_string(&result()).expect("serialization cannot fail");
+        assert_eq!(
+            serde_json::from_str::<RunResult>(&text).expect("serialized output should parse"),
+            result()
+        );
     }
 
     #[test]
-    fn a_recovery_that_the_run_did_not_see_reads_back() {
+    fn recovery_lower_bound_round_trips() {
         let mut result = result();
         result.variants[0].detection.at_least = Some(RecoveryLowerBound { recovery_us: 7 });
-        let json = serde_json::to_value(&result).expect("a result is plain data");
+        let json = serde_json::to_value(&result).expect("serialization cannot fail");
         assert_eq!(read(&json), Ok(result));
     }
 
     #[test]
     fn results_with_impossible_metrics_are_rejected() {
         assert_eq!(read(&json()), Ok(result()));
+
         let rejection = |path: &str, value: f64| {
             let mut json = json();
             *json.pointer_mut(path).expect("the field exists") = value.into();
-            read(&json).expect_err("an impossible value").to_string()
+            read(&json).expect_err("an impossible value")
         };
         let wire = "/variants/0/bandwidth/wire_bytes_per_node_per_second/mean";
         assert_eq!(
             rejection(wire, -1e3),
-            "bandwidth.wire_bytes_per_node_per_second.mean of \"delta\" is -1e3, below 0"
+            ParseResultError::Negative { variant: "delta".into(), path: WIRE.path(), value: -1e3 }
         );
+
         let mut later = json();
         later["schema_version"] = 99.into();
-        assert!(read(&later).is_err_and(|why| why.to_string().starts_with("schema_version is 99, ")));
+        assert_eq!(read(&later), Err(ParseResultError::NewerSchema(99)));
     }
 }

@@ -1,4 +1,7 @@
-/// The JSON Schema (draft 2020-12) of `result.json`. It allows additional keys, because later versions may add some.
+//! The JSON Schema of `result.json`, and the test that keeps it up to date.
+
+/// The JSON Schema (draft 2020-12) of `result.json`. It allows additional keys because later versions may add
+/// some.
 pub const RESULT_SCHEMA: &str = include_str!("../../../../docs/reference/result.schema.json");
 
 #[cfg(test)]
@@ -17,10 +20,10 @@ mod tests {
     }
 
     #[test]
-    fn the_stored_schema_describes_the_types() {
+    fn checked_in_schema_is_up_to_date() {
         let mut schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<ResultFile>();
-        schema.insert("title".into(), "A result of rumormill".into());
-        let text = serde_json::to_string_pretty(&schema).expect("a schema is plain data");
+        schema.insert("rumormill result".into(), "A result of rumormill".into());
+        let text = serde_json::to_string_pretty(&schema).expect("serialization cannot fail");
         expect_file!["../../../../docs/reference/result.schema.json"].assert_eq(&(text + "\n"));
     }
 }

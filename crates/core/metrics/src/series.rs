@@ -1,18 +1,19 @@
+//! A bounded time series of cluster-wide measurements.
+
 use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::IpVersion;
 
-use crate::wire_bytes_by_cause;
+use crate::wire_bytes_by_category;
 
 /// The maximum number of samples in a series.
 pub const SAMPLES_MAX: usize = 1_024;
 
-/// The course of a run, with samples about one second apart. For many real nodes the distance is larger,
-/// because reading their state takes time.
+/// Samples taken about once per second, or less often if polling many real nodes takes longer.
 ///
-/// When there are [`SAMPLES_MAX`] samples, every other one is removed, and the distance doubles. So a series
-/// takes at most 1 MB.
+/// On reaching [`SAMPLES_MAX`], the series drops every other sample and doubles its interval, which keeps it
+/// under 1 MB.
 #[derive(Clone, Debug, Default)]
 pub struct TimeSeries {
     samples: Vec<Sample>,
@@ -40,21 +41,21 @@ pub struct Sample {
     /// Nodes that are up.
     pub nodes_up: u64,
     /// Established connections, each counted once.
-    pub links_up: u64,
-    /// Pairs of a live node and a member that it considers alive. Each node counts itself.
-    pub known_pairs: u64,
+    pub open_connections: u64,
+    /// The sum of all live nodes' live member counts, including themselves.
+    pub live_member_entries: u64,
     /// The scheduler lag since the last sample, in µs. This is the largest 99th percentile of the snapshots
     /// in between.
     pub lag_p99_us: u64,
-    /// The deliveries since the last sample, each divided by the receivers of its write.
+    /// Writes delivered since the last sample. A write that reached half of its receivers adds 0.5.
     pub delivered_writes: f64,
-    /// The time until all nodes had a write, over the writes that reached their last node since the last
-    /// sample, in µs. This is the largest 99th percentile of the snapshots in between.
+    /// Convergence latency of the writes that converged since the last sample, in µs. This is the largest p99
+    /// of the snapshots in between.
     pub convergence_p99_us: Option<u64>,
 }
 
 impl Sample {
-    /// Takes the place of the sample before. Its counters only grow, so they need nothing.
+    /// Absorbs the preceding sample. Cumulative counters need no merging.
     fn merge(&mut self, before: &Self) {
         self.lag_p99_us = self.lag_p99_us.max(before.lag_p99_us);
         self.delivered_writes += before.delivered_writes;
@@ -78,6 +79,7 @@ impl TimeSeries {
             self.pending = Some(sample);
             return;
         }
+
         self.progress_samples = 0;
         self.samples.push(sample);
         if self.samples.len() == SAMPLES_MAX {
@@ -96,6 +98,7 @@ impl TimeSeries {
         for [before, sample] in self.samples.as_chunks_mut().0 {
             sample.merge(before);
         }
+
         let mut index = 0;
         self.samples.retain(|_| {
             index += 1;
@@ -103,67 +106,68 @@ impl TimeSeries {
         });
     }
 
-    /// The rates between neighbouring samples.
-    pub fn spans(&self) -> Vec<Span> {
+    /// The rates between consecutive samples.
+    pub fn intervals(&self) -> Vec<SeriesInterval> {
         let end = self.samples.last().map_or(Duration::ZERO, |sample| sample.at);
         let measured_from = self.measured_from.unwrap_or(end);
         let from_start = std::iter::once(None).chain(self.samples.iter().map(Some));
         from_start
             .zip(&self.samples)
-            .map(|(before, sample)| Span::between(before, sample, measured_from, self.ip))
+            .map(|(before, sample)| SeriesInterval::between(before, sample, measured_from, self.ip))
             .collect()
     }
 }
 
 /// The time between two samples, one line of `series.csv`.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Span {
-    /// The end of the span on the clock of the cluster, in seconds after the beginning of the measured phase. Negative
-    /// before that phase. If there was no measured phase, the last sample has the time 0.
+pub struct SeriesInterval {
+    /// The end of the interval in cluster time, in seconds relative to the start of the measured phase (or to
+    /// the last sample if there was none).
     pub time_seconds: f64,
-    /// The end of the span on the clock of the cluster, in seconds since the run began.
+    /// The end of the interval in cluster time, in seconds since the run began.
     pub run_seconds: f64,
-    /// Time on the wall clock at the end of the span.
+    /// Time on the wall clock at the end of the interval.
     pub wall_seconds: f64,
-    /// Phase at the end of the span.
+    /// Phase at the end of the interval.
     pub phase: String,
     /// Bytes per second on the wire, for the whole cluster.
     pub wire_bytes_per_second: f64,
-    /// Bytes per second on the wire by cause, for the whole cluster. Causes without bytes are left out.
-    pub by_cause_bytes_per_second: Vec<(String, f64)>,
-    /// Nodes that are up at the end of the span.
+    /// Bytes per second on the wire by category, for the whole cluster. Categories without bytes are omitted.
+    pub bytes_per_second_by_category: Vec<(String, f64)>,
+    /// Nodes that are up at the end of the interval.
     pub nodes_up: u64,
-    /// Established connections at the end of the span.
-    pub links_up: u64,
-    /// Pairs of a live node and a member that it considers alive, at the end of the span.
-    pub known_pairs: u64,
+    /// Established connections at the end of the interval.
+    pub open_connections: u64,
+    /// The sum of all live nodes' live member counts at the end of the interval.
+    pub live_member_entries: u64,
     /// 99th percentile of the scheduler lag, in µs.
     pub lag_p99_us: u64,
     /// Writes per second that arrived at their receivers.
     pub delivered_per_second: f64,
-    /// 99th percentile of the time until all nodes had a write, over the writes that reached their last node in the span, in µs.
+    /// The p99 convergence latency of the writes that converged during the interval, in µs.
     pub convergence_p99_us: Option<u64>,
 }
 
-impl Span {
+impl SeriesInterval {
     fn between(before: Option<&Sample>, sample: &Sample, measured_from: Duration, ip: IpVersion) -> Self {
         let began = before.map_or(Duration::ZERO, |before| before.at);
         let sent = before.map_or_else(|| sample.sent.clone(), |before| sample.sent.since(&before.sent));
         let seconds = sample.at.saturating_sub(began).as_secs_f64();
         let rate = |amount: f64| if seconds > 0.0 { amount / seconds } else { 0.0 };
+
         Self {
             time_seconds: sample.at.as_secs_f64() - measured_from.as_secs_f64(),
             run_seconds: sample.at.as_secs_f64(),
             wall_seconds: sample.wall.as_secs_f64(),
             phase: sample.phase.to_owned(),
             wire_bytes_per_second: rate(sent.wire_bytes(ip) as f64),
-            by_cause_bytes_per_second: wire_bytes_by_cause(&sent, ip)
+            bytes_per_second_by_category: wire_bytes_by_category(&sent, ip)
                 .filter(|&(_, bytes)| bytes != 0)
-                .map(|(cause, bytes)| (cause.to_owned(), rate(bytes as f64)))
+                .map(|(category, bytes)| (category.to_owned(), rate(bytes as f64)))
                 .collect(),
             nodes_up: sample.nodes_up,
-            links_up: sample.links_up,
-            known_pairs: sample.known_pairs,
+            open_connections: sample.open_connections,
+            live_member_entries: sample.live_member_entries,
             lag_p99_us: sample.lag_p99_us,
             delivered_per_second: rate(sample.delivered_writes),
             convergence_p99_us: sample.convergence_p99_us,
@@ -183,8 +187,8 @@ mod tests {
             phase: "measure",
             sent: TrafficCounters { packets: second * 2, ..TrafficCounters::default() },
             nodes_up: 3,
-            links_up: 3,
-            known_pairs: 9,
+            open_connections: 3,
+            live_member_entries: 9,
             lag_p99_us: second,
             delivered_writes: 0.0,
             convergence_p99_us: None,
@@ -196,23 +200,31 @@ mod tests {
         let mut series = TimeSeries::default();
         [1, 2, 4].into_iter().for_each(|second| series.sample_progress(sample(second)));
         series.measure_from(Duration::from_secs(1));
-        let spans = series.spans();
+        let intervals = series.intervals();
+
         // An empty packet has 28 bytes of headers.
-        assert!(spans.iter().all(|span| span.wire_bytes_per_second == 56.0));
-        for span in &spans {
-            let sum: f64 = span.by_cause_bytes_per_second.iter().map(|(_, rate)| rate).sum();
-            assert_eq!(sum, span.wire_bytes_per_second);
+        assert!(intervals.iter().all(|interval| interval.wire_bytes_per_second == 56.0));
+        for interval in &intervals {
+            let sum: f64 = interval.bytes_per_second_by_category.iter().map(|(_, rate)| rate).sum();
+            assert_eq!(sum, interval.wire_bytes_per_second);
         }
-        assert_eq!((spans[2].time_seconds, spans[2].wall_seconds, spans[2].lag_p99_us), (3.0, 0.4, 4));
+        assert_eq!(
+            (intervals[2].time_seconds, intervals[2].wall_seconds, intervals[2].lag_p99_us),
+            (3.0, 0.4, 4)
+        );
     }
 
     #[test]
-    fn a_long_series_has_few_samples_at_equal_distances() {
+    fn a_long_series_is_downsampled_evenly() {
         let mut series = TimeSeries::default();
         (1..=10_000).for_each(|second| series.sample_progress(sample(second)));
-        let spans = series.spans();
-        assert!((SAMPLES_MAX / 2..SAMPLES_MAX).contains(&spans.len()), "{}", spans.len());
-        assert!(spans.windows(2).all(|pair| pair[1].run_seconds - pair[0].run_seconds == 16.0));
-        assert!(spans.iter().all(|span| span.lag_p99_us == span.run_seconds as u64 && span.nodes_up == 3));
+        let intervals = series.intervals();
+        assert!((SAMPLES_MAX / 2..SAMPLES_MAX).contains(&intervals.len()), "{}", intervals.len());
+        assert!(intervals.windows(2).all(|pair| pair[1].run_seconds - pair[0].run_seconds == 16.0));
+        assert!(
+            intervals
+                .iter()
+                .all(|interval| interval.lag_p99_us == interval.run_seconds as u64 && interval.nodes_up == 3)
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! The counters and properties of a cluster, as a backend reads them.
 
 use rumormill_net::{NodeProgress, NodeSnapshot, TrafficCounters};
-use rumormill_protocol::{IpVersion, Time, Unreported};
+use rumormill_protocol::{IpVersion, Time, UnreportedData};
 use rumormill_scenario::{Clock, Scenario};
 use serde::{Deserialize, Serialize};
 
@@ -10,17 +10,17 @@ use crate::{Histogram, MachineUsage, Optimization, Stall};
 /// The counters of a cluster at one moment.
 #[derive(Clone, Debug, Default)]
 pub struct CounterSnapshot {
-    /// By node number. The traffic counters of a crashed node do not change.
+    /// By node ID. The traffic counters of a crashed node do not change.
     pub nodes: Vec<NodeSnapshot>,
     /// How late nodes woke up for their timeouts, for all nodes since the run began.
     pub lag: Histogram,
     /// Stalls of the threads and processes that run the nodes. Empty in virtual time.
     pub stalls: Vec<Stall>,
-    /// Packets that the kernel dropped since the run began, because a socket buffer was full. 0 in a
+    /// Packets that the kernel dropped since the run began because a socket buffer was full. 0 in a
     /// simulation.
     pub kernel_drops: u64,
     /// The kernel's counters of the network interface that carries all packets. `None` if there is none.
-    pub interface: Option<Interface>,
+    pub interface: Option<InterfaceCounter>,
     /// A hash of all events since the run began. `None` if the run is not deterministic.
     pub event_hash: Option<String>,
     /// A hash of the time, sender, receiver and size of all packets. `None` if the run is not deterministic
@@ -56,7 +56,7 @@ impl CounterSnapshot {
 /// A snapshot with its time.
 #[derive(Clone, Debug, Default)]
 pub struct TimedSnapshot {
-    /// The time at which the reading began.
+    /// When the reading began.
     pub at: Time,
     /// The counters.
     pub snapshot: CounterSnapshot,
@@ -67,11 +67,11 @@ pub struct TimedSnapshot {
 pub struct ProgressSample {
     /// Traffic that all nodes sent since the run began.
     pub sent: TrafficCounters,
-    /// By node number.
+    /// By node ID.
     pub nodes: Vec<NodeProgress>,
     /// How late nodes woke up for their timeouts, for all nodes since the run began.
     pub lag: Histogram,
-    /// Packets that the kernel dropped since the run began, because a socket buffer was full.
+    /// Packets that the kernel dropped since the run began because a socket buffer was full.
     pub kernel_drops: u64,
     /// The name and the recent usage of the busiest host. `None` if the nodes run on this machine.
     pub busiest_host: Option<(String, MachineUsage)>,
@@ -85,43 +85,44 @@ impl From<CounterSnapshot> for ProgressSample {
     }
 }
 
-/// The times at which a node reached the goals of the boot. The node notes them itself. `None` means not yet.
+/// When a node reached each boot milestone, as recorded by the node itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BootTimes {
-    /// The node considered all members alive for the first time.
+    /// When it first saw all members alive.
     pub knew_all_at: Option<Time>,
-    /// It also had all connections that it wants.
+    /// When it had also established all of its connections.
     pub up_at: Option<Time>,
 }
 
-/// The counter of a network interface since it came up.
+/// The kernel's count of the bytes that a network interface has sent since it came up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Interface {
+pub struct InterfaceCounter {
     /// Bytes sent, IP and UDP headers included.
     pub wire_bytes: u64,
     /// Whether other programs can use the interface too.
     pub is_shared: bool,
 }
 
-/// Properties of a cluster that the result reports.
+/// Describes a backend's clock and transport setup, and what its nodes can report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capabilities {
     /// The clock of real nodes. `None` in a simulation.
     pub clock: Option<Clock>,
-    /// Whether the latency of a write starts when the first node has it, instead of at its scheduled time. True
-    /// for programs: each write starts a command, and its start must not count.
-    pub writes_count_from_origin: bool,
-    /// The things that the nodes have not reported until now, and never will.
-    pub unreported: Vec<Unreported>,
+    /// Whether latency is measured from when the writer has a write, rather than from its scheduled time.
+    /// This is set for external programs to exclude the cost of spawning the write command.
+    #[serde(rename = "writes_count_from_origin")]
+    pub measures_latency_from_issue: bool,
+    /// What the nodes are unable to report.
+    pub unreported: Vec<UnreportedData>,
     /// Whether the nodes report writes that disappear.
-    pub reports_losses: bool,
+    pub reports_lost_writes: bool,
     /// The receive buffer that the operating system granted each socket, in bytes.
     pub socket_receive_buffer_bytes: Option<u64>,
     /// The send buffer that the operating system granted each socket, in bytes.
     pub socket_send_buffer_bytes: Option<u64>,
     /// The crypto provider that QUIC uses.
     pub crypto_provider: Option<String>,
-    /// The shortcuts that the nodes take in each run.
+    /// Optimizations that are always active for these nodes.
     pub optimizations: Vec<Optimization>,
 }
 
@@ -133,6 +134,6 @@ impl Capabilities {
 
     /// Whether the nodes of this scenario do not know which members are alive.
     pub fn has_partial_views(&self, scenario: &Scenario) -> bool {
-        scenario.node.traits.has_partial_view || self.unreported.contains(&Unreported::Deaths)
+        scenario.node.capabilities.has_partial_view || self.unreported.contains(&UnreportedData::Deaths)
     }
 }

@@ -1,4 +1,4 @@
-//! The metrics of each `[[stage]]`: their block of `result.json` and its collector.
+//! Per-`[[stage]]` metrics, including recovery from load spikes.
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
@@ -10,10 +10,10 @@ use crate::{
     CensoredHistogram, Summary,
     collector::{Collector, Details, End, Observation},
     time::micros,
-    truth::{GroundTruth, Reach},
+    truth::{GroundTruth, WriteCoverage},
 };
 
-/// After a spike, a write is slow if it takes this many times as long as the slowest write of a quiet second.
+/// After a spike, a write counts as slow if its latency exceeds the baseline by this factor.
 const SLOW_FACTOR: u32 = 3;
 
 /// One stage of the measured phase.
@@ -26,27 +26,28 @@ pub struct StageResult {
     pub duration_us: u64,
     /// Writes per second that were due in the stage.
     pub offered_per_second: f64,
-    /// Writes per second that arrived in the stage: each delivery, divided by the receivers of its write.
+    /// Writes delivered per second during the stage. Each delivery is divided by its write's number of
+    /// receivers.
     pub delivered_per_second: f64,
-    /// The times until all nodes had the writes of the stage.
+    /// Convergence latency of the stage's writes.
     pub convergence_us: Summary,
-    /// Bytes that a live node sent per second. They are interpolated between samples that lie about one second apart.
+    /// Bandwidth per live node, interpolated between samples about one second apart.
     pub wire_bytes_per_node_per_second: f64,
     /// Whether the rate falls after this stage, and did not fall before it.
     pub is_spike: bool,
-    /// The time from the end of a spike until no slow write was on its way.
-    /// Missing if some write never arrived, and for other stages.
+    /// The time from the end of a spike until no slow write was in flight. Absent if some write never
+    /// arrived, and for other stages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery_us: Option<u64>,
 }
 
-/// Sorts writes and deliveries into the stages.
+/// Attributes writes and deliveries to stages.
 #[derive(Clone, Debug)]
 pub(crate) struct StagesCollector {
     stages: Vec<Stage>,
     /// The writes by their stage, and by the second of the stage in which they were due.
     seconds: BTreeMap<(usize, u64), Second>,
-    /// The time of each look, with the bytes that all nodes had sent, and the live nodes.
+    /// The time, cumulative wire bytes and live node count of each progress sample.
     progress_samples: Vec<(Time, u64, usize)>,
     ip: IpVersion,
 }
@@ -82,49 +83,55 @@ impl StagesCollector {
         self.stages.get(position)?.time.contains(&at).then_some(position)
     }
 
-    fn add(&mut self, reach: &Reach<'_>, now: Time) {
+    fn add(&mut self, reach: &WriteCoverage<'_>, now: Time) {
         let pairs: Vec<_> = reach.awaited().collect();
         for at in pairs.iter().filter(|pair| !pair.is_superseded).filter_map(|pair| pair.received_at) {
             if let Some(position) = self.position(at) {
                 self.stages[position].delivered_writes += 1.0 / pairs.len() as f64;
             }
         }
-        let Some(position) = self.position(reach.intended_at) else { return };
+
+        let Some(position) = self.position(reach.scheduled_at) else { return };
         let stage = &mut self.stages[position];
         stage.writes += 1;
         if reach.was_lost_with_writer() || pairs.is_empty() {
             return;
         }
+
         let arrival =
-            pairs.iter().try_fold(reach.intended_at, |last, pair| Some(last.max(pair.received_at?)));
-        let latency = arrival.unwrap_or(now) - reach.intended_at;
+            pairs.iter().try_fold(reach.scheduled_at, |last, pair| Some(last.max(pair.received_at?)));
+        let latency = arrival.unwrap_or(now) - reach.scheduled_at;
         match arrival {
             Some(_) => stage.convergence.record_observed(latency),
             None => stage.convergence.record_censored(latency),
         }
+
         let second =
-            self.seconds.entry((position, (reach.intended_at - stage.time.start).as_secs())).or_default();
+            self.seconds.entry((position, (reach.scheduled_at - stage.time.start).as_secs())).or_default();
         second.writes += 1;
         second.latency_max = second.latency_max.max(latency);
-        second.last_arrival = second.last_arrival.max(reach.intended_at + latency);
+        second.last_arrival = second.last_arrival.max(reach.scheduled_at + latency);
         second.has_missing |= arrival.is_none();
     }
 
-    /// The time of the slowest write in a quiet second with about this rate, or a higher one.
+    /// The baseline latency: that of the slowest write in an uncongested second with a similar or higher
+    /// write rate.
     ///
-    /// Lower rates do not count, because their writes are faster even without a backlog.
-    fn quiet_latency(&self, writes_per_second: f64) -> Option<Duration> {
+    /// Lower rates do not count because their writes are faster even without a backlog.
+    fn baseline_latency(&self, writes_per_second: f64) -> Option<Duration> {
         let busy = self.seconds.values().filter(|second| f64::from(second.writes) >= writes_per_second / 2.0);
         let mut latencies: Vec<_> = busy.map(|second| second.latency_max).collect();
         latencies.sort_unstable();
-        // The 10th percentile stands for a quiet second.
+        // Take the 10th percentile as uncongested.
         latencies.get(latencies.len() / 10).copied()
     }
 
-    /// The time after a stage until its writes have arrived, and all later ones that its backlog has delayed.
+    /// How long after a stage it takes to deliver its writes and any later ones delayed by its backlog.
     fn recovery(&self, position: usize, next_writes_per_second: f64) -> Option<Duration> {
-        let quiet_latency = self.quiet_latency(next_writes_per_second).or_else(|| self.quiet_latency(0.0))?;
-        let slow_latency = SLOW_FACTOR * quiet_latency;
+        let baseline_latency =
+            self.baseline_latency(next_writes_per_second).or_else(|| self.baseline_latency(0.0))?;
+        let slow_latency = SLOW_FACTOR * baseline_latency;
+
         let end = self.stages[position].time.end;
         let mut recovered = end;
         for (&(stage, offset), second) in self.seconds.range((position, 0)..) {
@@ -182,6 +189,7 @@ impl Collector for StagesCollector {
         let GroundTruth { writes, generations, .. } = end.truth;
         let mut all = self.clone();
         writes.for_each_since(Time::ZERO, &generations.receivers(), |reach| all.add(reach, end.at));
+
         for timed in [&end.traffic.before, &end.traffic.after] {
             all.progress_samples.push((
                 timed.at,
@@ -190,6 +198,7 @@ impl Collector for StagesCollector {
             ));
         }
         all.progress_samples.sort_unstable();
+
         let rate = |position: usize| end.scenario.stages.get(position).map(|stage| stage.writes_per_second);
         let mut results = Vec::new();
         for (position, stage) in all.stages.iter().enumerate().filter(|(_, stage)| stage.time.start < end.at)
@@ -199,6 +208,7 @@ impl Collector for StagesCollector {
                 && position.checked_sub(1).and_then(rate) <= rate(position);
             let recovery =
                 rate(position + 1).filter(|_| is_spike).and_then(|next| all.recovery(position, next));
+
             details.histograms.stages.push(stage.convergence.clone().into_observed());
             results.push(StageResult {
                 from_us: micros(stage.time.start - first.time.start),

@@ -1,14 +1,14 @@
-//! Times in which a real cluster stood still, and their effect on the metrics.
+//! Periods in which the OS didn't schedule the nodes' threads, and their effect on the metrics.
 
 use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::Time;
 use serde::{Deserialize, Serialize};
 
-use crate::{Awaited, Histogram, LongestStall, Phase, StallEffect};
+use crate::{Histogram, LongestStall, Phase, PropagatedEvent, StallEffect};
 
-/// The shortest stall that makes a run saturated. It equals the default probe timeout, so peers suspect a node
-/// that stalls for longer.
+/// The shortest stall that makes a run saturated. It equals the default probe timeout, so peers suspect a
+/// node that stalls for longer.
 const LONG_STALL_MIN: Duration = Duration::from_millis(500);
 
 /// A time in which a thread should have run but did not.
@@ -33,7 +33,7 @@ pub(crate) fn merge_overlapping(mut stalls: Vec<Stall>) -> Vec<Stall> {
     merged
 }
 
-/// The time between `began` and `end` in which no stall held up the cluster. `stalls` do not overlap.
+/// The time from `began` to `end`, minus `stalls`, which must not overlap.
 fn time_without(stalls: &[Stall], began: Time, end: Time) -> Duration {
     let mut time = end - began;
     for stall in stalls {
@@ -44,8 +44,8 @@ fn time_without(stalls: &[Stall], began: Time, end: Time) -> Duration {
     time
 }
 
-/// The longest stall that ended in one of the selected phases, if it makes a run saturated. `phases` holds all
-/// phases with their start times, in order. Shorter stalls do not count, even if one follows the other.
+/// Finds the longest stall of at least [`LONG_STALL_MIN`] that ended in a phase selected by `among`. `phases`
+/// lists all phases in order, with their start times. Consecutive short stalls don't add up.
 pub(crate) fn longest_stall(
     stalls: &[Stall],
     phases: &[(Phase, Time)],
@@ -55,6 +55,7 @@ pub(crate) fn longest_stall(
         merge_overlapping(stalls.iter().copied().filter(|stall| stall.lasted >= LONG_STALL_MIN).collect());
     stalls
         .retain(|stall| phase_at(phases, stall.began + stall.lasted).is_some_and(|(phase, _)| among(phase)));
+
     let longest = stalls.iter().max_by_key(|stall| stall.lasted)?;
     let (phase, phase_began) = phase_at(phases, longest.began).or(phases.first().copied())?;
     Some(LongestStall {
@@ -69,12 +70,17 @@ fn phase_at(phases: &[(Phase, Time)], time: Time) -> Option<(Phase, Time)> {
     phases.iter().rev().find(|(_, began)| *began <= time).copied()
 }
 
-/// Compares the durations of events with those that the events would have needed without stalls. `stalls`
-/// do not overlap. `None` without stalls or events.
-pub(crate) fn effect(awaited: Awaited, events: &[Range<Time>], stalls: &[Stall]) -> Option<StallEffect> {
+/// Compares the p99 duration of `events` with and without `stalls`, which must not overlap. Returns `None` if
+/// either is empty.
+pub(crate) fn effect(
+    awaited: PropagatedEvent,
+    events: &[Range<Time>],
+    stalls: &[Stall],
+) -> Option<StallEffect> {
     if stalls.is_empty() || events.is_empty() {
         return None;
     }
+
     let mut measured = Histogram::default();
     let mut without = Histogram::default();
     for event in events {
@@ -103,17 +109,19 @@ mod tests {
             stall(1_000, 3_000),
             stall(8_000, 440),
         ];
+
         let measured = longest_stall(&stalls, &phases, |phase| phase >= Phase::WarmUp);
         let expected =
             LongestStall { lasted_us: 1_030_000, phase: "measure", into_phase_us: 2_000_000, others: 1 };
         assert_eq!(measured, Some(expected));
+
         let boot = longest_stall(&stalls, &phases, |phase| phase < Phase::WarmUp);
         assert_eq!(boot.map(|stall| (stall.phase, stall.lasted_us)), Some(("boot", 3_000_000)));
         assert_eq!(longest_stall(&[], &phases, |_| true), None);
     }
 
     #[test]
-    fn a_time_loses_the_part_in_which_the_cluster_stood_still() {
+    fn stalled_time_is_subtracted() {
         let stall = |began, lasted| Stall { began: at(began), lasted: Duration::from_millis(lasted) };
         let stalls = merge_overlapping(vec![stall(5_000, 440), stall(1_000, 440)]);
         let without = |began, end| time_without(&stalls, at(began), at(end)).as_millis();
@@ -129,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_thread_with_many_short_stalls_does_not_stand_still() {
+    fn consecutive_short_stalls_are_not_a_long_stall() {
         let stall = |beat: u64| Stall { began: at(110 * beat), lasted: Duration::from_millis(110) };
         let stalls: Vec<_> = (0..19).map(stall).collect();
         assert_eq!(longest_stall(&stalls, &[(Phase::Measure, at(0))], |_| true), None);
@@ -139,9 +147,10 @@ mod tests {
     fn a_stall_changes_the_percentile_only_if_it_hits_a_slow_write() {
         let stalls = [Stall { began: at(5_000), lasted: Duration::from_millis(440) }];
         let p99 = |events: &[Range<Time>]| {
-            let effect = effect(Awaited::Write, events, &stalls).expect("there are events");
+            let effect = effect(PropagatedEvent::Write, events, &stalls).expect("there are events");
             [effect.p99_us / 1_000, effect.without_us / 1_000]
         };
+
         let mut writes: Vec<_> = (0..20).map(|write| at(write * 1_000)..at(write * 1_000 + 2)).collect();
         writes.remove(5);
         assert_eq!(p99(&writes), [2, 2]);

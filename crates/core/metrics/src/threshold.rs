@@ -32,7 +32,7 @@ pub struct Selector(pub Vec<(String, String)>);
 
 /// A threshold that can't be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("the threshold \"{text}\" {kind}")]
+#[error("invalid threshold `{text}`: {kind}")]
 pub struct ThresholdError {
     text: String,
     kind: ErrorKind,
@@ -40,18 +40,18 @@ pub struct ThresholdError {
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 enum ErrorKind {
-    #[error("needs <, <=, > or >=, as in \"detection-p99 <= 15s\"")]
+    #[error("missing comparison operator\nhint: use <, <=, > or >=, as in `detection-p99 <= 15s`")]
     NoComparison,
-    #[error("has a malformed selector: write it like \"bandwidth{{variant=delta}} < 2kB/s\"")]
+    #[error("malformed selector\nhint: use `key=value` pairs, as in `bandwidth{{variant=delta}} < 2kB/s`")]
     Selector,
     #[error(
-        "has an unknown metric \"{0}\": use a name such as bandwidth, convergence-p99 or detection \
-         (rumormill keys metrics lists them)"
+        "unknown metric `{0}`\nhint: try `convergence-p99 < 500ms` or `bandwidth < 20kB/s`; \
+         `rumormill keys metrics` lists all metrics"
     )]
     UnknownMetric(String),
-    #[error("has an unsupported percentile: use {0}-p90, {0}-p99, {0}-p999 or {0}-max")]
+    #[error("unsupported percentile\nhint: use `{0}-p90`, `{0}-p99`, `{0}-p999` or `{0}-max`")]
     UnknownPercentile(String),
-    #[error("is relative, so it needs a second result: use diff")]
+    #[error("a relative threshold needs a baseline\nhint: use it with `rumormill diff`")]
     NoSecondResult,
     #[error(transparent)]
     Value(#[from] ParseNumberError),
@@ -77,7 +77,8 @@ impl Threshold {
     /// Parses a metric's name or path, an optional selector, a comparison operator and a value.
     ///
     /// # Errors
-    /// If a part is missing or malformed, or the value is a change such as `+10%` and `allows_change` is false.
+    /// If a part is missing or malformed, or the value is a change such as `+10%` and `allows_change` is
+    /// false.
     pub fn parse(text: &str, allows_change: bool) -> Result<Self, ThresholdError> {
         Self::parse_parts(text, allows_change).map_err(|kind| ThresholdError { text: text.to_owned(), kind })
     }
@@ -117,9 +118,10 @@ impl Threshold {
         })
     }
 
-    /// Whether `value` passes. It is in the metric's unit, or a fraction if the threshold [is a change](Self::is_change).
+    /// Whether `value` passes. It is in the metric's unit, or a fraction if the threshold [is a
+    /// change](Self::is_change).
     ///
-    /// A lower bound never passes an upper threshold, because the true value may be arbitrarily large.
+    /// A lower bound never passes an upper threshold because the true value may be arbitrarily large.
     pub fn accepts(&self, value: f64, is_lower_bound: bool) -> bool {
         let (Bound::Value(bound) | Bound::Change(bound)) = self.bound;
         match (self.is_upper, self.is_strict) {
@@ -133,7 +135,7 @@ impl Threshold {
 
     /// Whether a single run passes, or `None` if it didn't measure the metric.
     pub fn is_met_by(&self, run: &VariantResult) -> Option<bool> {
-        self.metric.get(run).map(|measured| self.accepts(measured.value, measured.is_bound))
+        self.metric.get(run).map(|measured| self.accepts(measured.value, measured.is_lower_bound))
     }
 
     /// Whether the bound is relative to an earlier result.
@@ -146,12 +148,12 @@ impl Threshold {
         if let Bound::Value(value) = self.bound { Some(value) } else { None }
     }
 
-    /// The metric that is judged.
+    /// The metric that the threshold applies to.
     pub const fn metric(&self) -> &Metric {
         &self.metric
     }
 
-    /// The rows that are judged.
+    /// The rows that the threshold applies to.
     pub const fn selector(&self) -> &Selector {
         &self.selector
     }
@@ -210,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_apart() {
+    fn invalid_thresholds_have_distinct_errors() {
         for (text, kind) in [
             ("bandwidth = 1kB/s", ErrorKind::NoComparison),
             ("bandwidth{delta} < 1kB/s", ErrorKind::Selector),

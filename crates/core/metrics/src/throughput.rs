@@ -1,4 +1,4 @@
-//! Metrics about the rate of writes that a cluster takes: their block of `result.json` and their rows of the catalogue.
+//! Write throughput and backlog metrics.
 
 mod backlog;
 mod collector;
@@ -8,115 +8,118 @@ use rumormill_protocol::Unit::{Count, Fraction, Micros, Plain};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::{Higher, Lower, Neither},
-    Family,
     Level::{Compared, Full, Listed},
-    MetricSpec, Section,
+    MeasurementKind, MetricGroup, MetricSpec, Section,
     field::field,
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::ThroughputCollector;
 
-/// A cluster has not kept up if more than this share of the offered writes is late.
+/// A cluster has not kept up if more than this fraction of the offered writes is late.
 const LATE_FRACTION_MAX: f64 = 0.05;
 
 /// Fewer late writes than this can come from a single hiccup.
 const LATE_WRITES_MIN: u64 = 10;
 
-/// Whether the cluster kept up with the writes of the measured phase. A delivery is one value that arrives at one receiver.
+/// Whether the cluster kept up with the writes of the measured phase. A delivery is one value that arrives at
+/// one receiver.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Throughput {
     /// Writes per second that the generator handed to nodes.
     pub offered_per_second: f64,
-    /// Writes per second that arrived: the deliveries during the measured phase, divided by the mean number of
-    /// receivers of a write. Equals the offered rate in a steady cluster, and the capacity in an overloaded one.
+    /// Writes per second that arrived: the deliveries during the measured phase, divided by the mean number
+    /// of receivers of a write. Equals the offered rate in a steady cluster, and the capacity in an
+    /// overloaded one.
     pub delivered_per_second: f64,
-    /// Writes that their nodes took more than 100 ms after the scheduled time, although no fault explains it.
-    /// The limit for programs is 1 s.
+    /// Writes issued more than 100 ms behind schedule (1 s for external programs), other than because of a
+    /// fault.
     pub late_writes: u64,
-    /// Writes that the generator gave up, because it was too far behind its schedule.
+    /// Writes that the load generator dropped because it was too far behind schedule.
     pub dropped_writes: u64,
     /// Deliveries of the writes of the measured phase, until the end of the run.
     pub deliveries: u64,
-    /// Share of the pairs of a write and a receiver in which a later write to the same key replaced the write on its way.
+    /// Fraction of expected deliveries that were superseded by a later write to the same key.
     pub superseded_fraction: f64,
-    /// Share of the pairs of a write and a receiver that had arrived or were superseded at the end of the run.
+    /// Fraction of expected deliveries that had arrived or been superseded by the end of the run.
     pub arrived_fraction: f64,
-    /// Whether the latency of writes or the number of writes on their way rose steadily, until the end of the phase.
+    /// Whether the latency of writes or the number of writes in flight rose steadily, until the end of the
+    /// phase.
     pub backlog_grows: bool,
-    /// Seconds of latency that writes gained per second. It is noise unless `backlog_grows` is true.
+    /// Latency growth in seconds per second. This is noise unless `backlog_grows` is true.
     pub backlog_growth: f64,
-    /// Time from the end of the measured phase until all writes had arrived everywhere. Missing if some never did.
+    /// Time from the end of the measured phase until all writes had arrived everywhere. Absent if some never
+    /// did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery_us: Option<u64>,
-    /// Deliveries during the measured phase, divided by its CPU time. Missing in virtual time.
+    /// Deliveries during the measured phase, divided by its CPU time. Absent in virtual time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deliveries_per_cpu_second: Option<f64>,
 }
 
 impl Throughput {
-    /// Whether more than 5 % of the writes were late in a measured phase of this length, and at least 10.
+    /// Whether more than 5% of the writes were late in a measured phase of this length, and at least 10.
     pub fn has_many_late_writes(&self, measured_seconds: f64) -> bool {
         self.late_writes >= LATE_WRITES_MIN
             && self.late_writes as f64 > LATE_FRACTION_MAX * self.offered_per_second * measured_seconds
     }
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Throughput, Basis::Times);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Throughput, MeasurementKind::Times);
 
-/// The row of `throughput.offered_per_second`.
-pub const OFFERED: MetricSpec = ROW
+/// The catalog entry for `throughput.offered_per_second`.
+pub const OFFERED: MetricSpec = DEFAULTS
     .named("offered", "Offered writes per second")
     .one(field!(throughput?.offered_per_second), Plain, Neither, Compared)
-    .basis(Basis::Facts);
+    .basis(MeasurementKind::Facts);
 
-/// The row of `throughput.delivered_per_second`. It follows the offered rate, so comparisons do not judge it.
-pub const DELIVERED: MetricSpec = ROW
+/// The catalog entry for `throughput.delivered_per_second`. Comparisons skip it because it tracks the offered
+/// rate.
+pub const DELIVERED: MetricSpec = DEFAULTS
     .named("delivered", "Delivered writes per second")
     .one(field!(throughput?.delivered_per_second), Plain, Neither, Compared)
-    .basis(Basis::Facts);
+    .basis(MeasurementKind::Facts);
 
-/// The row of `throughput.superseded_fraction`.
+/// The catalog entry for `throughput.superseded_fraction`.
 #[rustfmt::skip]
-pub const SUPERSEDED: MetricSpec = ROW
+pub const SUPERSEDED: MetricSpec = DEFAULTS
     .named("superseded", "Superseded writes")
     .one(field!(throughput?.superseded_fraction), Fraction, Lower, Listed);
 
-/// The row of `throughput.arrived_fraction`.
+/// The catalog entry for `throughput.arrived_fraction`.
 #[rustfmt::skip]
-pub const ARRIVED: MetricSpec = ROW
+pub const ARRIVED: MetricSpec = DEFAULTS
     .named("arrived", "Deliveries that arrived or were superseded")
     .one(field!(throughput?.arrived_fraction), Fraction, Higher, Listed);
 
-/// The row of `throughput.backlog_growth`.
-pub const BACKLOG_GROWTH: MetricSpec = ROW
-    .named("backlog-growth", "Latency gained per second, in seconds")
+/// The catalog entry for `throughput.backlog_growth`.
+pub const BACKLOG_GROWTH: MetricSpec = DEFAULTS
+    .named("backlog-growth", "Latency growth, seconds per second")
     .one(field!(throughput?.backlog_growth), Plain, Lower, Listed);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
-    Section::new("Throughput of writes")
+    Section::new("Throughput")
         .with(OFFERED)
         .with(DELIVERED)
-        .with(ROW.named("late-writes", "Writes that nodes took late")
+        .with(DEFAULTS.named("late-writes", "Writes issued late")
             .one(field!(throughput?.late_writes), Count, Lower, Full))
-        .with(ROW.named("dropped-writes", "Writes that the generator gave up")
+        .with(DEFAULTS.named("dropped-writes", "Writes dropped by the load generator")
             .one(field!(throughput?.dropped_writes), Count, Lower, Full)
-            .basis(Basis::Facts))
-        .with(ROW.named("deliveries", "Deliveries (a value arrives at a node)")
+            .basis(MeasurementKind::Facts))
+        .with(DEFAULTS.named("deliveries", "Deliveries")
             .one(field!(throughput?.deliveries), Count, Neither, Full))
         .with(SUPERSEDED)
         .with(ARRIVED)
-        .with(ROW.named("backlog-grows", "The backlog grows (1) or is steady (0)")
+        .with(DEFAULTS.named("backlog-grows", "Backlog growing (1) or steady (0)")
             .one(field!(throughput?.backlog_grows), Count, Lower, Full))
         .with(BACKLOG_GROWTH)
-        .with(ROW.named("backlog-recovery", "All writes have arrived, after the measured phase")
+        .with(DEFAULTS.named("backlog-recovery", "Backlog drain time")
             .one(field!(throughput?.recovery_us), Micros, Lower, Full))
-        .with(ROW.named("deliveries-per-cpu", "Deliveries per CPU-second")
+        .with(DEFAULTS.named("deliveries-per-cpu", "Deliveries per CPU-second")
             .one(field!(throughput?.deliveries_per_cpu_second), Count, Higher, Listed)
-            .basis(Basis::Facts))
+            .basis(MeasurementKind::Facts))
 }

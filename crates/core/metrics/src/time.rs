@@ -1,4 +1,4 @@
-//! Times in the unit of results.
+//! Conversions to microseconds, the time unit of results.
 
 use std::time::Duration;
 

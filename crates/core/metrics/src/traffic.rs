@@ -1,5 +1,6 @@
-//! The counters of the measured phase.
-//! [`Meter`] reads them while the phase runs, and [`Traffic`] has their differences afterwards.
+//! Traffic counters for the measured phase.
+//!
+//! [`Meter`] takes readings while the phase runs, and [`Traffic`] holds the resulting deltas.
 
 mod meter;
 mod samples;
@@ -7,7 +8,7 @@ mod samples;
 use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{Cause, Counter, NodeId};
+use rumormill_protocol::{Counter, MessageCategory, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
@@ -17,8 +18,9 @@ use crate::{
 };
 pub(crate) use meter::Meter;
 
-/// The measured phase is divided into this many equal parts, which reveal drift and the effect of faults.
-pub const PARTS: usize = 10;
+/// The measured phase is divided into this many equal parts, each ending with a counter snapshot. Comparing
+/// them reveals drift and the effect of faults.
+pub const SNAPSHOT_INTERVALS: usize = 10;
 
 /// The traffic of the measured phase.
 pub(crate) struct Traffic<'a> {
@@ -33,14 +35,14 @@ pub(crate) struct Traffic<'a> {
     /// How long each node was up, in seconds.
     pub(crate) live_seconds: Vec<f64>,
     /// The traffic in each part of the phase, if the run finished it.
-    pub(crate) parts: Vec<PartCounts>,
+    pub(crate) parts: Vec<IntervalCounts>,
     /// The bytes that one node sent in one second. Empty if the run was interrupted before the phase.
     pub(crate) sent_per_second: Histogram,
 }
 
 /// The counts of one part of the measured phase, for all nodes together. All parts have the same length.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PartCounts {
+pub(crate) struct IntervalCounts {
     /// Traffic that was sent.
     pub(crate) traffic_counters: TrafficCounters,
     /// The part of the traffic that was sent to other zones.
@@ -51,8 +53,9 @@ pub(crate) struct PartCounts {
     pub(crate) applied_writes: u64,
 }
 
-/// Causes of messages that spread writes without carrying them.
-pub(crate) const CONTROL: [Cause; 3] = [Cause::Announce, Cause::Pull, Cause::Digest];
+/// Control messages, which help to disseminate writes but don't carry them.
+pub(crate) const CONTROL: [MessageCategory; 3] =
+    [MessageCategory::Announce, MessageCategory::Pull, MessageCategory::Digest];
 
 /// A cluster without any messages for this time is silent.
 const SILENCE_MIN: Duration = Duration::from_secs(10);
@@ -81,14 +84,14 @@ impl<'a> Traffic<'a> {
         (self.after.at - self.before.at).as_secs_f64()
     }
 
-    /// Whether a node sent a message with this cause at any time of the run.
-    pub(crate) fn has_cause(&self, cause: Cause) -> bool {
-        self.after.snapshot.nodes.iter().any(|node| node.traffic_counters.messages[cause.index()] > 0)
+    /// Whether a node sent a message with this category at any time of the run.
+    pub(crate) fn has_category(&self, category: MessageCategory) -> bool {
+        self.after.snapshot.nodes.iter().any(|node| node.traffic_counters.messages[category.index()] > 0)
     }
 
-    /// The messages with this cause in the measured phase.
-    pub(crate) fn messages(&self, cause: Cause) -> u64 {
-        self.counters_by_node.iter().map(|traffic_counters| traffic_counters.messages[cause.index()]).sum()
+    /// The messages with this category in the measured phase.
+    pub(crate) fn messages(&self, category: MessageCategory) -> u64 {
+        self.counters_by_node.iter().map(|traffic_counters| traffic_counters.messages[category.index()]).sum()
     }
 
     /// The fraction of scheduled syncs that nodes sent in the measured phase. `None` if none was scheduled.
@@ -114,9 +117,9 @@ impl<'a> Traffic<'a> {
     /// Copies of a write beyond the first, per node that applied it.
     /// If a message can carry several writes, the receivers count the copies, and otherwise the senders.
     pub(crate) fn duplicates(&self, traffic_counters: &TrafficCounters, applied: u64) -> Option<f64> {
-        let is_single = self.scenario.node.traits.sends_single_writes;
+        let is_single = self.scenario.node.capabilities.sends_single_writes;
         let copies = if is_single {
-            traffic_counters.messages[Cause::Delta.index()]
+            traffic_counters.messages[MessageCategory::Delta.index()]
         } else {
             traffic_counters.counter(Counter::WritesReceived)
         };
@@ -124,16 +127,17 @@ impl<'a> Traffic<'a> {
         is_counted.then(|| (copies as f64 / applied as f64 - 1.0).max(0.0))
     }
 
-    /// Adds the messages of each tenth of the phase to its writes.
+    /// Fills in each window's per-write message counts from the part of the phase that contains it.
     pub(crate) fn add_messages(&self, over_time: &mut [ConvergenceWindow]) {
-        let length_us = micros(self.scenario.phases.measure) / PARTS as u64;
+        let length_us = micros(self.scenario.phases.measure) / SNAPSHOT_INTERVALS as u64;
         for (index, part) in (0..).zip(&self.parts) {
             let tenth = index * length_us..(index + 1) * length_us;
             let is_in_tenth = |writes: &ConvergenceWindow| tenth.contains(&writes.from_us);
             let writes: u64 = over_time.iter().filter(|at| is_in_tenth(at)).map(|at| at.writes).sum();
             let control: u64 =
-                CONTROL.iter().map(|cause| part.traffic_counters.messages[cause.index()]).sum();
+                CONTROL.iter().map(|category| part.traffic_counters.messages[category.index()]).sum();
             let duplicates = self.duplicates(&part.traffic_counters, part.applied_writes);
+
             for at in over_time.iter_mut().filter(|at| is_in_tenth(at)) {
                 at.control_messages_per_write = Some(control as f64 / writes as f64);
                 at.duplicates_per_write = duplicates;
@@ -141,7 +145,8 @@ impl<'a> Traffic<'a> {
         }
     }
 
-    /// The time in the measured phase after which no node sent anything. `None` if that was less than 10 s before its end.
+    /// The time in the measured phase after which no node sent anything. `None` if that was less than 10 s
+    /// before its end.
     pub(crate) fn silent_since(&self) -> Option<Duration> {
         let length = (self.after.at - self.before.at) / self.parts.len().max(1) as u32;
         let silent = self.parts.iter().rev().take_while(|part| part.traffic_counters.packets == 0).count();
@@ -149,7 +154,7 @@ impl<'a> Traffic<'a> {
         (length * silent as u32 >= SILENCE_MIN && silent < self.parts.len()).then_some(begins)
     }
 
-    /// The traffic of each node, by its number.
+    /// Each node's traffic, indexed by ID.
     pub(crate) fn by_node(&self) -> Vec<NodeTraffic> {
         let zones = ZoneMap::from_scenario(self.scenario);
         let mut nodes = Vec::with_capacity(self.counters_by_node.len());
@@ -193,7 +198,7 @@ pub(crate) fn checks_per_period(
     measured_seconds: f64,
     period: Duration,
 ) -> f64 {
-    let checks: u64 = counters_by_node.iter().map(|traffic_counters| traffic_counters.checks).sum();
+    let checks: u64 = counters_by_node.iter().map(|traffic_counters| traffic_counters.probes).sum();
     let periods = measured_seconds / period.as_secs_f64();
     if periods > 0.0 { checks as f64 / periods } else { 0.0 }
 }
@@ -203,8 +208,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_checks_of_all_nodes_are_counted_together_by_the_protocol_period() {
-        let checks = |checks| TrafficCounters { checks, ..TrafficCounters::default() };
+    fn checks_are_summed_over_nodes_per_protocol_period() {
+        let checks = |checks| TrafficCounters { probes: checks, ..TrafficCounters::default() };
         // Two nodes that check once in each of 20 periods, and one that is down.
         let counters_by_node = [checks(20), checks(20), checks(0)];
         assert_eq!(checks_per_period(&counters_by_node, 10.0, Duration::from_millis(500)), 2.0);

@@ -1,4 +1,4 @@
-//! The ground truth of a run: which nodes are up, which faults are active, which node has which write, and which views are wrong.
+//! What actually happened in a run: node uptime, active faults, deliveries and incorrect views.
 
 mod catch_up;
 mod disappeared;
@@ -26,18 +26,19 @@ use joins::Joins;
 pub(crate) use keys::ExpectedKeys;
 pub(crate) use pending::Pending;
 pub(crate) use receivers::{Receiver, Receivers};
-pub(crate) use writes::{Arrival, Reach, WriteHistory, WriteProgress, WriteRequest, Writes};
+pub(crate) use writes::{Arrival, WriteCoverage, WriteHistory, WriteProgress, WriteRequest, Writes};
 pub(crate) use zones::ZoneMap;
 
-/// The facts that several families of metrics need. Only the recorder changes them, and collectors read them.
+/// Facts shared by several metric groups. The recorder updates them, and collectors read them.
 ///
-/// A node is live from the start or its join until it crashes or leaves, and again after a restart. A write counts
-/// for each node that is live at the write's scheduled time. A restarted or new node counts only after it has caught up
-/// with the others. A node that applied a write also has all earlier writes of the same writer, including
-/// overwritten ones that were never sent. A node that only received a write may lack earlier ones.
+/// A node is live from the start or its join until it crashes or leaves, and again after a restart. A write
+/// counts for each node that is live at the write's scheduled time. A restarted or new node counts only after
+/// it has caught up with the others. A node that applied a write also has all earlier writes of the same
+/// writer, including overwritten ones that were never sent. A node that only received a write may lack
+/// earlier ones.
 ///
-/// After a restart or join, an observer's status of the node is false only once the observer has reported
-/// the new generation as alive. Earlier reports are late news about the previous generation.
+/// After a restart or join, an observer's view only counts as incorrect once it has seen the new generation
+/// alive. Until then, its reports refer to the previous generation.
 #[derive(Debug)]
 pub(crate) struct GroundTruth {
     /// The planned time of the measured phase.
@@ -60,9 +61,9 @@ pub(crate) struct GroundTruth {
 }
 
 impl GroundTruth {
-    /// Creates the truth about `initial_nodes` nodes of the boot and `newcomers` that join later. `initial_versions` has
-    /// the last initial write of each node. Initial writes do not count. Other writes count if their scheduled time
-    /// is in the measured phase.
+    /// Creates the ground truth for `initial_nodes` nodes plus `newcomers` that join later.
+    /// `initial_versions` holds each node's last initial write. Only writes scheduled within `measured` count
+    /// toward the metrics.
     pub(crate) fn new(
         initial_nodes: usize,
         newcomers: usize,
@@ -89,7 +90,7 @@ impl GroundTruth {
     }
 }
 
-/// A node that has a view of a member, and this member.
+/// An observer and a member in its view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Pair {
     pub(crate) observer: NodeId,

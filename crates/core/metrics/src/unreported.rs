@@ -1,54 +1,63 @@
-//! The gaps in the result of nodes that do not report everything.
+//! Marks the metrics that some kinds of nodes can't report.
 
-use rumormill_protocol::Unreported;
+use rumormill_protocol::UnreportedData;
 
-use crate::{Family, Gap, VariantResult, bandwidth, detection, membership};
+use crate::{MetricGroup, UnsupportedMetric, VariantResult, bandwidth, detection, membership};
 
-impl Gap {
-    /// The gaps of nodes that do not report something. The first one shows that they do not.
-    pub fn for_unreported(unreported: Unreported) -> Vec<Self> {
+impl UnsupportedMetric {
+    /// The metrics that depend on `unreported`. The first one serves as the marker for
+    /// [`VariantResult::lacks`].
+    pub fn for_unreported(unreported: UnreportedData) -> Vec<Self> {
         match unreported {
-            Unreported::Writes => vec![Self::Family(Family::Convergence), Self::Family(Family::Staleness)],
-            Unreported::Deaths => vec![Self::Family(Family::Detection)],
-            Unreported::Suspicions => vec![
-                detection::FIRST_SUSPECT.gap(),
-                detection::FALSE_SUSPICIONS.gap(),
-                membership::SUSPECT_PAIRS.gap(),
+            UnreportedData::Writes => {
+                vec![Self::Group(MetricGroup::Convergence), Self::Group(MetricGroup::Staleness)]
+            }
+            UnreportedData::Deaths => vec![Self::Group(MetricGroup::Detection)],
+            UnreportedData::Suspicions => vec![
+                detection::FIRST_SUSPECT.as_unsupported(),
+                detection::FALSE_SUSPICIONS.as_unsupported(),
+                membership::SUSPECT_PAIRS.as_unsupported(),
             ],
-            Unreported::Hashes => vec![Self::Field("event_hash".into()), Self::Field("packet_hash".into())],
-            Unreported::MessageDetails => {
-                vec![bandwidth::DROPPED.gap(), bandwidth::CONTROL_MESSAGES.gap(), bandwidth::CHECKS.gap()]
+            UnreportedData::Hashes => {
+                vec![Self::Field("event_hash".into()), Self::Field("packet_hash".into())]
+            }
+            UnreportedData::MessageDetails => {
+                vec![
+                    bandwidth::DROPPED.as_unsupported(),
+                    bandwidth::CONTROL_MESSAGES.as_unsupported(),
+                    bandwidth::LIVENESS_CHECKS.as_unsupported(),
+                ]
             }
         }
     }
 
-    /// The gaps of a protocol whose nodes know only some of the members.
+    /// The metrics that are unavailable when nodes have partial membership views.
     pub fn for_partial_views() -> Vec<Self> {
         vec![
-            Self::Family(Family::Detection),
-            Self::Family(Family::Membership),
-            Self::Family(Family::Churn),
+            Self::Group(MetricGroup::Detection),
+            Self::Group(MetricGroup::Membership),
+            Self::Group(MetricGroup::Churn),
             Self::Field("boot.known_pairs".into()),
         ]
     }
 
-    /// The gaps of nodes whose packets are visible, but whose messages are not.
-    pub fn for_unknown_messages() -> Vec<Self> {
+    /// The metrics that are unavailable when we can see packets but not messages.
+    pub fn for_opaque_packets() -> Vec<Self> {
         vec![
-            bandwidth::MESSAGES.gap(),
-            bandwidth::PAYLOAD.gap(),
+            bandwidth::MESSAGES.as_unsupported(),
+            bandwidth::PAYLOAD.as_unsupported(),
             Self::Field("bandwidth.layers_bytes_per_node_per_second.compressed".into()),
-            bandwidth::CHECKS.gap(),
-            bandwidth::DROPPED.gap(),
+            bandwidth::LIVENESS_CHECKS.as_unsupported(),
+            bandwidth::DROPPED.as_unsupported(),
         ]
     }
 }
 
 impl VariantResult {
-    /// Whether the nodes of the variant do not report something. Nodes that report no deaths report no suspicions either.
-    pub fn lacks(&self, unreported: Unreported) -> bool {
-        self.unsupported.contains(&Gap::for_unreported(unreported)[0])
-            || unreported == Unreported::Suspicions && self.lacks(Unreported::Deaths)
+    /// Whether the variant's nodes omit this kind of report. Omitting failures implies omitting suspicions.
+    pub fn lacks(&self, unreported: UnreportedData) -> bool {
+        self.unsupported.contains(&UnsupportedMetric::for_unreported(unreported)[0])
+            || unreported == UnreportedData::Suspicions && self.lacks(UnreportedData::Deaths)
     }
 }
 
@@ -58,20 +67,24 @@ mod tests {
     use crate::Statistic;
 
     #[test]
-    fn files_contain_the_paths_of_gaps() {
-        let gaps = Gap::for_partial_views();
-        let text = serde_json::to_string(&gaps).expect("gaps are plain data");
+    fn unsupported_metrics_serialize_as_paths() {
+        let gaps = UnsupportedMetric::for_partial_views();
+        let text = serde_json::to_string(&gaps).expect("serialization cannot fail");
         assert_eq!(text, r#"["detection","membership","churn","boot.known_pairs"]"#);
-        assert_eq!(serde_json::from_str::<Vec<Gap>>(&text).expect("written above"), gaps);
+        assert_eq!(
+            serde_json::from_str::<Vec<UnsupportedMetric>>(&text).expect("serialized output should parse"),
+            gaps
+        );
     }
 
     #[test]
-    fn a_gap_covers_all_percentiles_of_its_field_and_no_other_field() {
+    fn unsupported_field_covers_only_its_own_percentiles() {
         let variant = VariantResult {
-            unsupported: Gap::for_unreported(Unreported::Suspicions),
+            unsupported: UnsupportedMetric::for_unreported(UnreportedData::Suspicions),
             ..VariantResult::default()
         };
-        assert!(variant.lacks(Unreported::Suspicions) && !variant.lacks(Unreported::Deaths));
+        assert!(variant.lacks(UnreportedData::Suspicions));
+        assert!(!variant.lacks(UnreportedData::Deaths));
         assert!(detection::FIRST_SUSPECT.at(Statistic::P99).metric().is_unreported(&variant));
         assert!(!detection::FIRST_DEAD.at(Statistic::P99).metric().is_unreported(&variant));
     }

@@ -1,20 +1,19 @@
-//! Metrics about the usage of the machine: their block of `result.json` and their rows of the catalogue.
+//! CPU and memory usage of the machine running the benchmark.
 
 use rumormill_protocol::Unit::{Bytes, Fraction, Micros, Seconds};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::{Lower, Neither},
-    Family,
-    Level::{Compared, Exported, Full, Judged},
-    Optimization, Percentiles, Section, VariantResult,
+    DistributionSpec,
+    Level::{Compared, Exported, Full, Validated},
+    MeasurementKind, MetricGroup, Optimization, Section, VariantResult,
     field::field,
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
-/// The load that the measured phase put on this process and its machine. Shares of CPU refer to all cores
-/// that this process may use, from 0 to 1.
+/// Process and machine load during the measured phase. CPU fractions range from 0 to 1 and are relative to
+/// all cores available to the process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -23,25 +22,24 @@ pub struct MachineUsage {
     pub wall_seconds: f64,
     /// CPU time of this run, user and system, over all its threads.
     pub cpu_seconds: f64,
-    /// CPU time of the threads or programs of real nodes.
-    /// The coordinator and the time at the barrier of the stepped clock do not count.
+    /// CPU time used by real nodes, excluding the coordinator and waits at the stepped clock's barrier.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes_cpu_seconds: Option<f64>,
-    /// CPU use of all processes on these cores. Missing if it cannot be read.
+    /// CPU use of all processes on these cores. Absent if it cannot be read.
     pub machine_busy_fraction: Option<f64>,
     /// CPU use of other processes on these cores.
     pub other_cpu_fraction: Option<f64>,
     /// Pages that the machine read back from swap.
     pub swapped_in_pages: Option<u64>,
-    /// Share of time in which at least one process of the machine waited for memory. Missing if it cannot be
-    /// read.
+    /// Fraction of time in which at least one process of the machine waited for memory. Absent if it cannot
+    /// be read.
     pub memory_stalled_fraction: Option<f64>,
     /// Memory that this process could still allocate, at the beginning or end of the phase, whichever was
-    /// less. Missing if it cannot be read.
+    /// less. Absent if it cannot be read.
     pub memory_available_bytes: Option<u64>,
     /// Peak memory of this process in the phase, including any runs in parallel. 0 if it cannot be read.
     pub peak_rss_bytes: u64,
-    /// The limit of CPU time of a container. Missing without a limit, and in virtual time.
+    /// The container's CPU limit. Absent if there is none, and in virtual time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_quota: Option<CpuQuota>,
 }
@@ -54,47 +52,54 @@ impl MachineUsage {
     }
 }
 
-/// A limit of the CPU time of a control group.
-/// The kernel throttles the group: it stops all its threads until the end of a period of usually 100 ms.
+/// A cgroup CPU limit. Once it is used up, the kernel throttles all threads in the group until the end of the
+/// period, typically 100 ms.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct CpuQuota {
     /// The limit in cores, such as 0.5.
     pub cores: f64,
-    /// Share of the periods in which the group was throttled, from 0 to 1.
+    /// Fraction of the periods in which the group was throttled, from 0 to 1.
     pub throttled_fraction: f64,
     /// Time for which the group was throttled, summed over all cores.
     pub throttled_seconds: f64,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Machine, Basis::Facts);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Machine, MeasurementKind::Facts);
 
-/// The row of `scheduler_lag_us`.
-pub const SCHEDULER_LAG: Percentiles = MetricGroup { family: Family::Scheduler, ..ROW }
-    .named("lag", "Nodes woken late by")
+/// The catalog entry for `scheduler_lag_us`.
+pub const SCHEDULER_LAG: DistributionSpec = MetricDefaults { group: MetricGroup::Scheduler, ..DEFAULTS }
+    .named("lag", "Scheduler lag")
     .times(field!(scheduler_lag_us), Exported, Full)
     .with_histogram();
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section(variants: &[VariantResult]) -> Section {
-    let shares_stores = variants.iter().any(|variant| variant.optimizations.contains(&Optimization::SharedStores));
-    let cpu_label =
-        if shares_stores { "CPU per node and second (shared stores)" } else { "CPU per node and second" };
+    let shares_state_memory =
+        variants.iter().any(|variant| variant.optimizations.contains(&Optimization::SharedStores));
+    let cpu_label = if shares_state_memory {
+        "CPU per node per second (shared stores)"
+    } else {
+        "CPU per node per second"
+    };
+    let busy = field!(@ [machine_busy_fraction], |variant| variant.load.machine_busy_fraction);
+    let other_cpu = field!(@ [other_cpu_fraction], |variant| variant.load.other_cpu_fraction);
+
     Section::new("This machine")
-        .with(ROW.named("cpu-per-node", cpu_label)
-            .one(field!(cpu_us_per_node_per_second), Micros, Lower, Judged))
+        .with(DEFAULTS.named("cpu-per-node", cpu_label)
+            .one(field!(cpu_us_per_node_per_second), Micros, Lower, Validated))
         .with(SCHEDULER_LAG)
-        .with(ROW.named("measured", "Measured")
+        .with(DEFAULTS.named("measured", "Measured duration")
             .one(field!(measured_seconds), Seconds, Neither, Full))
-        .with(ROW.named("wall", "Measured, on the wall clock")
+        .with(DEFAULTS.named("wall", "Measured duration on the wall clock")
             .one(field!(@ [wall_seconds], |variant| variant.load.wall_seconds), Seconds, Neither, Full))
-        .with(ROW.named("cpu", "CPU time")
+        .with(DEFAULTS.named("cpu", "CPU time")
             .one(field!(@ [cpu_seconds], |variant| variant.load.cpu_seconds), Seconds, Lower, Compared))
-        .with(ROW.named("busy", "Cores busy")
-            .one(field!(@ [machine_busy_fraction], |variant| variant.load.machine_busy_fraction), Fraction, Neither, Full))
-        .with(ROW.named("other-cpu", "Cores busy with other programs")
-            .one(field!(@ [other_cpu_fraction], |variant| variant.load.other_cpu_fraction), Fraction, Neither, Full))
-        .with(ROW.named("memory", "Peak memory")
+        .with(DEFAULTS.named("busy", "Cores busy")
+            .one(busy, Fraction, Neither, Full))
+        .with(DEFAULTS.named("other-cpu", "Cores busy with other programs")
+            .one(other_cpu, Fraction, Neither, Full))
+        .with(DEFAULTS.named("memory", "Peak memory")
             .one(field!(@ [peak_rss_bytes], |variant| variant.load.peak_rss_bytes), Bytes, Lower, Compared))
 }

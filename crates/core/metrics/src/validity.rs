@@ -1,62 +1,63 @@
-//! Decides whether metrics can be trusted. Each rule has its limit, and finds a [`Problem`].
+//! Decides whether a run's metrics can be trusted.
+//!
+//! Each check compares a measurement with a threshold and adds a [`Problem`] to the verdict if it fails.
 
 mod delay;
 mod hosts;
 mod machine;
 mod unfinished;
 
-use rumormill_protocol::{RejectReason, Unreported};
+use rumormill_protocol::{RejectReason, UnreportedData};
 
 use crate::{
-    Drift, Leaderless, LongestStall, Problem, QueueDepths, Split, StallEffect, VariantResult, Verdict,
-    bandwidth::KERNEL_TOLERANCE,
+    Drift, LongestStall, NoLeaderReason, Problem, QueueDepths, SplitBrainCauses, StallEffect, VariantResult,
+    Verdict, bandwidth::KERNEL_TOLERANCE,
 };
 
 pub use machine::{
     BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, LAG_SATURATED_US,
-    LAG_WARNING_US, STALLED_SATURATED_FRACTION, STALLED_WARNING_FRACTION,
+    LAG_WARNING_US, MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION,
 };
 
-/// With fewer failures than this, results list single times instead of percentiles.
-pub const FEW_FAILURES: u64 = 20;
-/// Share of refused writes above which there is a warning.
+/// With fewer failures than this, results also list each failure's detection times.
+pub const FAILURE_DETAILS_LIMIT: u64 = 20;
+/// Warn if more than this fraction of writes is rejected.
 const REJECTED_WARNING_FRACTION: f64 = 0.01;
 /// A periodic strategy that completes less than this fraction of its rounds is behind schedule.
 const COMPLETED_SYNC_FRACTION_MIN: f64 = 0.9;
-/// Share of handshakes in all bytes above which there is a warning.
+/// Warn if handshakes exceed this fraction of the traffic.
 const HANDSHAKES_WARNING_FRACTION: f64 = 0.5;
-/// Number of messages about members that fill a packet of 1,400 B. If more wait on average, no packet has
-/// room for writes.
+/// How many membership updates fill a 1,400 B packet. A longer queue leaves no space for writes.
 const MESSAGES_PER_PACKET: f64 = 20.0;
 
-/// The observations beside the metrics of a variant that decide its verdict. Unless stated otherwise, they cover the measured
-/// phase.
+/// Inputs to the verdict other than the metrics themselves. They cover the measured phase unless stated
+/// otherwise.
 #[derive(Clone, Debug, Default)]
 pub struct Conditions {
     /// Nodes that were up when the phase began.
     pub booted: u64,
-    /// Nodes that ended without a fault.
+    /// Nodes that exited unexpectedly.
     pub lost: u64,
     /// Whether the run was interrupted.
     pub interrupted: bool,
-    /// Whether a fault held up nodes, so that they received nothing.
+    /// Whether a fault suspended nodes, which keeps them from receiving.
     pub suspended: bool,
     /// Whether a fault dropped all packets between some nodes.
     pub partitioned: bool,
     /// Whether the scenario has a write workload.
-    pub writes_requested: bool,
-    /// Whether it is normal that nodes sent nothing.
+    pub has_write_workload: bool,
+    /// Whether the nodes may legitimately send nothing.
     pub can_be_silent: bool,
     /// Scheduled writes.
-    pub writes_due: u64,
-    /// The most frequent reason of refused writes.
+    pub scheduled_writes: u64,
+    /// The most common reason for rejected writes.
     pub rejection: Option<RejectReason>,
-    /// The reason why there was no leader, if the nodes should elect one.
-    pub leaderless: Option<Leaderless>,
+    /// Why there was no leader, if the nodes should elect one.
+    pub leaderless: Option<NoLeaderReason>,
     /// The reason for more than one leader, if there was more than one.
-    pub two_leaders: Split,
-    /// The reason why nodes acted on different values, if they did.
-    pub conflicting_decisions: Split,
+    pub two_leaders: SplitBrainCauses,
+    /// Possible causes of conflicting decisions.
+    pub conflicting_decisions: SplitBrainCauses,
     /// Whether the traffic was steady when the warm-up began.
     pub steady: bool,
     /// Set if the state of the nodes grew or shrank.
@@ -64,44 +65,44 @@ pub struct Conditions {
     /// Set if the bandwidth grew or shrank, and the scenario does not explain it.
     pub bandwidth_drift: Option<Drift>,
     /// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
-    pub handshakes: Option<Handshaking>,
+    pub handshakes: Option<HandshakeCause>,
     /// The fraction of scheduled sync rounds that took place, if the strategy is periodic.
     pub completed_sync_fraction: Option<f64>,
     /// Whether a node that missed a write never gets it.
     pub may_lose_writes: bool,
-    /// Set if the probe timeout is shorter than the round trip, and this disturbed the failure detection.
+    /// Set if the probe timeout is shorter than the round trip, and this affected the failure detection.
     pub probe_timeout_too_short: Option<ProbeTimeoutTooShort>,
     /// Set if a fault came while the failure detector may still have been learning.
     pub detector_warm_up: Option<DetectorWarmUp>,
-    /// Number of usual seed nodes, if a fault stopped all of them together and others replaced them.
+    /// The number of default seed nodes, if a fault stopped all of them at once and others stood in.
     pub replaced_seeds: Option<u64>,
     /// Packets from outside the cluster, since the start of the nodes.
     pub foreign_packets: u64,
-    /// Observations of a cluster in real time. `None` in virtual and stepped time, which do not depend on the speed of
-    /// the machine.
-    pub real_time: Option<RealTime>,
+    /// Observations of a cluster in real time. `None` in virtual and stepped time, which do not depend on the
+    /// speed of the machine.
+    pub real_time: Option<RealTimeConditions>,
 }
 
 /// The cause of most handshakes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Handshaking {
-    /// Nodes connect for the first time. The share of handshakes falls during the measured phase.
+pub enum HandshakeCause {
+    /// Nodes connect for the first time. The fraction of handshakes falls during the measured phase.
     FirstContacts,
     /// Nodes try to reach crashed nodes.
-    ToTheDead {
+    ToDeadNodes {
         /// Attempts to connect.
         dials: u64,
         /// Attempts that failed.
         failed: u64,
     },
-    /// Nodes open connections again and again.
+    /// Nodes keep reconnecting.
     Repeated,
 }
 
 /// A probe timeout that is shorter than the round trip, so that live nodes miss it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProbeTimeoutTooShort {
-    /// The shortest time until an answer.
+    /// The minimum time until an ack arrives.
     pub round_trip_us: u64,
     /// The probe timeout.
     pub timeout_us: u64,
@@ -109,50 +110,53 @@ pub struct ProbeTimeoutTooShort {
     pub needs_handshake: bool,
 }
 
-/// A fault in a young cluster, whose failure detector adapts to the heartbeats that it has seen.
+/// A fault that began before an adaptive failure detector had warmed up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DetectorWarmUp {
     /// The age of the cluster at the first fault.
     pub age_us: u64,
-    /// The age from which on detection times are steady.
+    /// The cluster age at which detection latency stabilizes.
     pub needed_us: u64,
-    /// Whether it is unknown if the detector of this program learns.
+    /// Whether the detector is merely assumed to be adaptive.
     pub is_assumed: bool,
 }
 
-/// The disturbances of a cluster in real time.
+/// Conditions that only matter when nodes run in real time.
 #[derive(Clone, Debug, Default)]
-pub struct RealTime {
+pub struct RealTimeConditions {
     /// The longest stall before the warm-up.
     pub boot_stall: Option<LongestStall>,
     /// The longest stall between the beginning of the warm-up and the end of the run.
     pub stall: Option<LongestStall>,
     /// The effect of all stalls on writes and on the detection of failures.
     pub stall_effects: Vec<StallEffect>,
-    /// Whether the nodes are programs. Their lag is unknown, so only busy cores show that they wait.
+    /// Whether the nodes are external programs, for which CPU utilization has to stand in for scheduler lag.
     pub has_programs: bool,
     /// Whether the agents have their own hosts. Problems then name the host.
     pub has_hosts: bool,
-    /// The share of packets that the network between hosts may lose.
+    /// The fraction of packets that the network between hosts may lose.
     pub real_loss_max: f64,
 }
 
-/// Decides whether the metrics of a variant can be trusted. Each problem is named once.
+/// Decides whether a variant's metrics can be trusted.
 pub fn validate(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     if variant.has_lost_host() {
         return hosts::lost_hosts(variant);
     }
+
     let mut verdict = Verdict::default();
     check_completeness(&mut verdict, variant, conditions);
     check_machine(&mut verdict, variant, conditions);
     check_writes(&mut verdict, variant, conditions);
     check_transport(&mut verdict, variant, conditions);
     check_agreement(&mut verdict, variant, conditions);
+
     // A user who interrupts a run knows that it was unfinished.
     if !conditions.interrupted {
         unfinished::validate(&mut verdict, variant, conditions);
     }
-    check_circumstances(&mut verdict, variant, conditions);
+
+    check_setup(&mut verdict, variant, conditions);
     check_traffic(&mut verdict, variant, conditions);
     verdict
 }
@@ -162,6 +166,7 @@ pub(crate) fn check_crashes(rounds: &VariantResult, conditions: &Conditions) -> 
     if rounds.has_lost_host() {
         return hosts::lost_hosts(rounds);
     }
+
     let mut verdict = Verdict::default();
     check_completeness(
         &mut verdict,
@@ -169,11 +174,14 @@ pub(crate) fn check_crashes(rounds: &VariantResult, conditions: &Conditions) -> 
         &Conditions { booted: rounds.nodes, can_be_silent: true, ..conditions.clone() },
     );
     check_machine(&mut verdict, rounds, conditions);
+
     if !conditions.interrupted {
-        let of_members = VariantResult { detection: rounds.detection.clone(), ..VariantResult::default() };
-        unfinished::validate(&mut verdict, &of_members, conditions);
+        let detection_only =
+            VariantResult { detection: rounds.detection.clone(), ..VariantResult::default() };
+        unfinished::validate(&mut verdict, &detection_only, conditions);
     }
-    check_circumstances(&mut verdict, rounds, conditions);
+
+    check_setup(&mut verdict, rounds, conditions);
     verdict
 }
 
@@ -196,6 +204,7 @@ fn check_completeness(verdict: &mut Verdict, variant: &VariantResult, conditions
     let nodes = variant.nodes;
     let interrupted = conditions.interrupted;
     let measuring_began = !interrupted || variant.measured_seconds > 0.0;
+
     if interrupted {
         verdict.add(Problem::Interrupted);
     }
@@ -205,26 +214,28 @@ fn check_completeness(verdict: &mut Verdict, variant: &VariantResult, conditions
     if conditions.lost > 0 {
         verdict.add(Problem::LostNodes { lost: conditions.lost, nodes });
     }
+
     // An interrupted run needs no second reason for its missing data.
     if interrupted {
         return;
     }
+
     if variant.measured_seconds <= 0.0 || variant.transport.packets_sent == 0 && !conditions.can_be_silent {
         verdict.add(Problem::NothingMeasured);
-    } else if conditions.writes_requested && variant.lacks(Unreported::Writes) {
+    } else if conditions.has_write_workload && variant.lacks(UnreportedData::Writes) {
         verdict.add(Problem::Unsupported { features: vec!["writes"] });
-    } else if conditions.writes_requested && variant.convergence.writes == 0 {
-        verdict.add(match conditions.writes_due {
+    } else if conditions.has_write_workload && variant.convergence.writes == 0 {
+        verdict.add(match conditions.scheduled_writes {
             0 => Problem::NoWriteScheduled,
-            due => Problem::NoWriteMade { due, rejection: conditions.rejection },
+            due => Problem::NoWriteIssued { due, rejection: conditions.rejection },
         });
     }
 }
 
 fn check_writes(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     let rejected = variant.convergence.rejected_writes;
-    let due = conditions.writes_due;
-    // Without any writes, the refusals already made the run invalid.
+    let due = conditions.scheduled_writes;
+    // If every write was rejected, `check_completeness` has already reported it.
     if let Some(rejection) = conditions.rejection
         && variant.convergence.writes > 0
         && rejected as f64 > due as f64 * REJECTED_WARNING_FRACTION
@@ -241,12 +252,14 @@ fn check_transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &
     if transport.downlink_drops > 0 {
         verdict.add(Problem::DownlinkDrops { packets: transport.downlink_drops });
     }
+
     if transport.send_errors > 0 {
         verdict.add(match variant.clock {
             Some(_) => Problem::RefusedPackets { packets: transport.send_errors },
             None => Problem::OversizedDatagrams { datagrams: transport.send_errors },
         });
     }
+
     if let Some(depths) = variant.queues {
         check_queues(verdict, depths);
     }
@@ -256,7 +269,6 @@ fn check_transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &
     }
 }
 
-/// Messages that waited for gossip.
 fn check_queues(
     verdict: &mut Verdict,
     QueueDepths { members, intents, writes, warnings, dropped }: QueueDepths,
@@ -273,34 +285,38 @@ fn check_agreement(verdict: &mut Verdict, variant: &VariantResult, conditions: &
     if let Some(cause) = conditions.leaderless {
         verdict.add(Problem::NoLeader(cause));
     }
+
     let time_us = variant.election.map_or(0, |election| election.two_leaders_us);
     if time_us > 0 {
         verdict.add(Problem::TwoLeaders { time_us, cause: conditions.two_leaders });
     }
+
     let slots = variant.consensus.as_ref().map_or(0, |consensus| consensus.conflicting_decisions);
     if slots > 0 {
         verdict.add(Problem::ConflictingDecisions { slots, cause: conditions.conflicting_decisions });
     }
 }
 
-/// Conditions under which the metrics describe another cluster than the reader may expect.
-fn check_circumstances(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+/// Warns when the measured cluster may not be the one that the user had in mind.
+fn check_setup(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     if let Some(change) = variant.boot.last_change
         && !conditions.steady
     {
         verdict.add(Problem::UnsteadyTraffic { change });
     }
-    if variant.lacks(Unreported::Hashes) {
+    if variant.lacks(UnreportedData::Hashes) {
         verdict.add(Problem::NondeterministicLibrary);
     }
+
     if let Some(ProbeTimeoutTooShort { round_trip_us, timeout_us, needs_handshake }) =
         conditions.probe_timeout_too_short
     {
         verdict.add(Problem::ShortProbeTimeout { round_trip_us, timeout_us, needs_handshake });
     }
     if let Some(DetectorWarmUp { age_us, needed_us, is_assumed }) = conditions.detector_warm_up {
-        verdict.add(Problem::YoungDetector { age_us, needed_us, is_assumed });
+        verdict.add(Problem::ColdDetector { age_us, needed_us, is_assumed });
     }
+
     if let Some(seeds) = conditions.replaced_seeds {
         verdict.add(Problem::ReplacedSeeds { seeds });
     }
@@ -313,26 +329,31 @@ fn check_traffic(verdict: &mut Verdict, variant: &VariantResult, conditions: &Co
     {
         verdict.add(Problem::ByteCountMismatch { node_bytes, kernel_bytes });
     }
+
     if let Some(fraction) =
         conditions.completed_sync_fraction.filter(|fraction| *fraction < COMPLETED_SYNC_FRACTION_MIN)
     {
         verdict.add(Problem::SyncBehind { fraction });
     }
-    // During a stall, nodes send nothing.
+
+    // A stall would look like drift because stalled nodes send nothing.
     let stalled = conditions.real_time.as_ref().is_some_and(|real_time| real_time.stall.is_some());
     let bandwidth_drift = if stalled { None } else { conditions.bandwidth_drift };
-    // A state that drifts is the cause if the bandwidth follows it.
+    // State drift causes bandwidth drift, so prefer to report the former.
     if let Some(drift) = conditions.state_drift.or(bandwidth_drift) {
         verdict.add(Problem::Drift(drift));
     }
+
     let fraction = variant.bandwidth.handshake_fraction();
     if let Some(cause) = conditions.handshakes
         && fraction > HANDSHAKES_WARNING_FRACTION
     {
         verdict.add(match cause {
-            Handshaking::FirstContacts => Problem::FirstContacts { fraction },
-            Handshaking::ToTheDead { dials, failed } => Problem::DialsToDeadNodes { fraction, dials, failed },
-            Handshaking::Repeated => Problem::RepeatedHandshakes { fraction },
+            HandshakeCause::FirstContacts => Problem::FirstContacts { fraction },
+            HandshakeCause::ToDeadNodes { dials, failed } => {
+                Problem::DialsToDeadNodes { fraction, dials, failed }
+            }
+            HandshakeCause::Repeated => Problem::RepeatedHandshakes { fraction },
         });
     }
 }

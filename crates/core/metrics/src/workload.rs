@@ -1,4 +1,4 @@
-//! The measured conditions of a run: their block of `result.json` and their rows of the catalogue.
+//! The workload that a run actually applied.
 
 mod collector;
 
@@ -6,58 +6,56 @@ use rumormill_protocol::Unit::{Bytes, Fraction, Plain};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis,
     Better::Neither,
-    Family,
     Level::{Full, Listed},
-    MetricSpec, Section,
+    MeasurementKind, MetricGroup, MetricSpec, Section,
     field::field,
-    metric_spec::MetricGroup,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::WorkloadCollector;
 
-/// The state and the writes that the nodes had in the measured phase. They are measured, and not copied from the scenario.
+/// State size and write rate during the measured phase, as observed rather than as configured.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct WorkloadResult {
     /// The content of the values: `random`, `json` or `file`.
     pub values: String,
-    /// The number of nodes that may write. Missing if all may.
+    /// The number of nodes that may write. Absent if all may.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writers: Option<u64>,
-    /// Bytes of a node's own values in its store, as a mean over the live nodes and the phase.
-    /// Missing if nodes start without a state, or do not show it.
+    /// Size of a node's own values, averaged over live nodes and time. Absent if nodes start empty or don't
+    /// report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_bytes_per_node: Option<f64>,
-    /// Writes and deletes that nodes made, per live node and second. Nodes that never write count too.
+    /// Writes and deletes issued per live node per second, including nodes that never write.
     pub writes_per_node_per_second: f64,
-    /// Mean size of the written values, in bytes. Missing without writes.
+    /// Mean size of the written values, in bytes. Absent without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_bytes: Option<f64>,
-    /// Share of the state's bytes that get a new value in one second, from 0 to 1.
-    /// A key counts once in each second. Missing without a state.
+    /// Fraction of the state's bytes that get a new value in one second, from 0 to 1. A key counts once in
+    /// each second. Absent without a state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_fraction_per_second: Option<f64>,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Workload, Basis::Facts);
+const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Workload, MeasurementKind::Facts);
 
-/// The row of `workload.changed_fraction_per_second`.
+/// The catalog entry for `workload.changed_fraction_per_second`.
 #[rustfmt::skip]
-pub const CHANGED: MetricSpec = ROW
-    .named("state-changes", "State that changes in one second")
+pub const STATE_CHANGE_RATE: MetricSpec = DEFAULTS
+    .named("state-changes", "State changed per second")
     .one(field!(workload?.changed_fraction_per_second), Fraction, Neither, Listed);
 
-/// The rows of the family in the order of the tables.
+/// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Workload")
-        .with(ROW.named("state", "State of a node (its own values), mean")
+        .with(DEFAULTS.named("state", "State size per node, mean")
             .one(field!(workload?.state_bytes_per_node), Bytes, Neither, Full))
-        .with(ROW.named("node-writes", "Writes per node and second")
+        .with(DEFAULTS.named("node-writes", "Writes per node per second")
             .one(field!(workload?.writes_per_node_per_second), Plain, Neither, Full))
-        .with(ROW.named("write-size", "Size of a written value, mean")
+        .with(DEFAULTS.named("write-size", "Write size, mean")
             .one(field!(workload?.write_bytes), Bytes, Neither, Full))
-        .with(CHANGED)
+        .with(STATE_CHANGE_RATE)
 }

@@ -1,6 +1,8 @@
-/// Values of a limited number of writes. It has all writes at first, and every second, fourth, ... one when it is thinned.
+//! Deterministic downsampling of per-write values.
+
+/// A bounded sample of per-write values, thinned by doubling its stride.
 ///
-/// The number of a write decides whether it belongs to the sample, so the order of the writes does not matter.
+/// Writes are selected by sequence number, so the sample doesn't depend on insertion order.
 #[derive(Clone, Debug)]
 pub(crate) struct WriteSample<T> {
     /// The sample has the writes whose numbers are multiples of this.
@@ -48,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_sample_keeps_writes_at_equal_distances() {
+    fn a_thinned_sample_is_evenly_spaced() {
         let mut sample = WriteSample::default();
         for number in 1..=100 {
             sample.add(number, number);

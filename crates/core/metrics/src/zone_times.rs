@@ -1,10 +1,11 @@
+//! Latency histograms by source and destination zone.
+
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::NodeId;
 
 use crate::{CensoredHistogram, ZoneConvergence, ZoneDetection, truth::ZoneMap};
 
-/// The times that events at one node took to reach another node, by the zones of both nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct ZoneTimes {
     zones: ZoneMap,
@@ -19,8 +20,7 @@ impl ZoneTimes {
         Self { zones: zones.clone(), times: BTreeMap::new(), complete: BTreeMap::new() }
     }
 
-    /// Adds the `latency` after which an event reached a node. `None` means that the event was still missing when the run ended,
-    /// `waited` after its start.
+    /// Adds a sample. If `latency` is `None`, the event never arrived and the sample is censored at `waited`.
     pub(crate) fn add(&mut self, from: NodeId, to: NodeId, latency: Option<Duration>, waited: Duration) {
         let Some(to) = self.zones.zone_index(to) else { return };
         let by_origin = self.times.entry(to).or_default();
@@ -43,15 +43,18 @@ impl ZoneTimes {
         if self.zones.names().is_empty() {
             return;
         }
+
         let mut last = BTreeMap::<u8, Option<Duration>>::new();
         for (to, latency) in by_node {
             self.add(from, to, latency, waited);
             if let Some(zone) = self.zones.zone_index(to) {
                 let last = last.entry(zone).or_insert(Some(Duration::ZERO));
-                // The zone is complete when its last node has the event. If any node lacks it, the time is `None`.
+                // The zone is complete when its last node has the event. If any node is missing it, the time
+                // is `None`.
                 *last = last.zip(latency).map(|(last, latency)| last.max(latency));
             }
         }
+
         for (zone, last) in last {
             let times = self.complete.entry(zone).or_default();
             match last {
@@ -90,6 +93,7 @@ impl ZoneTimes {
                 zone.nodes += 1;
             }
         }
+
         for (&zone, times) in &self.times {
             let pairs_us = times.get(&None).map(CensoredHistogram::summary).unwrap_or_default();
             all.entry(self.name(zone)).or_default().pairs_us = pairs_us;

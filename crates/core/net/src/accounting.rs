@@ -1,17 +1,19 @@
+//! Classifies outgoing QUIC packets for bandwidth accounting.
+
 use quinn_proto::FrameStats;
 
 use crate::TrafficCounters;
 
-/// The class of a packet in the traffic counters.
+/// The category under which a packet's overhead is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PacketClass {
-    /// Part of a handshake, or the refusal of a connection. It may carry other data too.
+    /// Part of a handshake or a connection refusal, possibly coalesced with other data.
     Handshake,
-    /// Contains only acknowledgements.
+    /// An ACK-only packet.
     Ack,
     /// Closes a connection.
     Close,
-    /// Contains messages, or other data of an established connection.
+    /// Any other packet on an established connection.
     Data,
 }
 
@@ -34,8 +36,7 @@ impl ConnectionPhase {
 }
 
 impl PacketClass {
-    /// Determines the class by the state of the connection and by the frames that the packet added to its
-    /// statistics.
+    /// Classifies a packet from the connection's frame statistics before and after it was sent.
     pub(crate) fn from_frames(state: ConnectionPhase, before: &FrameStats, after: &FrameStats) -> Self {
         // A closed connection sends only close packets, and quinn-proto does not count their frame.
         if state == ConnectionPhase::Closed {
@@ -45,14 +46,14 @@ impl PacketClass {
             || after.handshake_done != before.handshake_done
         {
             Self::Handshake
-        } else if after.acks != before.acks && beside_acks(after) == beside_acks(before) {
+        } else if after.acks != before.acks && non_ack_frames(after) == non_ack_frames(before) {
             Self::Ack
         } else {
             Self::Data
         }
     }
 
-    /// Counts a packet of this class and size. `message_bytes` is the part that has counted as messages.
+    /// Counts a packet of `size` bytes, of which `message_bytes` were already attributed to messages.
     pub(crate) const fn count(
         self,
         size: usize,
@@ -61,22 +62,23 @@ impl PacketClass {
     ) {
         traffic_counters.packets += 1;
         traffic_counters.quic_bytes += size as u64;
-        let rest = (size - message_bytes) as u64;
+
+        let overhead = (size - message_bytes) as u64;
         match self {
-            Self::Handshake => traffic_counters.handshake_bytes += rest,
-            Self::Ack => traffic_counters.ack_bytes += rest,
-            Self::Close => traffic_counters.close_bytes += rest,
+            Self::Handshake => traffic_counters.handshake_bytes += overhead,
+            Self::Ack => traffic_counters.ack_bytes += overhead,
+            Self::Close => traffic_counters.close_bytes += overhead,
             Self::Data => {}
         }
     }
 }
 
-/// Whether messages are among the frames that a packet added.
+/// Whether the packet sent between the two snapshots carried application data.
 pub(crate) const fn has_messages(before: &FrameStats, after: &FrameStats) -> bool {
     after.datagram != before.datagram || after.stream != before.stream
 }
 
-fn beside_acks(frames: &FrameStats) -> u64 {
+fn non_ack_frames(frames: &FrameStats) -> u64 {
     frames.ack_frequency
         + frames.crypto
         + frames.data_blocked
@@ -106,17 +108,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_class_of_a_packet_depends_on_its_frames() {
+    fn packets_are_classified_by_their_frames() {
         let before = FrameStats::default();
         let sent = |add: fn(&mut FrameStats)| {
             let mut after = before;
             add(&mut after);
             PacketClass::from_frames(ConnectionPhase::Open, &before, &after)
         };
+
         assert_eq!(sent(|frames| frames.acks = 1), PacketClass::Ack);
         assert_eq!(sent(|frames| (frames.acks, frames.stream) = (1, 1)), PacketClass::Data);
         assert_eq!(sent(|frames| frames.ping = 1), PacketClass::Data);
         assert_eq!(sent(|frames| (frames.acks, frames.crypto) = (1, 1)), PacketClass::Handshake);
+
         let mut after = before;
         after.acks = 1;
         assert_eq!(

@@ -1,3 +1,5 @@
+//! Commands and faults that the harness applies to nodes.
+
 use std::time::Duration;
 
 use rumormill_protocol::Command;
@@ -5,48 +7,50 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClockRate, Impairment};
 
-/// An action on a node.
+/// A command or fault applied to a single node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Action {
     /// Sends a command to the node's protocol.
     Command(Command),
-    /// The node crashes: it sends and answers nothing more, without a goodbye. Its address stays reserved.
+    /// Crashes the node, which goes silent without leaving the cluster. Its address stays reserved.
     Crash,
-    /// Restarts a crashed node with the same id and certificate, but without its data. It sends nothing until
-    /// it gets a join command. A running node crashes first.
+    /// Restarts the node with the same ID and certificate but no data, crashing it first if necessary. It
+    /// stays idle until it is told to join.
     Restart {
-        /// The number of address changes of the node since the run began. See [`moved`](crate::moved).
-        moves: u16,
+        /// How many times the node has changed address during the run. See
+        /// [`address_after_changes`](crate::address_after_changes).
+        address_changes: u16,
     },
-    /// Freezes the node until [`Action::Resume`], like a process after SIGSTOP. It reads, sends and computes
-    /// nothing. Packets and commands wait in queues of limited length.
+    /// Freezes the node until [`Action::Resume`], like `SIGSTOP`. Incoming packets and commands are queued,
+    /// packets only up to a limit.
     Pause,
     /// Ends [`Action::Pause`].
     Resume,
-    /// Blocks the node's network traffic until [`Action::Unblock`], while the node continues to run. Packets
-    /// in both directions wait in order in queues of limited length. The node's protocol learns that its
-    /// packets are blocked.
+    /// Blocks the node's network I/O until [`Action::Unblock`], and notifies its protocol. The node keeps
+    /// running while packets accumulate in bounded FIFO queues in both directions.
     Block {
-        /// The time that a simulated node needs to read each queued packet after the block.
-        reading: Duration,
+        /// How long a simulated node takes to read each queued packet once it is unblocked.
+        read_time_per_packet: Duration,
     },
     /// Ends [`Action::Block`] and delivers the queued packets.
     Unblock,
     /// Sets the speed of the node's clock.
     ClockRate(ClockRate),
-    /// Ends the [`Action::Impair`] of this fault.
+    /// Reverts an [`Action::Impair`].
     Heal {
-        /// The number of the fault.
+        /// The ID of the fault to revert.
         fault: u32,
     },
-    /// Like [`Action::Crash`], but the host stays up. Its kernel closes the node's TCP connections, and refuses new ones.
+    /// Like [`Action::Crash`], but the host stays up, so its kernel closes the node's TCP connections and
+    /// refuses new ones.
     Kill,
-    /// Adds a network fault to all packets that this node sends. It adds to the network's own conditions and
-    /// to other faults. Other processes get it in another form, because the actions of a fault share a set of
-    /// nodes. The skipped variant must be the last one, so that the others have the same numbers at both ends.
+    /// Impairs the node's outgoing packets, on top of the base network conditions and any other faults.
+    ///
+    /// All actions of a fault share one node set, so they use a separate encoding between processes. This
+    /// variant must stay last, or skipping it would shift the other variants' indices on deserialization.
     #[serde(skip)]
     Impair {
-        /// The number of the fault, which [`Action::Heal`] refers to.
+        /// The fault's ID, for use with [`Action::Heal`].
         fault: u32,
         /// The loss and delay that the fault adds.
         impairment: Impairment,

@@ -1,8 +1,11 @@
+//! Conversion between [`Time`], which counts from the start of the run, and the `Instant`s that quinn
+//! expects.
+
 use std::time::{Duration, Instant};
 
 use rumormill_protocol::Time;
 
-/// Converts between the time of the run and the instants that QUIC uses.
+/// The `Instant` that corresponds to [`Time::ZERO`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Epoch {
     epoch: Instant,

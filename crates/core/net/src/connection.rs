@@ -1,54 +1,54 @@
+//! Sends and receives messages on a single QUIC connection.
+
 use std::{collections::VecDeque, slice, time::Instant};
 
 use bytes::Bytes;
 use quinn_proto::{Dir, StreamEvent, StreamId, VarInt, WriteError};
-use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, NodeId, Time};
+use rumormill_protocol::{BACKLOG_BYTES, Channel, MessageCategory, NodeId, Time};
 
 use crate::{
     frame::{FrameReader, frame},
     links::CloseReason,
-    unsent::Unsent,
+    unsent::UnsentMessages,
 };
 
-/// Maximum number of invalid messages on a connection. With more, the connection is closed.
+/// How many malformed messages we tolerate before closing the connection.
 const MALFORMED_MAX: u32 = 100;
 
-/// A QUIC connection with its streams of messages.
+/// A QUIC connection with one long-lived message stream in each direction.
 pub(crate) struct Connection {
     pub(crate) quic: quinn_proto::Connection,
     pub(crate) stage: Stage,
-    /// For dialled connections: the time limit for the peer's confirmation of the handshake.
+    /// For outgoing connections, the deadline for the peer's `HANDSHAKE_DONE`.
     pub(crate) confirm_by: Option<Time>,
-    pub(crate) unsent: Unsent,
+    pub(crate) unsent: UnsentMessages,
     outgoing: Option<StreamId>,
     backlog: VecDeque<Bytes>,
     backlog_bytes: usize,
     incoming: Option<StreamId>,
     readable: bool,
     reader: FrameReader,
-    garbage: u32,
+    malformed: u32,
 }
 
-/// The stage of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// Dialled by this node. The connection policy sets the time limit.
+    /// An outgoing handshake, whose timeout is managed by the connection pool.
     Dialing(NodeId),
-    /// Accepted by this node. Has the time limit for the handshake.
+    /// An incoming handshake, which must complete by this deadline.
     Accepting(Time),
     /// Established with this peer.
     Up(NodeId),
-    /// Closed. It exists until the end of QUIC's closing period.
+    /// Closed, but retained until QUIC has finished draining.
     Closed,
 }
 
-/// The result of reading a connection.
+/// The outcome of [`Connection::receive`].
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Received {
-    /// Whether there were messages.
     pub(crate) has_messages: bool,
-    /// Whether the peer must be told that it may send more.
-    pub(crate) credit: bool,
+    /// Whether a flow control update needs to be sent.
+    pub(crate) should_transmit: bool,
 }
 
 impl Connection {
@@ -57,22 +57,23 @@ impl Connection {
             quic,
             stage,
             confirm_by: None,
-            unsent: Unsent::default(),
+            unsent: UnsentMessages::default(),
             outgoing: None,
             backlog: VecDeque::new(),
             backlog_bytes: 0,
             incoming: None,
             readable: false,
             reader: FrameReader::default(),
-            garbage: 0,
+            malformed: 0,
         }
     }
 
-    /// Returns the deadline of the current stage, if there is one. Clears `confirm_by` once the peer has confirmed the handshake.
+    /// Returns the handshake deadline, if any, after clearing `confirm_by` if the peer has confirmed.
     pub(crate) fn refresh_deadline(&mut self) -> Option<Time> {
         if self.confirm_by.is_some() && self.quic.stats().frame_rx.handshake_done > 0 {
             self.confirm_by = None;
         }
+
         match self.stage {
             Stage::Accepting(deadline) => Some(deadline),
             Stage::Up(_) => self.confirm_by,
@@ -80,29 +81,38 @@ impl Connection {
         }
     }
 
-    /// Sends a message. A datagram is sent at most once. During congestion, old unsent datagrams are dropped
-    /// first. A datagram that is too large for a packet uses the stream.
+    /// Queues a message for sending.
+    ///
+    /// Datagrams are never retransmitted, and under congestion the oldest unsent ones are dropped. Those too
+    /// large for a packet fall back to the stream.
     ///
     /// # Errors
-    /// The reason why the connection must be closed.
-    pub(crate) fn send(&mut self, channel: Channel, cause: Cause, message: &[u8]) -> Result<(), CloseReason> {
+    /// On error, the caller must close the connection with the returned reason.
+    pub(crate) fn send(
+        &mut self,
+        channel: Channel,
+        category: MessageCategory,
+        message: &[u8],
+    ) -> Result<(), CloseReason> {
         let datagram = channel == Channel::Datagram
             && self.quic.datagrams().max_size().is_some_and(|max| message.len() <= max)
             && self.quic.datagrams().send(Bytes::copy_from_slice(message), true).is_ok();
         if datagram {
-            self.unsent.push_datagram(cause, message.len());
+            self.unsent.push_datagram(category, message.len());
             return Ok(());
         }
-        self.unsent.push(cause, message.len());
+
+        self.unsent.push(category, message.len());
         let framed = frame(message);
         self.backlog_bytes += framed.len();
         self.backlog.push_back(framed);
         self.flush()?;
-        // If the backlog overflows, close the connection, because a reliable stream must not drop single messages.
+
+        // A reliable stream can't skip messages, so the only way to shed load is to close the connection.
         if self.backlog_bytes > BACKLOG_BYTES { Err(CloseReason::Overflow) } else { Ok(()) }
     }
 
-    /// Moves waiting messages into the stream as long as there is room.
+    /// Writes the backlog to the stream until flow control blocks it.
     ///
     /// # Errors
     /// If the peer stopped the stream.
@@ -112,6 +122,7 @@ impl Connection {
                 return Ok(());
             };
             self.outgoing = Some(stream);
+
             match self.quic.send_stream(stream).write_chunks(slice::from_mut(front)) {
                 Ok(written) => {
                     self.backlog_bytes -= written.bytes;
@@ -123,10 +134,11 @@ impl Connection {
                 Err(WriteError::Stopped(_) | WriteError::ClosedStream) => return Err(CloseReason::Violation),
             }
         }
+
         Ok(())
     }
 
-    /// Handles an event of a stream. Returns whether there may be more to send.
+    /// Handles a stream event, returning whether there may be more to transmit.
     ///
     /// # Errors
     /// If the peer stopped our stream.
@@ -150,25 +162,27 @@ impl Connection {
         mut deliver: impl FnMut(Bytes) -> bool,
     ) -> Result<Received, CloseReason> {
         let mut received = Received::default();
-        let mut garbage = 0;
+        let mut malformed = 0;
         let mut deliver = |message| {
             received.has_messages = true;
             let is_valid = deliver(message);
             if !is_valid {
-                garbage += 1;
+                malformed += 1;
             }
         };
+
         while let Some(datagram) = self.quic.datagrams().recv() {
             deliver(datagram);
         }
         if std::mem::take(&mut self.readable) {
-            received.credit = self.read_stream(&mut deliver)?;
+            received.should_transmit = self.read_stream(&mut deliver)?;
         }
-        self.garbage += garbage;
-        if self.garbage > MALFORMED_MAX { Err(CloseReason::Violation) } else { Ok(received) }
+
+        self.malformed += malformed;
+        if self.malformed > MALFORMED_MAX { Err(CloseReason::Violation) } else { Ok(received) }
     }
 
-    /// Returns whether the peer must be told that it may send more.
+    /// Returns whether a flow control update needs to be sent.
     fn read_stream(&mut self, deliver: &mut impl FnMut(Bytes)) -> Result<bool, CloseReason> {
         if self.incoming.is_none() {
             self.incoming = self.quic.streams().accept(Dir::Uni);
@@ -176,6 +190,7 @@ impl Connection {
         let Some(stream) = self.incoming else { return Ok(false) };
         let mut stream = self.quic.recv_stream(stream);
         let mut chunks = stream.read(true).map_err(|_| CloseReason::Violation)?;
+
         loop {
             match chunks.next(usize::MAX) {
                 Ok(Some(mut chunk)) => {
@@ -190,6 +205,7 @@ impl Connection {
                 Ok(None) | Err(quinn_proto::ReadError::Reset(_)) => return Err(CloseReason::Violation),
             }
         }
+
         Ok(chunks.finalize().should_transmit())
     }
 

@@ -1,18 +1,21 @@
-//! Manages the QUIC connections of a gossip node in all backends: dialling, framing, transport settings and
-//! accounting. This crate does no I/O.
+//! The sans-I/O networking layer shared by all of rumormill's backends.
 //!
-//! Read [`QuicNode`] first. It combines a protocol and its QUIC endpoint in one state machine. It runs on
-//! sockets or in the simulator. [`Lifecycle`] lets it pause, crash and restart. [`Links`] is the connection
-//! policy. It decides when to dial, keep and close connections. [`Uplink`] models the network with latency,
-//! loss and faults. [`Egress`] holds the packets in flight. [`TrafficCounters`] counts what a node sent, and
-//! [`tls`] authenticates the nodes.
+//! Start with [`QuicNode`], which combines a protocol and a QUIC endpoint into a state machine that runs on
+//! real sockets or in the simulator. The other main types are:
+//!
+//! - [`Lifecycle`], which lets a node pause, crash and restart
+//! - [`ConnectionPool`], the connection pool, which decides when to dial and close connections
+//! - [`Uplink`] and [`Egress`], which model latency, loss, rate limits and network faults
+//! - [`TrafficCounters`], which account for every byte that a node sends
+//!
+//! Nodes authenticate each other through the [`tls`] module.
 
 mod accounting;
 mod action;
 mod clock;
 mod clock_rate;
 mod connection;
-mod content;
+mod consistency;
 mod directory;
 mod frame;
 mod lifecycle;
@@ -29,12 +32,14 @@ mod waiting;
 
 pub use action::Action;
 pub use clock_rate::{ClockRate, NodeClock};
-pub use content::{ContentQuery, ContentReader, ContentReport, ContentRole, NodeContent};
-pub use directory::{Directory, MAX_ADDRESSES};
-pub use frame::{FrameReader, Oversized, frame};
-pub use lifecycle::{Generation, Inspection, Lifecycle, NodeGeneration, NodeProgress, NodeSnapshot, moved};
-pub use links::{CloseReason, LinkAction, Links};
-pub use name::{node_named, server_name};
+pub use consistency::{StateHashes, StateQuery, StateReader, StateReport, WriterStatus};
+pub use directory::{MAX_ADDRESSES, PeerAddresses};
+pub use frame::{FrameReader, FrameTooLarge, frame};
+pub use lifecycle::{
+    Generation, Inspection, Lifecycle, NodeGeneration, NodeProgress, NodeSnapshot, address_after_changes,
+};
+pub use links::{CloseReason, ConnectionPool, PoolAction};
+pub use name::{parse_server_name, server_name};
 pub use network::{
     Downlink, Egress, Impairment, LinkCapacity, NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketOutcome,
     PacketProtocol, Path, Uplink, Zones,
@@ -43,5 +48,5 @@ pub use quic_node::{Credentials, Identify, QuicNode, QuicTemplate, Transmit};
 pub use traffic_counters::TrafficCounters;
 pub use transport::{MAX_PACKET_BYTES, transport};
 
-/// Congestion marks of a packet (ECN).
+/// A packet's explicit congestion notification (ECN) codepoint.
 pub use quinn_proto::EcnCodepoint;

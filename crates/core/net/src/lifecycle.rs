@@ -1,101 +1,109 @@
+//! Pausing, crashing and restarting nodes.
+//!
+//! A *generation* is one lifetime of a node, from a start to the next crash.
+
 use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
 
-use rumormill_protocol::{Command, NodeId, Purpose, Queues, Start, Status, Time, View, mix, stream};
+use rumormill_protocol::{
+    Command, NodeId, QueueStats, RandomStream, StartParams, Status, Time, View, derive_seed, mix,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::{ClockRate, ContentQuery, ContentReader, NodeClock, TrafficCounters};
+use crate::{ClockRate, NodeClock, StateQuery, StateReader, TrafficCounters};
 
-/// One generation of a node: a protocol together with its transport. It does no I/O and reads no clock. Inputs
-/// are commands, timeouts and packets. Outputs are packets and events. Each backend adds how packets get in, and
-/// how packets and events get out.
+/// A protocol and its transport, for the duration of one generation.
+///
+/// Implementations do no I/O and never read a clock. This trait covers commands and timers, while each
+/// backend defines its own interface for packets and events.
 pub trait NodeGeneration: Sized {
-    /// The data to create generations of nodes. All nodes share it.
+    /// The shared configuration from which nodes are created.
     type Template;
 
-    /// Creates a node that is idle until it gets commands.
+    /// Creates a node, which stays idle until it receives a command.
     fn new(template: &Self::Template, generation: Generation, now: Time) -> Self;
 
-    /// Handles the timeout of [`poll_timeout`](Self::poll_timeout).
+    /// Called once the [`poll_timeout`](Self::poll_timeout) deadline has passed.
     fn handle_timeout(&mut self, now: Time);
 
-    /// Handles a command.
+    /// Handles a command from the harness.
     fn handle_command(&mut self, now: Time, command: Command);
 
-    /// Called when outgoing packets are blocked or released. See
+    /// Called when the node's network I/O is blocked or unblocked. See
     /// [`Protocol::handle_blocked`](rumormill_protocol::Protocol::handle_blocked).
     fn handle_blocked(&mut self, now: Time, blocked: bool);
 
-    /// Called when the process of the node stands still, and when it continues.
+    /// Called when the node's process is paused or resumed.
     fn handle_paused(&mut self, _now: Time, _paused: bool) {}
 
-    /// The time of the next [`handle_timeout`](Self::handle_timeout).
+    /// When to call [`handle_timeout`](Self::handle_timeout) next.
     fn poll_timeout(&self) -> Option<Time>;
 
-    /// Adds the traffic that was sent until `now`.
+    /// Adds this generation's traffic up to `now` to `sent`.
     fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters);
 
-    /// Established connections.
-    fn links_up(&self) -> usize;
+    /// The number of established connections.
+    fn open_connections(&self) -> usize;
 
-    /// Connections that the protocol has requested but that are not established.
-    fn links_pending(&self) -> usize;
+    /// The number of pinned peers without a connection.
+    fn pending_connections(&self) -> usize;
 
-    /// Messages that were never sent, because too many waited or the connection failed.
+    /// The number of messages dropped because a queue overflowed or a dial failed.
     fn messages_dropped(&self) -> u64;
 
-    /// The node's view of members and writes.
+    /// The node's membership and replicated state.
     fn view(&self) -> &dyn View;
 }
 
-/// One start of a node.
+/// Identifies one generation of a node.
 #[derive(Clone, Copy, Debug)]
 pub struct Generation {
-    /// The node.
+    /// The node's ID.
     pub node: NodeId,
-    /// Number of earlier starts.
+    /// How many times the node has restarted.
     pub number: u32,
-    /// Number of address changes.
-    pub moves: u16,
+    /// How many times the node has changed address.
+    pub address_changes: u16,
 }
 
 impl Generation {
-    /// The first start of a node.
+    /// The generation in which `node` first starts.
     pub const fn first(node: NodeId) -> Self {
-        Self { node, number: 0, moves: 0 }
+        Self { node, number: 0, address_changes: 0 }
     }
 
-    /// The seed of a random stream in this generation, derived from the run's seed.
-    pub fn seed(self, run_seed: u64, purpose: Purpose) -> u64 {
-        (0..self.number).fold(stream(run_seed, purpose, Some(self.node)), |seed, _| mix(seed))
+    /// Derives this generation's seed for a random stream.
+    pub fn seed(self, run_seed: u64, purpose: RandomStream) -> u64 {
+        (0..self.number).fold(derive_seed(run_seed, purpose, Some(self.node)), |seed, _| mix(seed))
     }
 
-    /// The parameters of the protocol. `address_book` has the first address of each node, by node number.
-    pub fn start(self, run_seed: u64, address_book: &[SocketAddr]) -> Start {
-        Start {
+    /// Returns the protocol's startup parameters. `address_book` holds the initial addresses, indexed by node
+    /// ID.
+    pub fn start(self, run_seed: u64, address_book: &[SocketAddr]) -> StartParams {
+        StartParams {
             me: self.node,
-            address: moved(address_book[self.node.index()], self.moves),
+            address: address_after_changes(address_book[self.node.index()], self.address_changes),
             generation: self.number,
-            seed: self.seed(run_seed, Purpose::Protocol),
+            seed: self.seed(run_seed, RandomStream::Protocol),
         }
     }
 }
 
-/// The address of a node after `moves` changes. Each change takes the next port.
-pub const fn moved(address: SocketAddr, moves: u16) -> SocketAddr {
-    let port = address.port().saturating_add(moves);
+/// Returns a node's address after the given number of address changes, each of which increments the port.
+pub const fn address_after_changes(address: SocketAddr, address_changes: u16) -> SocketAddr {
+    let port = address.port().saturating_add(address_changes);
     match address {
         SocketAddr::V4(v4) => SocketAddr::V4(SocketAddrV4::new(*v4.ip(), port)),
         SocketAddr::V6(v6) => SocketAddr::V6(SocketAddrV6::new(*v6.ip(), port, 0, 0)),
     }
 }
 
-/// A node in all its generations. It can pause, crash and restart, and has its own clock. Each backend adds the
-/// node's socket.
+/// Tracks a node across pauses, crashes and restarts, and maintains its local clock. The socket is left to
+/// the backend.
 pub struct Lifecycle<M> {
     generation: Generation,
     state: State<M>,
-    /// The node's own clock, if it was ever skewed. The node uses only this clock, but packets use the time
-    /// of the run.
+    /// The local clock, allocated once it is first skewed. The node only ever sees local time, whereas
+    /// packets are scheduled in run time.
     clock: Option<Box<NodeClock>>,
     /// Counters of earlier generations. `None` before the first crash.
     past_counters: Option<Box<PastGenerations>>,
@@ -110,31 +118,31 @@ struct PastGenerations {
 
 enum State<M> {
     Running(M),
-    /// Has the commands that arrived during the pause. All must be kept. Otherwise later writes would get the
-    /// numbers of the missing ones.
+    /// Buffers the commands that arrive during the pause. None may be dropped, because the harness expects a
+    /// response to every write.
     Paused(M, Vec<Command>),
     Crashed,
 }
 
 impl<M: NodeGeneration> Lifecycle<M> {
-    /// Creates a node that is idle until it gets commands.
+    /// Creates a node, which stays idle until it receives a command.
     pub fn new(template: &M::Template, node: NodeId) -> Self {
         let generation = Generation::first(node);
         let state = State::Running(M::new(template, generation, Time::ZERO));
         Self { generation, state, clock: None, past_counters: None }
     }
 
-    /// The number of the node.
+    /// The node's ID.
     pub const fn node(&self) -> NodeId {
         self.generation.node
     }
 
-    /// The number of the node's address changes.
-    pub const fn moves(&self) -> u16 {
-        self.generation.moves
+    /// How many times the node has changed address.
+    pub const fn address_changes(&self) -> u16 {
+        self.generation.address_changes
     }
 
-    /// The current generation. `None` after a crash.
+    /// The current generation, or `None` after a crash.
     pub const fn current(&self) -> Option<&M> {
         match &self.state {
             State::Running(current) | State::Paused(current, _) => Some(current),
@@ -142,7 +150,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
         }
     }
 
-    /// The current generation and the time of its clock. `None` if the node is paused or has crashed.
+    /// The current generation and its local time, or `None` if the node is paused or has crashed.
     #[inline]
     pub fn running_mut(&mut self, now: Time) -> Option<(&mut M, Time)> {
         let local_time = self.local_time(now);
@@ -157,14 +165,14 @@ impl<M: NodeGeneration> Lifecycle<M> {
         matches!(self.state, State::Paused(..))
     }
 
-    /// The next timeout of the node, as a time of the run.
+    /// The node's next deadline, converted to run time.
     pub fn poll_timeout(&self) -> Option<Time> {
         let State::Running(current) = &self.state else { return None };
         let local_time = current.poll_timeout()?;
-        Some(self.clock.as_ref().map_or(local_time, |clock| clock.when(local_time)))
+        Some(self.clock.as_ref().map_or(local_time, |clock| clock.to_run_time(local_time)))
     }
 
-    /// Handles a command, or keeps it until the end of a pause. A crashed node ignores it.
+    /// Handles a command. A paused node buffers it, and a crashed node ignores it.
     pub fn handle_command(&mut self, now: Time, command: Command) {
         let local_time = self.local_time(now);
         match &mut self.state {
@@ -176,26 +184,28 @@ impl<M: NodeGeneration> Lifecycle<M> {
 
     /// Sets the speed of the node's clock.
     pub fn set_clock_rate(&mut self, now: Time, clock_rate: ClockRate) {
-        self.clock.get_or_insert_default().run_at(now, clock_rate);
+        self.clock.get_or_insert_default().set_rate(now, clock_rate);
     }
 
-    /// Ends the current generation. Its counters stay.
+    /// Ends the current generation, preserving its counters.
     pub fn crash(&mut self, now: Time) {
         let local_time = self.local_time(now);
         let (State::Running(current) | State::Paused(current, _)) = &self.state else { return };
+
         let past = self.past_counters.get_or_insert_default();
         current.add_traffic_to(local_time, &mut past.traffic_counters);
         past.traffic_counters.add_counters(current.view());
         past.messages_dropped += current.messages_dropped();
+
         self.state = State::Crashed;
     }
 
-    /// Starts the next generation. A running node crashes first. `moves` is the number of the node's address
-    /// changes so far.
-    pub fn restart(&mut self, now: Time, template: &M::Template, moves: u16) {
+    /// Starts the next generation, crashing the current one if necessary. `address_changes` is the node's
+    /// total number of address changes.
+    pub fn restart(&mut self, now: Time, template: &M::Template, address_changes: u16) {
         self.crash(now);
         self.generation.number += 1;
-        self.generation.moves = moves;
+        self.generation.address_changes = address_changes;
         self.state = State::Running(M::new(template, self.generation, self.local_time(now)));
     }
 
@@ -211,8 +221,9 @@ impl<M: NodeGeneration> Lifecycle<M> {
         };
     }
 
-    /// Ends a pause. Returns the commands that arrived since then. They must be handled after the waiting
-    /// packets and timeouts. `None` if the node was not paused.
+    /// Resumes the node and returns the buffered commands, or `None` if it wasn't paused.
+    ///
+    /// The caller must replay them after handling queued packets and expired timers.
     pub fn resume(&mut self, now: Time, blocked: bool) -> Option<Vec<Command>> {
         let local_time = self.local_time(now);
         match std::mem::replace(&mut self.state, State::Crashed) {
@@ -229,17 +240,19 @@ impl<M: NodeGeneration> Lifecycle<M> {
         }
     }
 
-    /// The counters of the node. Those of its socket are missing.
+    /// Returns the node's counters, excluding those kept by the backend's socket.
     pub fn snapshot(&self, now: Time) -> NodeSnapshot {
-        let NodeProgress { links_up, links_pending, alive, crashed, queues } = self.sample_progress();
+        let NodeProgress { open_connections, pending_connections, alive, crashed, queues } =
+            self.sample_progress();
         let messages_dropped = self.current().map_or(0, M::messages_dropped)
             + self.past_counters.as_ref().map_or(0, |past| past.messages_dropped);
         let mut traffic_counters = TrafficCounters::default();
         self.add_traffic_to(now, &mut traffic_counters);
+
         NodeSnapshot {
             traffic_counters,
-            links_up,
-            links_pending,
+            open_connections,
+            pending_connections,
             alive,
             messages_dropped,
             crashed,
@@ -248,7 +261,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
         }
     }
 
-    /// Adds the traffic of all generations.
+    /// Adds the traffic of all generations to `sent`.
     pub fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters) {
         if let Some(current) = self.current() {
             current.add_traffic_to(self.local_time(now), sent);
@@ -259,21 +272,21 @@ impl<M: NodeGeneration> Lifecycle<M> {
         }
     }
 
-    /// The state of the node.
+    /// Samples the node's state for a progress report.
     pub fn sample_progress(&self) -> NodeProgress {
         let Some(current) = self.current() else {
             return NodeProgress { crashed: true, ..NodeProgress::default() };
         };
         NodeProgress {
-            links_up: current.links_up(),
-            links_pending: current.links_pending(),
+            open_connections: current.open_connections(),
+            pending_connections: current.pending_connections(),
             alive: current.view().alive(),
             crashed: false,
             queues: current.view().queues(),
         }
     }
 
-    /// The node's view of members and writes. `None` after a crash.
+    /// Returns what the node knows about `members` and `writers`, or `None` after a crash.
     pub fn inspect(&self, members: &[NodeId], writers: &[NodeId]) -> Option<Inspection> {
         let view = self.current()?.view();
         Some(Inspection {
@@ -284,8 +297,8 @@ impl<M: NodeGeneration> Lifecycle<M> {
         })
     }
 
-    /// Shows the node's keys and values to a reader, unless the node has crashed.
-    pub fn show_content(&self, query: &ContentQuery, reader: &mut ContentReader) {
+    /// Feeds the node's keys and values to `reader`, unless the node has crashed.
+    pub fn read_state(&self, query: &StateQuery, reader: &mut StateReader) {
         if let Some(current) = self.current() {
             reader.read(query, self.node(), current.view());
         }
@@ -296,59 +309,58 @@ impl<M: NodeGeneration> Lifecycle<M> {
     }
 }
 
-/// The state of one node.
+/// A cheap sample of one node's state, used for progress reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeProgress {
     /// Established connections.
-    pub links_up: usize,
-    /// Connections that the node wants but does not have yet.
-    pub links_pending: usize,
+    pub open_connections: usize,
+    /// Pinned peers without a connection.
+    pub pending_connections: usize,
     /// Members that the node considers alive, itself included.
     pub alive: usize,
     /// Whether the node is down after a crash.
     pub crashed: bool,
-    /// The queues of messages that the node gossips. `None` if its protocol has none.
-    pub queues: Option<Queues>,
+    /// Broadcast queue statistics, if the protocol has such queues.
+    pub queues: Option<QueueStats>,
 }
 
-/// The counters of one node.
+/// One node's state and cumulative counters.
 #[derive(Clone, Debug, Default)]
 pub struct NodeSnapshot {
     /// Traffic that the node sent.
     pub traffic_counters: TrafficCounters,
     /// Established connections.
-    pub links_up: usize,
-    /// Connections that the node wants but does not have yet.
-    pub links_pending: usize,
+    pub open_connections: usize,
+    /// Pinned peers without a connection.
+    pub pending_connections: usize,
     /// Members that the node considers alive, itself included.
     pub alive: usize,
-    /// Messages that the node dropped since the run began, because the queue for a connection was full or the
-    /// connection failed.
+    /// Messages dropped since the run began because a queue overflowed or a dial failed.
     pub messages_dropped: u64,
     /// Whether the node is down after a crash.
     pub crashed: bool,
-    /// The queues of messages that the node gossips. `None` if its protocol has none.
-    pub queues: Option<Queues>,
-    /// The size of the node's own values in its store. `None` if its protocol has no state.
+    /// Broadcast queue statistics, if the protocol has such queues.
+    pub queues: Option<QueueStats>,
+    /// The total size of the node's own values, or `None` for a stateless protocol.
     pub own_bytes: Option<usize>,
 }
 
 impl NodeSnapshot {
     /// The part of the snapshot that progress reports need.
     pub const fn sample_progress(&self) -> NodeProgress {
-        let Self { links_up, links_pending, alive, crashed, queues, .. } = *self;
-        NodeProgress { links_up, links_pending, alive, crashed, queues }
+        let Self { open_connections, pending_connections, alive, crashed, queues, .. } = *self;
+        NodeProgress { open_connections, pending_connections, alive, crashed, queues }
     }
 }
 
-/// The view that one live node has of the inspected members and writers, in the order of the request.
+/// What one live node knows about the inspected members and writers, in request order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inspection {
-    /// The node that answered.
+    /// The inspected node.
     pub node: NodeId,
     /// The status of each member.
     pub statuses: Vec<Status>,
-    /// How many restarts of each member the node knows of.
+    /// The latest known generation of each member.
     pub generations: Vec<u32>,
     /// The node's latest version of each writer's data.
     pub versions: Vec<u64>,

@@ -1,75 +1,83 @@
+//! A transport-independent connection pool.
+//!
+//! A *link* is the one connection that the pool keeps to a peer.
+
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
 
-use rumormill_protocol::{LinkConfig, LinkEvent, NodeId, Time};
+use rumormill_protocol::{ConnectionEvent, NodeId, PoolConfig, Time};
 
 use crate::waiting::WaitingMessages;
 
 #[cfg(test)]
 mod tests;
 
-/// A request from the connection policy to its owner.
+/// Something the pool needs its owner to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LinkAction<K> {
-    /// Dial a peer, and then call [`Links::dialing`] or [`Links::dial_failed`].
+pub enum PoolAction<K> {
+    /// Dial a peer, and then call [`ConnectionPool::dialing`] or [`ConnectionPool::dial_failed`].
     Dial(NodeId),
-    /// Close a connection. The policy has already removed it.
+    /// Close a connection that the pool has already dropped.
     Close(K, CloseReason),
-    /// Tell the protocol. On [`LinkEvent::Up`], first send the messages of [`Links::pop_waiting`].
-    Notify(NodeId, LinkEvent),
+    /// Notify the protocol. For [`ConnectionEvent::Up`], first send everything from
+    /// [`ConnectionPool::pop_queued`].
+    Notify(NodeId, ConnectionEvent),
 }
 
-/// The reason why this end closed a connection.
+/// Why we closed a connection. The discriminant is sent as the QUIC application error code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum CloseReason {
-    /// The connection was idle and not requested by the protocol, or there were too many such connections.
+    /// The connection was unpinned and either idle, evicted or closed by the protocol, or the pool was full.
     Unwanted = 0,
-    /// Another connection to the same peer is kept.
+    /// Another connection to the same peer takes precedence.
     Duplicate = 1,
-    /// The peer did not answer in time.
+    /// The handshake timed out.
     TimedOut = 2,
     /// The peer has the wrong identity.
     Identity = 3,
     /// The peer violated the framing, or sent too many invalid messages.
     Violation = 4,
-    /// The peer does not keep up with its stream.
+    /// The peer read too slowly, and our send backlog overflowed.
     Overflow = 5,
 }
 
-/// The connection policy of one node. It decides when to dial, keep and close connections, independent of
-/// their transport. `K` identifies a connection, and `M` is a message that waits for one.
+/// One node's connection pool, which decides when to dial, keep and close connections.
 ///
-/// # Driving it
-/// After each call with `now`, the owner executes the actions of [`poll_action`](Self::poll_action) in order
-/// until it returns `None`. It calls [`handle_timeout`](Self::handle_timeout) at
-/// [`poll_timeout`](Self::poll_timeout) or later.
+/// A *pinned* connection is kept open and redialed with backoff. Others are dialed on demand and closed when
+/// idle. `K` is the transport's connection handle, and `M` is a message queued while dialing.
 ///
-/// # Events for the protocol
-/// The protocol gets `Up` once for each connection that is kept, and `Down` once when it ends. It gets
-/// `DialFailed` once for each failed dial without a connection. If two nodes dial each other at the same
-/// time, both keep the connection of the node with the lower ID. One of them may then get `Up`, `Down`, `Up`.
+/// # Driving the pool
+/// After each call that changes the pool, drain [`poll_action`](Self::poll_action) and perform the actions in
+/// order. Call [`handle_timeout`](Self::handle_timeout) once the [`poll_timeout`](Self::poll_timeout)
+/// deadline has passed.
+///
+/// # Connection events
+/// The protocol sees one `Up` for each connection that the pool keeps and one `Down` when it closes. A failed
+/// dial raises `DialFailed` unless the peer has connected in the meantime. If two nodes dial each other
+/// simultaneously, both keep the connection dialed by the lower ID, so one of them may see `Up`, `Down`,
+/// `Up`.
 #[derive(Debug)]
-pub struct Links<K, M> {
+pub struct ConnectionPool<K, M> {
     me: NodeId,
-    config: Arc<LinkConfig>,
-    /// Peers with a connection, a dial, waiting messages or a request of the protocol. At most `config.peers`
-    /// entries.
+    config: Arc<PoolConfig>,
+    /// Peers that are pinned or have a connection, a dial or queued messages. Bounded by `config.peers`.
     peers: BTreeMap<NodeId, Peer<K, M>>,
-    /// Peers whose dial is [`Dial::Queued`]. The oldest is first.
+    /// Peers in [`Dial::Queued`], oldest first.
     queue: VecDeque<NodeId>,
     /// Number of dials in progress ([`Dial::Active`]).
     active: usize,
     /// Whether new dials may start.
     may_dial: bool,
-    actions: VecDeque<LinkAction<K>>,
-    /// The next timeout of any peer or surplus connection, or an earlier time.
+    actions: VecDeque<PoolAction<K>>,
+    /// A lower bound on the next deadline.
     wake: Option<Time>,
     dropped: u64,
-    /// Number of established connections. `pending` is the number of requested connections that are missing.
+    /// Number of established connections.
     up: usize,
+    /// Number of pinned peers without a connection.
     pending: usize,
 }
 
@@ -78,7 +86,7 @@ struct Peer<K, M> {
     is_pinned: bool,
     up: Option<Up<K>>,
     dial: Dial<K>,
-    /// Number of failed dials and short connections since the last long one.
+    /// Failed dials and short-lived connections since the last long-lived one. Drives the backoff.
     failures: u32,
     waiting: WaitingMessages<M>,
 }
@@ -99,9 +107,9 @@ enum Dial<K> {
     BackOff { until: Time },
 }
 
-impl<K: Copy + Eq, M> Links<K, M> {
-    /// The policy of the node `me`, without connections.
-    pub fn new(me: NodeId, config: impl Into<Arc<LinkConfig>>) -> Self {
+impl<K: Copy + Eq, M> ConnectionPool<K, M> {
+    /// Creates an empty pool for the node `me`.
+    pub fn new(me: NodeId, config: impl Into<Arc<PoolConfig>>) -> Self {
         Self {
             me,
             config: config.into(),
@@ -117,32 +125,36 @@ impl<K: Copy + Eq, M> Links<K, M> {
         }
     }
 
-    /// The protocol requests a permanent connection to a peer. If there is a connection, it becomes permanent.
+    /// Keeps a connection to `id` open, dialing it if necessary.
     pub fn pin(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.get_or_insert_peer(id) else {
-            self.actions.push_back(LinkAction::Notify(id, LinkEvent::DialFailed));
+            self.actions.push_back(PoolAction::Notify(id, ConnectionEvent::DialFailed));
             return;
         };
+
         let newly = !std::mem::replace(&mut peer.is_pinned, true);
         let is_pending = newly && peer.up.is_none();
         if is_pending {
             self.pending += 1;
         }
+
         self.request_dial(now, id);
     }
 
-    /// The protocol no longer needs the connection to a peer. It is closed when it has been idle.
+    /// Allows the connection to `id` to close once it is idle.
     pub fn unpin(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         let was_pinned = std::mem::take(&mut peer.is_pinned);
         if was_pinned && peer.up.is_none() {
             self.pending -= 1;
         }
+
         if let Some(up) = peer.up {
-            self.wake_by(up.used_at + self.config.linger);
-            self.close_surplus(now);
+            self.wake_by(up.used_at + self.config.idle_timeout);
+            self.evict_excess(now);
             return;
         }
+
         match peer.dial {
             Dial::BackOff { .. } => peer.dial = Dial::None,
             Dial::Queued if peer.waiting.is_empty() => {
@@ -151,67 +163,71 @@ impl<K: Copy + Eq, M> Links<K, M> {
             }
             _ => {}
         }
+
         self.forget_unused(now, id);
     }
 
-    /// Closes the connection to a peer immediately, unless the protocol has requested it.
-    pub fn release(&mut self, id: NodeId) {
+    /// Closes the connection to `id` immediately, unless it is pinned.
+    pub fn close_if_unpinned(&mut self, id: NodeId) {
         if self.peers.get(&id).is_some_and(|peer| !peer.is_pinned) {
             self.close(id);
         }
     }
 
-    /// Returns the connection to a peer, if there is one, and marks it as used now.
+    /// Returns the connection to `id`, if any, and resets its idle timer.
     pub fn use_connection(&mut self, now: Time, id: NodeId) -> Option<K> {
         let up = self.peers.get_mut(&id)?.up.as_mut()?;
         up.used_at = now;
         Some(up.key)
     }
 
-    /// Queues a message until there is a connection to the peer, and dials one. If too much waits, the oldest
+    /// Dials `id` and queues a message until the connection is up. If the queue overflows, the oldest
     /// messages are dropped.
-    pub fn wait(&mut self, now: Time, id: NodeId, bytes: usize, message: M) {
+    pub fn enqueue(&mut self, now: Time, id: NodeId, bytes: usize, message: M) {
         let messages_max = self.config.waiting_messages;
         let bytes_max = self.config.waiting_bytes;
         let Some(peer) = self.get_or_insert_peer(id) else {
             self.dropped += 1;
             return;
         };
+
         let dropped_count = peer.waiting.push(bytes, message, messages_max, bytes_max);
         self.dropped += dropped_count;
         self.request_dial(now, id);
     }
 
-    /// Removes and returns the oldest message that waits for this peer.
-    pub fn pop_waiting(&mut self, id: NodeId) -> Option<M> {
+    /// Pops the oldest message queued for `id`.
+    pub fn pop_queued(&mut self, id: NodeId) -> Option<M> {
         self.peers.get_mut(&id)?.waiting.pop()
     }
 
-    /// Records messages from a peer, so that its connection counts as used.
-    pub fn received(&mut self, now: Time, id: NodeId) {
+    /// Resets the idle timer after receiving messages from `id`.
+    pub fn mark_active(&mut self, now: Time, id: NodeId) {
         self.use_connection(now, id);
     }
 
-    /// Reports the connection of a dial that [`LinkAction::Dial`] requested.
+    /// Registers the connection created for a [`PoolAction::Dial`].
     pub fn dialing(&mut self, id: NodeId, dialed: K) {
         if let Some(Peer { dial: Dial::Active { key, .. }, .. }) = self.peers.get_mut(&id) {
             *key = Some(dialed);
         }
     }
 
-    /// Reports that a dial of [`LinkAction::Dial`] failed.
+    /// Reports that a [`PoolAction::Dial`] failed.
     pub fn dial_failed(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         if !matches!(peer.dial, Dial::Active { .. }) {
             return;
         }
+
         peer.dial = Dial::None;
         self.active -= 1;
         if peer.up.is_none() {
             self.dropped += peer.waiting.clear();
-            self.actions.push_back(LinkAction::Notify(id, LinkEvent::DialFailed));
+            self.actions.push_back(PoolAction::Notify(id, ConnectionEvent::DialFailed));
             self.back_off(now, id);
         }
+
         self.forget_unused(now, id);
         self.dial_next(now);
     }
@@ -220,12 +236,13 @@ impl<K: Copy + Eq, M> Links<K, M> {
     pub fn connected(&mut self, now: Time, id: NodeId, key: K, dialer: NodeId) {
         let ours = dialer == self.me;
         let Some(peer) = self.get_or_insert_peer(id) else {
-            self.actions.push_back(LinkAction::Close(key, CloseReason::Unwanted));
+            self.actions.push_back(PoolAction::Close(key, CloseReason::Unwanted));
             return;
         };
         let old = peer.up;
-        // If the peer dialled, this node's own dial in progress continues. If that dial succeeds too, one of
-        // both connections is closed.
+
+        // An incoming connection doesn't cancel our own dial in progress. If that succeeds too, one of the
+        // two is closed as a duplicate.
         let dial_ends = ours || !matches!(peer.dial, Dial::Active { .. });
         if dial_ends {
             match std::mem::replace(&mut peer.dial, Dial::None) {
@@ -234,9 +251,10 @@ impl<K: Copy + Eq, M> Links<K, M> {
                 Dial::None | Dial::BackOff { .. } => {}
             }
         }
+
         match old {
-            Some(old) if self.outlasts(now, &old, dialer) => {
-                self.actions.push_back(LinkAction::Close(key, CloseReason::Duplicate));
+            Some(old) if self.keeps_existing(now, &old, dialer) => {
+                self.actions.push_back(PoolAction::Close(key, CloseReason::Duplicate));
             }
             _ => {
                 let peer = self.peers.entry(id).or_default();
@@ -247,92 +265,99 @@ impl<K: Copy + Eq, M> Links<K, M> {
                 if old.is_none() {
                     self.up += 1;
                 }
+
                 if let Some(old) = old {
-                    self.actions.push_back(LinkAction::Close(old.key, CloseReason::Duplicate));
-                    self.actions.push_back(LinkAction::Notify(id, LinkEvent::Down));
+                    self.actions.push_back(PoolAction::Close(old.key, CloseReason::Duplicate));
+                    self.actions.push_back(PoolAction::Notify(id, ConnectionEvent::Down));
                 }
-                self.actions.push_back(LinkAction::Notify(id, LinkEvent::Up));
-                self.wake_by(now + self.config.linger);
-                self.close_surplus(now);
+                self.actions.push_back(PoolAction::Notify(id, ConnectionEvent::Up));
+
+                self.wake_by(now + self.config.idle_timeout);
+                self.evict_excess(now);
             }
         }
+
         self.dial_next(now);
     }
 
     /// Reports that an established connection has ended or will be closed.
-    pub fn lost(&mut self, now: Time, id: NodeId, key: K) {
+    pub fn disconnected(&mut self, now: Time, id: NodeId, key: K) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         let Some(up) = peer.up.take_if(|up| up.key == key) else { return };
         if now - up.since >= self.config.back_off_max {
             peer.failures = 0;
         }
+
         self.up -= 1;
         if peer.is_pinned {
             self.pending += 1;
         }
-        self.actions.push_back(LinkAction::Notify(id, LinkEvent::Down));
+
+        self.actions.push_back(PoolAction::Notify(id, ConnectionEvent::Down));
         if peer.dial == Dial::None {
             self.back_off(now, id);
         }
         self.forget_unused(now, id);
     }
 
-    /// Ends dials that take too long, starts waiting dials, and closes idle connections.
+    /// Times out dials, retries those whose backoff has expired, and closes idle connections.
     pub fn handle_timeout(&mut self, now: Time) {
         if self.wake.is_none_or(|wake| wake > now) {
             return;
         }
+
         let due: Vec<NodeId> =
             self.peers.iter().filter(|(_, peer)| peer.is_due(now, &self.config)).map(|(&id, _)| id).collect();
         for id in due {
             self.expire(now, id);
         }
+
         self.wake = self.peers.values().filter_map(|peer| peer.deadline(&self.config)).min();
-        self.close_surplus(now);
+        self.evict_excess(now);
     }
 
     /// The next action, if any.
-    pub fn poll_action(&mut self) -> Option<LinkAction<K>> {
+    pub fn poll_action(&mut self) -> Option<PoolAction<K>> {
         self.actions.pop_front()
     }
 
-    /// The time of the next [`handle_timeout`](Self::handle_timeout). It can be earlier than necessary.
+    /// When to call [`handle_timeout`](Self::handle_timeout) next. Spurious wakeups are possible.
     pub const fn poll_timeout(&self) -> Option<Time> {
         self.wake
     }
 
-    /// Established connections.
+    /// The number of established connections.
     pub const fn up(&self) -> usize {
         self.up
     }
 
-    /// Number of peers to which the protocol has requested a connection, but has none.
+    /// The number of pinned peers without a connection.
     pub const fn pending(&self) -> usize {
         self.pending
     }
 
-    /// Dials in progress.
+    /// The number of dials in progress.
     pub const fn dials(&self) -> usize {
         self.active
     }
 
-    /// Dials that wait until another dial ends, or for [`allow_dials`](Self::allow_dials).
-    pub fn dials_waiting(&self) -> usize {
+    /// The number of dials held back by the concurrency limit or by [`allow_dials`](Self::allow_dials).
+    pub fn queued_dials(&self) -> usize {
         self.queue.len()
     }
 
-    /// Sets whether new dials may start. By default they may. Dials in progress continue.
+    /// Enables (the default) or disables new dials, without affecting those in progress.
     pub fn allow_dials(&mut self, now: Time, may_dial: bool) {
         self.may_dial = may_dial;
         self.dial_next(now);
     }
 
-    /// Messages that were never sent, because too many waited or their dial failed.
+    /// The number of messages dropped because a queue overflowed or a dial failed.
     pub const fn dropped(&self) -> u64 {
         self.dropped
     }
 
-    /// The entry of a peer, which is created if necessary. `None` if the table is full.
+    /// Returns `None` if the peer is new and the table is full.
     fn get_or_insert_peer(&mut self, id: NodeId) -> Option<&mut Peer<K, M>> {
         if !self.peers.contains_key(&id) && self.peers.len() >= self.config.peers {
             return None;
@@ -340,7 +365,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
         Some(self.peers.entry(id).or_default())
     }
 
-    /// Queues a dial, unless there is a connection, a dial or a back-off time.
+    /// Queues a dial unless the peer is connected, being dialed or in backoff.
     fn request_dial(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         if peer.up.is_none() && peer.dial == Dial::None {
@@ -351,13 +376,14 @@ impl<K: Copy + Eq, M> Links<K, M> {
     }
 
     fn dial_next(&mut self, now: Time) {
-        while self.may_dial && self.active < self.config.dials_at_once {
+        while self.may_dial && self.active < self.config.max_concurrent_dials {
             let Some(id) = self.queue.pop_front() else { return };
             let Some(peer) = self.peers.get_mut(&id) else { continue };
+
             let deadline = now + self.config.dial_timeout;
             peer.dial = Dial::Active { key: None, deadline };
             self.active += 1;
-            self.actions.push_back(LinkAction::Dial(id));
+            self.actions.push_back(PoolAction::Dial(id));
             self.wake_by(deadline);
         }
     }
@@ -370,18 +396,16 @@ impl<K: Copy + Eq, M> Links<K, M> {
         self.wake_by(until);
     }
 
-    /// Whether the existing connection is kept instead of a new one from `dialer`. Both ends know who
-    /// dialled, so both come to the same decision.
-    fn outlasts(&self, now: Time, existing: &Up<K>, dialer: NodeId) -> bool {
-        // No dial takes this long. So the dialler had lost the existing connection before it started the new
-        // one.
+    /// Breaks the tie between an existing connection and a new one from `dialer`. Both sides know who dialed
+    /// each, so they reach the same decision.
+    fn keeps_existing(&self, now: Time, existing: &Up<K>, dialer: NodeId) -> bool {
+        // Connections this far apart can't be simultaneous dials, so the dialer must have lost the old one.
         let stale = now - existing.since > 2 * self.config.dial_timeout;
         !stale && existing.dialer < dialer
     }
 
-    /// Closes the least recently used connections if there are too many. Connections that the protocol
-    /// requested or that are in use are kept.
-    fn close_surplus(&mut self, now: Time) {
+    /// Evicts the least recently used unpinned connections beyond the limit, sparing recently active ones.
+    fn evict_excess(&mut self, now: Time) {
         while self.up > self.config.unpinned {
             let unpinned = self.peers.iter().filter(|(_, peer)| !peer.is_pinned);
             let unpinned = unpinned.filter_map(|(&id, peer)| Some((peer.up.as_ref()?.used_at, id)));
@@ -391,22 +415,23 @@ impl<K: Copy + Eq, M> Links<K, M> {
             if count <= self.config.unpinned {
                 return;
             }
+
             let Some((used_at, id)) = oldest else { return };
-            let settled = used_at + self.config.settled;
-            if settled > now {
-                self.wake_by(settled);
+            let evictable_at = used_at + self.config.eviction_grace;
+            if evictable_at > now {
+                self.wake_by(evictable_at);
                 return;
             }
+
             self.close(id);
         }
     }
 
-    /// Closes the connection to a peer, because the protocol does not need it.
     fn close(&mut self, id: NodeId) {
         let Some(up) = self.peers.get_mut(&id).and_then(|peer| peer.up.take()) else { return };
         self.up -= 1;
-        self.actions.push_back(LinkAction::Close(up.key, CloseReason::Unwanted));
-        self.actions.push_back(LinkAction::Notify(id, LinkEvent::Down));
+        self.actions.push_back(PoolAction::Close(up.key, CloseReason::Unwanted));
+        self.actions.push_back(PoolAction::Notify(id, ConnectionEvent::Down));
         if self.peers.get(&id).is_some_and(Peer::is_unused) {
             self.peers.remove(&id);
         }
@@ -417,7 +442,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
         match peer.dial {
             Dial::Active { key, deadline } if deadline <= now => {
                 if let Some(key) = key {
-                    self.actions.push_back(LinkAction::Close(key, CloseReason::TimedOut));
+                    self.actions.push_back(PoolAction::Close(key, CloseReason::TimedOut));
                 }
                 self.dial_failed(now, id);
             }
@@ -427,13 +452,14 @@ impl<K: Copy + Eq, M> Links<K, M> {
             }
             _ => {}
         }
-        let lingered = |peer: &Peer<K, M>| peer.lingers_until(&self.config).is_some_and(|until| until <= now);
-        if self.peers.get(&id).is_some_and(lingered) {
+
+        let is_idle = |peer: &Peer<K, M>| peer.idle_deadline(&self.config).is_some_and(|until| until <= now);
+        if self.peers.get(&id).is_some_and(is_idle) {
             self.close(id);
         }
     }
 
-    /// Removes the entry of a peer that is not needed any more. If messages still wait, the peer is dialled.
+    /// Removes the peer's entry if it is unused, or redials if messages are still queued.
     fn forget_unused(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.peers.get(&id) else { return };
         if peer.is_unused() {
@@ -453,25 +479,25 @@ impl<K: Copy + Eq, M> Peer<K, M> {
         !self.is_pinned && self.up.is_none() && self.dial == Dial::None && self.waiting.is_empty()
     }
 
-    fn is_due(&self, now: Time, config: &LinkConfig) -> bool {
+    fn is_due(&self, now: Time, config: &PoolConfig) -> bool {
         self.deadline(config).is_some_and(|deadline| deadline <= now)
     }
 
-    fn deadline(&self, config: &LinkConfig) -> Option<Time> {
+    fn deadline(&self, config: &PoolConfig) -> Option<Time> {
         let dial = match self.dial {
             Dial::Active { deadline, .. } => Some(deadline),
             Dial::BackOff { until } => Some(until),
             Dial::None | Dial::Queued => None,
         };
-        dial.into_iter().chain(self.lingers_until(config)).min()
+        dial.into_iter().chain(self.idle_deadline(config)).min()
     }
 
-    fn lingers_until(&self, config: &LinkConfig) -> Option<Time> {
+    fn idle_deadline(&self, config: &PoolConfig) -> Option<Time> {
         if self.is_pinned {
             return None;
         }
         let up = self.up.as_ref()?;
-        Some(up.used_at + config.linger)
+        Some(up.used_at + config.idle_timeout)
     }
 }
 

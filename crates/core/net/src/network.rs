@@ -1,4 +1,4 @@
-//! Models the network for the packets of one sender. All backends use the same model.
+//! The network model: latency, jitter, loss and rate limits. All backends apply it on the sending side.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,41 +21,39 @@ pub use link_capacity::{Downlink, LinkCapacity};
 pub use uplink::{Impairment, PacketOutcome, PacketProtocol, Uplink};
 pub use zones::{Path, Zones};
 
-/// The network conditions of all packets. The default is a perfect network without delay and loss.
+/// The base network conditions. The default is a perfect network with no delay or loss.
 ///
-/// A packet first passes the sender's rate limit (`rate`). Then it may be lost (`loss`, `loss_burst`). Otherwise
-/// it arrives after `latency` and a random part of `jitter`. Packets from the same sender to the same
-/// destination stay in order, except those that `reorder` delays. In the end it passes the receiver's rate limit.
+/// A packet passes through the sender's rate limit, may be lost, is delayed by latency plus jitter, and
+/// finally passes through the receiver's rate limit. Packets between a pair of nodes stay in order unless
+/// `reorder` delays them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NetworkConfig {
-    /// IP version of the packets.
+    /// The IP version, which determines header sizes.
     pub ip: IpVersion,
-    /// Minimum latency.
+    /// Minimum one-way latency.
     pub latency: Duration,
-    /// Maximum additional latency. It is uniformly distributed.
+    /// Upper bound of the uniformly distributed extra latency.
     pub jitter: Duration,
-    /// Long-term share of lost packets, from 0 to 1.
+    /// Long-run packet loss rate, from 0 to 1.
     pub loss: f64,
-    /// Mean number of packets from one sender that are lost in a row, over all destinations. Independent
-    /// losses come in rows of 1 / (1 − `loss`), and smaller values have no effect.
-    pub burst: f64,
-    /// Maximum rate of a sender in bits per second, at least 1. Headers count. The queue has room for the
-    /// packets of one second, and at least for 256 KiB. Further packets are never sent.
+    /// Mean length of a sender's loss bursts in packets, across all destinations. Independent losses already
+    /// average 1 / (1 − `loss`), so smaller values have no effect.
+    pub loss_burst: f64,
+    /// Each node's uplink rate, including headers (at least 1). The queue holds one second of traffic or 256
+    /// KiB, whichever is more, and then tail-drops.
     pub rate_bits_per_second: Option<u64>,
-    /// Maximum rate of a receiver in bits per second. Its queue has the same size as that of a sender. Further
-    /// packets are lost. Only a simulation has it.
+    /// Each node's downlink rate, with a queue sized by the same rule. Simulation only.
     pub down_bits_per_second: Option<u64>,
-    /// The CPU time that a node needs to send a packet, or to receive one. Only a simulation has it.
+    /// The CPU time needed to send or receive one packet. Simulation only.
     pub cpu_per_packet: Duration,
-    /// Nodes with other rates.
+    /// Per-group overrides of the link rates.
     pub groups: Vec<(NodeSet, LinkCapacity)>,
-    /// Probability that a packet is held back, so that later packets can overtake it. Its additional delay is
-    /// `latency` and a part of `jitter`, and at least 1 ms.
+    /// Probability that a packet is delayed so that later ones can overtake it. The extra delay is another
+    /// sample of latency plus jitter, but at least 1 ms.
     pub reorder: f64,
     /// Probability that a packet arrives twice.
     pub duplicate: f64,
-    /// The zones of the nodes. Their paths replace `latency`, `jitter` and `loss`. `None` means that there
-    /// are no zones.
+    /// The zone topology, if any. Its paths override `latency`, `jitter` and `loss`.
     pub zones: Option<Arc<Zones>>,
 }
 
@@ -66,7 +64,7 @@ impl Default for NetworkConfig {
             latency: Duration::ZERO,
             jitter: Duration::ZERO,
             loss: 0.0,
-            burst: 1.0,
+            loss_burst: 1.0,
             rate_bits_per_second: None,
             down_bits_per_second: None,
             cpu_per_packet: Duration::ZERO,
@@ -81,28 +79,34 @@ impl Default for NetworkConfig {
 impl NetworkConfig {
     /// Whether every packet arrives immediately and exactly once.
     pub fn is_perfect(&self) -> bool {
-        // `loss_burst` has no effect without loss, and `ip` has no effect without a rate limit. The CPU belongs to the nodes.
+        // The burst length only matters with loss and `ip` only with a rate limit. CPU time is charged to the
+        // node rather than the network.
         *self
-            == Self { burst: self.burst, ip: self.ip, cpu_per_packet: self.cpu_per_packet, ..Self::default() }
+            == Self {
+                loss_burst: self.loss_burst,
+                ip: self.ip,
+                cpu_per_packet: self.cpu_per_packet,
+                ..Self::default()
+            }
     }
 
-    /// The rates of a node.
-    pub fn access(&self, node: NodeId) -> LinkCapacity {
+    /// Returns the uplink and downlink rates of `node`.
+    pub fn link_capacity(&self, node: NodeId) -> LinkCapacity {
         let group = self.groups.iter().find(|(nodes, _)| nodes.contains(node));
-        let default_access = LinkCapacity { up: self.rate_bits_per_second, down: self.down_bits_per_second };
-        group.map_or(default_access, |(_, access)| *access)
+        let default_capacity =
+            LinkCapacity { up: self.rate_bits_per_second, down: self.down_bits_per_second };
+        group.map_or(default_capacity, |(_, capacity)| *capacity)
     }
 
-    /// The path of packets between two nodes.
+    /// Returns the network conditions from one node to another.
     pub fn path(&self, from: NodeId, to: NodeId) -> Path {
         match &self.zones {
             Some(zones) => *zones.path(zones.zone(from), zones.zone(to)),
-            None => self.own_path(),
+            None => self.default_path(),
         }
     }
 
-    /// Counts packets to the node `to` in the traffic counters of their sender. `bytes` is their total UDP payload.
-    /// Only for packets that do not pass [`Uplink`].
+    /// Adds packets that bypass [`Uplink`] to their sender's counters. `bytes` is their total UDP payload.
     pub fn count(&self, traffic_counters: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
         traffic_counters.packets += packets;
         traffic_counters.quic_bytes += bytes;
@@ -117,7 +121,7 @@ impl NetworkConfig {
         shortest.unwrap_or(self.latency)
     }
 
-    const fn own_path(&self) -> Path {
+    const fn default_path(&self) -> Path {
         let Self { latency, jitter, loss, .. } = *self;
         Path { latency, jitter, loss, rate_bits_per_second: None }
     }

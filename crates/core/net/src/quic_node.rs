@@ -1,3 +1,5 @@
+//! Runs a gossip protocol on top of a `quinn-proto` endpoint.
+
 use std::{
     collections::VecDeque,
     net::SocketAddr,
@@ -11,7 +13,7 @@ use quinn_proto::{
     ServerConfig, TransportConfig, crypto,
 };
 use rumormill_protocol::{
-    AnyNode, Command, Event, IpVersion, LinkConfig, MakeNode, NodeId, Purpose, Time, View,
+    AnyNode, Command, Event, IpVersion, MakeNode, NodeId, PoolConfig, RandomStream, Time, View,
 };
 
 use crate::{
@@ -19,8 +21,8 @@ use crate::{
     accounting::{ConnectionPhase, PacketClass, has_messages},
     clock::Epoch,
     connection::{Connection, Stage},
-    directory::Directory,
-    links::Links,
+    directory::PeerAddresses,
+    links::ConnectionPool,
     table::ConnectionTable,
     transport,
 };
@@ -30,65 +32,65 @@ mod outgoing;
 
 use outgoing::QueuedMessage;
 
-/// Maximum number of waiting responses that belong to no connection. Further ones are dropped.
+/// Maximum number of queued stateless responses. Any more are dropped.
 const RESPONSES_MAX: usize = 64;
 
 /// Identifies the peer of an established connection. If it returns `None`, the connection is closed.
 pub type Identify = fn(&quinn_proto::Connection) -> Option<NodeId>;
 
-/// The data to create the [`QuicNode`] of any node.
+/// The shared configuration from which every [`QuicNode`] is created.
 pub struct QuicTemplate {
-    /// Seed of the run. All seeds of the nodes are derived from it.
+    /// The run's seed, from which all per-node seeds are derived.
     pub seed: u64,
-    /// Creates the node's protocol.
+    /// Creates each node's protocol instance.
     pub make: MakeNode,
-    /// The connection policy.
-    pub links: LinkConfig,
-    /// The settings of [`transport`](crate::transport()).
+    /// Connection pool limits.
+    pub links: PoolConfig,
+    /// QUIC transport settings, from [`transport`](crate::transport()).
     pub transport: Arc<TransportConfig>,
     /// The instant that corresponds to time zero.
     pub epoch: Instant,
-    /// Has the key for stateless resets. The other settings are overwritten.
+    /// Supplies the stateless reset key. Payload size, connection IDs and the RNG seed are overridden.
     pub endpoint: EndpointConfig,
-    /// Returns the credentials of a node.
+    /// Returns a node's TLS credentials.
     pub credentials: Box<dyn Fn(NodeId) -> Credentials + Send + Sync>,
     /// Identifies the peer of a connection.
     pub identify: Identify,
-    /// The first address of each node, by node number.
+    /// Initial addresses, indexed by node ID.
     pub address_book: Arc<[SocketAddr]>,
 }
 
-/// The credentials of a node for its endpoint.
+/// A node's TLS configuration.
 #[derive(Clone)]
 pub struct Credentials {
-    /// For accepted connections. Also has the key for tokens. The transport settings are overwritten.
+    /// For incoming connections, including the token key. Its transport settings are overridden.
     pub server: ServerConfig,
-    /// For dialled connections.
+    /// For outgoing connections.
     pub client: Arc<dyn crypto::ClientConfig>,
 }
 
 /// A UDP datagram to send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transmit {
-    /// The destination.
+    /// The address to send it to.
     pub destination: SocketAddr,
-    /// The ECN mark, if the socket supports it.
+    /// The ECN codepoint to set, if the socket supports it.
     pub ecn: Option<EcnCodepoint>,
-    /// Its length in the buffer.
+    /// The number of bytes written to the buffer.
     pub size: usize,
 }
 
-/// A gossip node with its QUIC endpoint as one state machine. It does no I/O and reads no clock.
+/// A gossip protocol and its QUIC endpoint, combined into one sans-I/O state machine.
 ///
-/// # Driving it
-/// Make one or several `handle_*` calls for the same time. Pass all waiting datagrams first, so that one
-/// acknowledgement covers them. Then call [`poll_transmit`](Self::poll_transmit) until it returns `None`.
-/// This also delivers incoming messages to the protocol. Then read the events, and wait until
-/// [`poll_timeout`](Self::poll_timeout) or the next input.
+/// # Driving a node
+/// 1. Make one or more `handle_*` calls with the current time. Pass in all pending datagrams at once, so that
+///    a single ACK can cover them.
+/// 2. Drain [`poll_transmit`](Self::poll_transmit), which also delivers received messages to the protocol.
+/// 3. Drain [`poll_event`](Self::poll_event).
+/// 4. Wait for the next input or the [`poll_timeout`](Self::poll_timeout) deadline.
 ///
-/// The order inside is important. The protocol produces all its outputs first, so that messages to the same
-/// peer share packets. A connection sends its packets before its timers and events are handled, like in
-/// quinn's own driver.
+/// Internally, the protocol's outputs are drained first so that messages to the same peer share packets. As
+/// in quinn's own driver, each connection transmits before its timers and events are handled.
 pub struct QuicNode {
     me: NodeId,
     address: SocketAddr,
@@ -97,14 +99,14 @@ pub struct QuicNode {
     endpoint: Endpoint,
     client: ClientConfig,
     identify: Identify,
-    /// Time limit for accepted handshakes.
+    /// Timeout for incoming handshakes.
     accept_timeout: Duration,
     /// Maximum number of connections, including closing ones.
     connections_max: usize,
-    /// Whether the node was started. Before that it refuses connections.
+    /// The node refuses connections until it has been started.
     is_started: bool,
-    links: Links<ConnectionHandle, QueuedMessage<Box<[u8]>>>,
-    directory: Directory,
+    links: ConnectionPool<ConnectionHandle, QueuedMessage<Box<[u8]>>>,
+    directory: PeerAddresses,
     connections: ConnectionTable,
     responses: VecDeque<Response>,
     events: VecDeque<Event>,
@@ -112,7 +114,7 @@ pub struct QuicNode {
     scratch: Vec<u8>,
 }
 
-/// A response of the endpoint that belongs to no connection.
+/// A stateless response from the endpoint, such as a reset or a connection refusal.
 struct Response {
     transmit: Transmit,
     class: PacketClass,
@@ -120,7 +122,7 @@ struct Response {
 }
 
 impl QuicNode {
-    /// Handles a UDP datagram.
+    /// Handles an incoming UDP datagram.
     pub fn handle_datagram(
         &mut self,
         now: Time,
@@ -131,10 +133,11 @@ impl QuicNode {
         self.traffic_counters.packets_received += 1;
         self.traffic_counters.wire_bytes_received +=
             data.len() as u64 + IpVersion::from_address(from.ip()).header_bytes();
+
         // Only a datagram with a short header can cause a stateless reset.
         let short_header = data.first().is_some_and(|first| first & 0x80 == 0);
-        let mut answer = Vec::new();
-        match self.endpoint.handle(self.clock.instant(now), from, None, ecn, data, &mut answer) {
+        let mut response = Vec::new();
+        match self.endpoint.handle(self.clock.instant(now), from, None, ecn, data, &mut response) {
             Some(DatagramEvent::ConnectionEvent(handle, event)) => {
                 if let Some(connection) = self.connections.get_mut(handle) {
                     connection.quic.handle_event(event);
@@ -144,63 +147,64 @@ impl QuicNode {
             Some(DatagramEvent::NewConnection(incoming)) => self.accept(now, incoming),
             Some(DatagramEvent::Response(transmit)) if short_header => {
                 self.traffic_counters.stray_packets += 1;
-                self.respond(&transmit, PacketClass::Close, answer);
+                self.respond(&transmit, PacketClass::Close, response);
             }
             Some(DatagramEvent::Response(transmit)) => {
-                self.respond(&transmit, PacketClass::Handshake, answer)
+                self.respond(&transmit, PacketClass::Handshake, response);
             }
             None => self.traffic_counters.stray_packets += 1,
         }
     }
 
-    /// Writes the next UDP datagram to `buf`, replacing its content. Returns `None` when all work for `now`
-    /// is done.
+    /// Overwrites `buf` with the next UDP datagram to send, or returns `None` once all work for `now` is
+    /// done.
     pub fn poll_transmit(&mut self, now: Time, buf: &mut Vec<u8>) -> Option<Transmit> {
         loop {
             buf.clear();
             if let Some(transmit) = self.poll_packet(now, buf) {
                 return Some(transmit);
             }
-            while let Some(handle) = self.connections.pop_to_settle() {
-                self.settle(now, handle);
+
+            // Handling events can produce more packets, so loop until no connection has any.
+            while let Some(handle) = self.connections.pop_to_process() {
+                self.process_events(now, handle);
             }
             self.drain(now);
             self.connections.next_to_transmit()?;
         }
     }
 
-    /// The next event of the node.
+    /// Pops the next event reported by the protocol.
     pub fn poll_event(&mut self) -> Option<Event> {
         self.events.pop_front()
     }
 
-    /// The traffic of the node so far.
+    /// The node's cumulative traffic.
     pub const fn traffic_counters(&self) -> &TrafficCounters {
         &self.traffic_counters
     }
 
-    /// The address of the node.
+    /// The node's advertised address.
     pub const fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Dials in progress.
+    /// The number of dials in progress.
     pub const fn dials(&self) -> usize {
         self.links.dials()
     }
 
-    /// The bytes of the messages that wait in all connections. The time of this call grows with their number.
+    /// Message bytes queued across all connections. This takes time linear in the number of messages.
     pub fn unsent_bytes(&self) -> usize {
         self.connections.unsent_bytes()
     }
 
-    /// Dials that wait until another dial ends, or for [`allow_dials`](Self::allow_dials).
-    pub fn dials_waiting(&self) -> usize {
-        self.links.dials_waiting()
+    /// The number of dials held back by the concurrency limit or by [`allow_dials`](Self::allow_dials).
+    pub fn queued_dials(&self) -> usize {
+        self.links.queued_dials()
     }
 
-    /// Sets whether new dials may start. Allowed dials start with the next
-    /// [`poll_transmit`](Self::poll_transmit).
+    /// Enables or disables new dials. Queued dials start on the next [`poll_transmit`](Self::poll_transmit).
     pub fn allow_dials(&mut self, now: Time, may_dial: bool) {
         self.links.allow_dials(now, may_dial);
     }
@@ -212,6 +216,7 @@ impl QuicNode {
             buf.extend_from_slice(&response.bytes);
             return Some(response.transmit);
         }
+
         let instant = self.clock.instant(now);
         while let Some(handle) = self.connections.next_to_transmit() {
             if let Some(Connection { quic, unsent, .. }) = self.connections.get_mut(handle) {
@@ -230,17 +235,19 @@ impl QuicNode {
             }
             self.connections.finish_transmit();
         }
+
         None
     }
 
     fn accept(&mut self, now: Time, incoming: Incoming) {
-        let mut answer = Vec::new();
+        let mut response = Vec::new();
         if !self.is_started || self.connections.len() >= self.connections_max {
-            let transmit = self.endpoint.refuse(incoming, &mut answer);
-            self.respond(&transmit, PacketClass::Handshake, answer);
+            let transmit = self.endpoint.refuse(incoming, &mut response);
+            self.respond(&transmit, PacketClass::Handshake, response);
             return;
         }
-        match self.endpoint.accept(incoming, self.clock.instant(now), &mut answer, None) {
+
+        match self.endpoint.accept(incoming, self.clock.instant(now), &mut response, None) {
             Ok((handle, quic)) => {
                 let stage = Stage::Accepting(now + self.accept_timeout);
                 self.connections.insert(handle, Connection::new(quic, stage));
@@ -248,7 +255,7 @@ impl QuicNode {
             Err(error) => {
                 self.traffic_counters.handshakes_failed += 1;
                 if let Some(transmit) = error.response {
-                    self.respond(&transmit, PacketClass::Handshake, answer);
+                    self.respond(&transmit, PacketClass::Handshake, response);
                 }
             }
         }
@@ -266,11 +273,12 @@ impl NodeGeneration for QuicNode {
 
     fn new(template: &QuicTemplate, generation: Generation, now: Time) -> Self {
         let start = generation.start(template.seed, &template.address_book);
-        let seed = generation.seed(template.seed, Purpose::Network);
+        let seed = generation.seed(template.seed, RandomStream::Network);
         let Credentials { server, client } = (template.credentials)(start.me);
         let transport = template.transport.clone();
         let links = template.links.clone();
         let endpoint = transport::endpoint(&template.endpoint, seed);
+
         Self {
             me: start.me,
             address: start.address,
@@ -287,8 +295,8 @@ impl NodeGeneration for QuicNode {
             accept_timeout: links.dial_timeout,
             connections_max: links.connections,
             is_started: false,
-            links: Links::new(start.me, links),
-            directory: Directory::new(template.address_book.clone()),
+            links: ConnectionPool::new(start.me, links),
+            directory: PeerAddresses::new(template.address_book.clone()),
             connections: ConnectionTable::default(),
             responses: VecDeque::new(),
             events: VecDeque::new(),
@@ -311,7 +319,7 @@ impl NodeGeneration for QuicNode {
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
-        self.is_started |= matches!(command, Command::Warm(_) | Command::Join { .. });
+        self.is_started |= matches!(command, Command::WarmBoot(_) | Command::Join { .. });
         self.directory.learn(&command);
         self.protocol.handle_command(now, command);
         self.drain(now);
@@ -330,11 +338,11 @@ impl NodeGeneration for QuicNode {
         self.protocol.view()
     }
 
-    fn links_up(&self) -> usize {
+    fn open_connections(&self) -> usize {
         self.links.up()
     }
 
-    fn links_pending(&self) -> usize {
+    fn pending_connections(&self) -> usize {
         self.links.pending()
     }
 

@@ -1,3 +1,5 @@
+//! Connection storage and work queues for one endpoint.
+
 use std::collections::VecDeque;
 
 use quinn_proto::ConnectionHandle;
@@ -5,31 +7,31 @@ use rumormill_protocol::Time;
 
 use crate::connection::Connection;
 
-/// The connections of one host, and a list of those that need attention.
+/// A node's connections, with queues of those that have work pending.
 ///
-/// After an event, a connection first sends its packets. Then its timers and events are handled. Connections
-/// without an event are not touched.
+/// A woken connection first transmits and then has its timers and events processed. Idle connections are
+/// never polled.
 #[derive(Default)]
 pub(crate) struct ConnectionTable {
     slots: Vec<Option<Slot>>,
-    /// The next timeout of each slot. This is a separate vector, because it is scanned at every wake-up.
+    /// Each slot's next deadline, stored separately because it is scanned on every wakeup.
     deadlines: Vec<Time>,
     sending: VecDeque<ConnectionHandle>,
-    settling: VecDeque<ConnectionHandle>,
+    processing: VecDeque<ConnectionHandle>,
     len: usize,
 }
 
 struct Slot {
-    /// Boxed, because a connection takes some kilobytes and slots are moved when the table grows.
+    /// Boxed because a connection is several kilobytes and slots move when the table grows.
     connection: Box<Connection>,
-    attention: PendingWork,
+    pending: PendingWork,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PendingWork {
     None,
     Sending,
-    Settling,
+    Processing,
 }
 
 const NEVER: Time = Time(u64::MAX);
@@ -39,7 +41,7 @@ impl ConnectionTable {
         self.len
     }
 
-    /// The bytes of the messages that wait in all connections.
+    /// Message bytes queued across all connections.
     pub(crate) fn unsent_bytes(&self) -> usize {
         self.slots.iter().flatten().map(|slot| slot.connection.unsent.bytes()).sum()
     }
@@ -50,7 +52,8 @@ impl ConnectionTable {
             self.slots.resize_with(handle.0 + 1, || None);
             self.deadlines.resize(handle.0 + 1, NEVER);
         }
-        let slot = Slot { connection: Box::new(connection), attention: PendingWork::None };
+
+        let slot = Slot { connection: Box::new(connection), pending: PendingWork::None };
         let before = self.slots[handle.0].replace(slot);
         assert!(before.is_none(), "a handle is reused only after its connection has ended");
         self.len += 1;
@@ -64,22 +67,22 @@ impl ConnectionTable {
         self.len -= 1;
         self.deadlines[handle.0] = NEVER;
         self.sending.retain(|&other| other != handle);
-        self.settling.retain(|&other| other != handle);
+        self.processing.retain(|&other| other != handle);
     }
 
     pub(crate) fn get_mut(&mut self, handle: ConnectionHandle) -> Option<&mut Connection> {
         Some(&mut *self.slots.get_mut(handle.0)?.as_mut()?.connection)
     }
 
-    /// Queues a connection for transmission, because an event may have caused packets.
+    /// Queues a connection that may have packets to transmit.
     pub(crate) fn mark_needs_transmit(&mut self, handle: ConnectionHandle) {
         let Some(slot) = self.slots.get_mut(handle.0).and_then(Option::as_mut) else { return };
-        match slot.attention {
+        match slot.pending {
             PendingWork::Sending => return,
-            PendingWork::Settling => self.settling.retain(|&other| other != handle),
+            PendingWork::Processing => self.processing.retain(|&other| other != handle),
             PendingWork::None => {}
         }
-        slot.attention = PendingWork::Sending;
+        slot.pending = PendingWork::Sending;
         self.sending.push_back(handle);
     }
 
@@ -97,30 +100,29 @@ impl ConnectionTable {
         self.sending.front().copied()
     }
 
-    /// Records that the first connection has no more packets. Its timers and events are next.
+    /// Moves the connection at the front of the transmit queue on to event processing.
     pub(crate) fn finish_transmit(&mut self) {
         let Some(handle) = self.sending.pop_front() else { return };
         if let Some(slot) = &mut self.slots[handle.0] {
-            slot.attention = PendingWork::Settling;
-            self.settling.push_back(handle);
+            slot.pending = PendingWork::Processing;
+            self.processing.push_back(handle);
         }
     }
 
-    /// Removes and returns the next connection whose timers and events must be handled.
-    pub(crate) fn pop_to_settle(&mut self) -> Option<ConnectionHandle> {
-        let handle = self.settling.pop_front()?;
+    /// Pops the next connection whose timers and events need processing.
+    pub(crate) fn pop_to_process(&mut self) -> Option<ConnectionHandle> {
+        let handle = self.processing.pop_front()?;
         if let Some(slot) = &mut self.slots[handle.0] {
-            slot.attention = PendingWork::None;
+            slot.pending = PendingWork::None;
         }
         Some(handle)
     }
 
-    /// Sets the next timeout of a connection.
     pub(crate) fn set_deadline(&mut self, handle: ConnectionHandle, deadline: Option<Time>) {
         self.deadlines[handle.0] = deadline.unwrap_or(NEVER);
     }
 
-    /// The next timeout of all connections.
+    /// The earliest deadline of any connection.
     pub(crate) fn deadline(&self) -> Option<Time> {
         self.deadlines.iter().copied().min().filter(|&time| time != NEVER)
     }

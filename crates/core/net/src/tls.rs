@@ -1,8 +1,8 @@
-//! Authentication of nodes in QUIC: keys, certificates and handshakes.
+//! Mutual authentication between nodes.
 //!
-//! [`real`] uses TLS 1.3 with a certificate for every node, like deployed nodes. [`null`] replaces it in the
-//! simulator. It produces packets of the same size without encryption. Both create [`Credentials`](crate::Credentials) and have a
-//! function that identifies the peer of a connection.
+//! [`real`] uses TLS 1.3 with a certificate per node, as a deployment would. [`null`] is a cheaper substitute
+//! for the simulator that produces packets of the same size without encrypting them. Each provides
+//! [`Credentials`](crate::Credentials) and a function that identifies a connection's peer.
 
 mod certificate_checks;
 pub mod null;

@@ -1,106 +1,106 @@
-use rumormill_protocol::{Cause, Counter, IpVersion, Sizes, View, ZONES_MAX};
+//! Per-node traffic accounting.
 
-const CAUSES: usize = Cause::ALL.len();
+use rumormill_protocol::{Counter, IpVersion, MessageCategory, MessageSizes, View, ZONES_MAX};
 
-/// Counts what one node **sent**. Each byte counts once, at its sender. Counts only grow, so the traffic of a
-/// phase is the difference of two copies.
+const CATEGORIES: usize = MessageCategory::ALL.len();
+
+/// Cumulative traffic counters for one node.
 ///
-/// Layers from the inside to the outside: messages → quic → wire.
+/// Bandwidth is attributed to the **sender**, so each byte is counted once. Counters are monotonic, and a
+/// phase's traffic is the difference between two snapshots. Bytes are counted at three nested layers:
+/// messages, QUIC (the UDP payload) and the wire.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TrafficCounters {
-    /// Messages by cause, in the order of [`Cause::ALL`].
-    pub messages: [u64; CAUSES],
-    /// Direct liveness checks that the protocol requested. Unlike `messages`, this includes checks that
-    /// waited for a connection and were dropped.
-    pub checks: u64,
-    /// Bytes of messages by cause, after compression. They count with the packets that carry them.
-    pub compressed: [u64; CAUSES],
-    /// Bytes by which compression shortened messages.
+    /// Messages sent, indexed by [`MessageCategory::index`].
+    pub messages: [u64; CATEGORIES],
+    /// Direct probes that the protocol tried to send. Unlike `messages`, this includes those dropped while
+    /// waiting for a connection.
+    pub probes: u64,
+    /// Compressed message bytes by category, counted as the packets that carry them are sent.
+    pub compressed: [u64; CATEGORIES],
+    /// Bytes saved by compression.
     pub saved_bytes: u64,
-    /// Bytes of all packets without UDP and IP headers. Includes `tcp_bytes`.
+    /// Bytes sent, excluding UDP and IP headers. Includes `tcp_bytes`.
     pub quic_bytes: u64,
     /// Packets sent.
     pub packets: u64,
-    /// Packets that the node gave to its uplink, and their bytes without UDP and IP headers. If the uplink has a rate
-    /// limit, some of them still wait or found no room. They do not count in `packets` and `quic_bytes`, but in all
-    /// parts of these counts. 0 if no uplink counts.
+    /// Packets submitted to the uplink, or 0 if there is none.
+    ///
+    /// On a rate-limited link, some may have been dropped or still be queued. Those are excluded from
+    /// `packets` and `quic_bytes` but not from their breakdowns, which
+    /// [`scaled_to_transmitted`](Self::scaled_to_transmitted) corrects.
     pub offered_packets: u64,
-    /// See `offered_packets`.
+    /// UDP payload bytes of `offered_packets`.
     pub offered_quic_bytes: u64,
     /// Part of `quic_bytes`: packets sent during a handshake, with padding.
     pub handshake_bytes: u64,
-    /// Part of `quic_bytes`: packets that carried only acknowledgements.
+    /// Part of `quic_bytes`: ACK-only packets.
     pub ack_bytes: u64,
     /// Part of `quic_bytes`: packets that closed a connection.
     pub close_bytes: u64,
     /// Part of `packets`: TCP segments. The other packets are UDP.
     pub tcp_packets: u64,
-    /// Part of `quic_bytes`: bytes of TCP segments. If a segment's headers are longer than those of UDP, the
-    /// difference is included.
+    /// Part of `quic_bytes`: TCP segments, including the amount by which their headers exceed UDP's.
     pub tcp_bytes: u64,
-    /// Part of `tcp_bytes`: everything except messages, such as headers, handshakes, acknowledgements and
-    /// retransmissions.
+    /// Part of `tcp_bytes`: everything but messages, such as headers, handshakes, ACKs and retransmissions.
     pub tcp_overhead_bytes: u64,
-    /// Bytes of UDP packets on the wire, with headers. Counted only for external programs, whose messages are
-    /// unknown.
+    /// UDP bytes including headers. Counted only for external programs, whose messages are opaque.
     pub udp_wire_bytes: u64,
-    /// Bytes by which packets have shorter headers than [`wire_bytes`](Self::wire_bytes) adds, because only the first
-    /// fragment of a long datagram has a UDP header. `quic_bytes` is smaller by the same number.
-    pub missing_header_bytes: u64,
-    /// Whether an external program sent the packets. This is no count, so [`counts`](Self::counts) leaves it
-    /// out.
+    /// UDP header bytes that [`wire_bytes`](Self::wire_bytes) assumes but that IP fragments after the first
+    /// don't carry. `quic_bytes` is reduced by this amount to compensate.
+    pub overcounted_header_bytes: u64,
+    /// Whether the traffic comes from an external program. Not included in [`counts`](Self::counts).
     pub is_external: bool,
-    /// Connections dialled.
+    /// Connections dialed.
     pub dials: u64,
     /// Packets received.
     pub packets_received: u64,
     /// Bytes received, with UDP and IP headers.
     pub wire_bytes_received: u64,
-    /// Packets that the modelled network lost. They count in `packets`, but never reached the kernel.
+    /// Packets lost by the network model. They are included in `packets` but never reached the kernel.
     pub lost_packets: u64,
     /// UDP payload bytes of the lost packets.
     pub lost_quic_bytes: u64,
-    /// Packets dropped because the sender's queue for `network.rate` was full. They do not count in
-    /// `packets`.
+    /// Packets dropped because the uplink queue (`network.rate`) was full. Not included in `packets`.
     pub uplink_drops: u64,
-    /// Packets to this node that were dropped because the queue of its downlink was full.
+    /// Incoming packets dropped because the downlink queue was full.
     pub downlink_drops: u64,
-    /// Packets from and to this node that were dropped because too much work waited for its simulated CPU.
+    /// Incoming and outgoing packets dropped because the simulated CPU was overloaded.
     pub cpu_drops: u64,
-    /// The time for which the simulated CPU has worked, in nanoseconds.
+    /// Simulated CPU time in nanoseconds.
     pub cpu_busy_ns: u64,
-    /// Duplicates that the modelled network made. They reached the kernel, but do not count in `packets`.
-    pub copied_packets: u64,
+    /// Duplicates created by the network model. They reached the kernel but are not included in `packets`.
+    pub duplicated_packets: u64,
     /// UDP payload bytes of the duplicates.
-    pub copied_quic_bytes: u64,
-    /// Packets that the operating system refused to send. They are lost, and do not count in `packets`.
+    pub duplicated_quic_bytes: u64,
+    /// Packets that the OS failed to send. Not included in `packets`.
     pub send_errors: u64,
-    /// Packets that crossed the kernel together with an earlier one (segmentation offload). They count in `packets`,
-    /// but the kernel counts neither them nor their headers.
+    /// Packets after the first in each GSO batch. They are included in `packets`, but the kernel counts
+    /// neither them nor their headers.
     pub offloaded_packets: u64,
-    /// Packets from addresses outside the cluster. They count nowhere else.
+    /// Packets received from outside the cluster. Not included in any other counter.
     pub foreign_packets: u64,
-    /// Packets received that belong to no connection and open none.
+    /// Packets received that neither belong to a connection nor open one.
     pub stray_packets: u64,
     /// Messages received that could not be decoded.
     pub malformed_messages: u64,
-    /// The counters of the protocol, in the order of [`Counter::ALL`].
+    /// The protocol's own counters, in the order of [`Counter::ALL`].
     pub counters: [u64; Counter::ALL.len()],
-    /// Connections closed because the peer did not keep up with its stream.
+    /// Connections closed because their send backlog overflowed.
     pub overflows: u64,
-    /// Handshakes that ended in an error, on either side.
+    /// Failed handshakes, both incoming and outgoing.
     pub handshakes_failed: u64,
-    /// Bytes on the wire by the zone of the receiver, headers included. Zones at the end without bytes can be
-    /// missing. With zones, the sum is [`wire_bytes`](Self::wire_bytes).
+    /// Wire bytes by destination zone, possibly without trailing zeros. If there are zones, they add up to
+    /// [`wire_bytes`](Self::wire_bytes).
     pub wire_bytes_to_zones: Vec<u64>,
 }
 
-/// The fields of [`TrafficCounters`]: arrays by cause, single counts, those of the protocol, and those by zone.
+/// Splits [`TrafficCounters`] into per-category arrays, scalars, protocol counters and per-zone bytes.
 macro_rules! parts {
     ($traffic_counters:expr) => {
         parts!(
             $traffic_counters,
-            checks,
+            probes,
             saved_bytes,
             quic_bytes,
             packets,
@@ -121,66 +121,68 @@ macro_rules! parts {
             downlink_drops,
             cpu_drops,
             cpu_busy_ns,
-            copied_packets,
-            copied_quic_bytes,
+            duplicated_packets,
+            duplicated_quic_bytes,
             send_errors,
             stray_packets,
             malformed_messages,
             overflows,
             handshakes_failed,
             udp_wire_bytes,
-            missing_header_bytes,
+            overcounted_header_bytes,
             offloaded_packets,
             foreign_packets
         )
     };
     ($traffic_counters:expr, $($single:ident),+) => {{
-        let TrafficCounters { messages, compressed, counters, wire_bytes_to_zones, is_external: _, $($single),+ } =
-            $traffic_counters;
+        let TrafficCounters {
+            messages, compressed, counters, wire_bytes_to_zones, is_external: _, $($single),+
+        } = $traffic_counters;
         ([messages, compressed], [$($single),+], counters, wire_bytes_to_zones)
     }};
 }
 
 impl TrafficCounters {
-    /// Counts a message that leaves in one step.
-    pub fn message(&mut self, cause: Cause, sizes: Sizes) {
-        self.begin_message(cause, sizes);
-        self.message_part(cause, sizes.compressed);
+    /// Counts a message and all of its bytes.
+    pub fn message(&mut self, category: MessageCategory, sizes: MessageSizes) {
+        self.begin_message(category, sizes);
+        self.record_message_bytes(category, sizes.compressed);
     }
 
-    /// Counts a message without the bytes that it sends.
-    pub fn begin_message(&mut self, cause: Cause, sizes: Sizes) {
-        self.messages[cause.index()] += 1;
+    /// Counts a message whose bytes will follow through [`record_message_bytes`](Self::record_message_bytes).
+    pub fn begin_message(&mut self, category: MessageCategory, sizes: MessageSizes) {
+        self.messages[category.index()] += 1;
         self.saved_bytes += sizes.payload.saturating_sub(sizes.compressed) as u64;
     }
 
-    /// Counts bytes of a message that leave now.
-    pub fn message_part(&mut self, cause: Cause, bytes: usize) {
-        self.compressed[cause.index()] += bytes as u64;
+    /// Counts message bytes as they are sent.
+    pub fn record_message_bytes(&mut self, category: MessageCategory, bytes: usize) {
+        self.compressed[category.index()] += bytes as u64;
     }
 
-    /// Adds the counters of one generation of a node.
+    /// Adds the protocol counters of one node generation.
     pub fn add_counters(&mut self, view: &(impl View + ?Sized)) {
         for counter in Counter::ALL {
             self.counters[counter as usize] += view.counter(counter);
         }
     }
 
-    /// The value of a counter of the protocol. 0 if the protocol does not keep it.
+    /// Returns a protocol counter, or 0 if the protocol doesn't track it.
     pub const fn counter(&self, counter: Counter) -> u64 {
         self.counters[counter as usize]
     }
 
-    /// The counters, scaled down to the traffic that has left the uplink. Assumes that queued and dropped packets
-    /// have the same mix of categories as all other packets.
+    /// Scales the breakdowns down to the traffic that was actually transmitted, assuming that queued and
+    /// dropped packets have the same mix as the rest.
     #[must_use]
-    pub fn departed(&self) -> Self {
+    pub fn scaled_to_transmitted(&self) -> Self {
         let mut departed = self.clone();
         let offered = (self.offered_packets, self.offered_quic_bytes);
         if offered == (self.packets, self.quic_bytes) || offered.0 == 0 || offered.1 == 0 {
             return departed;
         }
-        let fraction = |count: u64, (left, offered): (u64, u64)| {
+
+        let scale_down = |count: u64, (left, offered): (u64, u64)| {
             u128::from(count) * u128::from(left) / u128::from(offered)
         };
         let bytes = (self.quic_bytes, self.offered_quic_bytes);
@@ -193,39 +195,40 @@ impl TrafficCounters {
             &mut departed.tcp_overhead_bytes,
             &mut departed.udp_wire_bytes,
         ]) {
-            *part = fraction(*part, bytes) as u64;
+            *part = scale_down(*part, bytes) as u64;
         }
-        // Rounds up, because the remainder of all parts must not be negative.
-        let missing = u128::from(self.missing_header_bytes) * u128::from(bytes.0);
-        departed.missing_header_bytes = missing.div_ceil(bytes.1.into()) as u64;
-        departed.tcp_packets = fraction(self.tcp_packets, (self.packets, self.offered_packets)) as u64;
+
+        // Round up so that the parts never add up to more than the total.
+        let missing = u128::from(self.overcounted_header_bytes) * u128::from(bytes.0);
+        departed.overcounted_header_bytes = missing.div_ceil(bytes.1.into()) as u64;
+        departed.tcp_packets = scale_down(self.tcp_packets, (self.packets, self.offered_packets)) as u64;
+
         departed.offered_packets = self.packets;
         departed.offered_quic_bytes = self.quic_bytes;
         departed
     }
 
-    /// Bytes on the wire: UDP payloads plus headers of this IP version.
+    /// Bytes on the wire, including UDP and IP headers.
     pub const fn wire_bytes(&self, ip: IpVersion) -> u64 {
         self.quic_bytes + self.packets * ip.header_bytes()
     }
 
-    /// The part of the wire bytes that TCP segments carried.
+    /// The TCP portion of the wire bytes.
     pub fn tcp_wire_bytes(&self, ip: IpVersion) -> u64 {
-        let departed = self.departed();
+        let departed = self.scaled_to_transmitted();
         departed.tcp_bytes + departed.tcp_packets * ip.header_bytes()
     }
 
-    /// Bytes that reached the kernel: sent bytes without those that the modelled network lost, plus its
-    /// duplicates.
+    /// The wire bytes that reached the kernel, after modeled losses and duplicates.
     pub const fn kernel_bytes(&self, ip: IpVersion) -> u64 {
-        let packets = (self.packets + self.copied_packets).saturating_sub(self.lost_packets);
-        let quic_bytes = (self.quic_bytes + self.copied_quic_bytes).saturating_sub(self.lost_quic_bytes);
+        let packets = (self.packets + self.duplicated_packets).saturating_sub(self.lost_packets);
+        let quic_bytes = (self.quic_bytes + self.duplicated_quic_bytes).saturating_sub(self.lost_quic_bytes);
         quic_bytes + packets * ip.header_bytes()
     }
 
-    /// The counter of bytes on the wire to the nodes of a zone.
+    /// The wire byte counter for a destination zone, which must be below [`ZONES_MAX`].
     pub fn zone_bytes_mut(&mut self, zone: usize) -> &mut u64 {
-        assert!(zone < ZONES_MAX, "a cluster has a bounded number of zones");
+        assert!(zone < ZONES_MAX, "zone out of range");
         self.grow_zones(zone + 1);
         &mut self.wire_bytes_to_zones[zone]
     }
@@ -236,7 +239,7 @@ impl TrafficCounters {
         }
     }
 
-    /// The counts since `earlier`, which is a copy of these counters.
+    /// Returns the traffic since the snapshot `earlier`.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let mut difference = self.clone();
@@ -244,43 +247,46 @@ impl TrafficCounters {
         difference
     }
 
-    /// Adds other counters to these.
+    /// Adds `other` field by field.
     pub fn add(&mut self, other: &Self) {
         self.combine(other, |a, b| a + b);
     }
 
-    /// All counts in a fixed order. This is the form in which traffic counters are sent between processes.
+    /// Flattens the counters in a fixed order, for sending to another process.
     pub fn counts(&self) -> Vec<u64> {
-        let (by_cause, single, counters, zones) = parts!(self);
-        by_cause.into_iter().flatten().chain(single).chain(counters).chain(zones).copied().collect()
+        let (by_category, single, counters, zones) = parts!(self);
+        by_category.into_iter().flatten().chain(single).chain(counters).chain(zones).copied().collect()
     }
 
-    /// Adds to single counts, given by their positions in [`counts`](Self::counts). Unknown positions are
+    /// Applies `(index, increment)` pairs, indexed as in [`counts`](Self::counts). Unknown indices are
     /// ignored.
     pub fn add_counts(&mut self, more: impl IntoIterator<Item = (usize, u64)>) {
         let zones = self.wire_bytes_to_zones.len();
         self.grow_zones(ZONES_MAX);
         let mut used = 0;
-        let (by_cause, single, counters, by_zone) = parts!(self);
+        let (by_category, single, counters, by_zone) = parts!(self);
         let mut counts: Vec<&mut u64> =
-            by_cause.into_iter().flatten().chain(single).chain(counters).chain(by_zone).collect();
+            by_category.into_iter().flatten().chain(single).chain(counters).chain(by_zone).collect();
         let first_zone = counts.len() - ZONES_MAX;
+
         for (index, more) in more {
             if let Some(count) = counts.get_mut(index) {
                 **count = count.saturating_add(more);
                 used = used.max((index + 1).saturating_sub(first_zone));
             }
         }
+
         self.wire_bytes_to_zones.truncate(zones.max(used));
     }
 
     fn combine(&mut self, other: &Self, join: impl Fn(u64, u64) -> u64) {
         self.grow_zones(other.wire_bytes_to_zones.len());
         self.is_external |= other.is_external;
-        let (by_cause, single, counters, zones) = parts!(self);
-        let (their_by_cause, their_single, their_counters, their_zones) = parts!(other);
+        let (by_category, single, counters, zones) = parts!(self);
+        let (their_by_category, their_single, their_counters, their_zones) = parts!(other);
+
         // Plain loops over arrays are several times as fast as one chained iterator.
-        for (mine, theirs) in by_cause.into_iter().zip(their_by_cause) {
+        for (mine, theirs) in by_category.into_iter().zip(their_by_category) {
             for (mine, theirs) in mine.iter_mut().zip(theirs) {
                 *mine = join(*mine, *theirs);
             }
@@ -303,7 +309,7 @@ mod tests {
 
     fn traffic_counters(scale: u64) -> TrafficCounters {
         let mut traffic_counters = TrafficCounters {
-            checks: 9 * scale,
+            probes: 9 * scale,
             quic_bytes: 1_000 * scale,
             packets: 10 * scale,
             handshake_bytes: 11 * scale,
@@ -320,8 +326,8 @@ mod tests {
             lost_quic_bytes: 23 * scale,
             uplink_drops: 26 * scale,
             downlink_drops: 32 * scale,
-            copied_packets: 24 * scale,
-            copied_quic_bytes: 25 * scale,
+            duplicated_packets: 24 * scale,
+            duplicated_quic_bytes: 25 * scale,
             send_errors: 17 * scale,
             stray_packets: 18 * scale,
             malformed_messages: 19 * scale,
@@ -330,13 +336,15 @@ mod tests {
             handshakes_failed: 21 * scale,
             ..TrafficCounters::default()
         };
+
         *traffic_counters.zone_bytes_mut(2) += 31 * scale;
-        for cause in Cause::ALL {
+        for category in MessageCategory::ALL {
             for _ in 0..scale {
-                let payload = 100 + cause.index();
-                traffic_counters.message(cause, Sizes { payload, compressed: payload / 2 });
+                let payload = 100 + category.index();
+                traffic_counters.message(category, MessageSizes { payload, compressed: payload / 2 });
             }
         }
+
         traffic_counters
     }
 
@@ -351,33 +359,33 @@ mod tests {
     }
 
     #[test]
-    fn a_phase_is_the_difference_of_two_copies() {
+    fn since_subtracts_snapshots() {
         assert_eq!(traffic_counters(7).since(&traffic_counters(3)), traffic_counters(4));
         assert_eq!(traffic_counters(7).since(&traffic_counters(7)).counts().iter().sum::<u64>(), 0);
     }
 
     #[test]
-    fn parts_shrink_with_the_packets_that_wait_for_the_uplink() {
+    fn breakdowns_exclude_queued_packets() {
         let traffic_counters =
             TrafficCounters { offered_packets: 40, offered_quic_bytes: 4_000, ..traffic_counters(1) };
-        let departed = traffic_counters.departed();
+        let departed = traffic_counters.scaled_to_transmitted();
         assert_eq!((departed.packets, departed.quic_bytes), (10, 1_000));
         // A quarter of 11, 13 and 27.
         assert_eq!((departed.handshake_bytes, departed.close_bytes, departed.tcp_packets), (2, 3, 6));
-        assert_eq!(departed.departed(), departed);
-        assert_eq!(TrafficCounters::default().departed(), TrafficCounters::default());
+        assert_eq!(departed.scaled_to_transmitted(), departed);
+        assert_eq!(TrafficCounters::default().scaled_to_transmitted(), TrafficCounters::default());
     }
 
     #[test]
-    fn counts_sent_by_position_rebuild_the_traffic_counters() {
-        let mut there = traffic_counters(3);
-        let more = traffic_counters(7).since(&there).counts();
-        there.add_counts(more.into_iter().enumerate().chain([(1_000, 5)]));
-        assert_eq!(there, traffic_counters(7));
+    fn flattened_counters_round_trip() {
+        let mut remote = traffic_counters(3);
+        let more = traffic_counters(7).since(&remote).counts();
+        remote.add_counts(more.into_iter().enumerate().chain([(1_000, 5)]));
+        assert_eq!(remote, traffic_counters(7));
     }
 
     #[test]
-    fn a_phase_added_to_its_start_gives_its_end() {
+    fn add_sums_all_counters() {
         let mut sum = traffic_counters(3);
         sum.add(&traffic_counters(4));
         assert_eq!(sum, traffic_counters(7));

@@ -1,3 +1,5 @@
+//! QUIC transport and endpoint configuration.
+
 use std::{
     sync::{
         Arc,
@@ -10,23 +12,22 @@ use quinn_proto::{
     AckFrequencyConfig, ClientConfig, ConnectionId, ConnectionIdGenerator, EndpointConfig, IdleTimeout,
     NoneTokenStore, ServerConfig, TransportConfig, VarInt, crypto,
 };
-use rumormill_protocol::{LinkConfig, Purpose, stream};
+use rumormill_protocol::{PoolConfig, RandomStream, derive_seed};
 
-/// Maximum UDP payload that is sent or accepted. It is the minimum that QUIC requires, so that no path MTU
-/// discovery is needed.
+/// The largest UDP payload we send or accept. Sticking to QUIC's minimum avoids path MTU discovery.
 pub const MAX_PACKET_BYTES: u16 = 1_200;
 
-/// Maximum size of waiting datagrams per connection and direction. The oldest are dropped first.
+/// Datagram buffer size per connection and direction. The oldest datagrams are dropped on overflow.
 pub(crate) const DATAGRAM_BUFFER_BYTES: usize = 16 * 1024;
 /// Maximum number of unread or unacknowledged bytes per stream.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// A connection has one long-lived stream per direction.
 const STREAMS: u32 = 1;
 
-/// The transport settings of all connections. All hosts of a process share them.
+/// Builds the transport configuration shared by all nodes in a process.
 ///
-/// A connection without incoming packets is closed after `idle`. This must be longer than any pause of the
-/// protocol, because there are no keep-alive packets. `ack_delay` is [`LinkConfig::ack_delay`].
+/// Keep-alives are disabled, so the `idle` timeout must exceed the longest gap in the protocol's traffic. For
+/// `ack_delay`, see [`PoolConfig::ack_delay`].
 ///
 /// # Panics
 /// If `idle` is longer than 2⁶² ms.
@@ -46,18 +47,20 @@ pub fn transport(idle: Duration, ack_delay: Duration) -> Arc<TransportConfig> {
         .allow_spin(false)
         .datagram_receive_buffer_size(Some(DATAGRAM_BUFFER_BYTES))
         .datagram_send_buffer_size(DATAGRAM_BUFFER_BYTES)
-        // Sends one UDP datagram per call, so that our packet counters agree with those of the kernel.
+        // Send one UDP datagram per call so that our packet counts match the kernel's.
         .enable_segmentation_offload(false);
-    if ack_delay != LinkConfig::DEFAULT_ACK_DELAY {
-        // quinn has no setting for its own delay. So each end asks its peer, with the extension ACK_FREQUENCY.
+
+    if ack_delay != PoolConfig::DEFAULT_ACK_DELAY {
+        // quinn can't configure its own ACK delay, so each side sets its peer's with `ACK_FREQUENCY`.
         let mut request = AckFrequencyConfig::default();
         request.max_ack_delay(Some(ack_delay));
         config.ack_frequency_config(Some(request));
     }
+
     Arc::new(config)
 }
 
-/// The settings of an endpoint. `base` has the key for stateless resets.
+/// Configures an endpoint, taking the stateless reset key from `base`.
 pub(crate) fn endpoint(base: &EndpointConfig, seed: u64) -> Arc<EndpointConfig> {
     let mut config = base.clone();
     config
@@ -68,21 +71,21 @@ pub(crate) fn endpoint(base: &EndpointConfig, seed: u64) -> Arc<EndpointConfig> 
     Arc::new(config)
 }
 
-/// The settings for accepted connections. `base` has the cryptography.
+/// Configures incoming connections, taking the crypto settings from `base`.
 pub(crate) fn server(mut base: ServerConfig, transport: Arc<TransportConfig>) -> Arc<ServerConfig> {
     base.transport_config(transport).migration(false);
     base.validation_token.sent(0);
     Arc::new(base)
 }
 
-/// The settings for dialled connections.
+/// Configures outgoing connections.
 pub(crate) fn client(
     crypto: Arc<dyn crypto::ClientConfig>,
     transport: Arc<TransportConfig>,
     seed: u64,
 ) -> ClientConfig {
     let mut config = ClientConfig::new(crypto);
-    let ids = SeededCidGenerator::new(stream(seed, Purpose::Network, None));
+    let ids = SeededCidGenerator::new(derive_seed(seed, RandomStream::Network, None));
     config
         .transport_config(transport)
         .token_store(Arc::new(NoneTokenStore))
@@ -93,12 +96,14 @@ pub(crate) fn client(
 fn endpoint_seed(seed: u64) -> [u8; 32] {
     let mut bytes = [0; 32];
     for (index, word) in bytes.chunks_exact_mut(8).enumerate() {
-        word.copy_from_slice(&stream(seed ^ (index as u64 + 1) << 56, Purpose::Network, None).to_le_bytes());
+        word.copy_from_slice(
+            &derive_seed(seed ^ (index as u64 + 1) << 56, RandomStream::Network, None).to_le_bytes(),
+        );
     }
     bytes
 }
 
-/// Creates connection IDs of 8 bytes from a seed, so that runs are repeatable.
+/// Generates connection IDs from a seed to keep runs reproducible.
 struct SeededCidGenerator {
     seed: u64,
     generated_count: AtomicU64,
@@ -113,7 +118,9 @@ impl SeededCidGenerator {
 
     fn next(&self) -> ConnectionId {
         let draw = self.generated_count.fetch_add(1, Ordering::Relaxed);
-        ConnectionId::new(&stream(self.seed.wrapping_add(draw), Purpose::Network, None).to_be_bytes())
+        ConnectionId::new(
+            &derive_seed(self.seed.wrapping_add(draw), RandomStream::Network, None).to_be_bytes(),
+        )
     }
 }
 

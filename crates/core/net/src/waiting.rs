@@ -1,6 +1,8 @@
+//! Buffers messages while a connection is being established.
+
 use std::collections::VecDeque;
 
-/// Messages that wait for a connection. If there are too many, the oldest are dropped.
+/// A bounded queue that drops its oldest messages on overflow.
 #[derive(Debug)]
 pub(crate) struct WaitingMessages<M> {
     messages: VecDeque<(usize, M)>,
@@ -14,8 +16,8 @@ impl<M> Default for WaitingMessages<M> {
 }
 
 impl<M> WaitingMessages<M> {
-    /// Adds a message. Returns the number of dropped ones. The newest message always stays, even if it is
-    /// longer than `max_bytes`.
+    /// Adds a message and returns how many were dropped. The new one is always kept, even if it alone exceeds
+    /// `max_bytes`.
     pub(crate) fn push(&mut self, bytes: usize, message: M, max_messages: usize, max_bytes: usize) -> u64 {
         self.messages.push_back((bytes, message));
         self.bytes += bytes;
@@ -37,7 +39,7 @@ impl<M> WaitingMessages<M> {
         self.messages.is_empty()
     }
 
-    /// Drops all messages and returns their number.
+    /// Drops all messages and returns how many there were.
     pub(crate) fn clear(&mut self) -> u64 {
         let dropped = self.messages.len() as u64;
         *self = Self::default();

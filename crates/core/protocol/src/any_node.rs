@@ -1,31 +1,33 @@
+//! Type-erased nodes and messages, which let a backend be compiled once for all protocols.
+
 use std::{any::Any, fmt, sync::Arc};
 
 use crate::{
-    Command, Configs, DecodeError, ExternalDriver, LinkEvent, NodeId, Output, Protocol, Sizes, Start, Time,
-    Transport, View, Wire,
+    Command, Configs, ConnectionEvent, DecodeError, ExternalRuntime, MessageSizes, NodeId, Output, Protocol,
+    StartParams, Time, Transport, View, Wire,
 };
 
-/// A message of any protocol.
+/// A boxed, type-erased message.
 pub type BoxedMessage = Box<dyn AnyMessage>;
 
-/// The methods of [`Wire`] for a message whose type is not known.
+/// A dyn-compatible version of [`Wire`].
 pub trait AnyMessage: Any + Send {
     /// See [`Wire::sizes`].
-    fn sizes(&self) -> Sizes;
+    fn sizes(&self) -> MessageSizes;
 
     /// See [`Wire::encode`].
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes;
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes;
 
-    /// Returns a copy of the message.
+    /// Clones the message into a new box.
     fn copy(&self) -> BoxedMessage;
 }
 
 impl<M: Wire + Clone + Send + 'static> AnyMessage for M {
-    fn sizes(&self) -> Sizes {
+    fn sizes(&self) -> MessageSizes {
         Wire::sizes(self)
     }
 
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         Wire::encode(self, out)
     }
 
@@ -47,20 +49,19 @@ impl fmt::Debug for dyn AnyMessage {
     }
 }
 
-/// A node of any protocol. Hosts use this trait, so they are compiled only once for all protocols.
-/// The methods correspond to those of [`Protocol`].
+/// A dyn-compatible version of [`Protocol`].
 pub trait AnyNode: Send {
-    /// Handles a message of the same protocol.
+    /// See [`Protocol::handle_message`]. Panics if the message belongs to a different protocol.
     fn handle_message(&mut self, now: Time, from: NodeId, message: BoxedMessage);
 
-    /// Decodes a message of the protocol.
+    /// See [`Wire::decode`].
     ///
     /// # Errors
-    /// If the bytes are no valid message.
+    /// Fails if the message is malformed.
     fn decode(&self, bytes: &[u8]) -> Result<BoxedMessage, DecodeError>;
 
-    /// See [`Protocol::handle_link`].
-    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent);
+    /// See [`Protocol::handle_connection_event`].
+    fn handle_connection_event(&mut self, now: Time, peer: NodeId, event: ConnectionEvent);
 
     /// See [`Protocol::handle_timeout`].
     fn handle_timeout(&mut self, now: Time);
@@ -84,22 +85,22 @@ pub trait AnyNode: Send {
     fn view(&self) -> &dyn View;
 }
 
-/// Creates the nodes of one protocol.
+/// A shared node factory.
 pub type MakeNode = Arc<dyn AnyProtocol>;
 
-/// A protocol with the settings of all nodes.
+/// A type-erased protocol, configured for a whole cluster.
 pub trait AnyProtocol: Send + Sync {
     /// See [`Protocol::TRANSPORT`].
     fn transport(&self) -> Transport;
 
-    /// See [`Protocol::driver`].
-    fn driver(&self) -> Option<Arc<dyn ExternalDriver>>;
+    /// See [`Protocol::external_runtime`].
+    fn external_runtime(&self) -> Option<Arc<dyn ExternalRuntime>>;
 
     /// See [`Protocol::new`].
-    fn node(&self, start: &Start, now: Time) -> Box<dyn AnyNode>;
+    fn node(&self, start: &StartParams, now: Time) -> Box<dyn AnyNode>;
 }
 
-/// Creates nodes of the protocol `P`.
+/// Returns a factory for nodes of protocol `P`.
 pub fn make_nodes<P: Protocol + Send + 'static>(configs: impl Into<Configs<P::Config>>) -> MakeNode {
     Arc::new(Configured::<P>(configs.into()))
 }
@@ -111,16 +112,16 @@ impl<P: Protocol + Send + 'static> AnyProtocol for Configured<P> {
         P::TRANSPORT
     }
 
-    fn driver(&self) -> Option<Arc<dyn ExternalDriver>> {
-        P::driver(self.0.common())
+    fn external_runtime(&self) -> Option<Arc<dyn ExternalRuntime>> {
+        P::external_runtime(self.0.common())
     }
 
-    fn node(&self, start: &Start, now: Time) -> Box<dyn AnyNode> {
+    fn node(&self, start: &StartParams, now: Time) -> Box<dyn AnyNode> {
         Box::new(Typed(P::new(self.0.get(start.me), start, now)))
     }
 }
 
-/// Wraps a node of the protocol `P`, and boxes its messages.
+/// Adapts a `P` to [`AnyNode`] by boxing its messages.
 struct Typed<P>(P);
 
 impl<P: Protocol + Send> AnyNode for Typed<P> {
@@ -134,8 +135,8 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
         Ok(Box::new(P::Message::decode(bytes)?))
     }
 
-    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
-        self.0.handle_link(now, peer, link);
+    fn handle_connection_event(&mut self, now: Time, peer: NodeId, event: ConnectionEvent) {
+        self.0.handle_connection_event(now, peer, event);
     }
 
     fn handle_timeout(&mut self, now: Time) {
@@ -156,13 +157,13 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
 
     fn poll_output(&mut self) -> Option<Output<BoxedMessage>> {
         Some(match self.0.poll_output()? {
-            Output::Connect(peer) => Output::Connect(peer),
-            Output::Disconnect(peer) => Output::Disconnect(peer),
-            Output::Release(peer) => Output::Release(peer),
-            Output::Introduce { id, address } => Output::Introduce { id, address },
+            Output::Pin(peer) => Output::Pin(peer),
+            Output::Unpin(peer) => Output::Unpin(peer),
+            Output::Close(peer) => Output::Close(peer),
+            Output::SetAddress { id, address } => Output::SetAddress { id, address },
             Output::Event(event) => Output::Event(event),
-            Output::Send { to, channel, cause, message } => {
-                Output::Send { to, channel, cause, message: Box::new(message) }
+            Output::Send { to, channel, category, message } => {
+                Output::Send { to, channel, category, message: Box::new(message) }
             }
         })
     }

@@ -1,25 +1,26 @@
-//! The description of a protocol whose type is not known. Lists of protocols contain such descriptions.
+//! A type-erased [`ProtocolSpec`], for use in protocol registries.
 
 use std::{marker::PhantomData, sync::Arc};
 
 use crate::{
-    ClusterShape, Configs, Declaration, Declared, Footprint, LinkConfig, MakeNode, ProtocolSpec,
+    ClusterShape, Configs, Declaration, DeclaredSettings, Footprint, MakeNode, PoolConfig, ProtocolSpec,
     SettingValue, Transport, Unsupported, make_nodes,
 };
 
-/// The input from which a protocol configures a node.
+/// Everything a protocol needs to configure a node.
 #[derive(Clone, Debug)]
 pub struct NodeSetup {
-    /// All declared settings with their values.
+    /// The resolved value of every declared setting.
     pub values: Vec<(&'static str, SettingValue)>,
-    /// The keys of `[node]` that the scenario sets, with their values as text.
+    /// The `[node]` keys that the scenario sets explicitly, with their unparsed values.
     pub texts: Vec<(String, String)>,
-    /// The cluster of the node.
+    /// The cluster that the node belongs to.
     pub cluster: ClusterShape,
 }
 
-/// The methods of [`ProtocolSpec`] without its types. [`spec`] implements this trait for each protocol.
-/// Implement it yourself only if a protocol is not known before the program runs.
+/// A dyn-compatible version of [`ProtocolSpec`], usually obtained from [`spec`].
+///
+/// Implement it directly only for protocols that are defined at runtime.
 pub trait AnySpec: Send + Sync {
     /// See [`ProtocolSpec::NAME`].
     fn name(&self) -> &'static str;
@@ -35,7 +36,8 @@ pub trait AnySpec: Send + Sync {
         None
     }
 
-    /// The command that starts the nodes, if they run in another process. `[node]` can then have any keys.
+    /// The command that starts the nodes, if they run out of process. Such protocols accept arbitrary
+    /// `[node]` keys.
     fn command(&self) -> Option<&str> {
         None
     }
@@ -44,19 +46,19 @@ pub trait AnySpec: Send + Sync {
     ///
     /// # Errors
     /// If the protocol cannot run in this cluster.
-    fn limits(&self, setup: &NodeSetup) -> Result<LinkConfig, Unsupported>;
+    fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Unsupported>;
 
     /// See [`ProtocolSpec::footprint`].
     fn footprint(&self, setup: &NodeSetup) -> Footprint;
 
-    /// Whether both setups give a node the same configuration.
-    fn is_same(&self, setup: &NodeSetup, other: &NodeSetup) -> bool;
+    /// Whether the two setups produce the same node configuration.
+    fn has_same_config(&self, setup: &NodeSetup, other: &NodeSetup) -> bool;
 
-    /// Returns the function that creates the nodes of one cluster.
+    /// Returns a node factory for one cluster.
     fn nodes(&self, setups: &Configs<NodeSetup>) -> MakeNode;
 }
 
-/// Returns the description of the protocol `P`.
+/// Returns the type-erased spec of protocol `P`.
 pub fn spec<P: ProtocolSpec>() -> Arc<dyn AnySpec> {
     Arc::new(Typed::<P>(PhantomData))
 }
@@ -84,7 +86,7 @@ impl<P: ProtocolSpec> AnySpec for Typed<P> {
         P::FIRST_NODE_ROLE
     }
 
-    fn limits(&self, setup: &NodeSetup) -> Result<LinkConfig, Unsupported> {
+    fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Unsupported> {
         P::limits(&P::Settings::from_values(&setup.values), &setup.cluster)
     }
 
@@ -92,7 +94,7 @@ impl<P: ProtocolSpec> AnySpec for Typed<P> {
         P::footprint(&P::Settings::from_values(&setup.values), &setup.cluster)
     }
 
-    fn is_same(&self, setup: &NodeSetup, other: &NodeSetup) -> bool {
+    fn has_same_config(&self, setup: &NodeSetup, other: &NodeSetup) -> bool {
         config::<P>(setup) == config::<P>(other)
     }
 

@@ -1,3 +1,5 @@
+//! Commands that the harness sends to nodes, and the replicated data they carry.
+
 use std::{
     net::SocketAddr,
     sync::{Arc, OnceLock},
@@ -7,22 +9,23 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Dot, NodeId};
 
-/// A key of the replicated state, at most [`MAX_KEY_BYTES`] long.
+/// A key in the replicated state, at most [`MAX_KEY_BYTES`] long.
 pub type Key = Arc<str>;
 
-/// A value of the replicated state, at most [`MAX_VALUE_BYTES`] long. Nodes of the same process share its
-/// memory.
+/// A value in the replicated state, at most [`MAX_VALUE_BYTES`] long. It is reference counted so that nodes
+/// in one process can share the allocation.
 pub type Value = Arc<[u8]>;
 
-/// Maximum length of a key in bytes. Nodes reject longer keys in commands and messages.
+/// Maximum key length in bytes. Nodes reject longer keys in both commands and messages.
 pub const MAX_KEY_BYTES: usize = 256;
 
-/// Maximum length of a value in bytes. Nodes reject longer values in commands and messages.
+/// Maximum value length in bytes. Nodes reject longer values in both commands and messages.
 pub const MAX_VALUE_BYTES: usize = 64 * 1024;
 
-/// Maximum length of a value for consensus in bytes. This is enough for the name or hash of a configuration.
+/// Maximum length of a consensus proposal in bytes, enough for a configuration's name or hash.
 pub const MAX_PROPOSAL_BYTES: usize = 1024;
-/// First character of shared keys. All other keys belong to a single writer.
+
+/// The prefix that marks a key as shared (multi-writer). All other keys have a single writer.
 pub const SHARED_KEY_PREFIX: char = '@';
 
 /// Whether several nodes may write the key.
@@ -33,74 +36,81 @@ pub fn is_shared(key: &str) -> bool {
 /// A command to a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// Start without any state, and join through one of these nodes.
+    /// Start with empty state and join the cluster through a seed node.
     Join {
         /// Nodes that are already members.
         seeds: Vec<Contact>,
     },
-    /// Send a leave message and stop.
+    /// Leave the cluster gracefully and stop.
     Leave,
-    /// Write a value to an own key or to a shared key (see [`is_shared`]). The node reports
-    /// [`Event::Wrote`](crate::Event::Wrote) or [`Event::Rejected`](crate::Event::Rejected) with the same
-    /// number.
+    /// Write to one of this node's keys, or to a shared key (see [`is_shared`]).
+    ///
+    /// The node responds with [`Event::Wrote`](crate::Event::Wrote) or
+    /// [`Event::Rejected`](crate::Event::Rejected), echoing `number`.
     Put {
-        /// The number of the write in the run.
+        /// A run-wide request ID, unrelated to the per-writer [`Dot::counter`].
         number: u64,
-        /// The key. It must not be empty.
+        /// The key, which must not be empty.
         key: Key,
         /// The new value.
         value: Value,
     },
-    /// Propose a value for a slot. Other nodes may propose other values.
+    /// Propose a value for a consensus slot, possibly in competition with other nodes.
     Propose {
-        /// The number of the decision. Later decisions have higher numbers.
+        /// The consensus instance. Slot numbers increase over time.
         slot: u64,
         /// The proposed value, at most [`MAX_PROPOSAL_BYTES`] long.
         value: Value,
     },
-    /// Delete an existing key. The node reports the same events as for a write. A protocol without deletes
-    /// refuses this ([`RejectReason::Unsupported`](crate::RejectReason::Unsupported)).
+    /// Delete an existing key. The node responds as it does to `Put`.
+    ///
+    /// Protocols that cannot delete report [`RejectReason::Unsupported`](crate::RejectReason::Unsupported).
     Delete {
-        /// The number of the write in the run.
+        /// A run-wide request ID, unrelated to the per-writer [`Dot::counter`].
         number: u64,
-        /// The key.
+        /// The key to delete.
         key: Key,
     },
-    /// Start as a member of a cluster in which all nodes already know all members and the whole state. Other
-    /// processes create this state themselves, because it can take megabytes. The skipped variant must be the
-    /// last one, so that the others have the same numbers at both ends.
+    /// Warm boot: start with membership and state already converged.
+    ///
+    /// The state can run to megabytes, so each process builds it locally rather than receiving it. This
+    /// variant must stay last, or skipping it would shift the other variants' indices on deserialization.
     #[serde(skip)]
-    Warm(Arc<WarmBoot>),
+    WarmBoot(Arc<WarmBoot>),
 }
 
 /// A node and its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contact {
-    /// The node.
+    /// The node's ID.
     pub id: NodeId,
-    /// The address at which other nodes can reach this node.
+    /// The node's advertised address.
     pub address: SocketAddr,
 }
 
-/// The initial knowledge of all nodes in a warm boot. Nodes of the same process share its memory.
+/// The converged membership and state that every node starts with in a warm boot. Nodes in one process share
+/// a single copy.
 #[derive(Debug)]
 pub struct WarmBoot {
-    /// All members. The contact at position `i` has the ID `i`.
-    pub roster: Vec<Contact>,
+    /// All members, indexed by node ID.
+    pub members: Vec<Contact>,
     /// The initial state of every node, sorted by dot.
     pub entries: Vec<Entry>,
-    /// Whether the cluster counts as having run for a long time. False for the seed nodes of a new cluster.
+    /// Whether nodes should act as if the cluster had been up for a long time. False for the seed nodes of a
+    /// new cluster.
     pub is_long_running: bool,
-    /// The start of each writer's entries, by the writer's number. The last value is the end of all entries.
+    /// Each writer's offset into `entries`, indexed by node ID and followed by `entries.len()`.
     starts: Vec<usize>,
     log_hashes: OnceLock<Vec<u64>>,
 }
 
 impl WarmBoot {
-    /// Accepts entries in any order. Writers should have small numbers, because the index takes 8 bytes per
-    /// number up to the largest one.
-    pub fn new(roster: Vec<Contact>, mut entries: Vec<Entry>) -> Self {
+    /// Sorts `entries` and indexes them by writer.
+    ///
+    /// Writer IDs should be small, because the index takes 8 bytes for every ID up to the largest.
+    pub fn new(members: Vec<Contact>, mut entries: Vec<Entry>) -> Self {
         entries.sort_by_key(|entry| entry.dot);
+
         let writers = entries.last().map_or(0, |entry| entry.dot.writer.index() + 1);
         let mut starts = vec![0; writers + 1];
         for entry in &entries {
@@ -109,11 +119,13 @@ impl WarmBoot {
         for writer in 0..writers {
             starts[writer + 1] += starts[writer];
         }
-        Self { roster, entries, is_long_running: false, starts, log_hashes: OnceLock::new() }
+
+        Self { members, entries, is_long_running: false, starts, log_hashes: OnceLock::new() }
     }
 
-    /// A hash of a writer's log, or 0 beyond the last writer. The first call hashes all logs for all threads, so
-    /// every caller must pass the same function.
+    /// Returns the hash of a writer's log, or 0 for IDs past the last writer.
+    ///
+    /// The first call hashes all logs and caches the results, so every caller must pass the same `hash`.
     pub fn log_hash(&self, writer: NodeId, hash: fn(&[Entry]) -> u64) -> u64 {
         let hashes = self
             .log_hashes
@@ -121,7 +133,7 @@ impl WarmBoot {
         hashes.get(writer.index()).copied().unwrap_or(0)
     }
 
-    /// The entries of one writer.
+    /// Returns `writer`'s entries, oldest first.
     pub fn log(&self, writer: NodeId) -> &[Entry] {
         match self.starts.get(writer.index()..).and_then(|starts| starts.first_chunk()) {
             Some(&[start, end]) => &self.entries[start..end],
@@ -129,12 +141,12 @@ impl WarmBoot {
         }
     }
 
-    /// The counter of a writer's last entry. 0 if it has none.
+    /// Returns `writer`'s version: the [`Dot::counter`] of its last entry, or 0 if it has none.
     pub fn version(&self, writer: NodeId) -> u64 {
         self.log(writer).last().map_or(0, |entry| entry.dot.counter)
     }
 
-    /// The entries of the writers from `first` up to, but not including, `end`.
+    /// Returns the entries of all writers in `first..end`.
     pub fn logs(&self, first: NodeId, end: NodeId) -> &[Entry] {
         let start = |writer: NodeId| self.starts[writer.index().min(self.starts.len() - 1)];
         &self.entries[start(first)..start(end.max(first))]
@@ -144,43 +156,43 @@ impl WarmBoot {
 /// One write to a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The ID of the write.
+    /// The write's unique ID.
     pub dot: Dot,
     /// The key written.
     pub key: Key,
     /// The new value.
     pub value: Value,
-    /// Additional properties of the write.
-    pub tag: Tag,
+    /// The tombstone flag and causal context.
+    pub metadata: WriteMetadata,
 }
 
-/// Additional properties of a write. A plain write has none, and uses no memory for them.
+/// A write's tombstone flag and causal context. Plain writes have neither and don't allocate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tag(Option<Arc<TagData>>);
+pub struct WriteMetadata(Option<Arc<MetadataInner>>);
 
 #[derive(Debug, PartialEq, Eq)]
-struct TagData {
+struct MetadataInner {
     deletes: bool,
     context: Box<[Dot]>,
 }
 
-impl Tag {
-    /// Creates the tag of a write. The write deletes its key if `deletes` is set, and replaces the writes of
-    /// other nodes in `context`.
+impl WriteMetadata {
+    /// Creates the metadata for a write that supersedes the writes in `context`, and is a tombstone if
+    /// `deletes` is set.
     pub fn new(deletes: bool, context: Vec<Dot>) -> Self {
         let is_plain = !deletes && context.is_empty();
-        Self((!is_plain).then(|| Arc::new(TagData { deletes, context: context.into() })))
+        Self((!is_plain).then(|| Arc::new(MetadataInner { deletes, context: context.into() })))
     }
 
     /// Whether the write deletes the key.
     pub fn deletes(&self) -> bool {
-        self.0.as_ref().is_some_and(|marks| marks.deletes)
+        self.0.as_ref().is_some_and(|data| data.deletes)
     }
 
-    /// The writes of other nodes to the same key that this write replaces. Each also stands for all earlier
-    /// writes of its writer to the key.
+    /// The causal context: other nodes' writes to the same key that this write supersedes. Each dot also
+    /// covers its writer's earlier writes to the key.
     pub fn context(&self) -> &[Dot] {
-        self.0.as_ref().map_or(&[], |marks| &marks.context)
+        self.0.as_ref().map_or(&[], |data| &data.context)
     }
 }
 
@@ -190,14 +202,15 @@ mod tests {
 
     fn entry(writer: u32, counter: u64) -> Entry {
         let dot = Dot { writer: NodeId(writer), counter };
-        Entry { dot, key: Arc::from("key"), value: Arc::from([]), tag: Tag::default() }
+        Entry { dot, key: Arc::from("key"), value: Arc::from([]), metadata: WriteMetadata::default() }
     }
 
     #[test]
-    fn the_index_gives_the_same_entries_as_a_search() {
+    fn index_matches_linear_search() {
         let entries: Vec<Entry> = [(3, 1), (0, 2), (3, 7), (0, 1), (6, 1)].map(|(w, c)| entry(w, c)).into();
         let boot = WarmBoot::new(Vec::new(), entries);
         assert!(boot.entries.is_sorted_by_key(|entry| entry.dot));
+
         for first in (0..9).map(NodeId) {
             for end in (0..9).map(NodeId) {
                 let range = |entry: &&Entry| (first..end).contains(&entry.dot.writer);
@@ -206,6 +219,7 @@ mod tests {
             }
             assert_eq!(boot.log(first), boot.logs(first, NodeId(first.0 + 1)));
         }
+
         assert!(WarmBoot::new(Vec::new(), Vec::new()).log(NodeId(0)).is_empty());
     }
 }

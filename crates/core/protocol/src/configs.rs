@@ -1,6 +1,8 @@
+//! Cluster-wide configuration with per-group overrides.
+
 use crate::{NodeId, NodeSet};
 
-/// The settings of all nodes. Groups of nodes can have different settings, as during an upgrade.
+/// The configuration of every node. Groups of nodes may differ, as they do during a rolling upgrade.
 #[derive(Clone, Debug)]
 pub struct Configs<C> {
     common: C,
@@ -8,24 +10,23 @@ pub struct Configs<C> {
 }
 
 impl<C> Configs<C> {
-    /// Creates settings with exceptions for these groups. A node in several groups has the settings of the
-    /// first one.
+    /// Combines a default with per-group overrides. If a node is in several groups, the first one wins.
     pub const fn new(common: C, groups: Vec<(NodeSet, C)>) -> Self {
         Self { common, groups }
     }
 
-    /// The settings of nodes without a group.
+    /// The configuration for nodes that are not in any group.
     pub const fn common(&self) -> &C {
         &self.common
     }
 
-    /// Converts the common settings and those of each group.
+    /// Applies `convert` to the default and to each override.
     pub fn map<D>(&self, convert: impl Fn(&C) -> D) -> Configs<D> {
         let groups = self.groups.iter().map(|(members, config)| (members.clone(), convert(config)));
         Configs::new(convert(&self.common), groups.collect())
     }
 
-    /// The settings of one node.
+    /// Returns the configuration for `node`.
     pub fn get(&self, node: NodeId) -> &C {
         let group = self.groups.iter().find(|(members, _)| members.contains(node));
         group.map_or(&self.common, |(_, config)| config)
@@ -33,7 +34,6 @@ impl<C> Configs<C> {
 }
 
 impl<C> From<C> for Configs<C> {
-    /// All nodes have the same settings.
     fn from(common: C) -> Self {
         Self::new(common, Vec::new())
     }

@@ -1,12 +1,14 @@
+//! A deterministic queue ordered by deadline.
+
 use std::collections::BTreeMap;
 
 use crate::Time;
 
-/// A queue of values that become due at different times. Values of the same time keep their order.
+/// A queue that yields each value once its deadline has passed. Ties are broken in insertion order.
 #[derive(Debug)]
 pub struct DelayQueue<T> {
     values: BTreeMap<(Time, u64), T>,
-    /// Counts the pushes. It breaks ties between values of the same time.
+    /// Insertion counter, used to break ties.
     pushed: u64,
 }
 
@@ -39,12 +41,12 @@ impl<T> DelayQueue<T> {
         self.values.len()
     }
 
-    /// Whether the queue has no values.
+    /// Whether the queue is empty.
     pub fn is_empty(&self) -> bool {
         self.values.is_empty()
     }
 
-    /// The time of the next value.
+    /// The earliest deadline, if any.
     pub fn next_at(&self) -> Option<Time> {
         self.values.first_key_value().map(|(&(at, _), _)| at)
     }

@@ -1,77 +1,80 @@
+//! Events that nodes report to the harness.
+
 use serde::{Deserialize, Serialize};
 
 use crate::{MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId};
 
-/// The ID of a write: the writer, and a counter that rises with each of its writes.
+/// A write's unique ID, as in dotted version vectors: the writer and a per-writer counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Dot {
-    /// The node that made the write.
+    /// The node that issued the write.
     pub writer: NodeId,
-    /// Higher for later writes of the same node.
+    /// Increases with each write by the same node. A writer's *version* is the counter of its latest write.
     pub counter: u64,
 }
 
-/// An event in a node. Events contain no time. The backend adds it, so the protocol does not know that it is
-/// measured.
+/// Something observable that happened on a node.
+///
+/// The backend timestamps events, which keeps measurement concerns out of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Event {
     /// This node suspects a member.
     Suspected(NodeId),
     /// This node declared a member dead.
     DeclaredDead(NodeId),
-    /// This node considers a member alive that was unknown, suspected or dead before.
+    /// This node now considers a previously unknown, suspected or dead member alive.
     Alive(NodeId),
     /// This node learned that a member has left.
     Left(NodeId),
-    /// This node made a write.
+    /// This node accepted a local write.
     Wrote {
-        /// The number of the [`Command`](crate::Command).
+        /// The request ID from the [`Command`](crate::Command).
         number: u64,
-        /// The ID that the node gave to the write.
+        /// The ID that the node assigned to the write.
         dot: Dot,
     },
-    /// This node applied a received write, after all earlier writes of the same writer. A write to a shared
-    /// key also waits for the writes that it replaces.
+    /// This node applied a remote write, having applied all earlier writes by the same writer. A write to a
+    /// shared key is also applied only after the writes it supersedes.
     Applied(Dot),
-    /// This node received a write of another node, but may lack earlier ones. For protocols that send each
-    /// write independently.
+    /// This node received a remote write, possibly out of order. Used by protocols that broadcast each write
+    /// independently.
     Received(Dot),
-    /// This node follows a new leader, or the same leader in a new term. It may be the leader itself.
+    /// This node recognized a new leader, which may be itself, or the same leader in a new term.
     LeaderChosen {
         /// The leader.
         leader: NodeId,
-        /// The number of the term. Later terms have higher numbers.
+        /// The election term, which increases monotonically.
         term: u64,
     },
-    /// This node has no leader any more. If it was the leader itself, it has stepped down.
+    /// This node no longer has a leader. If it was the leader, it has stepped down.
     LeaderLost,
-    /// This node accepted the agreed value of a slot, and acts on it.
+    /// This node decided on a value for a consensus slot.
     Decided {
-        /// The number of the decision.
+        /// The consensus instance.
         slot: u64,
         /// Hash of the value.
         value: u64,
     },
-    /// This node found two concurrent writes to a shared key. The smaller dot is first. A write that only one
-    /// of them replaced is also in conflict with the other.
+    /// This node detected two concurrent writes to a shared key, given in ascending order. A write that only
+    /// one of them superseded also conflicts with the other.
     Conflict(Dot, Dot),
-    /// This node refused a write.
+    /// This node rejected a local write.
     Rejected {
-        /// The number of the [`Command`](crate::Command).
+        /// The request ID from the [`Command`](crate::Command).
         number: u64,
-        /// The reason.
+        /// Why the write was rejected.
         rejection: RejectReason,
     },
-    /// This node received a write of another node, and does not use it.
+    /// This node received a remote write and discarded it.
     Ignored(Dot),
-    /// This node had a write of another node, and does not have it any more, although nobody deleted it.
-    Lost(Dot),
-    /// This node drops a write from a full queue, so it passes it on to fewer nodes, or to none.
+    /// A remote write disappeared from this node without having been deleted.
+    WriteLost(Dot),
+    /// This node evicted a write from a full queue, so it forwards the write to fewer peers or none.
     Dropped(Dot),
 }
 
 impl RejectReason {
-    /// The reason why every node refuses this key or value. `None` if their lengths are allowed.
+    /// Checks the length limits that apply to every protocol, returning `None` if the write is within them.
     pub fn check(key: &str, value: &[u8]) -> Option<Self> {
         match (key.len(), value.len()) {
             (0, _) => Some(Self::KeyLength),
@@ -82,7 +85,7 @@ impl RejectReason {
     }
 }
 
-/// The reason why a node refused a write.
+/// Why a node rejected a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RejectReason {
     /// The key is empty or longer than [`MAX_KEY_BYTES`](crate::MAX_KEY_BYTES).
@@ -95,8 +98,8 @@ pub enum RejectReason {
     Absent,
     /// The node already has the maximum number of keys.
     TooManyKeys,
-    /// Too many writes wait until the restarted node has its earlier writes back.
+    /// Too many writes are queued while the restarted node recovers its earlier ones.
     TooManyWaiting,
-    /// The command with which an external program writes failed.
+    /// An external program's write command failed.
     CommandFailed,
 }

@@ -1,38 +1,41 @@
-//! Estimates of the resources that a node needs. docs/design/method.md lists the constants.
+//! Per-node resource estimates, for both simulated nodes and *real* ones, which use OS sockets. The constants
+//! are documented in `docs/design/method.md`.
 
 use std::time::Duration;
 
 use crate::ClusterShape;
 
-/// A node with all its QUIC connections needs this many times the memory of one that sends whole messages.
+/// A node's memory use at QUIC fidelity, relative to message fidelity.
 const QUIC_FACTOR: f64 = 8.0;
 
-/// The resources that one idle node needs. Backends add memory for data and faults, and refuse clusters that do not fit.
+/// The estimated resource use of an idle node.
+///
+/// Backends add memory for data and faults, and reject clusters that won't fit on the machine.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Footprint {
     /// Memory of a simulated node, in bytes.
     pub node_bytes: f64,
     /// Memory of a simulated node with `--fidelity quic`, in bytes.
     pub quic_node_bytes: f64,
-    /// Additional memory of a simulated node for each member, in bytes.
+    /// Additional memory per known member of a simulated node, in bytes.
     pub member_bytes: f64,
     /// Number of connections that a real node keeps in a large cluster.
     pub connections: usize,
-    /// The traffic of a real node, without [`state_exchange`](Self::state_exchange). `None` if there is no estimate.
+    /// A real node's traffic, excluding [`state_exchange`](Self::state_exchange), if an estimate exists.
     pub packet_rates: Option<PacketRates>,
-    /// `None` if nodes do not send their state periodically.
+    /// Periodic anti-entropy traffic, if the protocol has any.
     pub state_exchange: Option<StateExchange>,
 }
 
-/// The traffic of one node that takes CPU time.
+/// Per-node packet and handshake rates, used to estimate CPU load.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct PacketRates {
-    /// Packets that the node sends per second without writes.
+    /// Packets sent per second when there are no writes.
     pub idle_packets_per_second: f64,
-    /// Packets that the node sends for each write in the cluster, without the further packets of a long value.
-    /// 0 if full state or digests carry the writes.
+    /// Packets sent per write anywhere in the cluster, assuming the value fits in one packet. Zero if writes
+    /// spread through full-state or digest exchanges.
     pub packets_per_write: f64,
-    /// The greatest rate of these packets. At higher rates, writes share packets.
+    /// The packet rate at which write traffic levels off, because writes are batched beyond it.
     pub write_packets_per_second_max: f64,
     /// Connections that the node dials per second.
     pub handshakes_per_second: f64,
@@ -41,15 +44,15 @@ pub struct PacketRates {
 /// The periodic exchange of full state or digests.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StateExchange {
-    /// The name of the data, such as `digests`.
+    /// What is exchanged, such as `digests`.
     pub name: &'static str,
-    /// The time between two exchanges of a node.
+    /// How often each node starts an exchange.
     pub interval: Duration,
     /// The key that sets the interval, such as `node.sync_interval`.
     pub interval_key: &'static str,
-    /// Bytes that all nodes together send per interval.
+    /// Bytes sent per interval across the whole cluster.
     pub bytes_per_interval: f64,
-    /// The calculation of these bytes, as the start of an error message.
+    /// Explains how `bytes_per_interval` was derived. Used at the start of an error message.
     pub calculation: String,
 }
 
@@ -57,10 +60,10 @@ impl Footprint {
     /// Memory of one end of a QUIC connection, in bytes.
     pub const CONNECTION_BYTES: f64 = 21e3;
 
-    /// Memory of a typical node for each member that it learned from a message, in bytes.
-    pub const JOINED_BYTES: f64 = 64.0;
+    /// Bytes that a typical node allocates for each member it discovers through gossip.
+    pub const DISCOVERED_MEMBER_BYTES: f64 = 64.0;
 
-    /// A node with 8 connections and this memory in a simulation: `node_bytes`, and `member_bytes` for each member.
+    /// Creates a footprint with 8 connections from a simulated node's base and per-member memory, in bytes.
     pub const fn new(node_bytes: f64, member_bytes: f64) -> Self {
         Self {
             node_bytes,
@@ -72,8 +75,8 @@ impl Footprint {
         }
     }
 
-    /// The memory of rumormill's own node: 22 kB, and 64 bytes for each member if nodes join through seed nodes.
+    /// The footprint of rumormill's own node: 22 kB, plus 64 bytes per member if nodes join through seeds.
     pub const fn typical(cluster: &ClusterShape) -> Self {
-        Self::new(22e3, if cluster.boots_by_joining { Self::JOINED_BYTES } else { 0.0 })
+        Self::new(22e3, if cluster.boots_by_joining { Self::DISCOVERED_MEMBER_BYTES } else { 0.0 })
     }
 }

@@ -1,3 +1,5 @@
+//! Node IDs and their wire encoding.
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -10,16 +12,16 @@ pub const WIRE_ID_BYTES: usize = 16;
 /// Maximum number of zones.
 pub const ZONES_MAX: usize = 64;
 
-/// A node, identified by its number in this run.
+/// A node's index within the run.
 ///
-/// The number saves memory inside a process. Deployed systems identify members by random 16-byte IDs. So
-/// messages contain the 16 incompressible bytes of [`NodeId::to_wire`], unless both ends have agreed on
-/// shorter numbers. The numbers in memory do not reduce the measured bytes.
+/// Small integers save memory, but production systems identify members by random 16-byte IDs. To keep
+/// bandwidth figures realistic, messages carry the 16 incompressible bytes of [`NodeId::to_wire`] unless the
+/// peers have negotiated shorter aliases.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct NodeId(pub u32);
 
 impl NodeId {
-    /// The identity on the wire: 16 bytes that look random.
+    /// Expands the ID into its 16-byte pseudorandom wire identity.
     pub fn to_wire(self) -> [u8; WIRE_ID_BYTES] {
         let mut id = [0; WIRE_ID_BYTES];
         id[..4].copy_from_slice(&scatter(self.0).to_le_bytes());
@@ -28,16 +30,16 @@ impl NodeId {
         id
     }
 
-    /// The node with this identity on the wire.
+    /// The inverse of [`to_wire`](Self::to_wire).
     ///
     /// # Errors
-    /// If no node has this identity.
+    /// Returns [`DecodeError::UnknownIdentity`] if no node ID maps to these bytes.
     pub fn from_wire(id: [u8; WIRE_ID_BYTES]) -> Result<Self, DecodeError> {
         let node = Self(gather(u32::from_le_bytes([id[0], id[1], id[2], id[3]])));
         if node.to_wire() == id { Ok(node) } else { Err(DecodeError::UnknownIdentity) }
     }
 
-    /// The position of this node in a table of all nodes.
+    /// Returns the ID as an index into per-node tables.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
@@ -83,8 +85,7 @@ const fn gather(scattered: u32) -> u32 {
     (mixed ^ (mixed >> 16)).wrapping_mul(ODD_INVERSE)
 }
 
-/// The finaliser of SplitMix64 (Steele, Lea, Flood 2014), a bijection of 64-bit words with random-looking
-/// results.
+/// The `SplitMix64` finalizer (Steele, Lea and Flood, 2014), a pseudorandom bijection on 64-bit words.
 pub const fn mix(word: u64) -> u64 {
     let word = word.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -92,8 +93,7 @@ pub const fn mix(word: u64) -> u64 {
     word ^ (word >> 31)
 }
 
-/// The priority of a node in elections. The node with the lowest value should lead. The value looks random,
-/// so it does not favour low node numbers.
+/// A node's election priority, where the lowest rank wins. It is a hash so that low IDs aren't favored.
 pub const fn rank(node: NodeId) -> u64 {
     mix(node.0 as u64 ^ RANK_SALT)
 }
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_identity_belongs_to_one_node_and_other_bytes_to_none() {
+    fn identities_round_trip_and_forgeries_are_rejected() {
         for number in (0..100_000).chain([u32::MAX, u32::MAX - 1]) {
             let wire = NodeId(number).to_wire();
             assert_eq!(NodeId::from_wire(wire), Ok(NodeId(number)));

@@ -1,3 +1,5 @@
+//! IP versions and their header overhead.
+
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use derive_more::Display;
@@ -5,17 +7,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::{SettingType, SettingValue};
 
-/// The IP version of the nodes' packets. Files contain the number 4 or 6.
+/// The IP version that nodes use, serialized as the number 4 or 6.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Display, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[display("IPv{}", u8::from(*self))]
 #[serde(try_from = "u8", into = "u8")]
 #[cfg_attr(feature = "schema", schemars(extend("enum" = [4, 6])))]
 pub enum IpVersion {
-    /// IPv4. Results that name no version used it.
+    /// IPv4, which is assumed for results that don't specify a version.
     #[default]
     V4,
-    /// IPv6. Its headers are 20 bytes longer.
+    /// IPv6, which adds 20 bytes to each header.
     V6,
 }
 
@@ -28,7 +30,7 @@ impl IpVersion {
         }
     }
 
-    /// The version of an address. An IPv4 address that is mapped into IPv6 counts as IPv4.
+    /// Returns the version of `address`, treating IPv4-mapped addresses as IPv4.
     pub const fn from_address(address: IpAddr) -> Self {
         match address.to_canonical() {
             IpAddr::V4(_) => Self::V4,
@@ -44,7 +46,7 @@ impl IpVersion {
         }
     }
 
-    /// The unspecified address, which stands for all addresses of a host.
+    /// The unspecified (wildcard) address.
     pub const fn any(self) -> IpAddr {
         match self {
             Self::V4 => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
@@ -53,9 +55,9 @@ impl IpVersion {
     }
 }
 
-/// A number that is no version of IP.
+/// The error for an IP version other than 4 or 6.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the IP version must be 4 or 6, not {0}")]
+#[error("invalid IP version {0}, expected 4 or 6")]
 pub struct UnknownIpVersion(u8);
 
 impl TryFrom<u8> for IpVersion {
@@ -103,6 +105,7 @@ mod tests {
             assert_eq!([version.loopback(), version.any()].map(IpVersion::from_address), [version; 2]);
             assert_eq!(version.to_string(), format!("IPv{number}"));
         }
+
         assert!(serde_json::from_str::<IpVersion>("5").is_err());
         assert_eq!(
             IpVersion::from_address("::ffff:10.0.0.1".parse().expect("a literal address")),

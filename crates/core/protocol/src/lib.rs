@@ -1,17 +1,18 @@
-//! The types that all protocols, backends and measurements share.
+//! Core traits and types shared by rumormill's protocols, backends and metrics.
 //!
-//! Read [`Protocol`] first. A protocol is a state machine without I/O, clock or global randomness, and its
-//! documentation explains how a backend drives it. [`Wire`] defines how messages are encoded. With [`ProtocolSpec`], a
-//! protocol states its name, settings, limits and memory.
+//! Start with [`Protocol`], a sans-I/O state machine that a backend drives in real or virtual time. [`Wire`]
+//! defines how its messages are encoded, and [`ProtocolSpec`] declares its name, settings, connection limits
+//! and memory footprint.
 
 mod any_node;
 mod any_spec;
-mod cause;
+mod category;
 mod command;
 mod configs;
 mod delay_queue;
 mod event;
 mod footprint;
+mod hint;
 mod id;
 mod ip;
 mod link_config;
@@ -37,42 +38,44 @@ mod wire;
 
 pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, MakeNode, make_nodes};
 pub use any_spec::{AnySpec, NodeSetup, spec};
-pub use cause::Cause;
+pub use category::MessageCategory;
 pub use command::{
-    Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX, Tag,
-    Value, WarmBoot, is_shared,
+    Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX,
+    Value, WarmBoot, WriteMetadata, is_shared,
 };
 pub use configs::Configs;
 pub use delay_queue::DelayQueue;
 pub use event::{Dot, Event, RejectReason};
 pub use footprint::{Footprint, PacketRates, StateExchange};
+pub use hint::{HINT_SEPARATOR, split_hints};
 pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
 pub use ip::{IpVersion, UnknownIpVersion};
-pub use link_config::{BACKLOG_BYTES, LinkConfig, idle_connections};
+pub use link_config::{BACKLOG_BYTES, PoolConfig, idle_connections};
 pub use node_kind::{NodeKind, RECIPE_SUFFIX};
 pub use node_set::NodeSet;
-pub use output::{Channel, LinkEvent, Output, Transport};
+pub use output::{Channel, ConnectionEvent, Output, Transport};
 pub use parse::{
-    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_count, parse_fraction, parse_number, whole,
+    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_count, parse_fraction, parse_number,
+    to_integer,
 };
 pub use printable::{is_hidden, printable, printable_lines};
-pub use protocol::{DriverFailure, DriverFailureKind, ExternalDriver, Protocol, Start};
-/// Methods that draw numbers from [`Random`].
+pub use protocol::{ExternalRuntime, Protocol, RuntimeFailure, RuntimeFailureKind, StartParams};
+/// Sampling methods for [`Random`].
 pub use rand::RngExt;
-pub use random::{Purpose, Random, generator, stream};
+pub use random::{Random, RandomStream, derive_seed, seeded_rng};
 pub use serde_message::{Identity, SerdeMessage};
 pub use settings::{
-    Declaration, Declared, Preset, ProtocolTraits, Range, Resolved, Scope, Setting, SettingConflict,
-    SettingType, SettingValue, Settings,
+    Declaration, DeclaredSettings, Preset, ProtocolCapabilities, Range, ResolvedSettings, Scope, Setting,
+    SettingConflict, SettingType, SettingValue, Settings,
 };
 pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};
-pub use stored::{KeyExpiry, StoredContent};
-pub use sync::SyncTraits;
+pub use stored::{KeyExpiry, StoredState};
+pub use sync::SyncStrategyInfo;
 pub use time::Time;
 pub use unit::Unit;
-pub use unreported::Unreported;
-pub use view::{Counter, Queues, Status, View};
+pub use unreported::UnreportedData;
+pub use view::{Counter, QueueStats, Status, View};
 pub use wire::{
-    DecodeError, Length, MAX_MESSAGE_BYTES, Reader, Sink, Sizes, Wire, length, put_address, put_bytes,
+    DecodeError, Length, MAX_MESSAGE_BYTES, MessageSizes, Reader, Sink, Wire, length, put_address, put_bytes,
     put_varint, varint_len,
 };

@@ -1,22 +1,25 @@
+//! Distinguishes built-in protocols from third-party implementations: *programs*, which are unmodified
+//! binaries, and *libraries*, which the simulator drives in a child process.
+
 use crate::LIBRARY;
 
-/// The end of the file name of a recipe.
+/// The file extension of a recipe, which describes how to run an unmodified program as a node.
 pub const RECIPE_SUFFIX: &str = ".toml";
 
-/// The kind of code that the nodes of a scenario run.
+/// What kind of code a scenario's nodes run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum NodeKind {
     /// A protocol that is compiled into rumormill.
     #[default]
     Protocol,
-    /// An unmodified program, which a recipe starts.
+    /// An unmodified program, launched from a recipe.
     Program,
-    /// A library in another process, in virtual time.
+    /// A library that runs out of process, in virtual time.
     Library,
 }
 
 impl NodeKind {
-    /// Parses the key `protocol` of a scenario or a result.
+    /// Infers the kind from the `protocol` key of a scenario or result.
     pub fn from_name(name: &str) -> Self {
         if name.ends_with(RECIPE_SUFFIX) {
             Self::Program
@@ -33,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_name_of_a_protocol_shows_its_kind() {
+    fn kind_is_inferred_from_protocol_name() {
         assert_eq!(NodeKind::from_name("memberlist"), NodeKind::Protocol);
         assert_eq!(NodeKind::from_name(LIBRARY), NodeKind::Library);
         assert_eq!(NodeKind::from_name("library.toml"), NodeKind::Program);

@@ -1,17 +1,18 @@
+//! A bitset of node IDs.
+
 use std::fmt;
 
 use fixedbitset::{Block, FixedBitSet};
 
 use crate::NodeId;
 
-/// A set grows by this number of bits, because each step is a slow call.
+/// Growing is slow, so the set does it in chunks of this many bits.
 const GROWTH_BITS: usize = 128;
 
 /// A set of nodes with one bit per node.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct NodeSet(FixedBitSet);
 
-/// Shows the numbers of the nodes.
 impl fmt::Debug for NodeSet {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_set().entries(self.0.ones()).finish()
@@ -51,12 +52,12 @@ impl NodeSet {
         }
     }
 
-    /// The bits of the set, with 8 nodes per byte. The bytes are the same on all platforms.
+    /// Serializes the set as a little-endian bitmap with 8 nodes per byte.
     pub fn to_bytes(&self) -> Vec<u8> {
         self.0.as_slice().iter().flat_map(|block| block.to_le_bytes()).collect()
     }
 
-    /// Reads the result of [`to_bytes`](Self::to_bytes).
+    /// The inverse of [`to_bytes`](Self::to_bytes).
     pub fn from_bytes(bytes: &[u8]) -> Self {
         let blocks = bytes.as_chunks().0.iter().map(|block| Block::from_le_bytes(*block));
         Self(FixedBitSet::with_capacity_and_blocks(bytes.len() * 8, blocks))

@@ -1,75 +1,80 @@
+//! Protocol outputs, transports and connection events.
+
 use std::net::SocketAddr;
 
-use crate::{Cause, Event, NodeId};
+use crate::{Event, MessageCategory, NodeId};
 
 /// A request from the protocol to the backend. See [`crate::Protocol`] for the order of calls.
 #[derive(Debug)]
 pub enum Output<M> {
-    /// Keep a connection to this peer until [`Output::Disconnect`]. The backend dials it if necessary.
-    Connect(NodeId),
-    /// The connection to this peer is not needed any more. The backend may close it when it is idle.
-    Disconnect(NodeId),
-    /// This node has received everything that it wants from the peer. The backend closes the connection
-    /// immediately, unless `Connect` keeps it. Data in flight is lost.
-    Release(NodeId),
-    /// This node learned the address of a member, so the backend can dial it from now on.
-    Introduce {
+    /// Keep a connection to this peer open until [`Output::Unpin`], dialing it if necessary.
+    Pin(NodeId),
+    /// Unpin the connection to this peer, allowing the backend to close it once it is idle.
+    Unpin(NodeId),
+    /// Close the connection to this peer immediately, unless it is pinned. Data in flight is lost, so use
+    /// this only when nothing more is expected from the peer.
+    Close(NodeId),
+    /// Register a member's address so that the backend can dial it.
+    SetAddress {
         /// The member.
         id: NodeId,
         /// Its address.
         address: SocketAddr,
     },
-    /// Send a message to a peer. Without a connection, the backend dials first.
+    /// Send a message to a peer, dialing first if there is no connection.
     Send {
         /// The receiver.
         to: NodeId,
-        /// How the message is sent.
+        /// The delivery guarantee.
         channel: Channel,
-        /// The purpose of the message.
-        cause: Cause,
+        /// The category under which the bytes are counted.
+        category: MessageCategory,
         /// The message.
         message: M,
     },
-    /// Report an event to the measurement.
+    /// Report an event to the harness.
     Event(Event),
 }
 
-/// How a message is sent.
+/// The delivery guarantee for a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Channel {
-    /// Delivered at most once and in any order. A message that is too large for a packet uses the stream.
+    /// Delivered at most once, in any order. Messages too large for one packet fall back to the stream.
     Datagram,
-    /// Delivered in order and exactly once as long as the connection exists. If the receiver cannot keep up,
-    /// the connection is closed instead of losing a message.
+    /// Delivered exactly once and in order for the life of the connection. If the receiver can't keep up, the
+    /// connection is closed rather than a message skipped.
     Stream,
 }
 
 /// The transport that a protocol uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transport {
-    /// QUIC connections between peers, which are kept for later messages.
+    /// QUIC, with connections pooled and reused.
     Quic,
-    /// UDP for [`Channel::Datagram`], and TCP for [`Channel::Stream`]. A stream message opens a TCP
-    /// connection. The receiver's next stream message to the sender is the answer, and then the connection is
-    /// closed. The only [`LinkEvent`] is [`LinkEvent::DialFailed`], if there was no answer.
+    /// UDP for [`Channel::Datagram`] and short-lived TCP connections for [`Channel::Stream`].
     ///
-    /// Messages go to the first address of a node, or to the one of the last [`Output::Introduce`].
-    Sockets,
-    /// TCP connections between members, which stay open. They are neither encrypted nor multiplexed.
-    /// [`Command::Warm`](crate::Command::Warm) opens those between all members.
-    /// After a restart, [`Output::Connect`] opens a new one, and [`Output::Release`] closes it.
-    /// Each direction has its own connection, so acknowledgments never ride on answers.
-    /// A message can overtake a longer one to the same peer.
+    /// A stream message opens a connection. The receiver's next stream message to the sender counts as the
+    /// response and closes it. The only connection event is [`ConnectionEvent::DialFailed`], raised when no
+    /// response arrives.
+    ///
+    /// Messages go to the address in the latest [`Output::SetAddress`], or else the peer's initial address.
+    UdpAndTcp,
+    /// Persistent TCP connections, without encryption or multiplexing.
+    ///
+    /// [`Command::WarmBoot`](crate::Command::WarmBoot) opens a full mesh. A node that restarts loses its
+    /// connections, so the protocol must reopen them with [`Output::Pin`]. [`Output::Close`] closes one. Each
+    /// direction has its own connection, so ACKs are never piggybacked on responses. A message may overtake a
+    /// longer one to the same peer.
     Tcp,
 }
 
-/// A change of the connection to a peer.
+/// A change in the state of a peer connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LinkEvent {
-    /// A connection was established by either end. Its stream is empty.
+pub enum ConnectionEvent {
+    /// Either side established a connection, which starts with a fresh stream.
     Up,
-    /// The connection has ended. Undelivered data is lost.
+    /// The connection closed, and any undelivered data is lost.
     Down,
-    /// The peer could not be reached. Messages that waited for the connection are dropped.
+    /// The peer could not be reached, and the messages queued for it were dropped.
     DialFailed,
 }

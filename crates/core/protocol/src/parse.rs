@@ -1,10 +1,11 @@
-//! Parses the numbers that [`units`](crate::units) formats, and the shorter forms that people type.
+//! Parsers for human-readable quantities, including the output of [`units`](crate::units).
 //!
-//! A comma separates thousands only if exactly three digits follow it, as in `10,000`. A space can stand before a unit.
+//! A comma is a thousands separator only when followed by exactly three digits, as in `10,000`. The space
+//! before a unit is optional.
 
 use thiserror::Error;
 
-/// A text that is not a number of the expected kind.
+/// The error returned when a string is not a quantity of the expected kind.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("\"{text}\" is not {expected}")]
 pub struct ParseNumberError {
@@ -18,7 +19,7 @@ impl ParseNumberError {
     }
 }
 
-/// A unit after a number. Its size is `factor` × 10^`exponent` base units.
+/// A unit suffix worth `factor` × 10^`exponent` base units.
 #[derive(Clone, Copy)]
 pub(crate) struct Suffix {
     name: &'static str,
@@ -53,7 +54,7 @@ const BYTES: &[Suffix] = &[
     Suffix::times("GiB", 1_073_741_824.0),
 ];
 
-/// The units of bits, in lower case.
+/// Lowercase, because the input is lowercased before matching.
 const BITS: &[Suffix] = &[
     Suffix::decimal("bit", 0),
     Suffix::decimal("kbit", 3),
@@ -62,63 +63,63 @@ const BITS: &[Suffix] = &[
     Suffix::decimal("tbit", 12),
 ];
 
-/// The base unit is the microsecond.
+/// Time units, relative to one microsecond.
 pub(crate) const MICROS: &[Suffix] =
     &[Suffix::decimal("us", 0), Suffix::decimal("µs", 0), Suffix::decimal("ms", 3), Suffix::decimal("s", 6)];
 
-/// A float represents each whole number up to 2^53 exactly.
+/// 2^53, up to which an `f64` represents every integer exactly.
 const INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
 
-/// Parses a whole number such as `10000`, `10,000`, `10k` or `1.5M`.
+/// Parses an integer such as `10000`, `10,000`, `10k` or `1.5M`.
 ///
 /// # Errors
-/// If the text is no number, is negative, or has a fraction.
+/// Fails unless `text` is a non-negative integer.
 pub fn parse_count(text: &str) -> Result<u64, ParseNumberError> {
     let exact = strip_thousands_separators(text.trim()).and_then(|digits| digits.parse().ok());
-    let count = exact.or_else(|| whole(with_suffix(text, NUMBER)?));
-    count.ok_or_else(|| ParseNumberError::new(text, "a whole number such as 100, 10,000 or 10k"))
+    let count = exact.or_else(|| to_integer(with_suffix(text, NUMBER)?));
+    count.ok_or_else(|| ParseNumberError::new(text, "an integer such as 100, 10,000 or 10k"))
 }
 
 /// Parses a number such as `0.5`, `10,000`, `10k` or `1.5M`.
 ///
 /// # Errors
-/// If the text is no finite number.
+/// Fails unless `text` is a finite number.
 pub fn parse_number(text: &str) -> Result<f64, ParseNumberError> {
     with_suffix(text, NUMBER)
         .ok_or_else(|| ParseNumberError::new(text, "a number such as 0.5, 10,000 or 10k"))
 }
 
-/// Parses a share such as `0.05`, `5%` or `5 %`. Returns 1 for 100 %.
+/// Parses a fraction or percentage such as `0.05` or `5%`.
 ///
 /// # Errors
-/// If the text is no finite number.
+/// Fails unless `text` is a finite number.
 pub fn parse_fraction(text: &str) -> Result<f64, ParseNumberError> {
-    with_suffix(text, FRACTION).ok_or_else(|| ParseNumberError::new(text, "a value such as 3% or 0.03"))
+    with_suffix(text, FRACTION).ok_or_else(|| ParseNumberError::new(text, "a fraction such as 3% or 0.03"))
 }
 
-/// Parses a size such as `1kB`, `1.5 MB` or `64 KiB`, in small or capital letters. Returns bytes.
+/// Parses a size such as `1kB`, `1.5 MB` or `64 KiB` into bytes, ignoring case.
 ///
 /// # Errors
-/// If the text is no number with a unit of bytes.
+/// Fails unless `text` is a number followed by a size unit.
 pub fn parse_bytes(text: &str) -> Result<f64, ParseNumberError> {
     with_matching_suffix(text, BYTES, str::eq_ignore_ascii_case)
-        .ok_or_else(|| ParseNumberError::new(text, "a value such as 3B or 3kB or 3MB"))
+        .ok_or_else(|| ParseNumberError::new(text, "a size such as 3B, 3kB or 3MB"))
 }
 
-/// Parses a data rate such as `2.4 kB/s`, `10 Mbit/s` or `10mbit`. Returns bytes per second.
+/// Parses a data rate such as `2.4 kB/s`, `10 Mbit/s` or `10mbit` into bytes per second.
 ///
 /// # Errors
-/// If the text is no number with a unit of a data rate.
+/// Fails unless `text` is a number followed by a rate unit.
 pub fn parse_bytes_per_second(text: &str) -> Result<f64, ParseNumberError> {
     let amount = text.trim().strip_suffix("/s");
     let bytes = amount.and_then(|amount| with_suffix(amount, BYTES));
     let bits = with_suffix(&amount.unwrap_or(text).to_lowercase(), BITS);
     let rate = bytes.or(bits.map(|bits| bits / 8.0));
-    rate.ok_or_else(|| ParseNumberError::new(text, "a value such as 3B/s or 3kB/s or 3Mbit/s"))
+    rate.ok_or_else(|| ParseNumberError::new(text, "a data rate such as 3B/s, 3kB/s or 3Mbit/s"))
 }
 
-/// Converts a number without a fraction. `None` for other numbers, and for negative or very large ones.
-pub fn whole(number: f64) -> Option<u64> {
+/// Converts a float to an integer, or returns `None` if it is fractional, negative or above 2^53.
+pub fn to_integer(number: f64) -> Option<u64> {
     (number.fract() == 0.0 && (0.0..=INTEGER_MAX).contains(&number)).then_some(number as u64)
 }
 
@@ -132,13 +133,14 @@ fn with_matching_suffix(text: &str, suffixes: &[Suffix], matches: fn(&str, &str)
     let (digits, unit) = text.split_at(text.trim_end_matches(|c: char| !c.is_ascii_digit()).len());
     let suffix = suffixes.iter().find(|suffix| matches(suffix.name, unit.trim_start()))?;
     let number: f64 = strip_thousands_separators(digits)?.parse().ok()?;
-    // The parser rounds only once, so 0.7 % is the same number as 0.007. A multiplication would round twice.
+
+    // Let the float parser apply the exponent so that 0.7% equals 0.007. Multiplying would round twice.
     let scaled: f64 = format!("{number}e{}", suffix.exponent).parse().ok()?;
     let value = scaled * suffix.factor;
     if value.is_finite() { Some(value) } else { None }
 }
 
-/// Removes the commas between thousands. `None` if a comma stands elsewhere, as in `1,5`, `0,500` or `100,1000`.
+/// Returns `None` if a comma is misplaced, as in `1,5`, `0,500` or `100,1000`.
 fn strip_thousands_separators(number: &str) -> Option<String> {
     let Some((first, rest)) = number.split_once(',') else { return Some(number.to_owned()) };
     let (groups, fraction) = rest.split_once('.').unwrap_or((rest, ""));
@@ -161,7 +163,7 @@ mod tests {
     use crate::units;
 
     #[test]
-    fn a_count_can_have_commas_or_a_prefix() {
+    fn counts_accept_commas_and_si_suffixes() {
         for (text, count) in
             [("7", 7), ("10,000", 10_000), ("10k", 10_000), ("1.1 k", 1_100), ("1.5M", 1_500_000)]
         {
@@ -173,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comma_stands_only_between_thousands() {
+    fn commas_only_separate_thousands() {
         assert_eq!(parse_number("-1,234,567.5"), Ok(-1_234_567.5));
         for text in
             ["1,5", "0,500", "100,1000", "1000,000", "10,20,30", ",100", "100,", "1.5,000", "1,000.0,0"]
@@ -191,10 +193,11 @@ mod tests {
     }
 
     #[test]
-    fn printed_numbers_are_parsed_back() {
+    fn formatted_numbers_round_trip() {
         for count in [0, 999, 1_000, 12_345_678, u64::MAX] {
             assert_eq!(parse_count(&units::count(count)), Ok(count));
         }
+
         for value in [0.0, 0.25, 57.0, 1_230.0, 4.5e6, 7.5e9, 2.5e12, 3e15] {
             assert_eq!(parse_bytes(&units::bytes(value)), Ok(value));
             assert_eq!(parse_bytes_per_second(&units::bytes_per_second(value)), Ok(value));

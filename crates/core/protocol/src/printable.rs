@@ -1,9 +1,9 @@
-//! Makes texts from programs, files and other hosts safe for a terminal.
+//! Escapes untrusted strings for display in a terminal.
 
 use std::fmt::Write;
 
-/// Replaces control characters and invisible characters by escapes as in JSON, such as `\u001b`. The text stays on one
-/// line.
+/// Replaces control and invisible characters with JSON-style escapes such as `\u001b`. The result is always a
+/// single line.
 pub fn printable(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
@@ -22,7 +22,7 @@ pub fn printable(text: &str) -> String {
     escaped
 }
 
-/// Like [`printable`], but keeps line breaks and tabs. JSON text keeps its meaning.
+/// Like [`printable`], but preserves newlines and tabs, so JSON input still parses to the same value.
 pub fn printable_lines(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for part in text.split_inclusive(['\n', '\t']) {
@@ -33,7 +33,7 @@ pub fn printable_lines(text: &str) -> String {
     escaped
 }
 
-/// Whether a character controls a terminal, changes the direction of the text, or has no width.
+/// Whether `character` is a control, bidirectional formatting or zero-width character.
 pub fn is_hidden(character: char) -> bool {
     let is_invisible = matches!(
         character,
@@ -56,11 +56,12 @@ mod tests {
     }
 
     #[test]
-    fn json_keeps_its_meaning_and_its_lines() {
+    fn escaped_json_parses_the_same_and_keeps_newlines() {
         let json = "{\n\t\"name\": \"a\u{9b}2J\u{e0041}\u{7f}\"\n}\n\n";
         let read = |text: &str| serde_json::from_str::<serde_json::Value>(text).expect("valid JSON");
         let escaped = printable_lines(json);
         assert_eq!(read(&escaped), read(json));
-        assert!(escaped.starts_with("{\n\t\"name\"") && escaped.ends_with("\"\n}\n\n"), "{escaped}");
+        assert!(escaped.starts_with("{\n\t\"name\""), "{escaped}");
+        assert!(escaped.ends_with("\"\n}\n\n"), "{escaped}");
     }
 }

@@ -1,123 +1,134 @@
+//! The sans-I/O interface between a gossip protocol and the backend that runs it.
+//!
+//! The *backend*, such as the simulator, supplies the network and the clock. The *harness* sits above it,
+//! issuing commands and collecting events.
+
 use std::{net::SocketAddr, sync::Arc};
 
-use crate::{Command, LinkEvent, NodeId, Output, Time, Transport, Unreported, View, Wire};
+use crate::{Command, ConnectionEvent, NodeId, Output, Time, Transport, UnreportedData, View, Wire};
 
-/// A gossip protocol as a state machine without I/O, clock or global randomness.
+/// A gossip protocol, written as a state machine with no I/O, clock or global randomness.
 ///
-/// # Driving it
-/// There are three groups of methods: `handle_*` for inputs, `poll_*` for outputs, and [`view`](Self::view)
-/// for reading. The backend makes one or several `handle_*` calls for the same time. Then it calls
-/// [`poll_output`](Self::poll_output) until that returns `None`. It waits until
-/// [`poll_timeout`](Self::poll_timeout) or the next input, whichever is earlier. A timeout may be late, but
-/// never early.
+/// # Driving a node
+/// Inputs arrive through the `handle_*` methods and outputs leave through `poll_*`. The backend runs this
+/// loop:
 ///
-/// All messages to the same peer between two waits are sent together.
+/// 1. Make one or more `handle_*` calls with the current time.
+/// 2. Drain [`poll_output`](Self::poll_output) until it returns `None`.
+/// 3. Wait for the next input or the [`poll_timeout`](Self::poll_timeout) deadline. Timers may fire late, but
+///    never early.
+///
+/// Messages to the same peer within one iteration are sent together.
 ///
 /// # Determinism
-/// Two nodes with the same settings and the same calls return the same outputs. So a node never iterates over
-/// a map without a fixed order, and takes all randomness from [`Start::seed`].
+/// The same configuration and inputs must produce the same outputs. Derive all randomness from
+/// [`StartParams::seed`], and never iterate over a collection whose order is unspecified.
 ///
-/// # Trust
-/// Messages come from authenticated peers, but their content may be wrong. A node may ignore such content. It
-/// must not panic, and its tables must not exceed their limits.
+/// # Untrusted input
+/// Peers are authenticated, but their messages may still be invalid. A node is free to ignore those, but must
+/// not panic or let its tables grow past their limits.
 pub trait Protocol: Sized {
-    /// Settings of the protocol.
+    /// Per-node configuration.
     type Config: Clone + Send + Sync + 'static;
-    /// Messages between nodes.
+    /// The messages that nodes exchange.
     type Message: Wire + Clone + Send + 'static;
 
-    /// The transport of simulated nodes. Real nodes always use QUIC.
+    /// The transport to simulate. Outside the simulator, nodes always use QUIC.
     const TRANSPORT: Transport = Transport::Quic;
 
-    /// The task of node 0 that most other nodes do not have, such as `the server`. `hunt` tries faults of this node first.
+    /// What reports call node 0 if the protocol treats it specially, such as `"the server"` in a centralized
+    /// protocol. The randomized fault search (`rumormill hunt`) targets that node first.
     const FIRST_NODE_ROLE: Option<&'static str> = None;
 
-    /// The driver of nodes that keep their own time, such as those in another process. Other nodes only act in `handle_*` calls.
-    /// Only the simulator with [`Transport::Sockets`] asks for it.
-    fn driver(_config: &Self::Config) -> Option<Arc<dyn ExternalDriver>> {
+    /// Returns the runtime for nodes that run their own timers, such as those in another process. Ordinary
+    /// nodes act only within `handle_*` calls and don't need one.
+    ///
+    /// Only the simulator calls this, and only for [`Transport::UdpAndTcp`].
+    fn external_runtime(_config: &Self::Config) -> Option<Arc<dyn ExternalRuntime>> {
         None
     }
 
-    /// Creates a node. It sends nothing until [`Command::Warm`] or [`Command::Join`].
-    fn new(config: &Self::Config, start: &Start, now: Time) -> Self;
+    /// Creates a node. It sends nothing until [`Command::WarmBoot`] or [`Command::Join`].
+    fn new(config: &Self::Config, start: &StartParams, now: Time) -> Self;
 
-    /// Handles a message.
+    /// Handles a message from a peer.
     fn handle_message(&mut self, now: Time, from: NodeId, message: Self::Message);
 
-    /// Handles a change of a connection.
-    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent);
+    /// Handles a change in the connection to `peer`.
+    fn handle_connection_event(&mut self, now: Time, peer: NodeId, event: ConnectionEvent);
 
-    /// Handles the timeout of [`poll_timeout`](Self::poll_timeout).
+    /// Called once the [`poll_timeout`](Self::poll_timeout) deadline has passed.
     fn handle_timeout(&mut self, now: Time);
 
-    /// Handles a command.
+    /// Handles a command from the harness.
     fn handle_command(&mut self, now: Time, command: Command);
 
-    /// Called when the node's packets are blocked or released. While they are blocked, nothing arrives, and
-    /// outgoing messages wait in order. A protocol can use this to behave like a process that blocks when it
-    /// sends.
+    /// Called when the node's network I/O is blocked or unblocked.
+    ///
+    /// While it is blocked, nothing is received and outgoing messages are queued in order. Override this to
+    /// model a process that blocks on send.
     fn handle_blocked(&mut self, _now: Time, _blocked: bool) {}
 
-    /// Called when the process of the node stands still, and when it continues.
+    /// Called when the node's process is paused or resumed.
     fn handle_paused(&mut self, _now: Time, _paused: bool) {}
 
     /// The next request to the backend, if any.
     fn poll_output(&mut self) -> Option<Output<Self::Message>>;
 
-    /// The time of the next [`handle_timeout`](Self::handle_timeout), on the node's own clock.
+    /// When to call [`handle_timeout`](Self::handle_timeout) next, by the node's own clock.
     fn poll_timeout(&self) -> Option<Time>;
 
-    /// The node's view of members and writes, for the measurement.
+    /// Exposes the node's membership and replicated state to the harness.
     fn view(&self) -> &dyn View;
 }
 
-/// Drives nodes that keep their own time. The simulator lets them run before each of its events.
-pub trait ExternalDriver: Send + Sync {
-    /// Lets the nodes run until `end`, or until the first time at which one of them has an output.
-    /// Adds these nodes to `woken`, and returns the time.
+/// Hosts nodes that run their own timers. The simulator advances them before each of its own events.
+pub trait ExternalRuntime: Send + Sync {
+    /// Runs the nodes until `end`, stopping early as soon as any of them produces output. Appends those nodes
+    /// to `woken` and returns the time reached.
     fn run_until(&self, end: Time, woken: &mut Vec<NodeId>) -> Time;
 
-    /// Why the nodes cannot continue. `None` while they can.
-    fn failure(&self) -> Option<DriverFailure>;
+    /// Returns the failure that stopped the nodes, if any.
+    fn failure(&self) -> Option<RuntimeFailure>;
 
     /// The kinds of data that the nodes do not report.
-    fn unreported(&self) -> Vec<Unreported>;
+    fn unreported(&self) -> Vec<UnreportedData>;
 
-    /// Whether the nodes report writes that disappear ([`Event::Lost`](crate::Event::Lost)).
-    fn reports_losses(&self) -> bool;
+    /// Whether the nodes report writes that disappear ([`Event::WriteLost`](crate::Event::WriteLost)).
+    fn reports_lost_writes(&self) -> bool;
 }
 
-/// Why the nodes of an [`ExternalDriver`] cannot continue.
+/// Why the nodes of an [`ExternalRuntime`] cannot continue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DriverFailure {
-    /// The kind of the failure.
-    pub kind: DriverFailureKind,
-    /// The last virtual time that the nodes have reached.
+pub struct RuntimeFailure {
+    /// What went wrong.
+    pub kind: RuntimeFailureKind,
+    /// The virtual time that the nodes had reached.
     pub at: Time,
-    /// A sentence for the user, without a full stop.
+    /// A user-facing description, without a trailing period.
     pub message: String,
 }
 
-/// The kinds of [`DriverFailure`].
+/// The kinds of [`RuntimeFailure`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum DriverFailureKind {
-    /// The process has ended. Holds its signal or exit code, such as `SIGFPE`, unless it has reported success.
+pub enum RuntimeFailureKind {
+    /// The process exited. Holds the exit code or signal, such as `SIGFPE`, or `None` after a clean exit.
     Crash(Option<String>),
-    /// The process does not answer, or does not let time pass.
+    /// The process stopped responding or stopped advancing time.
     Hang,
-    /// The process did not start, or its answer has no meaning.
+    /// The process failed to start or sent an invalid response.
     Unusable,
 }
 
-/// The parameters of a single node.
+/// A node's startup parameters.
 #[derive(Clone, Copy, Debug)]
-pub struct Start {
-    /// Number of the node.
+pub struct StartParams {
+    /// This node's ID.
     pub me: NodeId,
-    /// The address at which other nodes can reach this node.
+    /// This node's advertised address.
     pub address: SocketAddr,
-    /// Number of earlier starts of this node. A higher generation has priority over a lower one.
+    /// How many times this node has been started before. A higher generation supersedes a lower one.
     pub generation: u32,
-    /// Seed of all random choices.
+    /// The seed for all of the node's randomness.
     pub seed: u64,
 }

@@ -1,21 +1,23 @@
+//! A ready-made [`Wire`] implementation for serde types.
+
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{DecodeError, NodeId, Sizes, WIRE_ID_BYTES, Wire};
+use crate::{DecodeError, MessageSizes, NodeId, WIRE_ID_BYTES, Wire};
 
-/// A message that serde can encode. Implement this empty trait, and the message has the compact format of postcard.
+/// A marker trait that implements [`Wire`] using postcard's compact encoding.
 pub trait SerdeMessage: Serialize + DeserializeOwned {}
 
 impl<M: SerdeMessage> Wire for M {
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         let before = out.len();
         *out = postcard::to_extend(self, std::mem::take(out)).expect("lists have a known length");
         let payload = out.len() - before;
-        Sizes { payload, compressed: payload }
+        MessageSizes { payload, compressed: payload }
     }
 
-    fn sizes(&self) -> Sizes {
+    fn sizes(&self) -> MessageSizes {
         let payload = postcard::experimental::serialized_size(self).expect("lists have a known length");
-        Sizes { payload, compressed: payload }
+        MessageSizes { payload, compressed: payload }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
@@ -28,7 +30,7 @@ impl<M: SerdeMessage> Wire for M {
     }
 }
 
-/// A node in a [`SerdeMessage`]. It takes 16 bytes, as in deployed systems.
+/// A node ID for use in a [`SerdeMessage`]. It is encoded as 16 bytes, as in production systems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "[u8; WIRE_ID_BYTES]", try_from = "[u8; WIRE_ID_BYTES]")]
 pub struct Identity(pub NodeId);
@@ -57,11 +59,11 @@ mod tests {
     impl SerdeMessage for Note {}
 
     #[test]
-    fn a_message_reads_back_and_other_bytes_do_not() {
+    fn messages_round_trip_and_malformed_input_is_rejected() {
         let note = Note(vec![(Identity(NodeId(7)), 300), (Identity(NodeId(9)), 1)]);
         let mut bytes = vec![9];
         let sizes = note.encode(&mut bytes);
-        // The number of items, two nodes, and numbers of two bytes and of one.
+        // The existing byte, a length prefix, two identities, and varints of two bytes and one byte.
         assert_eq!((sizes, bytes.len()), (note.sizes(), 1 + 1 + 2 * 16 + 2 + 1));
         assert_eq!(Note::decode(&bytes[1..]), Ok(note));
         assert_eq!(Note::decode(&bytes), Err(DecodeError::Range));

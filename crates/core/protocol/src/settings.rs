@@ -1,72 +1,72 @@
-//! Declares the settings of protocols. A protocol declares each setting once, in the type that contains it.
+//! Declarative protocol settings.
 //!
-//! The `[node]` table of a scenario has the same names. Validation, the list of keys and the documentation
-//! come from the declaration.
+//! Each setting is declared once, with [`settings!`](crate::settings). Its key in a scenario's `[node]`
+//! table, its validation and its user documentation are all derived from that declaration.
 
 use std::{mem::discriminant, time::Duration};
 
-use crate::{KeyExpiry, SyncTraits};
+use crate::{KeyExpiry, SyncStrategyInfo};
 
-/// One setting of a protocol.
+/// Metadata for one protocol setting.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting {
-    /// The name in `[node]`. It is the usual term of the protocol.
+    /// The key in `[node]`, which should follow the protocol's own terminology.
     pub name: &'static str,
-    /// The meaning in one or two sentences.
+    /// A user-facing description of one or two sentences.
     pub description: &'static str,
     /// The allowed values.
     pub range: Range,
-    /// The default.
+    /// Returns the default value.
     pub default: fn() -> SettingValue,
     /// Whether nodes with different values can form one cluster.
     pub scope: Scope,
 }
 
-/// The nodes to which one value of a setting applies.
+/// Whether a setting may differ between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// One node. Nodes of one cluster can have different values.
+    /// Each node may have its own value.
     Node,
-    /// The whole cluster. Nodes with different values do not understand each other.
+    /// All nodes need the same value to interoperate.
     Cluster,
 }
 
-/// The allowed values of a setting. Both limits are included.
+/// The values that a setting accepts. Bounds are inclusive.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Range {
     /// A duration.
     Duration {
         /// Minimum.
-        least: Duration,
+        min: Duration,
         /// Maximum.
-        most: Duration,
+        max: Duration,
     },
-    /// A whole number.
+    /// An integer.
     Integer {
         /// Minimum.
-        least: u64,
+        min: u64,
         /// Maximum.
-        most: u64,
+        max: u64,
     },
     /// A real number.
     Number {
         /// Minimum.
-        least: f64,
+        min: f64,
         /// Maximum.
-        most: f64,
+        max: f64,
     },
-    /// True or false.
+    /// A boolean.
     Flag,
     /// One of these numbers.
     Numbers(&'static [u64]),
     /// A data rate from 1 kbit/s to 1000 Gbit/s, or no limit.
     Rate,
-    /// One of these names. Each has its meaning.
+    /// One of a list of names, given as `(name, description)` pairs.
     OneOf(&'static [(&'static str, &'static str)]),
-    /// A text without spaces. It has at least one character.
+    /// A non-empty string without spaces.
     Text {
         /// Maximum length in bytes.
-        most: usize,
+        max: usize,
     },
 }
 
@@ -75,40 +75,40 @@ pub enum Range {
 pub enum SettingValue {
     /// A duration.
     Duration(Duration),
-    /// A whole number.
+    /// An integer.
     Integer(u64),
     /// A real number.
     Number(f64),
-    /// Yes or no.
+    /// A boolean.
     Flag(bool),
     /// Bits per second. `None` means no limit.
     Rate(Option<u64>),
-    /// One of the names of [`Range::OneOf`], or a [`Range::Text`].
+    /// A [`Range::OneOf`] name or a [`Range::Text`] string.
     Name(&'static str),
 }
 
 impl Range {
     /// An interval between 1 ms and one day.
     pub const INTERVAL: Self =
-        Self::Duration { least: Duration::from_millis(1), most: Duration::from_secs(24 * 60 * 60) };
+        Self::Duration { min: Duration::from_millis(1), max: Duration::from_secs(24 * 60 * 60) };
 
-    /// Whole numbers from `least` to `most`.
-    pub const fn integer(least: u64, most: u64) -> Self {
-        Self::Integer { least, most }
+    /// Integers in `min..=max`.
+    pub const fn integer(min: u64, max: u64) -> Self {
+        Self::Integer { min, max }
     }
 
-    /// Numbers from `least` to `most`.
-    pub const fn number(least: f64, most: f64) -> Self {
-        Self::Number { least, most }
+    /// Real numbers in `min..=max`.
+    pub const fn number(min: f64, max: f64) -> Self {
+        Self::Number { min, max }
     }
 }
 
-/// A type that a setting can have. [`choices!`](crate::choices) declares further ones.
+/// A type that can be used as a setting. Use [`choices!`](crate::choices) to implement it for an enum.
 pub trait SettingType: Copy {
-    /// Converts to the value in a scenario.
+    /// Converts to a dynamically typed value.
     fn to_value(self) -> SettingValue;
 
-    /// Converts from the value in a scenario. `None` if it has another type.
+    /// Converts from a dynamically typed value, returning `None` on a type mismatch.
     fn from_value(value: SettingValue) -> Option<Self>;
 }
 
@@ -127,7 +127,13 @@ macro_rules! setting_type {
     )+};
 }
 
-setting_type!(usize: Integer as u64, u32: Integer as u64, u64: Integer as u64, f64: Number as f64, bool: Flag as bool);
+setting_type!(
+    usize: Integer as u64,
+    u32: Integer as u64,
+    u64: Integer as u64,
+    f64: Number as f64,
+    bool: Flag as bool
+);
 
 impl SettingType for Duration {
     fn to_value(self) -> SettingValue {
@@ -149,18 +155,19 @@ impl SettingType for &'static str {
     }
 }
 
-/// The trait that [`settings!`](crate::settings) implements.
-pub trait Declared: Clone + Default + PartialEq + Send + Sync + 'static {
-    /// All settings, in the order of the documentation.
+/// Reflection over a settings struct, implemented by [`settings!`](crate::settings).
+pub trait DeclaredSettings: Clone + Default + PartialEq + Send + Sync + 'static {
+    /// All settings, in declaration order.
     const SETTINGS: &'static [Setting];
 
-    /// Creates the settings. `value` is called once per setting, and must return a value within its range.
+    /// Builds the struct by calling `value` once per setting. Each result must be in that setting's range.
     fn read(value: impl FnMut(&Setting) -> SettingValue) -> Self;
 
-    /// The values of all settings, in their order.
+    /// Returns all values, in declaration order.
     fn values(&self) -> Vec<SettingValue>;
 
-    /// Creates the settings from named values. A setting keeps its default if its value is missing or has another type.
+    /// Builds the struct from named values, using the default wherever a value is missing or has the wrong
+    /// type.
     fn from_values(values: &[(&str, SettingValue)]) -> Self {
         Self::read(|setting| {
             let default = (setting.default)();
@@ -170,32 +177,32 @@ pub trait Declared: Clone + Default + PartialEq + Send + Sync + 'static {
     }
 }
 
-/// The settings of a protocol and the rules between them.
-pub trait Settings: Declared {
-    /// Named sets of published values for `node.preset`. The first one has the defaults.
+/// A protocol's settings, together with their presets and cross-field validation.
+pub trait Settings: DeclaredSettings {
+    /// The choices for `node.preset`. The first must match the defaults.
     const PRESETS: &'static [Preset] = &[];
 
-    /// Adjusts the settings that the user has not set, so that they fit those that the user has set.
-    fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
+    /// Adapts defaults to be consistent with the settings that the user set explicitly.
+    fn adjust_defaults(&mut self, is_set: impl Fn(&str) -> bool) {
         let _ = is_set;
     }
 
-    /// Checks whether the settings contradict each other.
+    /// Validates constraints between settings.
     ///
     /// # Errors
-    /// The contradiction, with the setting that the user should correct first.
+    /// Returns the conflict, naming the setting that the user should change first.
     fn check(&self) -> Result<(), SettingConflict> {
         Ok(())
     }
 
-    /// Properties that the measurement needs.
-    fn traits(&self) -> ProtocolTraits;
+    /// Describes how the protocol behaves with these settings.
+    fn capabilities(&self) -> ProtocolCapabilities;
 }
 
-/// The content of [`Settings`] without their type.
+/// A type-erased [`Settings`] implementation.
 #[derive(Clone, Copy, Debug)]
 pub struct Declaration {
-    /// See [`Declared::SETTINGS`].
+    /// See [`DeclaredSettings::SETTINGS`].
     pub settings: &'static [Setting],
     /// See [`Settings::PRESETS`].
     pub presets: &'static [Preset],
@@ -203,35 +210,35 @@ pub struct Declaration {
 }
 
 /// [`Declaration::resolve`] for one type of settings.
-type Resolve = fn(&SetValue<'_>, &[(&str, SettingValue)]) -> Result<Resolved, SettingConflict>;
+type Resolve = fn(&SetValue<'_>, &[(&str, SettingValue)]) -> Result<ResolvedSettings, SettingConflict>;
 
 /// Returns the value that the user has set for a setting, if any.
 type SetValue<'a> = dyn Fn(&Setting) -> Option<SettingValue> + 'a;
 
-/// Settings that are complete and do not contradict each other.
+/// A complete, validated set of settings.
 #[derive(Clone, Debug)]
-pub struct Resolved {
-    /// The values of all settings, in their order.
+pub struct ResolvedSettings {
+    /// All values, in declaration order.
     pub values: Vec<SettingValue>,
-    /// See [`Settings::traits`].
-    pub traits: ProtocolTraits,
+    /// See [`Settings::capabilities`].
+    pub capabilities: ProtocolCapabilities,
 }
 
 impl Declaration {
-    /// Creates the declaration of the settings `S`.
+    /// Returns the declaration for `S`.
     pub const fn new<S: Settings>() -> Self {
         Self { settings: S::SETTINGS, presets: S::PRESETS, resolve: resolve::<S> }
     }
 
-    /// Determines the value of each setting. The value that the user has `set` has priority, then the preset, then the default.
+    /// Resolves each setting from the user's explicit value, the preset or the default, in that order.
     ///
     /// # Errors
-    /// If two settings contradict each other.
+    /// Fails if two settings conflict.
     pub fn resolve(
         &self,
         set: &SetValue<'_>,
         preset: &[(&str, SettingValue)],
-    ) -> Result<Resolved, SettingConflict> {
+    ) -> Result<ResolvedSettings, SettingConflict> {
         (self.resolve)(set, preset)
     }
 }
@@ -239,117 +246,127 @@ impl Declaration {
 fn resolve<S: Settings>(
     set: &SetValue<'_>,
     preset: &[(&str, SettingValue)],
-) -> Result<Resolved, SettingConflict> {
+) -> Result<ResolvedSettings, SettingConflict> {
     let mut settings = S::read(|setting| {
         let from_preset = preset.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
         set(setting).or(from_preset).unwrap_or_else(setting.default)
     });
-    settings.fit(|name| S::SETTINGS.iter().any(|setting| setting.name == name && set(setting).is_some()));
+
+    settings.adjust_defaults(|name| {
+        S::SETTINGS.iter().any(|setting| setting.name == name && set(setting).is_some())
+    });
     settings.check()?;
-    Ok(Resolved { values: settings.values(), traits: settings.traits() })
+    Ok(ResolvedSettings { values: settings.values(), capabilities: settings.capabilities() })
 }
 
-/// A named set of published values.
+/// A named set of values, taken from a paper or an implementation.
 #[derive(Clone, Copy, Debug)]
 pub struct Preset {
-    /// Name of the preset.
+    /// The `node.preset` value that selects it.
     pub name: &'static str,
-    /// Source of the values.
+    /// Where the values come from.
     pub description: &'static str,
     /// The settings that differ from the defaults.
     pub values: &'static [(&'static str, SettingValue)],
 }
 
-/// Two valid settings that contradict each other.
+/// Two settings that are valid individually but not together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettingConflict {
     /// The setting that the user should correct first.
     pub setting: &'static str,
-    /// The problem, as text after the name of the setting, such as `is 2s, not below probe_interval of 1s`.
+    /// What is wrong, phrased to follow the setting's name: `is 2s, but must be less than ...`.
     pub problem: String,
-    /// The fix.
+    /// A hint on how to resolve the conflict.
     pub fix: &'static str,
 }
 
-/// Properties of a protocol that the measurement needs.
+/// Protocol properties that the harness needs to plan a run and interpret its results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ProtocolTraits {
-    /// Interval between two liveness checks of a node, such as probes or heartbeats.
-    /// Without such checks, the interval of its gossip.
+pub struct ProtocolCapabilities {
+    /// The protocol period: the interval between probes or heartbeats, or the gossip interval if there is no
+    /// failure detector.
     pub period: Duration,
-    /// Timeout of a direct probe. `None` without probes.
+    /// The direct probe timeout, if the protocol uses probes.
     pub probe_timeout: Option<Duration>,
-    /// Interval between two rounds of gossip.
+    /// The interval between gossip rounds.
     pub gossip_interval: Duration,
     /// The sync strategy, if the protocol offers a choice.
-    pub sync: Option<SyncTraits>,
-    /// How long a vote for a leader is valid. `None` without elections.
+    pub sync: Option<SyncStrategyInfo>,
+    /// How long a vote for a leader remains valid, if the protocol has elections.
     pub election_lease: Option<Duration>,
-    /// How long a new cluster has to run until its failure detector has learned the usual intervals.
-    /// Zero for a detector with fixed timeouts. After a warm boot, the detector must know them
-    /// from the start ([`WarmBoot::is_long_running`](crate::WarmBoot::is_long_running)).
+    /// How long an adaptive failure detector needs to learn typical arrival intervals, or zero with fixed
+    /// timeouts. After a warm boot it must start out trained (see
+    /// [`WarmBoot::is_long_running`](crate::WarmBoot::is_long_running)).
     pub detector_warm_up: Duration,
-    /// Whether `detector_warm_up` is only assumed, because the recipe of a program does not state `fixed_detector`.
+    /// Whether `detector_warm_up` is a guess, because a program's recipe doesn't set `fixed_detector`.
     pub detector_warm_up_is_assumed: bool,
-    /// Whether a node knows only some members, as in HyParView. Such a protocol does not detect failures.
+    /// Whether nodes have a partial view, as in HyParView. Such protocols don't detect failures.
     pub has_partial_view: bool,
-    /// Whether a node dials random members that the scenario gives it (`cluster.connections`), instead of finding members itself.
+    /// Whether nodes dial random peers assigned by the scenario (`cluster.connections`) instead of
+    /// discovering them.
     pub dials_random_members: bool,
-    /// Whether members contact the seed nodes all the time, and not only when they join.
+    /// Whether members keep gossiping with the seed nodes after joining.
     pub gossips_with_seeds: bool,
-    /// Whether nodes agree on one of several proposed values.
+    /// Whether the protocol supports consensus proposals.
     pub has_consensus: bool,
-    /// Whether each message with the cause [`Delta`](crate::Cause::Delta) carries exactly one write. The result then has the
-    /// copies per write.
+    /// Whether every [`Delta`](crate::MessageCategory::Delta) message carries exactly one write, which lets
+    /// results report copies per write.
     pub sends_single_writes: bool,
-    /// Whether writes are events, which nodes do not store as state. A new cluster then has no writes.
+    /// Whether writes are transient events rather than stored state. If so, the cluster starts without data.
     pub writes_are_events: bool,
-    /// Whether the writers of a warm boot have the versions of a cluster that has written for `cluster.age`. Equal versions would
-    /// compress too well.
-    pub boots_with_history: bool,
-    /// Whether zstd compresses messages, and their [`Sizes`](crate::Sizes) show how much it saves.
+    /// Whether a warm boot gives writers the versions they would have reached after `cluster.age`. Identical
+    /// versions would compress unrealistically well.
+    pub preloads_write_history: bool,
+    /// Whether messages are compressed with zstd, with the savings reflected in their
+    /// [`MessageSizes`](crate::MessageSizes).
     pub uses_zstd: bool,
-    /// Whether the nodes of one process keep one copy of equal state.
-    pub shares_stores: bool,
-    /// Maximum length of a written value, in bytes. `None` if it is [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
+    /// Whether nodes in one process share the memory for identical state.
+    pub shares_state_memory: bool,
+    /// Maximum value length in bytes, or `None` for [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
     pub write_bytes_max: Option<usize>,
-    /// The cause of this limit. It can be empty.
-    /// It ends a sentence such as `memberlist accepts at most 440 in a user event of 512 bytes`.
-    pub write_limit: &'static str,
-    /// Whether a node that missed a write may never get it. True without anti-entropy, and if the behaviour is unknown.
+    /// The reason for `write_bytes_max`, such as `in a user event of 512 bytes`. It follows the limit in
+    /// error messages and may be empty.
+    pub write_limit_reason: &'static str,
+    /// Whether a node that misses a write might never receive it. True unless the protocol is known to have
+    /// anti-entropy.
     pub may_lose_writes: bool,
-    /// The keys that nodes drop on purpose. The comparison of their content leaves these out.
+    /// When nodes drop keys by design. The final consistency check ignores those keys.
     pub key_expiry: KeyExpiry,
-    /// The longest time from [`Command::Leave`](crate::Command::Leave) to the last message of the goodbye.
-    /// The node ends 5 s later.
+    /// The longest a graceful leave can take, from [`Command::Leave`](crate::Command::Leave) to the last
+    /// message. The node is stopped 5 s after that.
     pub leave_time: Duration,
-    /// Whether nodes that use [`Transport::Sockets`](crate::Transport::Sockets) find a restarted node at its new address.
+    /// Whether nodes that use [`Transport::UdpAndTcp`](crate::Transport::UdpAndTcp) find a restarted node at
+    /// its new address.
     pub handles_address_changes: bool,
-    /// Name and version of the implementation that the protocol follows, if it simulates one.
+    /// The name and version of the implementation that this protocol models, if any.
     pub model_of: Option<&'static str>,
     /// A notice, printed with every result, about what the model omits from that implementation.
     pub limitations: Option<&'static str>,
 }
 
-impl ProtocolTraits {
-    /// The [`leave_time`](Self::leave_time) of programs and libraries, which do not state theirs. Serf needs up to 11 s.
+impl ProtocolCapabilities {
+    /// The [`leave_time`](Self::leave_time) assumed for external programs and libraries. Serf needs up to 11
+    /// s.
     pub const ASSUMED_LEAVE_TIME: Duration = Duration::from_secs(15);
 }
 
-/// Declares the settings of a protocol as a struct with a default and a range for each field. The comments of
-/// the fields appear in the user documentation. A setting that must be equal on all nodes has the mark `Cluster` after its range.
+/// Declares a settings struct with a default and a range for each field.
+///
+/// The fields' doc comments are shown to users. Add `Cluster` after the range if all nodes must use the same
+/// value.
 ///
 /// ```
 /// use std::time::Duration;
-/// use rumormill_protocol::{Declared, Range, Scope, settings};
+/// use rumormill_protocol::{DeclaredSettings, Range, Scope, settings};
 ///
 /// settings! {
 ///     /// Settings of a small protocol.
 ///     pub struct SmallSettings {
-///         /// Time between two heartbeats of a node.
+///         /// Interval between heartbeats.
 ///         heartbeat_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-///         /// Number of members that one heartbeat goes to.
-///         fanout: usize = 3, Range::whole(1, 64);
+///         /// Number of peers that receive each heartbeat.
+///         fanout: usize = 3, Range::integer(1, 64);
 ///         /// Whether messages are encrypted.
 ///         encrypt: bool = false, Range::Flag, Cluster;
 ///     }
@@ -364,7 +381,10 @@ macro_rules! settings {
     (
         $(#[doc = $about:literal])+
         pub struct $Name:ident {
-            $($(#[doc = $description:literal])+ $field:ident: $Type:ty = $default:expr, $range:expr $(, $scope:ident)?;)+
+            $(
+                $(#[doc = $description:literal])+
+                $field:ident: $Type:ty = $default:expr, $range:expr $(, $scope:ident)?;
+            )+
         }
     ) => {
         $(#[doc = $about])+
@@ -379,7 +399,7 @@ macro_rules! settings {
             }
         }
 
-        impl $crate::Declared for $Name {
+        impl $crate::DeclaredSettings for $Name {
             const SETTINGS: &'static [$crate::Setting] = &[$($crate::Setting {
                 name: stringify!($field),
                 description: concat!($($description),+),
@@ -392,7 +412,7 @@ macro_rules! settings {
             fn read(mut value: impl FnMut(&$crate::Setting) -> $crate::SettingValue) -> Self {
                 let mut settings = Self::SETTINGS.iter();
                 let mut next = || settings.next().map(&mut value);
-                // The fields are initialised in the order of their declaration.
+                // Fields are evaluated in the order written, which matches `SETTINGS`.
                 Self {
                     $($field: next()
                         .and_then(<$Type as $crate::SettingType>::from_value)
@@ -407,8 +427,7 @@ macro_rules! settings {
     };
 }
 
-/// Declares an enum whose variants are the values of a setting. The comments of the variants appear in the
-/// user documentation.
+/// Declares an enum for a multiple-choice setting. The variants' doc comments are shown to users.
 #[macro_export]
 macro_rules! choices {
     (
@@ -424,18 +443,19 @@ macro_rules! choices {
         }
 
         impl $Name {
-            /// All values, in the order of the documentation.
+            /// All values, in declaration order.
             pub const ALL: &'static [Self] = &[$(Self::$Variant,)+];
 
-            /// The name in a scenario.
+            /// The name used in scenarios.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$Variant => $name,)+
                 }
             }
 
-            /// The allowed names of the setting.
-            pub const RANGE: $crate::Range = $crate::Range::OneOf(&[$(($name, concat!($($description),+)),)+]);
+            /// The range to use when declaring a setting of this type.
+            pub const RANGE: $crate::Range =
+                $crate::Range::OneOf(&[$(($name, concat!($($description),+)),)+]);
         }
 
         impl std::fmt::Display for $Name {

@@ -1,47 +1,47 @@
-//! The description of a protocol: its name, its configuration, its limits and its use of resources.
+//! Protocol metadata: name, settings, connection limits and resource estimates.
 
-use crate::{Footprint, LinkConfig, NodeId, Protocol, Settings};
+use crate::{Footprint, NodeId, PoolConfig, Protocol, Settings};
 
-/// The name of the protocol whose nodes run in another process, in virtual time. Only `--library` adds it.
-/// If there are several libraries, this is the prefix of their names.
+/// The protocol name that `--library` registers for out-of-process nodes in virtual time. With several
+/// libraries, it is the common prefix of their names.
 pub const LIBRARY: &str = "library";
 
-/// Describes a protocol to the benchmark. All commands and backends learn about a protocol through this trait.
+/// Makes a [`Protocol`] available to every command and backend.
 ///
-/// A small protocol needs only [`NAME`](Self::NAME), [`Settings`](Self::Settings) and [`config`](Self::config).
+/// Only [`NAME`](Self::NAME), [`Settings`](Self::Settings) and [`config`](Self::config) are required.
 pub trait ProtocolSpec: Protocol<Config: PartialEq> + Send + 'static {
-    /// The name in scenarios and results.
+    /// The name used in scenarios and results.
     const NAME: &'static str;
 
-    /// The table `[node]` of a scenario.
+    /// The contents of a scenario's `[node]` table.
     type Settings: Settings;
 
-    /// Creates the configuration of a node. A setting that does not change it counts as having no effect.
+    /// Builds a node's configuration. Settings that don't affect it are reported as unused.
     fn config(settings: &Self::Settings, cluster: &ClusterShape) -> Self::Config;
 
-    /// Returns the limits for the connections of a node. The default allows 256 connections.
+    /// Returns a node's connection limits. The default allows 256 connections.
     ///
     /// # Errors
     /// If the protocol cannot run in this cluster.
-    fn limits(_settings: &Self::Settings, _cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
-        Ok(LinkConfig::default())
+    fn limits(_settings: &Self::Settings, _cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
+        Ok(PoolConfig::default())
     }
 
-    /// Estimates the resources of a node. The default is [`Footprint::typical`].
+    /// Estimates a node's resource use. Defaults to [`Footprint::typical`].
     fn footprint(_settings: &Self::Settings, cluster: &ClusterShape) -> Footprint {
         Footprint::typical(cluster)
     }
 }
 
-/// The reason why a protocol cannot run in a cluster, as one sentence for the user.
+/// A user-facing error explaining why a protocol cannot run in a given cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Unsupported(pub String);
 
-/// The facts of a scenario that a protocol needs besides its own settings.
+/// What a protocol needs to know about a scenario, apart from its own settings.
 #[derive(Clone, Debug)]
 pub struct ClusterShape {
-    /// Number of nodes at the start.
+    /// The initial cluster size.
     pub nodes: usize,
     /// Number of nodes, including those that join later.
     pub total_nodes: usize,
@@ -49,32 +49,32 @@ pub struct ClusterShape {
     pub zones: Vec<u8>,
     /// The seed nodes, in ascending order.
     pub seed_nodes: Vec<NodeId>,
-    /// Whether the first nodes join through the seed nodes. Otherwise they start with all members.
+    /// Whether the initial nodes join through the seeds, as opposed to a warm boot.
     pub boots_by_joining: bool,
-    /// Mean number of keys that a node has written before the start.
+    /// Mean number of keys per node in the initial state.
     pub keys_per_node: f64,
-    /// Mean size of all their values together, in bytes.
+    /// Mean total size of a node's initial values, in bytes.
     pub state_bytes_per_node: f64,
-    /// Random writes per second in the whole cluster.
+    /// The cluster-wide rate of random writes.
     pub writes_per_second: f64,
-    /// Whether nodes propose values to agree on.
+    /// Whether the workload includes consensus proposals.
     pub has_proposals: bool,
     /// Whether the nodes are simulated.
     pub has_virtual_time: bool,
-    /// Whether one message may stand for several that leave together. This holds if messages are never encoded, and
-    /// the network delivers them all at once.
+    /// Whether messages sent together may be bundled into one. This requires that messages are never encoded
+    /// and that the network would deliver them all at the same instant.
     pub allows_bundles: bool,
-    /// The name of the backend for error messages, such as `local`.
+    /// The backend's name, such as `local`, for use in error messages.
     pub backend: String,
 }
 
 impl ClusterShape {
-    /// The requested number of nodes, as the start of an error message.
+    /// Describes the requested cluster size, for use at the start of an error message.
     pub fn describe_size(&self) -> String {
         let nodes = self.nodes;
         match self.total_nodes - nodes {
-            0 => format!("cluster.nodes is {nodes}"),
-            more => format!("cluster.nodes is {nodes} and {more} more join later"),
+            0 => format!("`cluster.nodes` is {nodes}"),
+            more => format!("`cluster.nodes` is {nodes} and {more} more nodes join later"),
         }
     }
 
@@ -86,6 +86,9 @@ impl ClusterShape {
         if self.has_virtual_time {
             return Ok(());
         }
-        Err(Unsupported(format!("{protocol} runs in virtual time (--on sim), not on {}", self.backend)))
+        Err(Unsupported(format!(
+            "{protocol} only runs in the simulator, not on `{}`\nhint: use `--on sim`",
+            self.backend
+        )))
     }
 }

@@ -1,4 +1,4 @@
-//! The keys and values of a node, as the measurement compares them at the end of a run.
+//! A node's stored data, as exposed to the consistency check at the end of a run.
 
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
@@ -6,19 +6,20 @@ use crate::{Entry, NodeId, WarmBoot};
 
 /// The keys and values that a node stores.
 #[derive(Debug)]
-pub struct StoredContent<'a> {
-    /// The data of all writers that `logs` does not name. Nodes that share it are compared faster.
+pub struct StoredState<'a> {
+    /// The initial state, which applies to every writer not listed in `logs`. Nodes that share it are faster
+    /// to compare.
     pub boot: Option<&'a Arc<WarmBoot>>,
-    /// Each writer at most once, with its latest write to each key.
-    /// An entry with an empty key belongs to the protocol, and does not count.
+    /// Each writer's latest write to each key, with no writer listed twice. Entries with an empty key are
+    /// internal to the protocol and are ignored.
     pub logs: Vec<(NodeId, Cow<'a, [Entry]>)>,
 }
 
-/// The keys that a protocol drops on purpose. By default there are none.
+/// When a protocol drops keys by design. The default is never.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KeyExpiry {
-    /// The time after a writer's goodbye from which nodes may drop its keys.
+    /// How long after a graceful leave nodes may drop the writer's keys.
     pub after_leave: Option<Duration>,
-    /// Whether a restarted writer begins without keys.
+    /// Whether a writer loses its keys when it restarts.
     pub after_restart: bool,
 }

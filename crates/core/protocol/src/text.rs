@@ -1,11 +1,11 @@
-//! Formats plain text.
+//! Plain-text formatting helpers.
 
 use crate::printable;
 
 /// Maximum line length of a report.
 pub const WIDTH: usize = 100;
 
-/// The width of a text in columns. All characters in reports are one column wide.
+/// Returns the display width of `text`, assuming one column per character.
 pub fn width(text: &str) -> usize {
     text.chars().count()
 }
@@ -18,28 +18,31 @@ pub fn list(words: &[String]) -> String {
     }
 }
 
-/// Breaks a text into lines of at most 100 columns. The first line begins with `first`, and the others are
-/// indented by its width. A longer word is not broken.
+/// Wraps `text` to [`WIDTH`] columns, with `first` as a prefix and a hanging indent of the same width. Words
+/// are never split.
 pub fn paragraph(first: &str, text: &str) -> String {
-    paragraph_within(WIDTH, first, text)
+    paragraph_with_width(WIDTH, first, text)
 }
 
-/// Like [`paragraph`], for lines of at most `columns`.
-pub fn paragraph_within(columns: usize, first: &str, text: &str) -> String {
+/// Like [`paragraph`], but wraps to `columns`.
+pub fn paragraph_with_width(columns: usize, first: &str, text: &str) -> String {
     let indent = width(first);
     let mut lines = first.to_owned();
     let mut column = indent;
+
     let text = printable(&text.replace(['\n', '\t'], " "));
     for word in text.split_whitespace() {
         if column > indent && column + 1 + width(word) > columns {
             lines += &format!("\n{:indent$}", "");
             column = indent;
         }
+
         let gap = if column > indent { " " } else { "" };
         lines += gap;
         lines += word;
         column += gap.len() + width(word);
     }
+
     lines.trim_end().to_owned() + "\n"
 }
 
@@ -48,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_paragraph_has_all_words_within_the_line_length() {
+    fn wrapping_keeps_all_words_and_respects_the_width() {
         let text = "gossip µs ".repeat(60);
         let wrapped = paragraph("  note  ", &text);
         assert!(wrapped.lines().all(|line| width(line) <= WIDTH));
@@ -58,6 +61,7 @@ mod tests {
                 .skip(1)
                 .all(|line| line.starts_with("        g") || line.starts_with("        µ"))
         );
+
         let words: Vec<_> = wrapped.split_whitespace().skip(1).collect();
         assert_eq!(words, text.split_whitespace().collect::<Vec<_>>());
     }

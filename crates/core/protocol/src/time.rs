@@ -1,3 +1,5 @@
+//! Timestamps that work in both real and virtual time.
+
 use std::{
     fmt,
     ops::{Add, AddAssign, Sub},
@@ -6,7 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-/// A time on a node's own clock, in nanoseconds since the run began.
+/// An instant on a node's own clock, in nanoseconds since the run began.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Time(pub u64);
 
@@ -29,7 +31,7 @@ impl Time {
         self.0 as f64 / 1e9
     }
 
-    /// The time since `earlier`. Zero if `earlier` is later.
+    /// Returns the time elapsed since `earlier`, saturating at zero.
     pub const fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }

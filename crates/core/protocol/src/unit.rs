@@ -1,3 +1,5 @@
+//! Metric units, which determine how a value is formatted and parsed.
+
 use serde::{Deserialize, Serialize};
 
 use crate::{ParseNumberError, parse, units};
@@ -14,9 +16,9 @@ pub enum Unit {
     Micros,
     /// Seconds.
     Seconds,
-    /// A whole number, or a mean of whole numbers.
+    /// A count, or a mean of counts.
     Count,
-    /// A share from 0 to 1.
+    /// A fraction from 0 to 1.
     Fraction,
     /// A number with 3 significant digits.
     Plain,
@@ -25,7 +27,7 @@ pub enum Unit {
 }
 
 impl Unit {
-    /// Formats the number for people.
+    /// Formats `value` in human-readable form.
     pub fn show(self, value: f64) -> String {
         match self {
             Self::Bytes => units::bytes(value),
@@ -42,7 +44,7 @@ impl Unit {
     /// Parses a number with its unit, such as `15s`, `1.5 kB/s`, `10%` or `3`.
     ///
     /// # Errors
-    /// If the text is no number or has another unit.
+    /// Fails if `text` is not a number or has the wrong unit.
     pub fn parse(self, text: &str) -> Result<f64, ParseNumberError> {
         match self {
             Self::Bytes => parse::parse_bytes(text),
@@ -55,14 +57,14 @@ impl Unit {
     }
 }
 
-/// Parses a time such as `1.5 s` or `2 min 5 s`. Returns microseconds.
+/// Parses a duration such as `1.5 s` or `2 min 5 s` into microseconds.
 fn parse_micros(text: &str) -> Result<f64, ParseNumberError> {
     if let Some(micros) = parse::with_suffix(text, parse::MICROS) {
         return Ok(micros);
     }
     match humantime::parse_duration(text) {
         Ok(duration) => Ok(duration.as_nanos() as f64 / 1e3),
-        Err(_) => Err(ParseNumberError::new(text, "a value such as 3ms or 3s or 3min")),
+        Err(_) => Err(ParseNumberError::new(text, "a duration such as 3ms, 3s or 3min")),
     }
 }
 
@@ -71,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_read_in_the_unit_of_the_result() {
+    fn values_are_parsed_into_base_units() {
         for (unit, text, expected) in [
             (Unit::Micros, "15s", 15e6),
             (Unit::Micros, "2.5 ms", 2_500.0),
@@ -83,19 +85,20 @@ mod tests {
         ] {
             assert!(unit.parse(text).is_ok_and(|value| (value - expected).abs() < 1e-9), "{text}");
         }
+
         for (unit, text) in
             [(Unit::Micros, "15"), (Unit::Rate, "3 kB"), (Unit::Count, "many"), (Unit::Fraction, "")]
         {
             assert!(unit.parse(text).is_err(), "{text}");
         }
-        assert_eq!(
-            Unit::Seconds.parse("3").map_err(|error| error.to_string()),
-            Err("\"3\" is not a value such as 3ms or 3s or 3min".to_owned())
-        );
+
+        let error = Unit::Seconds.parse("3").expect_err("the unit is missing").to_string();
+        assert!(error.contains("\"3\""), "{error}");
+        assert!(error.contains("3ms"), "{error}");
     }
 
     #[test]
-    fn shown_values_can_be_parsed() {
+    fn formatted_values_round_trip() {
         for (unit, value) in [
             (Unit::Bytes, 1_230.0),
             (Unit::Rate, 45.6e6),

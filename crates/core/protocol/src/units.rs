@@ -1,5 +1,6 @@
-//! Formats numbers for people, with 3 significant digits and a suitable unit. Files for programs use base
-//! units.
+//! Human-readable number formatting, with 3 significant digits and a scaled unit.
+//!
+//! Machine-readable output uses base units instead.
 
 /// Bytes in decimal units: `57.0 B`, `1.23 kB`, `4.00 MB`.
 pub fn bytes(bytes: f64) -> String {
@@ -39,7 +40,7 @@ pub fn count(count: u64) -> String {
     grouped
 }
 
-/// A share from 0 to 1 in percent: `12.3%`.
+/// A fraction as a percentage: `12.3%`.
 pub fn percent(fraction: f64) -> String {
     format!("{}%", significant(fraction * 100.0))
 }
@@ -49,10 +50,10 @@ pub fn change(fraction: f64) -> String {
     format!("{}{}", if fraction > 0.0 { "+" } else { "" }, percent(fraction))
 }
 
-/// A number without unit, with 3 significant digits and at most 3 decimals. From 1,000 on, it shows all
-/// digits before the point.
+/// A unitless number with 3 significant digits and at most 3 decimals. The integer part is always shown in
+/// full.
 pub fn significant(value: f64) -> String {
-    // The limits are where rounding adds a digit: 9.996 becomes 10.0, not 10.00.
+    // The cutoffs sit where rounding would add a digit: 9.996 becomes 10.0, not 10.00.
     let decimals = match value.abs() {
         0.0 => return "0".to_owned(),
         small if small < 0.9995 => 3,
@@ -63,8 +64,7 @@ pub fn significant(value: f64) -> String {
     format!("{value:.decimals$}")
 }
 
-/// A number without unit, with 4 significant digits and at most 4 decimals. Numbers below 0.001 are in
-/// scientific notation.
+/// A unitless number with 4 significant digits and at most 4 decimals, in scientific notation below 0.001.
 pub fn precise(value: f64) -> String {
     match value.abs() {
         0.0 => "0".to_owned(),
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_are_shown_in_percent() {
+    fn fractions_are_shown_as_percentages() {
         assert_eq!(percent(0.1234), "12.3%");
         assert_eq!(percent(1.0), "100%");
         assert_eq!(percent(0.0004), "0.040%");

@@ -1,16 +1,18 @@
+//! Data that third-party gossip implementations, which run in other processes, may be unable to report.
+
 use serde::{Deserialize, Serialize};
 
-/// Something that the nodes of a cluster do not report. The result then lacks the metrics that depend on it.
+/// A kind of data that the nodes don't report. Metrics that depend on it are omitted from the result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Unreported {
-    /// Writes, and their arrival at other nodes.
+pub enum UnreportedData {
+    /// Writes and their delivery to other nodes.
     Writes,
     /// Members that a node declares dead.
     Deaths,
     /// Members that a node suspects.
     Suspicions,
-    /// The hashes of a run. They have no meaning if the same seed can give another run.
+    /// The hashes that identify a reproducible run, which are meaningless if the nodes are nondeterministic.
     Hashes,
-    /// The meaning of messages, and messages that a node drops from its queues.
+    /// Message categories, and messages dropped from a node's queues.
     MessageDetails,
 }

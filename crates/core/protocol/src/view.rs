@@ -1,96 +1,101 @@
+//! Read-only access to a node's state.
+
 use serde::{Deserialize, Serialize};
 
-use crate::{Dot, NodeId, StoredContent};
+use crate::{Dot, NodeId, StoredState};
 
 /// A node's view of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Status {
-    /// Unknown.
+    /// The node has not heard of this member.
     Unknown,
     /// Considered alive.
     Alive,
-    /// Suspected.
+    /// Suspected of having failed.
     Suspect,
     /// Declared dead.
     Dead,
-    /// Has left.
+    /// Left gracefully.
     Left,
 }
 
-/// A node's view of members and writes. The measurement compares it with the truth.
+/// A node's view of membership and replicated state, which the harness compares with the ground truth.
 pub trait View {
     /// The status of a member. A node considers itself alive.
     fn status(&self, member: NodeId) -> Status;
 
-    /// The known generation of a member, which is the number of its earlier starts. 0 for an unknown member.
+    /// The latest known generation (restart count) of `member`, or 0 if the member is unknown.
     fn generation_of(&self, member: NodeId) -> u32;
 
-    /// Number of members that the node considers alive, including itself.
-    /// With a partial view, only this node and its neighbours count.
+    /// The number of members that the node considers alive, including itself. With a partial view, only the
+    /// node and its neighbors count.
     fn alive(&self) -> usize;
 
-    /// The highest number up to which this node has all writes of `writer`. 0 if it has none. For other writers,
-    /// a protocol that reports [`Event::Received`](crate::Event::Received) returns the last write of the boot.
+    /// The counter up to which this node has all of `writer`'s writes, or 0 if it has none.
+    ///
+    /// For remote writers, protocols that report [`Event::Received`](crate::Event::Received) return the
+    /// version from the warm boot.
     fn version(&self, writer: NodeId) -> u64;
 
-    /// The size of all values of `writer` that this node stores, in bytes. `None` by default, for protocols without state.
+    /// The total size in bytes of the values stored for `writer`. Defaults to `None`, for stateless
+    /// protocols.
     fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
         let _ = writer;
         None
     }
 
-    /// The keys and values that this node stores. `None` by default, and the result then says "not checked".
-    fn content(&self) -> Option<StoredContent<'_>> {
+    /// The keys and values that this node stores. Defaults to `None`, which results show as "not checked".
+    fn stored_state(&self) -> Option<StoredState<'_>> {
         None
     }
 
-    /// The current writes of a shared key at this node, in ascending order. Several writes are in conflict.
-    /// Empty by default, for protocols without shared keys.
+    /// The concurrent versions of a shared key, in ascending order. More than one means a conflict. Defaults
+    /// to empty, for protocols without shared keys.
     fn siblings(&self, key: &str) -> Vec<Dot> {
         let _ = key;
         Vec::new()
     }
 
-    /// The queues of messages that this node gossips. `None` by default, for protocols without such queues.
-    fn queues(&self) -> Option<Queues> {
+    /// Statistics on the node's broadcast queues. Defaults to `None`, for protocols that have none.
+    fn queues(&self) -> Option<QueueStats> {
         None
     }
 
-    /// The value of a counter since the start of this node. 0 by default, and for counters that the protocol does not keep.
+    /// The value of `counter` since this node started, or 0 if the protocol doesn't track it.
     fn counter(&self, counter: Counter) -> u64 {
         let _ = counter;
         0
     }
 }
 
-/// A count that only the protocol knows. It never falls. The measurement adds it up over all generations of a node.
+/// A monotonic counter maintained by the protocol. The harness sums it across a node's generations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Counter {
-    /// Writes that the node has received, including those that it already had.
+    /// Writes received, including duplicates.
     WritesReceived,
     /// Periodic syncs that the node has sent. Each direction of an exchange counts once.
     SyncsSent,
-    /// Periodic syncs that the node left out because its links to reachable peers were still busy.
+    /// Periodic syncs skipped because the links to reachable peers were still busy.
     SyncsSkipped,
 }
 
 impl Counter {
-    /// All counters, in the order of the declaration.
+    /// All counters, in declaration order.
     pub const ALL: [Self; 3] = [Self::WritesReceived, Self::SyncsSent, Self::SyncsSkipped];
 }
 
-/// The queues of messages that one node gossips.
+/// Statistics on one node's broadcast queues.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Queues {
-    /// Number of waiting messages about the state of members.
+pub struct QueueStats {
+    /// Queued membership updates.
     pub members: usize,
-    /// Number of waiting announcements of joins and leaves.
+    /// Queued join and leave intents.
     pub intents: usize,
-    /// Number of waiting writes.
+    /// Queued writes.
     pub writes: usize,
-    /// Messages that the node dropped since its start, because a queue was too long.
+    /// Messages dropped from full queues since the node started.
     pub dropped: u64,
-    /// Log lines since the start of the node that warn of a long queue.
+    /// Queue depth warnings logged since the node started.
     pub warnings: u64,
 }

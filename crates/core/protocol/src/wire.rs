@@ -1,3 +1,5 @@
+//! Message encoding primitives and a bounds-checked reader.
+
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use thiserror::Error;
@@ -7,72 +9,75 @@ use crate::{NodeId, WIRE_ID_BYTES};
 /// Maximum length of an encoded message in bytes, before and after compression. Larger data is split.
 pub const MAX_MESSAGE_BYTES: usize = 1 << 20;
 
-/// A message that can be encoded.
+/// A message with a wire encoding.
 pub trait Wire: Sized {
     /// Appends the encoded message to `out`, and returns its sizes.
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes;
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes;
 
-    /// The sizes that [`encode`](Self::encode) returns, without the bytes. `payload` is exact. `compressed`
-    /// may be an estimate. Then the protocol documents its accuracy.
-    fn sizes(&self) -> Sizes {
+    /// Returns the sizes that [`encode`](Self::encode) would, without producing the bytes.
+    ///
+    /// `payload` must be exact. `compressed` may be an estimate if the protocol documents its accuracy.
+    fn sizes(&self) -> MessageSizes {
         self.encode(&mut Vec::new())
     }
 
-    /// Decodes a message from the network. It never panics. Its memory use is at most proportional to the
-    /// uncompressed length, which the transport limits.
+    /// Decodes an untrusted message.
+    ///
+    /// Implementations must not panic, and their memory use must be at most proportional to the uncompressed
+    /// length, which the transport limits.
     ///
     /// # Errors
-    /// If the bytes are no valid message.
+    /// Fails if the message is malformed.
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError>;
 }
 
-/// The sizes of a message at the two innermost layers.
+/// A message's size before and after compression, excluding transport overhead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sizes {
-    /// Bytes of the encoded message.
+pub struct MessageSizes {
+    /// Encoded bytes before compression.
     pub payload: usize,
     /// Bytes after compression, as given to the transport. At most one byte more than `payload`.
     pub compressed: usize,
 }
 
-/// The reason why bytes are no valid message. The message is dropped and counted.
+/// Why a message could not be decoded. Malformed messages are counted and dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum DecodeError {
-    /// The message ends before it is complete.
-    #[error("message ends early")]
+    /// The input ended in the middle of the message.
+    #[error("unexpected end of message")]
     Truncated,
-    /// Bytes follow the message.
-    #[error("bytes follow the message")]
+    /// There is data after the end of the message.
+    #[error("trailing bytes after message")]
     Trailing,
-    /// Another version of the wire format.
+    /// The wire format version is not supported.
     #[error("unknown wire version {0}")]
     Version(u8),
     /// A kind, state or flag that this version does not know.
     #[error("unknown tag {0}")]
     Tag(u8),
     /// A length or a count above its limit.
-    #[error("length over its limit")]
+    #[error("length exceeds the limit")]
     TooLong,
     /// A number that does not fit its field.
     #[error("number out of range")]
     Range,
-    /// A text that is not UTF-8.
-    #[error("text is not UTF-8")]
+    /// A string is not valid UTF-8.
+    #[error("invalid UTF-8")]
     Text,
-    /// 16 bytes that are not the identity of a node.
-    #[error("not a node's identity")]
+    /// An identity does not correspond to any node ID.
+    #[error("invalid node identity")]
     UnknownIdentity,
     /// A compressed body that cannot be decompressed.
-    #[error("compressed body is damaged")]
+    #[error("corrupt compressed body")]
     Compression,
 }
 
-/// The target of an encoded message: its bytes, or only their number.
+/// A destination for encoded bytes, which may store them or merely count them.
 pub trait Sink {
-    /// Appends these bytes.
+    /// Appends raw bytes.
     fn put(&mut self, bytes: &[u8]);
 
-    /// Appends an unsigned LEB128 number, which has 7 bits per byte.
+    /// Appends an unsigned LEB128 varint.
     fn put_varint(&mut self, mut number: u64) {
         while number >= 0x80 {
             self.put(&[number as u8 | 0x80]);
@@ -110,7 +115,7 @@ pub fn length(encode: impl FnOnce(&mut Length)) -> usize {
     length.0
 }
 
-/// Appends an unsigned LEB128 number, which has 7 bits per byte.
+/// Appends an unsigned LEB128 varint.
 pub fn put_varint(out: &mut impl Sink, number: u64) {
     out.put_varint(number);
 }
@@ -121,7 +126,7 @@ pub const fn varint_len(number: u64) -> usize {
     (64 - (number | 1).leading_zeros() as usize).div_ceil(7)
 }
 
-/// Appends the length and then the bytes.
+/// Appends a length-prefixed byte string.
 pub fn put_bytes(out: &mut impl Sink, bytes: &[u8]) {
     put_varint(out, bytes.len() as u64);
     out.put(bytes);
@@ -142,27 +147,27 @@ pub fn put_address(out: &mut impl Sink, address: SocketAddr) {
     out.put(&address.port().to_be_bytes());
 }
 
-/// Reads untrusted bytes with limits.
+/// A bounds-checked cursor over untrusted bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct Reader<'a> {
     rest: &'a [u8],
 }
 
 impl<'a> Reader<'a> {
-    /// A reader at the start of `bytes`.
+    /// Creates a reader positioned at the start of `bytes`.
     pub const fn new(bytes: &'a [u8]) -> Self {
         Self { rest: bytes }
     }
 
-    /// Bytes not read yet.
+    /// The number of unread bytes.
     pub const fn remaining(&self) -> usize {
         self.rest.len()
     }
 
-    /// The next byte.
+    /// Reads one byte.
     ///
     /// # Errors
-    /// If there are no more bytes.
+    /// Fails at the end of the input.
     #[inline]
     pub fn u8(&mut self) -> Result<u8, DecodeError> {
         let (&byte, rest) = self.rest.split_first().ok_or(DecodeError::Truncated)?;
@@ -170,30 +175,30 @@ impl<'a> Reader<'a> {
         Ok(byte)
     }
 
-    /// The next `N` bytes.
+    /// Reads `N` bytes.
     ///
     /// # Errors
-    /// If there are fewer.
+    /// Fails if the input is truncated.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let (head, rest) = self.rest.split_first_chunk().ok_or(DecodeError::Truncated)?;
         self.rest = rest;
         Ok(*head)
     }
 
-    /// The next `len` bytes.
+    /// Reads `len` bytes.
     ///
     /// # Errors
-    /// If there are fewer.
+    /// Fails if the input is truncated.
     pub fn take(&mut self, len: usize) -> Result<&'a [u8], DecodeError> {
         let (head, rest) = self.rest.split_at_checked(len).ok_or(DecodeError::Truncated)?;
         self.rest = rest;
         Ok(head)
     }
 
-    /// Reads a number that [`put_varint`] wrote.
+    /// Reads a varint written by [`put_varint`].
     ///
     /// # Errors
-    /// If the bytes end early, or the number has more than 64 bits.
+    /// Fails if the input is truncated or the value overflows a `u64`.
     #[inline]
     pub fn varint(&mut self) -> Result<u64, DecodeError> {
         let mut number = 0u64;
@@ -203,37 +208,39 @@ impl<'a> Reader<'a> {
             if shift == 63 && bits > 1 {
                 return Err(DecodeError::Range);
             }
+
             number |= bits << shift;
             if byte < 0x80 {
                 return Ok(number);
             }
         }
+
         Err(DecodeError::Range)
     }
 
-    /// Reads a number of at most 32 bits that [`put_varint`] wrote.
+    /// Reads a 32-bit varint written by [`put_varint`].
     ///
     /// # Errors
-    /// If the bytes end early, or the number is larger.
+    /// Fails if the input is truncated or the value overflows a `u32`.
     #[inline]
     pub fn varint_u32(&mut self) -> Result<u32, DecodeError> {
         u32::try_from(self.varint()?).map_err(|_| DecodeError::Range)
     }
 
-    /// Reads a count of items with at least `least_bytes` each. So a forged count cannot cause an allocation
-    /// that is larger than the message.
+    /// Reads the length of a list whose items take at least `min_item_bytes` each. The length is checked
+    /// against the remaining input, so a forged one can't trigger a huge allocation.
     ///
     /// # Errors
-    /// If the rest of the message is too short for this count.
-    pub fn count(&mut self, least_bytes: usize) -> Result<usize, DecodeError> {
+    /// Fails if the remaining input cannot hold that many items.
+    pub fn count(&mut self, min_item_bytes: usize) -> Result<usize, DecodeError> {
         let count = usize::try_from(self.varint()?).map_err(|_| DecodeError::TooLong)?;
-        if count > self.remaining() / least_bytes.max(1) { Err(DecodeError::TooLong) } else { Ok(count) }
+        if count > self.remaining() / min_item_bytes.max(1) { Err(DecodeError::TooLong) } else { Ok(count) }
     }
 
-    /// Reads a byte string that [`put_bytes`] wrote.
+    /// Reads a byte string written by [`put_bytes`].
     ///
     /// # Errors
-    /// If there are more than `limit`, or if the bytes end early.
+    /// Fails if the input is truncated or the string is longer than `limit`.
     pub fn bytes(&mut self, limit: usize) -> Result<&'a [u8], DecodeError> {
         let len = self.varint()?;
         match usize::try_from(len) {
@@ -242,18 +249,18 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads the 16-byte identity of a node.
+    /// Reads a 16-byte node identity.
     ///
     /// # Errors
-    /// If the bytes end early or are no identity.
+    /// Fails if the input is truncated or the identity is invalid.
     pub fn identity(&mut self) -> Result<NodeId, DecodeError> {
         NodeId::from_wire(self.array::<WIRE_ID_BYTES>()?)
     }
 
-    /// Reads an address that [`put_address`] wrote.
+    /// Reads an address written by [`put_address`].
     ///
     /// # Errors
-    /// If the bytes end early or the IP version is wrong.
+    /// Fails if the input is truncated or the IP version is unknown.
     pub fn address(&mut self) -> Result<SocketAddr, DecodeError> {
         let ip = match self.u8()? {
             4 => IpAddr::V4(Ipv4Addr::from(self.array::<4>()?)),
@@ -263,10 +270,10 @@ impl<'a> Reader<'a> {
         Ok(SocketAddr::new(ip, u16::from_be_bytes(self.array()?)))
     }
 
-    /// Checks that the message ends here.
+    /// Checks that all input has been consumed.
     ///
     /// # Errors
-    /// If there are more bytes.
+    /// Fails if there are trailing bytes.
     pub fn finish(self) -> Result<(), DecodeError> {
         if self.rest.is_empty() { Ok(()) } else { Err(DecodeError::Trailing) }
     }
@@ -277,7 +284,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn varints_read_back_and_have_the_expected_length() {
+    fn varints_round_trip_with_the_expected_length() {
         for shift in 0..64 {
             for number in [1u64 << shift, (1u64 << shift) - 1, (1u64 << shift) | 1] {
                 let mut out = Vec::new();
@@ -305,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_read_back() {
+    fn addresses_round_trip() {
         for address in ["127.0.0.1:65535", "[::1]:1"] {
             let address: SocketAddr = address.parse().expect("a literal address");
             let mut out = Vec::new();

@@ -1,6 +1,7 @@
-//! Charts as SVG. The style sheet of the page sets their colours, and files get plain attributes.
+//! SVG charts, styled by CSS in the HTML report and by inline attributes in standalone files.
 //!
-//! `sweep` chooses the charts of a summary. Each is a [`Drawing`], so that a page, a phone and a [`slide`] get their own size.
+//! `sweep` chooses the charts for a summary. Each is a [`Drawing`], so it can be rendered at different sizes
+//! for desktop, mobile and a [`slide`].
 
 mod bytes;
 mod colors;
@@ -20,12 +21,12 @@ mod sweep;
 mod timeline;
 mod trade_off;
 
-use rumormill_metrics::{Record, VariantResult};
+use rumormill_metrics::{RawData, VariantResult};
 
-pub(crate) use bytes::{by_cause, by_layer};
+pub(crate) use bytes::{by_category, by_layer};
 pub(crate) use colors::{color, colors, variant_colors};
 pub(crate) use convergence::convergence;
-pub use lines::{Line, LineChart, Mark};
+pub use lines::{DataPoint, Line, LineChart};
 pub(crate) use percentiles::percentiles;
 pub use plot::Plot;
 pub(crate) use plot::histogram_charts;
@@ -36,26 +37,25 @@ use crate::scale;
 pub use crate::scale::Scale;
 pub use svg::Svg;
 pub(crate) use svg::escape;
-pub(crate) use timeline::{causes_over_time, timelines};
+pub(crate) use timeline::{categories_over_time, timelines};
 
-/// The colors for light mode, dark mode and paper.
+/// The palettes for light mode, dark mode and print.
 pub(crate) const COLORS: &str = include_str!("chart/colors.css");
-/// The style sheet of charts.
 pub(crate) const CHARTS: &str = include_str!("chart/charts.css");
 
 /// Values that differ by less than this factor aren't worth a chart.
 const FLAT_FACTOR: f64 = 1.05;
-/// The maximum number of variants in a chart, which is the number of colours.
+/// The maximum number of variants in a chart, which is the number of colors.
 const VARIANTS_MAX: usize = 16;
 
 /// The width of a small chart, in CSS pixels.
 const WIDTH: f64 = 340.0;
 /// Approximate number of labels that fit along the horizontal axis.
 const TICKS: usize = 4;
-/// Maximum number of points of a line.
+/// Maximum number of points per line.
 const POINTS_MAX: usize = 140;
 
-/// The room of a chart, in CSS pixels.
+/// A chart's dimensions, in CSS pixels.
 #[derive(Clone, Copy, Debug)]
 pub struct Size {
     pub(crate) width: f64,
@@ -63,43 +63,43 @@ pub struct Size {
 }
 
 impl Size {
-    /// Three small charts fit beside each other on a wide page, and one fits on a phone.
+    /// Fits three abreast on a desktop, or one on a phone.
     pub(crate) const SMALL: Self = Self { width: WIDTH, height: 230.0 };
 }
 
-/// Draws a chart in a size. Returns `None` if it has no data.
+/// Renders a chart at a given size. Returns `None` if it has no data.
 pub type Drawing<'a> = Box<dyn Fn(Size) -> Option<Chart> + 'a>;
 
-/// A chart with its texts.
+/// A rendered chart with its title, captions and legend.
 #[derive(Clone, Debug)]
 pub struct Chart {
-    /// Name of the chart for scripts.
+    /// Identifies the chart in its `data-chart` attribute.
     pub kind: &'static str,
-    /// The line above the chart.
+    /// The heading.
     pub title: String,
-    /// The sentences below the chart.
+    /// Explanatory notes.
     pub captions: Vec<String>,
-    /// CSS class of a colour, and its meaning.
+    /// Pairs of a CSS color class and its label.
     pub legend: Vec<(String, String)>,
     /// The drawing.
     pub svg: Svg,
 }
 
-/// A variant in a chart: its position, the variant, and the data to draw.
-pub(crate) type Drawn<'a, T> = (usize, &'a VariantResult, T);
+/// A variant's index, result and data to plot.
+pub(crate) type PlottedVariant<'a, T> = (usize, &'a VariantResult, T);
 
-/// The variants of a chart: of the first [`VARIANTS_MAX`] variants, those with data to draw.
+/// Selects those of the first [`VARIANTS_MAX`] variants that have data to plot.
 fn drawn_variants<'a, T>(
     variants: &'a [VariantResult],
-    records: &'a [Record],
-    select: impl Fn(&'a VariantResult, &'a Record) -> Option<T>,
-) -> Vec<Drawn<'a, T>> {
-    let all = variants.iter().zip(records).take(VARIANTS_MAX).enumerate();
-    all.filter_map(|(index, (variant, record))| Some((index, variant, select(variant, record)?))).collect()
+    raw_data: &'a [RawData],
+    select: impl Fn(&'a VariantResult, &'a RawData) -> Option<T>,
+) -> Vec<PlottedVariant<'a, T>> {
+    let all = variants.iter().zip(raw_data).take(VARIANTS_MAX).enumerate();
+    all.filter_map(|(index, (variant, raw_data))| Some((index, variant, select(variant, raw_data)?)))
+        .collect()
 }
 
-/// The colours of the variants.
-fn legend<T>(variants: &[VariantResult], drawn: &[Drawn<'_, T>]) -> Vec<(String, String)> {
+fn legend<T>(variants: &[VariantResult], drawn: &[PlottedVariant<'_, T>]) -> Vec<(String, String)> {
     let colors = variant_colors(variants);
     drawn.iter().map(|(index, variant, _)| (color(colors[*index]), variant.name.clone())).collect()
 }

@@ -1,29 +1,29 @@
-//! The three histograms of a run: bandwidth, convergence and detection.
-//! The terminal and the charts show them with the same words.
+//! The three main histograms (bandwidth, convergence and detection), shared by the terminal and charts.
 
 use std::ops::Range;
 
-use rumormill_metrics::{Histogram, Percentiles, bandwidth, convergence, detection};
+use rumormill_metrics::{DistributionSpec, Histogram, bandwidth, convergence, detection};
 use rumormill_protocol::Unit;
 
 use crate::scale::Scale;
 
-/// From this ratio of the largest to the smallest value on, bins have a logarithmic scale.
+/// The max/min ratio at which bins become logarithmic.
 const LOG_SCALE_RATIO: f64 = 20.0;
 
 /// One of the three main histograms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Distribution {
-    /// One sample for each node and second.
+    /// One sample per node per second.
     Bandwidth,
-    /// One sample for each write.
+    /// One sample per write.
     Convergence,
-    /// One sample for each pair of a dead node and a live one. A run has too few deaths for a histogram of the last observers.
+    /// One sample per crashed node per observer. A run has too few crashes for one sample per crash to be
+    /// useful.
     Detection,
 }
 
 impl Distribution {
-    /// All three, in the order of reports.
+    /// All distributions, in display order.
     pub const ALL: [Self; 3] = [Self::Bandwidth, Self::Convergence, Self::Detection];
 
     /// The name on the command line.
@@ -35,16 +35,16 @@ impl Distribution {
         }
     }
 
-    /// The reason why a run has no samples.
+    /// Explains why this histogram is empty, for an error message.
     pub const fn without_samples(self) -> &'static str {
         match self {
-            Self::Bandwidth => "the run has no histogram of bandwidth",
-            Self::Convergence => "no write of the run reached all nodes",
-            Self::Detection => "the run has no dead node that another one detected",
+            Self::Bandwidth => "the run has no bandwidth histogram",
+            Self::Convergence => "no write reached all nodes\nhint: plot a run whose writes converge",
+            Self::Detection => "no node failure was detected\nhint: plot a run with a crash",
         }
     }
 
-    /// The name with the meaning of a sample.
+    /// A heading that also describes the samples.
     pub(crate) const fn title(self) -> &'static str {
         match self {
             Self::Bandwidth => "Bandwidth per node, in one-second samples",
@@ -53,11 +53,11 @@ impl Distribution {
         }
     }
 
-    pub(crate) const fn metric(self) -> Percentiles {
+    pub(crate) const fn metric(self) -> DistributionSpec {
         match self {
-            Self::Bandwidth => bandwidth::PER_SECOND,
-            Self::Convergence => convergence::T100,
-            Self::Detection => detection::PAIRS,
+            Self::Bandwidth => bandwidth::SENT_PER_SECOND,
+            Self::Convergence => convergence::TIME_TO_ALL,
+            Self::Detection => detection::PER_OBSERVER,
         }
     }
 
@@ -69,7 +69,7 @@ impl Distribution {
     }
 }
 
-/// The smallest value above 0 and the largest value of some histograms. `None` if all values are 0.
+/// The range of nonzero values across `histograms`, or `None` if there are none.
 pub(crate) fn range<'a>(histograms: impl IntoIterator<Item = &'a Histogram>) -> Option<Range<f64>> {
     let values = histograms.into_iter().flat_map(Histogram::entries).map(|(value, _)| value as f64);
     values
@@ -83,20 +83,19 @@ pub(crate) fn log_scale(range: &Range<f64>) -> Option<Scale> {
     (range.end / range.start >= LOG_SCALE_RATIO).then_some(Scale::Log(range.start, range.end))
 }
 
-/// A part of a histogram. It begins where the one before ends.
+/// A histogram bin, which starts where the previous one ends.
 pub(crate) struct Bin {
-    /// The largest value.
+    /// The inclusive upper bound.
     pub(crate) up_to: f64,
     pub(crate) samples: u64,
 }
 
-/// Divides a scale into `count` equal parts, and counts the samples of each.
-/// The first and the last bin also have all samples beyond the scale.
+/// Counts samples in `count` bins evenly spaced along `scale`. Outliers go in the first or last bin.
 pub(crate) fn bins(histogram: &Histogram, scale: Scale, count: usize) -> Vec<Bin> {
     let mut bins: Vec<_> =
         (1..=count).map(|end| Bin { up_to: scale.value(end as f64 / count as f64), samples: 0 }).collect();
     for (value, samples) in histogram.entries() {
-        // The histogram rounds values up, by at most a thousandth.
+        // Allow for the histogram rounding values up by as much as 0.1%.
         let index = bins.partition_point(|bin| bin.up_to < value as f64 * 0.999);
         bins[index.min(count - 1)].samples += samples;
     }

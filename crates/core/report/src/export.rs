@@ -1,4 +1,4 @@
-//! Files for other programs: CSV, HdrHistogram logs, Prometheus, Markdown and JUnit.
+//! Export formats: CSV, HdrHistogram logs, Prometheus, Markdown and JUnit.
 
 pub mod csv;
 pub(crate) mod curve;

@@ -1,9 +1,9 @@
-//! Which files a result consists of, and reading back those that charts need.
+//! The files in a result directory: rendering them, and reading back those that charts need.
 
 use std::io;
 
 use rumormill_metrics::{
-    EpidemicRun, Histogram, Histograms, Measurement, Percentiles, Record, RunResult, StageResult,
+    DistributionSpec, EpidemicRun, Histogram, Histograms, Measurement, RawData, RunResult, StageResult,
     VariantResult, bandwidth, convergence, detection, usage,
 };
 
@@ -21,7 +21,7 @@ use crate::{
 pub const HTML: &str = "report.html";
 /// The summary as Markdown.
 pub const MARKDOWN: &str = "summary.md";
-/// The table with one line per row.
+/// The summary as CSV.
 pub const SUMMARY_CSV: &str = "summary.csv";
 /// The subdirectory for histograms.
 const HISTOGRAMS: &str = "histograms";
@@ -36,15 +36,15 @@ const NODES: &str = "nodes.csv";
 const GAUGES: &str = "metrics.prom";
 
 /// The distributions that get a percentile file. The log has all of them.
-const PLOTTED: [(Percentiles, &str); 5] = [
-    (bandwidth::PER_SECOND, "bandwidth"),
-    (convergence::T100, "convergence"),
+const PLOTTED: [(DistributionSpec, &str); 5] = [
+    (bandwidth::SENT_PER_SECOND, "bandwidth"),
+    (convergence::TIME_TO_ALL, "convergence"),
     (convergence::DELIVERY, "delivery"),
-    (detection::PAIRS, "detection"),
+    (detection::PER_OBSERVER, "detection"),
     (usage::SCHEDULER_LAG, "lag"),
 ];
 
-/// A file of a result.
+/// A rendered output file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Export {
     /// The path relative to the result's directory.
@@ -65,10 +65,10 @@ pub fn summary_files(report: &Report, layout: &Layout) -> Vec<Export> {
     // Charts use the series as it is saved, so that `report DIR` reproduces the HTML byte for byte.
     let mut report = report.clone();
     for run in &mut report.first_runs {
-        if let Measurement::Cluster(result, record) = run
-            && let Some(text) = series::write(&result.variants[0], record)
+        if let Measurement::Cluster(result, raw_data) = run
+            && let Some(text) = series::write(&result.variants[0], raw_data)
         {
-            record.spans = series::read(&text).unwrap_or_default();
+            raw_data.time_series = series::read(&text).unwrap_or_default();
         }
     }
 
@@ -87,10 +87,10 @@ pub fn summary_file_names(summary: &Summary) -> Vec<String> {
     names
 }
 
-/// The files next to a run's `result.json`. Those without data are left out.
+/// Renders the files that accompany a run's `result.json`, omitting those without data.
 pub fn run_files(run: &Measurement) -> Vec<Export> {
-    let (result, record) = match run {
-        Measurement::Cluster(result, record) => (result, record),
+    let (result, raw_data) = match run {
+        Measurement::Cluster(result, raw_data) => (result, raw_data),
         Measurement::Epidemic(run) => {
             return vec![
                 Export::new(ROUNDS, rounds(run)),
@@ -104,14 +104,15 @@ pub fn run_files(run: &Measurement) -> Vec<Export> {
         &stem(&variant.name),
         variant.measured_seconds,
         &variant.stages,
-        &record.histograms,
+        &raw_data.histograms,
     );
+
     for (name, text) in [
-        (SERIES, series::write(variant, record)),
-        (CURVE, curve::write(variant, record)),
+        (SERIES, series::write(variant, raw_data)),
+        (CURVE, curve::write(variant, raw_data)),
         (WRITES, over_time::write(variant)),
-        (EVENTS, events::write(variant, record)),
-        (NODES, nodes::write(variant, record)),
+        (EVENTS, events::write(variant, raw_data)),
+        (NODES, nodes::write(variant, raw_data)),
         (GAUGES, Some(prometheus::write(result))),
     ] {
         files.extend(text.map(|text| Export::new(name, text)));
@@ -119,7 +120,7 @@ pub fn run_files(run: &Measurement) -> Vec<Export> {
     files
 }
 
-/// The names of all files that may lie next to the `result.json` of this variant.
+/// The names of all files that may accompany this variant's `result.json`.
 pub fn run_file_names(variant: &str) -> Vec<String> {
     let mut names =
         Vec::from([SERIES, CURVE, WRITES, EVENTS, NODES, GAUGES, ROUNDS, HTML].map(str::to_owned));
@@ -173,7 +174,7 @@ fn rounds(run: &EpidemicRun) -> String {
     table
 }
 
-/// Whether a file begins like the one that we write under this name, so that a user's file is never taken for ours.
+/// Whether `content` looks like our own output for `name`, so that a user's file is never mistaken for ours.
 pub fn is_export(name: &str, content: &[u8]) -> bool {
     let text = String::from_utf8_lossy(content);
     match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
@@ -190,7 +191,7 @@ pub fn is_export(name: &str, content: &[u8]) -> bool {
 /// Returns the content of a file by its relative path, or `None` if it doesn't exist.
 pub type ReadFile<'a> = &'a dyn Fn(&str) -> io::Result<Option<Vec<u8>>>;
 
-/// Reads the histograms with this stem. They are empty if the file is missing.
+/// Reads the histograms whose file name starts with `stem`. They are empty if the file is missing.
 ///
 /// # Errors
 /// If the file is unreadable or corrupt.
@@ -202,18 +203,22 @@ pub fn read_histograms(stem: &str, read: ReadFile<'_>) -> Result<Histograms, Sav
 ///
 /// # Errors
 /// If a file is unreadable or corrupt, or the histograms belong to another run.
-pub fn read_record(result: &RunResult, read: ReadFile<'_>) -> Result<Record, SavedFileError> {
+pub fn read_record(result: &RunResult, read: ReadFile<'_>) -> Result<RawData, SavedFileError> {
     let variant = &result.variants[0];
     let histograms = parse(&log_name(&stem(&variant.name)), read, |log| {
         let histograms = hlog::read(log)?;
-        if are_histograms_of(&histograms, variant) { Ok(histograms) } else { Err(FileProblem::OtherRun) }
+        if histograms_match_result(&histograms, variant) {
+            Ok(histograms)
+        } else {
+            Err(FileProblem::OtherRun)
+        }
     })?;
-    let spans = parse(SERIES, read, |table| series::read(&String::from_utf8_lossy(table)))?;
-    Ok(Record { histograms, spans, ..Record::default() })
+    let time_series = parse(SERIES, read, |table| series::read(&String::from_utf8_lossy(table)))?;
+    Ok(RawData { histograms, time_series, ..RawData::default() })
 }
 
 /// Whether these histograms have exactly the percentiles that a run reports.
-pub fn are_histograms_of(histograms: &Histograms, run: &VariantResult) -> bool {
+pub fn histograms_match_result(histograms: &Histograms, run: &VariantResult) -> bool {
     // Histograms don't contain events that were still outstanding when the run ended.
     let observed = |summary| rumormill_metrics::Summary { at_least: None, ..summary };
     Histograms::rows().all(|metric| {

@@ -2,7 +2,7 @@
 
 use rumormill_protocol::units;
 
-/// Stands in a table for a value that wasn't measured or has too few samples.
+/// The placeholder for a value that wasn't measured or has too few samples.
 pub const NO_VALUE: &str = "–";
 
 /// Removes repeated items, keeping the order of first appearance.
@@ -16,7 +16,7 @@ pub(crate) fn distinct<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<
     all
 }
 
-/// A number with up to four significant digits, or a whole one from 1,000 on: `0.0167`, `2.5`, `10,000`.
+/// Formats up to four significant digits, or an integer from 1,000 up: `0.0167`, `2.5`, `10,000`.
 pub(crate) fn short_number(number: f64) -> String {
     if number >= 1_000.0 {
         return units::count(number.round() as u64);
@@ -24,7 +24,7 @@ pub(crate) fn short_number(number: f64) -> String {
     format!("{number:.3e}").parse().unwrap_or(number).to_string()
 }
 
-/// Removes trailing zeros from the number of a label.
+/// Trims trailing zeros, so `2.50 kB` becomes `2.5 kB`.
 fn trim_zeros(text: &str) -> String {
     let Some((number, unit)) = text.split_once(' ') else { return text.to_owned() };
     let number =
@@ -55,9 +55,8 @@ pub(crate) fn time(seconds: f64) -> String {
     }
 }
 
-/// A share in percent.
 pub(crate) fn percent(fraction: f64) -> String {
-    // The longest percentile axis ends at 99.9999 %, which needs at least four decimals.
+    // The longest percentile axis ends at 99.9999%, which needs at least four decimals.
     let text = format!("{:.5}", fraction * 100.0);
     format!("{}%", text.trim_end_matches('0').trim_end_matches('.'))
 }

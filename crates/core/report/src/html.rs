@@ -16,7 +16,7 @@ use crate::{
 
 const STYLE: &str = include_str!("html/style.css");
 
-/// The beginning of each page. It tells the pages of this program from other files.
+/// The prefix that distinguishes our reports from a user's files.
 pub(crate) const BEGINNING: &str = concat!(
     r#"<!DOCTYPE html><html lang="en"><head><meta charset="utf-8">"#,
     r#"<meta name="viewport" content="width=device-width, initial-scale=1">"#,
@@ -33,7 +33,8 @@ pub fn page(layout: &Layout, details: Markup) -> String {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
-                meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; img-src data:";
+                meta http-equiv="Content-Security-Policy"
+                    content="default-src 'none'; style-src 'unsafe-inline'; img-src data:";
                 link rel="icon" href="data:,";
                 title { (layout.status) " " (without_hidden(&layout.title)) }
                 style { (PreEscaped(COLORS)) (PreEscaped(CHARTS)) (PreEscaped(STYLE)) }
@@ -47,7 +48,10 @@ pub fn page(layout: &Layout, details: Markup) -> String {
 fn summary(layout: &Layout) -> Markup {
     html! {
         header {
-            h1 { span id="status" class=(color(layout.status < Status::Fail)) { (layout.status) } " " (layout.title) }
+            h1 {
+                span id="status" class=(color(layout.status < Status::Fail)) { (layout.status) }
+                " " (layout.title)
+            }
             p.note { code { (layout.invocation.command) } " " (layout.invocation.started_at) }
         }
         div id="conditions" { (facts(&layout.conditions)) }
@@ -57,7 +61,9 @@ fn summary(layout: &Layout) -> Markup {
             @for result in &layout.thresholds { (item(&threshold_line(result), color(result.passed))) }
         }
         ul id="warnings" {
-            @for (warning, line) in layout.warning_lines() { (item(&line, if warning.invalidates { "bad" } else { "warn" })) }
+            @for (warning, line) in layout.warning_lines() {
+                (item(&line, if warning.invalidates { "bad" } else { "warn" }))
+            }
         }
     }
 }
@@ -86,7 +92,10 @@ fn facts(facts: &[Fact]) -> Markup {
 pub fn table(table: &Table) -> Markup {
     html! {
         div.scroll { table.cells {
-            thead { tr { td.text { (table.title) } @for heading in table.headings() { th scope="col" { (heading) } } } }
+            thead { tr {
+                td.text { (table.title) }
+                @for heading in table.headings() { th scope="col" { (heading) } }
+            } }
             @for (label, cells) in &table.rows {
                 @if cells.is_empty() {
                     tr { th scope="rowgroup" colspan=(table.columns.len() + 1) { (label) } }
@@ -98,7 +107,7 @@ pub fn table(table: &Table) -> Markup {
     }
 }
 
-/// A part of a page with a heading. `id` is the target of links to it.
+/// A titled section with `id` as its anchor.
 pub fn section(title: &str, id: &str, content: Markup) -> Markup {
     html! {
         section id=(id) {
@@ -108,7 +117,7 @@ pub fn section(title: &str, id: &str, content: Markup) -> Markup {
     }
 }
 
-/// Replaces control characters and invisible ones by spaces. Line breaks stay.
+/// Replaces control and invisible characters, except newlines, with spaces.
 fn without_hidden(text: &str) -> String {
     text.replace(|c: char| c != '\n' && is_hidden(c), " ")
 }
@@ -118,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_has_the_known_beginning_and_no_hidden_characters() {
+    fn page_has_the_expected_prefix_and_no_control_characters() {
         let layout = Layout { title: "a\u{1b}b".to_owned(), ..Layout::default() };
         let page = page(&layout, html! { pre { "c\u{202e}d\n<e>" } });
         assert!(page.starts_with(BEGINNING), "{page}");

@@ -1,4 +1,4 @@
-//! Decides what a reader sees, independently of the output format.
+//! Chooses and arranges a result's contents, independently of the output format.
 
 mod all_metrics;
 mod conditions;
@@ -33,19 +33,19 @@ pub struct Layout {
     pub invocation: Invocation,
     /// What was measured.
     pub conditions: Vec<Fact>,
-    /// The figures.
+    /// The tables, labeled values and histograms.
     pub blocks: Vec<Block>,
     /// The main findings, one line each.
     pub headlines: Vec<String>,
     /// The outcome of each threshold.
     pub thresholds: Vec<ThresholdResult>,
-    /// The warnings, which tables refer to by their [`marked`] numbers.
+    /// The warnings, which tables refer to by their [`with_warning_markers`] numbers.
     pub warnings: Vec<Warning>,
     /// The outcome.
     pub status: Status,
 }
 
-/// A group of figures.
+/// A table, a list of labeled values or a histogram.
 #[derive(Clone, Debug)]
 pub enum Block {
     /// A table.
@@ -99,11 +99,11 @@ impl Layout {
             blocks.extend(all_metrics(report));
         }
 
-        Self { blocks, ..Self::without_figures(summary) }
+        Self { blocks, ..Self::without_blocks(summary) }
     }
 
     /// Everything but the blocks, for a command that has its own tables.
-    pub fn without_figures(summary: &Summary) -> Self {
+    pub fn without_blocks(summary: &Summary) -> Self {
         Self {
             title: summary.scenario.clone(),
             invocation: summary.invocation.clone(),
@@ -136,7 +136,7 @@ impl Layout {
 }
 
 /// Appends the numbers of the warnings that affect any of these rows to a label: `full [1,3]`.
-pub fn marked(label: &str, rows: &[String], warnings: &[Warning]) -> String {
+pub fn with_warning_markers(label: &str, rows: &[String], warnings: &[Warning]) -> String {
     let affecting =
         (1..).zip(warnings).filter(|(_, warning)| rows.iter().any(|row| warning.rows.contains(row)));
     let numbers: Vec<String> = affecting.map(|(number, _)| number.to_string()).collect();
@@ -151,7 +151,7 @@ fn headline(Headline { subject, baseline, ratio, state_changes }: &Headline) -> 
     )
 }
 
-/// A threshold with its sign, and its value or the rows that failed it.
+/// Formats a threshold with a pass/fail mark, followed by its value or the rows that failed.
 pub(crate) fn threshold_line(result: &ThresholdResult) -> Fact {
     let failed: Vec<&Check> = result.checks.iter().filter(|check| !check.passed).collect();
     let outcome = match &result.checks[..] {
@@ -166,5 +166,6 @@ pub(crate) fn threshold_line(result: &ThresholdResult) -> Fact {
             named.join(", ")
         }
     };
+
     Fact::new(if result.passed { "✓" } else { "✗" }, format!("{}: {outcome}", result.threshold))
 }

@@ -5,9 +5,9 @@
 //!            └─► JSON | CSV | charts
 //! ```
 //!
-//! Read [`Summary`] first. It is plain data, with one row per variant and sweep point, and a [`Collector`] builds it
-//! from finished runs. A [`Layout`] arranges it as conditions, tables, thresholds, warnings and status. `load` and
-//! `diff` fill a layout with their own tables, so they share the renderers, which decide nothing.
+//! Start with [`Summary`], which is plain data with one row per variant and sweep point, built from finished
+//! runs by a [`Collector`]. A [`Layout`] arranges it into conditions, tables, thresholds, warnings and a
+//! status. The renderers only format a layout, so `load` and `diff` reuse them with their own tables.
 
 pub mod chart;
 mod distribution;
@@ -22,7 +22,7 @@ pub mod terminal;
 
 pub use distribution::Distribution;
 pub use files::{
-    Export, HTML, MARKDOWN, ReadFile, SUMMARY_CSV, are_histograms_of, histogram_files, is_export,
+    Export, HTML, MARKDOWN, ReadFile, SUMMARY_CSV, histogram_files, histograms_match_result, is_export,
     read_histograms, read_record, run_file_names, run_files, summary_file_names, summary_files,
 };
 pub use layout::{Detail, Layout, Table};

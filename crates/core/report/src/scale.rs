@@ -1,3 +1,5 @@
+//! Linear, logarithmic and percentile axis scales.
+
 /// Maps values to positions on an axis.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Scale {
@@ -5,16 +7,16 @@ pub enum Scale {
     Linear(f64, f64),
     /// Logarithmic between two values above 0.
     Log(f64, f64),
-    /// For shares below 1, as on HdrHistogram's percentile axis: 90 %, 99 %, 99.9 % and so on have equal
-    /// distances. The value is the number of nines at the end of the axis, such as 4 for 99.99 %.
+    /// HdrHistogram's percentile axis, on which 90%, 99% and 99.9% are evenly spaced. Holds the number of
+    /// nines at the upper end, such as 4 for 99.99%.
     Nines(f64),
 }
 
-/// An axis of sizes is logarithmic from this ratio of the largest to the smallest size on.
+/// The max/min ratio at which a size axis becomes logarithmic.
 const SIZE_LOG_SCALE_RATIO: f64 = 4.0;
-/// An axis of other values can be logarithmic from this ratio on.
+/// The max/min ratio at which any other axis may become logarithmic.
 const LOG_SCALE_RATIO: f64 = 8.0;
-/// The room at each end of a linear axis through given values, as a share of their range.
+/// Padding at each end of a linear axis, as a fraction of its range.
 const MARGIN_FRACTION: f64 = 0.04;
 
 impl Scale {
@@ -23,8 +25,8 @@ impl Scale {
         Self::Linear(0.0, if largest > 0.0 { largest * 1.05 } else { 1.0 })
     }
 
-    /// A scale through these ascending values, with a margin at both ends.
-    /// It is logarithmic if that separates the values better, or for sizes, which differ by factors.
+    /// Fits a padded scale to sorted `values`. A wide range gets a log scale if the values are sizes, or if
+    /// that spaces them more evenly.
     pub(crate) fn through(values: &[f64], are_sizes: bool) -> Self {
         let value_min = values[0];
         let value_max = values[values.len() - 1];
@@ -32,17 +34,19 @@ impl Scale {
             let gaps = values.windows(2).map(|pair| transform(pair[1]) - transform(pair[0]));
             gaps.fold(f64::INFINITY, f64::min) / (transform(value_max) - transform(value_min))
         };
+
         let ratio_min = if are_sizes { SIZE_LOG_SCALE_RATIO } else { LOG_SCALE_RATIO };
-        if let Some(logarithmic) = Self::by_factors(value_min, value_max, ratio_min)
+        if let Some(logarithmic) = Self::logarithmic(value_min, value_max, ratio_min)
             && (are_sizes || smallest_gap(f64::ln) > smallest_gap(|value| value))
         {
             return logarithmic;
         }
+
         let margin = (value_max - value_min) * MARGIN_FRACTION;
         Self::Linear(value_min - margin, value_max + margin)
     }
 
-    /// The same scale, with a sixth more at the upper end.
+    /// Extends the upper end by a sixth.
     pub(crate) fn with_room_above(self) -> Self {
         const MORE: f64 = 7.0 / 6.0;
         match self {
@@ -52,8 +56,7 @@ impl Scale {
         }
     }
 
-    /// A linear scale around values with a small range, so that their differences are visible. For a large
-    /// range, it begins at 0.
+    /// A linear scale that zooms in on a narrow range, or starts at 0 for a wide one.
     pub(crate) fn around(smallest: f64, largest: f64) -> Self {
         let change = largest - smallest;
         if change > largest / 2.0 {
@@ -63,19 +66,19 @@ impl Scale {
         Self::Linear((smallest - room).max(0.0), largest + room)
     }
 
-    /// A logarithmic scale if the values differ at least by the factor `log_scale_ratio`. Otherwise a linear one
+    /// A log scale if the values span at least a factor of `log_scale_ratio`, and otherwise a linear scale
     /// from 0.
     pub fn fitting(smallest: f64, largest: f64, log_scale_ratio: f64) -> Self {
-        Self::by_factors(smallest, largest, log_scale_ratio).unwrap_or_else(|| Self::up_to(largest))
+        Self::logarithmic(smallest, largest, log_scale_ratio).unwrap_or_else(|| Self::up_to(largest))
     }
 
     /// A logarithmic scale if the values differ at least by the factor `log_scale_ratio`.
-    pub(crate) fn by_factors(smallest: f64, largest: f64, log_scale_ratio: f64) -> Option<Self> {
+    pub(crate) fn logarithmic(smallest: f64, largest: f64, log_scale_ratio: f64) -> Option<Self> {
         (smallest > 0.0 && largest.is_finite() && largest / smallest >= log_scale_ratio)
             .then_some(Self::Log(smallest * 0.9, largest * 1.1))
     }
 
-    /// The position of a value, from 0 to 1. Values beyond the ends are drawn at the ends.
+    /// Maps a value to its position, clamped to `0.0..=1.0`.
     pub(crate) fn position(self, value: f64) -> f64 {
         let position = match self {
             Self::Linear(low, high) => (value - low) / (high - low),
@@ -94,7 +97,7 @@ impl Scale {
         }
     }
 
-    /// Round values along the axis, approximately as many as requested.
+    /// Returns about `target_count` round tick values.
     pub(crate) fn ticks(self, target_count: usize) -> Vec<f64> {
         match self {
             Self::Linear(low, high) => linear_ticks(low, high, target_count),
@@ -115,6 +118,7 @@ fn linear_ticks(low: f64, high: f64, target_count: usize) -> Vec<f64> {
     if !step.is_normal() {
         return Vec::new();
     }
+
     let first = (low / step).ceil();
     let count = ((high / step).floor() - first).max(0.0) as usize;
     (0..=count).map(|position| (first + position as f64) * step).collect()
@@ -159,11 +163,8 @@ mod tests {
     #[test]
     fn ticks_are_round_and_few() {
         let near = |ticks: Vec<f64>, expected: &[f64]| {
-            assert!(
-                ticks.len() == expected.len()
-                    && ticks.iter().zip(expected).all(|(a, b)| (a - b).abs() < 1e-9),
-                "{ticks:?}"
-            );
+            assert_eq!(ticks.len(), expected.len(), "{ticks:?}");
+            assert!(ticks.iter().zip(expected).all(|(a, b)| (a - b).abs() < 1e-9), "{ticks:?}");
         };
         near(Scale::Linear(0.0, 10.5).ticks(5), &[0.0, 5.0, 10.0]);
         near(Scale::Linear(-7.0, 31.0).ticks(8), &[-5.0, 0.0, 5.0, 10.0, 15.0, 20.0, 25.0, 30.0]);

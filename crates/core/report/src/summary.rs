@@ -1,4 +1,5 @@
-//! The result of a command as plain data. A run, a comparison and a sweep differ only in their number of rows.
+//! The result of a command as plain data. A run, a comparison and a sweep differ only in their number of
+//! rows.
 
 mod aggregate;
 mod collector;
@@ -15,13 +16,13 @@ mod warnings;
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{
-    Diagnostic, Difference, Family, Histograms, Level, Measurement, Metric, NotChecked, Record, StageResult,
-    Threshold, VariantResult, VerdictStatus, metrics,
+    Diagnostic, Difference, Histograms, Level, Measurement, Metric, MetricGroup, NotChecked, RawData,
+    StageResult, Threshold, VariantResult, VerdictStatus, metrics,
 };
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    collector::{Collector, Reference},
+    collector::{Collector, RatioVariants},
     conditions::{Cluster, Conditions, Epidemic, Network, Workload},
     invocation::{Invocation, command_line, is_secret, redact_setting},
     parameter::{Parameter, last_key_segment},
@@ -107,7 +108,8 @@ pub struct Row {
     /// The stages of the first seed, in the units of `result.json`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub stages: Vec<StageResult>,
-    /// When backends are compared, the first seed's differences from the last backend, in the units of `result.json`.
+    /// When backends are compared, the first seed's differences from the last backend, in the units of
+    /// `result.json`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<Difference>,
 }
@@ -122,7 +124,7 @@ pub struct Run {
     pub variant: String,
     /// The point of its row.
     pub point: Point,
-    /// The number of the repetition, from 1.
+    /// The 1-based repetition number.
     pub repetition: u64,
     /// The seed.
     pub seed: u64,
@@ -147,7 +149,7 @@ pub struct Report {
     pub summary: Summary,
     /// The merged histograms of each row.
     pub histograms: Vec<Histograms>,
-    /// The runs with the first seed, as far as they exist.
+    /// The finished runs for the first seed.
     pub first_runs: Vec<Measurement>,
 }
 
@@ -157,9 +159,9 @@ impl Summary {
     /// Incremented whenever a field is renamed, removed or changes its unit.
     pub const SCHEMA_VERSION: u32 = 1;
 
-    /// The text of the file.
+    /// Serializes the summary as JSON.
     pub fn json(&self) -> String {
-        serde_json::to_string_pretty(self).expect("a summary is plain data") + "\n"
+        serde_json::to_string_pretty(self).expect("serialization cannot fail") + "\n"
     }
 
     /// Whether the rows have more than one point.
@@ -195,9 +197,9 @@ impl Summary {
     /// The catalog's metrics of at least this level that apply to this kind of result.
     pub(crate) fn catalog(&self, least: Level) -> impl Iterator<Item = &'static Metric> {
         let is_epidemic = self.is_epidemic();
-        metrics()
-            .iter()
-            .filter(move |metric| metric.level >= least && (metric.family == Family::Epidemic) == is_epidemic)
+        metrics().iter().filter(move |metric| {
+            metric.level >= least && (metric.group == MetricGroup::Epidemic) == is_epidemic
+        })
     }
 
     /// The prefix of each row's run directories and histogram files.
@@ -218,7 +220,7 @@ impl Row {
 }
 
 impl Run {
-    /// `OK` or `INVALID`. Thresholds judge rows, not runs.
+    /// `OK` or `INVALID`. Thresholds apply to rows, not runs.
     pub fn status(&self) -> Status {
         if self.verdict == Some(VerdictStatus::Valid) { Status::Ok } else { Status::Invalid }
     }
@@ -228,22 +230,23 @@ impl Report {
     /// Whether the data for all charts is present. It isn't if files of a saved result were deleted.
     pub fn has_all_chart_data(&self) -> bool {
         let has_series = |run: &Measurement| match run {
-            Measurement::Cluster(_, record) => {
-                !record.spans.is_empty() && record.histograms.iter().next().is_some()
+            Measurement::Cluster(_, raw_data) => {
+                !raw_data.time_series.is_empty() && raw_data.histograms.iter().next().is_some()
             }
             Measurement::Epidemic(_) => true,
         };
         let has_histograms =
             self.summary.is_epidemic() || self.histograms.iter().all(|all| all.iter().next().is_some());
+
         self.summary.is_sweep()
             || has_histograms
                 && self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len()
     }
 
-    /// The results and records of the first seed's clusters.
-    pub(crate) fn first_clusters(&self) -> (Vec<VariantResult>, Vec<Record>) {
+    /// The results and raw data of the first seed's clusters.
+    pub(crate) fn first_clusters(&self) -> (Vec<VariantResult>, Vec<RawData>) {
         let clusters = self.first_runs.iter().filter_map(|run| match run {
-            Measurement::Cluster(result, record) => Some((result.variants[0].clone(), record.clone())),
+            Measurement::Cluster(result, raw_data) => Some((result.variants[0].clone(), raw_data.clone())),
             Measurement::Epidemic(_) => None,
         });
         clusters.unzip()

@@ -7,7 +7,7 @@ mod table;
 use console::Style;
 use rumormill_protocol::{
     printable,
-    text::{paragraph_within, width},
+    text::{paragraph_with_width, width},
 };
 
 pub use self::table::table;
@@ -44,7 +44,7 @@ pub fn render(layout: &Layout, options: &Options) -> String {
         layout
             .headlines
             .iter()
-            .map(|line| paint(&paragraph_within(WIDTH, "", line), &plain().bold()))
+            .map(|line| paint(&paragraph_with_width(WIDTH, "", line), &plain().bold()))
             .collect(),
     );
 
@@ -69,16 +69,16 @@ pub fn render(layout: &Layout, options: &Options) -> String {
 fn facts(facts: &[Fact], style: &Style) -> String {
     let label_width = facts.iter().map(|fact| width(&printable(&fact.label))).max().unwrap_or(0);
     let lines = facts.iter().map(|fact| {
-        paragraph_within(WIDTH, &format!("{:label_width$}  ", printable(&fact.label)), &fact.text)
+        paragraph_with_width(WIDTH, &format!("{:label_width$}  ", printable(&fact.label)), &fact.text)
     });
     paint(&lines.collect::<String>(), style)
 }
 
 fn item(line: &Fact, style: &Style) -> String {
-    paint(&paragraph_within(WIDTH, &format!("{} ", line.label), &line.text), style)
+    paint(&paragraph_with_width(WIDTH, &format!("{} ", line.label), &line.text), style)
 }
 
-/// Styles each line by itself, so that no color leaks if the output is cut.
+/// Styles each line separately, so that no color leaks if the output is truncated.
 fn paint(text: &str, style: &Style) -> String {
     text.lines().map(|line| format!("{}\n", style.apply_to(line))).collect()
 }

@@ -1,8 +1,10 @@
+//! The `on` key, which selects the backend.
+
 use derive_more::Display;
 use rumormill_protocol::{Range, SettingType, SettingValue, SettingValue::Name};
 use serde::{Deserialize, Serialize};
 
-/// A backend in which nodes can run.
+/// Where the nodes run.
 #[derive(Clone, Copy, Debug, Default, Display, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[display(rename_all = "lowercase")]
@@ -20,33 +22,33 @@ pub enum BackendKind {
 }
 
 impl BackendKind {
-    /// Whether the nodes run in virtual time. Their network is then a model, and runs are repeatable.
+    /// Whether nodes run in virtual time on a simulated network, which makes runs deterministic.
     pub const fn has_virtual_time(self) -> bool {
         matches!(self, Self::Sim)
     }
 
-    /// Whether the nodes run on other hosts than the command.
+    /// Whether nodes run on remote hosts.
     pub const fn has_hosts(self) -> bool {
         matches!(self, Self::Fleet)
     }
 
-    /// Whether the nodes use the TCP of the host.
+    /// Whether nodes use the host's TCP stack.
     pub const fn has_host_tcp(self) -> bool {
         matches!(self, Self::Programs)
     }
 
-    /// Whether the nodes run in other processes, which no clock can stop.
+    /// Whether nodes run in other processes, which can't follow a stepped clock.
     pub const fn needs_real_time(self) -> bool {
         matches!(self, Self::Fleet | Self::Programs)
     }
 }
 
 impl BackendKind {
-    /// The names that a setting accepts.
+    /// The accepted names and their descriptions.
     pub const RANGE: Range = Range::OneOf(&[
         ("local", "Real nodes on this machine."),
-        ("sim", "Virtual time."),
-        ("fleet", "Real nodes on many hosts."),
+        ("sim", "Simulated nodes in virtual time."),
+        ("fleet", "Real nodes on multiple hosts."),
         ("programs", "Unmodified programs on this machine."),
     ]);
 }

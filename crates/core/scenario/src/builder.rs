@@ -1,3 +1,5 @@
+//! Merges presets, scenario files and `key=value` overrides into a [`Scenario`].
+
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -21,44 +23,45 @@ use crate::{
     writes, zones,
 };
 
-/// Maximum number of parts in a key's path. Without a limit, very deep tables would overflow the stack.
+/// Maximum number of segments in a key path. Deeply nested tables would overflow the stack.
 const DEPTH_MAX: usize = 8;
 
-/// A scenario that is built from layers on top of the defaults. Each layer is checked key by key, so an error
-/// refers to the layer that caused it.
+/// Builds a scenario by applying layers (presets, files and overrides) on top of the defaults.
+///
+/// Each layer is validated as it is applied, so an error points at the layer that caused it.
 #[derive(Clone, Debug)]
 pub struct ScenarioBuilder {
     pub(crate) protocols: Protocols,
     /// The protocols to compare. Empty if there is only one.
     pub(crate) compared_protocols: Vec<String>,
-    /// The keys that the layers set.
+    /// The keys set so far, without defaults.
     pub(crate) explicit: Table,
-    /// The keys of the matrix.
+    /// The swept keys from `[matrix]`.
     pub(crate) axes: Vec<Axis>,
-    /// Whether `workload.write_bytes` comes from a preset or a named workload, and not from the user.
+    /// Whether `workload.write_bytes` came from a preset or built-in workload rather than the user.
     pub(crate) has_default_size: bool,
-    /// The file of values that the user has given.
+    /// The file passed to `--values`.
     pub(crate) value_file: Option<ValueFile>,
-    /// The directory of files that keys name, and the function that reads them.
+    /// The base directory and reader for files that the scenario refers to.
     files: Option<(PathBuf, ReadText)>,
 }
 
-/// Reads the text file with this name in a directory.
+/// Reads a text file, given its base directory and name.
 pub type ReadText = fn(&Path, &str) -> Result<String, ReadTextError>;
 
-/// The reason why a text file cannot be read. The caller adds the name of the file.
+/// An error reading a text file. The caller adds the file name.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadTextError {
-    /// The file is missing or unreadable, or has no text.
+    /// The file is missing, unreadable or not UTF-8.
     #[error("cannot read the file: {0}")]
     Unreadable(std::io::Error),
-    /// The file is longer than this number of bytes.
-    #[error("the file is longer than {0} bytes")]
+    /// The file exceeds this size limit, in bytes.
+    #[error("the file is larger than {0} bytes")]
     TooLong(u64),
 }
 
 impl ScenarioBuilder {
-    /// A builder with the defaults and these protocols.
+    /// Creates a builder that accepts the given protocols.
     pub fn new(protocols: Protocols) -> Self {
         Self {
             protocols,
@@ -71,29 +74,36 @@ impl ScenarioBuilder {
         }
     }
 
-    /// Allows the next layers to name files in a directory. Without this call, a scenario cannot read files.
-    pub fn read_files(&mut self, directory: &Path, read: ReadText) {
+    /// Lets subsequent layers refer to files in `directory`. By default, a scenario can't read files.
+    pub fn set_file_reader(&mut self, directory: &Path, read: ReadText) {
         self.files = Some((directory.to_owned(), read));
     }
 
-    /// The name and the text of the file that a key names. The value can also be the text itself, which has several lines.
+    /// Returns the name and contents of the file that `value` refers to. A multi-line value is treated as
+    /// inline contents.
     fn file(&self, key: &str, value: &Value) -> Result<(String, String), ScenarioError> {
         let Some(text) = value.as_str() else {
             return Err(ScenarioError::invalid_value(key, value, keys::FILE));
         };
+
         if text.contains('\n') {
             return Ok((key.to_owned(), text.to_owned()));
         }
+
         let Some((directory, read)) = &self.files else {
             return Err(ScenarioError::invalid_value(
                 key,
                 value,
-                "a text with the table itself, because published results name no files",
+                "an inline table as a multi-line string, because this scenario can't refer to files",
             ));
         };
         match read(directory, text) {
             Ok(read) => Ok((text.to_owned(), read)),
-            Err(error) => Err(ScenarioError::conflict(key, format!("is {text:?}"), &error.to_string())),
+            Err(error) => Err(ScenarioError::conflict(
+                key,
+                format!("is {text:?}: {error}"),
+                "check the file and its path, which is relative to the scenario file",
+            )),
         }
     }
 
@@ -107,11 +117,12 @@ impl ScenarioBuilder {
         Ok(())
     }
 
-    /// Warnings about settings that the protocols accept, but that users rarely want.
+    /// Returns warnings about settings that are valid but probably unintended.
     pub fn warnings(&self) -> Vec<String> {
         let Some(node) = self.explicit.get("node").and_then(Value::as_table) else {
             return Vec::from_iter(self.size_warning());
         };
+
         let names = self.protocol_names();
         let settings = names.iter().filter_map(|name| self.protocols.find(name).ok()?.settings(node).ok());
         let mut warnings: Vec<_> = settings.filter_map(|settings| settings.warning()).collect();
@@ -120,43 +131,49 @@ impl ScenarioBuilder {
         warnings
     }
 
-    /// Refuses limited downlinks of real nodes. A receiver cannot slow down packets that have arrived.
+    /// Rejects downlink limits outside the simulator, because a real receiver can't throttle packets that
+    /// have already arrived.
     fn reject_real_downlinks(scenario: &Scenario) -> Result<(), ScenarioError> {
         let key = if scenario.network.downlink_rate.bits_per_second.is_some() {
             "network.downlink_rate"
-        } else if scenario.rates().any(|(_, [_, down])| down.bits_per_second.is_some()) {
+        } else if scenario.group_link_rates().any(|(_, [_, down])| down.bits_per_second.is_some()) {
             "group.downlink_rate"
         } else {
             return Ok(());
         };
+
         if scenario.run.on.has_virtual_time() {
             return Ok(());
         }
-        let fix = "add on = \"sim\", or leave it out";
-        Err(ScenarioError::conflict(key, "limits only simulated nodes".to_owned(), fix))
+        let hint = "use `--on sim`, or remove the key";
+        Err(ScenarioError::conflict(key, "is only supported in simulation".to_owned(), hint))
     }
 
-    /// Applies a scenario file on top of the current layers. Its keys replace earlier values. The list of
-    /// faults is replaced as a whole.
+    /// Applies a TOML scenario on top of the current layers. Its keys override earlier values, and lists such
+    /// as `[[fault]]` are replaced rather than extended.
     ///
     /// # Errors
-    /// If the text is not valid TOML, a key is unknown, or a value is not allowed.
+    /// If `text` is not valid TOML, or contains an unknown key or invalid value.
     pub fn overlay(&mut self, text: &str) -> Result<(), ScenarioError> {
         let layer: Table = toml::from_str(text).map_err(|error| syntax_error(text, &error))?;
         self.merge(layer).map_err(|error| location::with_location(text, error, &self.protocols))
     }
 
     fn merge(&mut self, mut layer: Table) -> Result<(), ScenarioError> {
-        // `rumormill reproduce` reads this table. It does not change the runs.
+        // Only `rumormill reproduce` reads this table.
         layer.remove("paper");
-        // A scenario can come from anybody, so it never names a command.
+
+        // Scenarios are untrusted input, so they must never specify a command.
         if layer.contains_key(LIBRARY) {
-            let problem = "is no key, because a scenario never starts a command".to_owned();
-            let fix = "remove it, and use --library COMMAND if you trust the command";
-            return Err(ScenarioError::conflict("library.command", problem, fix));
+            let problem = "is not allowed, because a scenario must not run commands".to_owned();
+            let hint = "remove it, and pass `--library COMMAND` if you trust the command";
+            return Err(ScenarioError::conflict("library.command", problem, hint));
         }
+
         layer.remove(REMOVED_KEY);
         clock::reject_calls(&layer)?;
+
+        // Expand files and built-in names first, so that the layer's other keys can override them.
         let matrix = layer.remove("matrix");
         let mut topology = layer.get("topology").map(topology::keys).transpose()?;
         if let Some(matrix) = take_value(&mut layer, regions::KEY) {
@@ -171,16 +188,19 @@ impl ScenarioBuilder {
         if let Some(name) = take_value(&mut layer, named::KEY.path) {
             self.apply_workload(&name)?;
         }
+
         self.remove_replaced_sizes(&layer)?;
         if layer.contains_key(stages::KEY) {
-            // Stages replace the duration of an earlier layer.
+            // Stages override a duration set by an earlier layer.
             self.remove("phases.measure");
         }
-        // A key with a single value is removed from the matrix.
+
+        // Setting a key to a single value stops sweeping it.
         self.axes.retain(|axis| !axis.is_in(&layer));
         if let Some(matrix) = matrix {
             matrix::merge(&mut self.axes, matrix, &self.protocols)?;
         }
+
         if let Some(mut topology) = topology {
             layer.remove("topology");
             if let Some(topology) = &mut topology
@@ -190,10 +210,11 @@ impl ScenarioBuilder {
             }
             self.set_topology(topology)?;
         }
+
         merge("", &mut self.explicit, layer, &self.protocols)
     }
 
-    /// Replaces all zones and the network between them.
+    /// Replaces all zones and the links between them.
     fn set_topology(&mut self, topology: Option<Table>) -> Result<(), ScenarioError> {
         self.explicit.remove("zones");
         if let Some(Value::Table(network)) = self.explicit.get_mut("network") {
@@ -202,16 +223,18 @@ impl ScenarioBuilder {
         topology.map_or(Ok(()), |topology| merge("", &mut self.explicit, topology, &self.protocols))
     }
 
-    /// Applies one setting such as `node.fanout=4`. The value is read as TOML. If that fails, it is a string,
-    /// so `node.protocol_period=500ms` needs no quotes. `fault.nodes=20` changes the only fault, and `fault.2.nodes=20`
-    /// the second one.
+    /// Applies an override such as `node.fanout=4`.
+    ///
+    /// The value is parsed as TOML and falls back to a string, so `node.protocol_period=500ms` needs no
+    /// quotes. `fault.2.nodes=20` changes the second fault; the index is optional if there is only one.
     ///
     /// # Errors
-    /// If the text has no `=`, the key is unknown, or the value is not allowed.
+    /// If the `=` is missing, the key is unknown or the value is invalid.
     pub fn set(&mut self, setting: &str) -> Result<(), ScenarioError> {
         let (path, text) = setting.split_once('=').unwrap_or_default();
         let path = path.trim();
         let text = text.trim();
+
         if path.split('.').any(str::is_empty) {
             return Err(ScenarioError::NotASetting(setting.escape_debug().to_string()));
         }
@@ -219,14 +242,15 @@ impl ScenarioBuilder {
             let nearest = keys::nearest(path, &self.protocols);
             return Err(keys::unknown_key_error(path.to_owned(), nearest));
         }
+
         self.set_value(path, parse_value(text))
     }
 
-    /// Gives a key several values, as `[matrix]` does. Each text is read as in [`set`](Self::set).
+    /// Sweeps a key over several values, like `[matrix]`. Each is parsed as in [`set`](Self::set).
     ///
     /// # Errors
-    /// If the key is unknown or cannot vary, or if a value is not allowed.
-    pub fn set_list(&mut self, path: &str, texts: &[&str]) -> Result<(), ScenarioError> {
+    /// If the key is unknown or can't be swept, or a value is invalid.
+    pub fn set_axis(&mut self, path: &str, texts: &[&str]) -> Result<(), ScenarioError> {
         let path = path.strip_prefix("matrix.").unwrap_or(path).to_owned();
         let values = Value::Array(texts.iter().map(|text| parse_value(text)).collect());
         // Checked here first, so that errors name the key as the user typed it.
@@ -237,7 +261,7 @@ impl ScenarioBuilder {
     /// Sets the value at a dotted path.
     ///
     /// # Errors
-    /// If the key is unknown, or the value is not allowed.
+    /// If the key is unknown or the value is invalid.
     pub fn set_value(&mut self, path: &str, value: Value) -> Result<(), ScenarioError> {
         if let Some((list, number, name)) = keys::in_list(path) {
             return self.change_table(path, (list, number, name), value);
@@ -248,13 +272,13 @@ impl ScenarioBuilder {
     /// Replaces all faults.
     ///
     /// # Errors
-    /// If a fault lacks a key, or has one that its kind does not have.
+    /// If a fault is missing a required key, or has one that doesn't apply to its kind.
     pub fn set_faults(&mut self, faults: &[Fault]) -> Result<(), ScenarioError> {
         let tables = faults.iter().map(|fault| Value::Table(fault.to_table())).collect();
         self.set_value("fault", Value::Array(tables))
     }
 
-    /// Adds a write of a random node, at this time of the measured phase.
+    /// Schedules a write by a random node, `at` after the start of the measured phase.
     pub fn add_write(&mut self, at: Duration) {
         let writes = self.explicit.entry("write").or_insert_with(|| Value::Array(Vec::new()));
         let at = Value::String(format_duration(at).to_string());
@@ -264,12 +288,12 @@ impl ScenarioBuilder {
             .push(Table::from_iter([("at".to_owned(), at)]).into());
     }
 
-    /// The keys that the layers set, as a scenario file. Defaults are missing.
+    /// Serializes the explicitly set keys as TOML.
     pub fn to_toml(&self) -> String {
         self.explicit.to_string()
     }
 
-    /// Changes a key of a fault, stage or write. The path has the number of the table, unless there is exactly one.
+    /// Sets a key in one fault, stage or write. `number` is 1-based, and optional if the list has one entry.
     fn change_table(
         &mut self,
         path: &str,
@@ -283,29 +307,32 @@ impl ScenarioBuilder {
             None if count == 1 => tables.first_mut(),
             None => None,
         };
+
         let Some(Value::Table(table)) = chosen else {
             let which =
-                number.map_or_else(|| format!("the only {list}"), |number| format!("{list} {number}"));
-            let fix = match count {
-                0 => format!("set the whole list, such as {list}={}", example(list)),
-                _ => format!("name a {list} from 1 to {count}, such as {list}.1.{name}"),
+                number.map_or_else(|| format!("a single {list}"), |number| format!("{list} {number}"));
+            let hint = match count {
+                0 => format!("define the list first, as in `{list}={}`", example(list)),
+                _ => format!("select a {list} by its index from 1 to {count}, as in `{list}.1.{name}`"),
             };
             return Err(ScenarioError::conflict(
                 path,
-                format!("changes {which}, but there are {count}"),
-                &fix,
+                format!("refers to {which}, but the scenario has {count}"),
+                &hint,
             ));
         };
+
         table.insert(name.to_owned(), value);
         if list == stages::KEY {
             self.remove("phases.measure");
         }
+
         self.axes.retain(|axis| !axis.has_key(path));
         let tables = Table::from_iter([(list.to_owned(), Value::Array(tables))]);
         merge("", &mut self.explicit, tables, &self.protocols)
     }
 
-    /// Sets the protocols to compare. `[node]` may then contain settings of each of them.
+    /// Sets the protocols to compare, which lets `[node]` contain settings for any of them.
     ///
     /// # Errors
     /// If a protocol does not exist.
@@ -325,7 +352,7 @@ impl ScenarioBuilder {
         value_at(&self.explicit, path)
     }
 
-    /// Gives a key such as `cluster.value_bytes` its default again.
+    /// Resets a key such as `cluster.value_bytes` to its default.
     pub fn remove(&mut self, path: &str) {
         take_value(&mut self.explicit, path);
     }
@@ -336,7 +363,7 @@ impl ScenarioBuilder {
         usize::try_from(nodes).ok()
     }
 
-    /// The protocols that the layers name.
+    /// The explicitly selected protocols, whether swept, compared or set by `protocol`.
     pub fn protocol_names(&self) -> Vec<String> {
         let mut names = self.axes.iter().find_map(Axis::protocols).unwrap_or_default();
         names.extend(self.compared_protocols.iter().cloned());
@@ -344,70 +371,75 @@ impl ScenarioBuilder {
         names
     }
 
-    /// Rejects settings and presets that none of the scenario's protocols has.
-    fn reject_foreign(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
+    /// Rejects node settings and presets that none of the selected protocols supports.
+    fn reject_unsupported_keys(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
         let single_protocol = std::slice::from_ref(&scenario.protocol);
         let names =
             if self.compared_protocols.is_empty() { single_protocol } else { &self.compared_protocols };
         let protocols = names.iter().map(|name| self.protocols.find(name)).collect::<Result<Vec<_>, _>>()?;
-        let presets: Vec<_> = protocols.iter().filter_map(|protocol| protocol.takes(PRESET)).collect();
+
+        let presets: Vec<_> = protocols.iter().filter_map(|protocol| protocol.value_range(PRESET)).collect();
         let tables = scenario.groups.iter().map(|group| &group.set).chain([&scenario.node.explicit]);
         for value in tables.filter_map(|table| table.get(PRESET)) {
             if !presets.is_empty() && presets.iter().all(|presets| presets.accept(value).is_none()) {
-                let wanted = presets[0].expected_text();
+                let expected = presets[0].expected_text();
                 return Err(ScenarioError::InvalidValue {
                     key: format!("node.{PRESET}"),
                     found: value.to_string(),
-                    wanted,
+                    expected,
                 });
             }
         }
 
+        // A library accepts arbitrary settings.
         if protocols.iter().any(|protocol| protocol.kind == NodeKind::Library) {
             return Ok(());
         }
+
         let common = scenario.node.explicit.keys().map(|name| ("node", name));
         let in_groups = scenario.groups.iter().flat_map(|group| group.set.keys());
         let mut names_set = common.chain(in_groups.map(|name| ("group.node", name)));
-        let foreign =
-            names_set.find(|(_, name)| protocols.iter().all(|protocol| protocol.takes(name).is_none()));
-        let Some((table, name)) = foreign else { return Ok(()) };
+        let unsupported =
+            names_set.find(|(_, name)| protocols.iter().all(|protocol| protocol.value_range(name).is_none()));
+        let Some((table, name)) = unsupported else { return Ok(()) };
+
         let settings: Vec<_> = protocols[0].settings.iter().map(|setting| setting.name).collect();
-        let problem = format!("is not a setting of the protocol {}", names.join(" or "));
-        let fix = match settings.as_slice() {
-            [] => "leave it out".to_owned(),
-            _ => format!("leave it out, or use one of {}", settings.join(", ")),
+        let problem = format!("is not supported by {}", names.join(" or "));
+        let hint = match settings.as_slice() {
+            [] => "remove it".to_owned(),
+            _ => format!("remove it, or use one of: {}", settings.join(", ")),
         };
-        Err(ScenarioError::conflict(&format!("{table}.{name}"), problem, &fix))
+        Err(ScenarioError::conflict(&format!("{table}.{name}"), problem, &hint))
     }
 
-    /// The protocols that nodes can use.
+    /// The available protocols.
     pub const fn protocols(&self) -> &Protocols {
         &self.protocols
     }
 
-    /// Checks the builder and creates the scenario. The matrix is ignored.
+    /// Validates the combined layers and builds the scenario, ignoring `[matrix]`.
     ///
     /// # Errors
     /// If two settings contradict each other.
     pub fn finish(mut self) -> Result<Scenario, ScenarioError> {
         self.take_repetitions();
-        epidemic::reject_foreign(&self.explicit)?;
+        epidemic::reject_unsupported_keys(&self.explicit)?;
         self.clamp_default_size()?;
+
         let mut scenario = Scenario::read(&self.explicit, self.values(), &self.protocols)?;
         if scenario.epidemic.is_none() {
-            self.reject_foreign(&scenario)?;
+            self.reject_unsupported_keys(&scenario)?;
             self.complete_sizes(&mut scenario)?;
             Self::reject_real_downlinks(&scenario)?;
         }
+
         rules::check(&mut scenario)?;
         Ok(scenario)
     }
 
-    /// Removes the number of repetitions from the builder and returns it. An epidemic keeps its own
-    /// repetitions, and this returns `None`.
+    /// Removes and returns `repetitions`. Returns `None` for an epidemic, which repeats within a single run.
     pub(crate) fn take_repetitions(&mut self) -> Option<u64> {
-        if self.explicit.contains_key(epidemic::SPREAD_KEY) || self.axes.iter().any(Axis::makes_epidemics) {
+        if self.explicit.contains_key(epidemic::SPREAD_KEY) || self.axes.iter().any(Axis::sweeps_spread) {
             return None;
         }
         let repetitions = self.explicit.remove("repetitions").and_then(|value| value.as_integer());
@@ -415,12 +447,12 @@ impl ScenarioBuilder {
     }
 }
 
-/// Reads a text as TOML. If that fails, it is a string.
+/// Parses a TOML value, falling back to a plain string.
 fn parse_value(text: &str) -> Value {
     text.parse().unwrap_or_else(|_| Value::String(text.to_owned()))
 }
 
-/// A table with one value at a dotted path.
+/// Wraps `value` in nested tables along a dotted path.
 fn nest_value(path: &str, value: Value) -> Table {
     let (rest, last) = path.rsplit_once('.').unwrap_or(("", path));
     let table = Table::from_iter([(last.to_owned(), value)]);
@@ -443,14 +475,16 @@ fn syntax_error(text: &str, error: &toml::de::Error) -> ScenarioError {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let line = 1 + before.matches('\n').count();
     let mut problem = error.message().replace('\n', ", ");
+
     let assignment = text.lines().nth(line - 1).and_then(|line| line.split_once('='));
     if let Some((key, value)) = assignment.filter(|(_, value)| is_unquoted_word(value.trim())) {
-        problem = format!("a value with letters needs quotes: write {} = \"{}\"", key.trim(), value.trim());
+        problem = format!("unquoted string\nhint: add quotes: `{} = \"{}\"`", key.trim(), value.trim());
     }
+
     ScenarioError::Syntax { line, problem }
 }
 
-/// Whether a value such as `5s` is one word that TOML cannot read.
+/// Whether `value` looks like a string that is missing its quotes, such as `5s`.
 fn is_unquoted_word(value: &str) -> bool {
     let is_word =
         !value.is_empty() && value.chars().all(|letter| letter.is_alphanumeric() || ".%-_".contains(letter));
@@ -481,27 +515,34 @@ fn merge(prefix: &str, base: &mut Table, layer: Table, protocols: &Protocols) ->
         } else {
             return Err(unknown_path_error(path, &value, protocols));
         };
+
         base.insert(name, value);
     }
+
     Ok(())
 }
 
 /// Checks a list of faults, stages or writes.
 fn tables(list: &str, value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
-    let unfit = |value: &Value| {
-        ScenarioError::invalid_value(list, value, format!("a list of tables such as {}", example(list)))
+    let invalid = |value: &Value| {
+        let mut expected = format!("a list of tables such as {}", example(list));
+        if value.is_table() {
+            expected = format!("{expected}\nhint: in a file, write `[[{list}]]` instead of `[{list}]`");
+        }
+        ScenarioError::invalid_value(list, value, expected)
     };
-    let Value::Array(values) = value else { return Err(unfit(&value)) };
+    let Value::Array(values) = value else { return Err(invalid(&value)) };
+
     let mut tables = Vec::new();
     for value in values {
-        let Value::Table(layer) = value else { return Err(unfit(&value)) };
-        tables.push(Value::Table(one_table(list, layer, protocols)?));
+        let Value::Table(layer) = value else { return Err(invalid(&value)) };
+        tables.push(Value::Table(check_entry(list, layer, protocols)?));
     }
     Ok(Value::Array(tables))
 }
 
 /// Checks one fault, stage or write.
-pub(crate) fn one_table(list: &str, layer: Table, protocols: &Protocols) -> Result<Table, ScenarioError> {
+pub(crate) fn check_entry(list: &str, layer: Table, protocols: &Protocols) -> Result<Table, ScenarioError> {
     let mut table = Table::new();
     merge(list, &mut table, layer, protocols)?;
     match list {
@@ -512,7 +553,7 @@ pub(crate) fn one_table(list: &str, layer: Table, protocols: &Protocols) -> Resu
     Ok(table)
 }
 
-/// A list of faults, stages or writes, for error messages.
+/// An example value for `list`, used in hints.
 fn example(list: &str) -> &'static str {
     match list {
         "fault" => "[{at = \"5s\", kind = \"crash\", nodes = 1}]",
@@ -529,7 +570,7 @@ pub(crate) fn join(prefix: &str, name: &str) -> String {
     if prefix.is_empty() { name } else { format!("{prefix}.{name}") }
 }
 
-/// The error for an unknown path. It names the innermost key as long as each table has only one.
+/// Builds an unknown-key error, descending through single-entry tables to report the full dotted key.
 fn unknown_path_error(path: String, value: &Value, protocols: &Protocols) -> ScenarioError {
     match value.as_table().map(|table| (table.len(), table.iter().next())) {
         Some((1, Some((name, inner)))) => unknown_path_error(join(&path, name), inner, protocols),

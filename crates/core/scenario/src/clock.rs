@@ -1,4 +1,5 @@
-//! The clock of real nodes.
+//! The `clock` key. Nodes outside the simulator run on either the wall clock or the stepped clock, a virtual
+//! clock that advances only when all nodes are idle.
 
 use rumormill_protocol::choices;
 use serde::{Deserialize, Serialize};
@@ -6,56 +7,65 @@ use toml::{Table, Value};
 
 use crate::{Scenario, ScenarioError};
 
-/// Kept scenarios of earlier versions have this key. It chose real TLS in a simulation, and changed no result.
+/// An obsolete key that is ignored so that old scenarios still load. It enabled real TLS in simulations,
+/// which never affected results.
 pub(crate) const REMOVED_KEY: &str = "crypto";
 
 choices! {
-    /// The clock of real nodes.
+    /// The clock that drives real nodes.
     #[derive(Serialize, Deserialize)]
     #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(rename_all = "lowercase")]
     pub enum Clock {
-        /// The clock of the machine. All times include its delays.
+        /// Wall-clock time. Latencies include the machine's scheduling delays.
         Real = "real",
-        /// Time moves only when all nodes have finished their work. The times come from the network model.
+        /// Virtual time that advances only when all nodes are idle. Latencies come from the network model.
         Stepped = "stepped",
     }
 }
 
 impl Scenario {
-    /// The clock of the nodes. `None` in a simulation.
+    /// The clock that drives the nodes, or `None` in a simulation.
     pub fn clock(&self) -> Option<Clock> {
         (self.epidemic.is_none() && !self.run.on.has_virtual_time()).then_some(self.run.clock)
     }
 
-    /// Checks that the nodes can have the clock of the scenario.
+    /// Checks that the backend and network support the selected clock.
     ///
     /// # Errors
-    /// If the clock is stepped, and the nodes run in other processes or a path has no latency.
+    /// If the stepped clock is combined with out-of-process nodes or a zero-latency link.
     pub fn check_clock(&self) -> Result<(), ScenarioError> {
         if self.clock() != Some(Clock::Stepped) {
             return Ok(());
         }
+
         if self.run.on.needs_real_time() {
-            let problem = "is \"stepped\", but programs and hosts always use real time".to_owned();
-            return Err(ScenarioError::conflict("clock", problem, "use --clock real"));
+            let problem =
+                "is \"stepped\", but external programs and remote hosts only support real time".to_owned();
+            return Err(ScenarioError::conflict("clock", problem, "use `--clock real`"));
         }
+
         if self.latency_min().is_zero() {
             let key =
                 if self.network.latency.is_zero() { "network.latency" } else { "network.between.latency" };
-            let problem = "is 0, but a step of the stepped clock lasts one latency".to_owned();
-            return Err(ScenarioError::conflict(key, problem, "raise it, or use --clock real"));
+            let problem = "is 0, but the stepped clock uses the lowest latency as its step size".to_owned();
+            return Err(ScenarioError::conflict(
+                key,
+                problem,
+                "set a nonzero latency, or use `--clock real`",
+            ));
         }
+
         Ok(())
     }
 }
 
-/// Returns an error if `clock` has a value of the key `calls` of epidemics.
+/// Catches values of `clock` that belong to the epidemic key `calls`.
 pub(crate) fn reject_calls(layer: &Table) -> Result<(), ScenarioError> {
     match layer.get("clock").and_then(Value::as_str) {
         Some(calls @ ("rounds" | "poisson" | "periodic")) => {
-            let problem = format!("is \"{calls}\", which tells when the nodes of an epidemic call");
-            Err(ScenarioError::conflict("clock", problem, "use the key calls"))
+            let problem = format!("is \"{calls}\", which is an epidemic's call schedule");
+            Err(ScenarioError::conflict("clock", problem, "set `calls` instead"))
         }
         _ => Ok(()),
     }

@@ -1,47 +1,48 @@
-//! `phases.crash_rounds`: the nodes that crash in the second phase of a run, which measures detection.
+//! The crash round: a final phase that crashes some nodes, without writes, to measure detection latency.
 
 use std::time::Duration;
 
 use rand::seq::SliceRandom;
-use rumormill_protocol::{NodeId, Purpose, generator, stream};
+use rumormill_protocol::{NodeId, RandomStream, derive_seed, seeded_rng};
 
 use crate::Scenario;
 
-/// The most nodes that crash.
 const CRASHES_MAX: usize = 30;
 
 /// One in this many nodes crashes in a round.
 const NODES_PER_CRASH: usize = 10;
 
 impl Scenario {
-    /// Whether the scenario has no faults, joins and leaves.
+    /// Whether the scenario has no faults or churn.
     pub const fn is_stable(&self) -> bool {
         self.plan.faults.is_empty() && self.plan.joins.is_empty() && self.plan.leaves.is_empty()
     }
 
-    /// The nodes that crash in the crash round. Only a [calm](Self::is_stable) scenario has one.
+    /// The nodes to crash in the crash round. Empty unless the scenario is [stable](Self::is_stable).
     pub fn crash_round_victims(&self) -> Vec<NodeId> {
         if !self.has_crash_round() {
             return Vec::new();
         }
+
         let nodes = self.cluster.nodes;
         let mut victims: Vec<_> = (0..nodes as u32).map(NodeId).collect();
-        victims.shuffle(&mut generator(stream(self.run.seed, Purpose::Faults, None)));
+        victims.shuffle(&mut seeded_rng(derive_seed(self.run.seed, RandomStream::Faults, None)));
+
         // Seed nodes crash only if there are too few others.
         victims.sort_by_key(|node| self.plan.seeds.contains(node));
         victims.truncate((nodes / NODES_PER_CRASH).clamp(1, CRASHES_MAX));
         victims
     }
 
-    /// The typical time from the warm-up to the end of a run, for progress estimates. The cool-down and the waits of
-    /// a crash round end as soon as the cluster has settled, usually long before their timeout.
+    /// Estimates a run's duration from the start of the warm-up, for progress reporting. The cool-down and
+    /// crash round end once the cluster converges, usually well before their timeouts.
     pub fn expected_duration(&self) -> Duration {
         const TYPICAL_WAIT: Duration = Duration::from_secs(10);
         let waits = if self.has_crash_round() { 3 } else { 1 };
         self.phases.warm_up + self.phases.measure + self.phases.cool_down.min(TYPICAL_WAIT) * waits
     }
 
-    /// The longest time of the crash round, which waits for idle traffic and then for detection.
+    /// An upper bound for the crash round, which waits first for traffic to die down and then for detection.
     pub fn crash_round_duration_max(&self) -> Duration {
         if self.has_crash_round() { 2 * self.phases.cool_down } else { Duration::ZERO }
     }

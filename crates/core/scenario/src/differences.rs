@@ -1,4 +1,4 @@
-//! Compares scenario files with the defaults, and with each other.
+//! Diffs a scenario file against the defaults or against another scenario.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,8 +13,8 @@ use crate::{
 const TITLE_KEYS: [&str; 8] =
     ["name", "seed", "on", "clock", "fidelity", "protocol", "node.sync", "cluster.nodes"];
 
-/// The list of changed keys names single pairs of zones up to this number. A matrix has many.
-const PAIRS_NAMED: usize = 6;
+/// Above this many zone links, [`changed_settings`] reports their count instead of listing them.
+const LISTED_LINKS_MAX: usize = 6;
 
 type Pairs = Vec<(String, String)>;
 
@@ -23,7 +23,7 @@ type Pairs = Vec<(String, String)>;
 pub struct KeyDifference {
     /// The key, such as `node.fanout` or `fault 1.at`.
     pub path: String,
-    /// The difference as a text, such as `node.fanout is 3 there and 4 here`.
+    /// A description such as `node.fanout is 3 there and 4 here`.
     pub text: String,
 }
 
@@ -33,8 +33,10 @@ impl KeyDifference {
         self.path == "protocol" || self.path.starts_with("node.") || self.path.contains(".node.")
     }
 
-    /// Whether the values are different defaults of two versions of the program. `changed` has the
-    /// [`changed`] settings of both scenarios. Faults, zones and other lists have no defaults.
+    /// Whether neither scenario set the key, meaning that its default changed between rumormill versions.
+    ///
+    /// `changed` holds the [`changed_settings`] settings of both scenarios. Lists such as faults and zones
+    /// have no defaults.
     pub fn is_changed_default(&self, changed: [&[String]; 2]) -> bool {
         let is_in_list = self.path.contains(' ');
         let set = format!("{}=", self.path);
@@ -43,34 +45,39 @@ impl KeyDifference {
     }
 }
 
-/// The keys of a saved scenario that differ from the defaults of its node preset, such as
-/// `network.latency=300ms`. Each fault is one text, such as `crash at=5s nodes=1%`. `protocols` has the defaults of
-/// `[node]`.
-pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
+/// Lists the non-default settings in a saved scenario, such as `network.latency=300ms`.
+///
+/// Node settings are compared with their preset. Each fault is a single entry, such as
+/// `crash at=5s nodes=1%`.
+pub fn changed_settings(text: &str, protocols: &Protocols) -> Vec<String> {
     let mut table: Table = toml::from_str(text).unwrap_or_default();
     table.remove(crate::thresholds::KEY);
+
+    // Lists have no defaults and are formatted separately.
     let faults = table.remove("fault");
     let writes = table.remove("write");
     let stages = table.remove("stage");
     let zones = table.remove("zones");
     let between =
         table.get_mut("network").and_then(Value::as_table_mut).and_then(|network| network.remove("between"));
+
     let defaults = pairs(&defaults(&table, protocols));
     let mut changed = pairs(&table);
     let default_preset = ("node.preset".to_owned(), "\"lan\"".to_owned());
     changed.retain(|pair| {
         !defaults.contains(pair) && *pair != default_preset && !TITLE_KEYS.contains(&pair.0.as_str())
     });
+
     let names: Vec<String> =
         tables(zones).iter().filter_map(|zone| Some(zone.get("name")?.as_str()?.to_owned())).collect();
     let zones = (!names.is_empty()).then(|| shortened(&format!("zones={}", names.join(","))));
-    let changed = changed.iter().map(one_word).chain(zones);
-    let changed =
-        changed.chain(tables(writes).into_iter().map(|write| {
-            pairs(&write).iter().fold("write".to_owned(), |all, pair| all + " " + &one_word(pair))
-        }));
+    let changed = changed.iter().map(format_setting).chain(zones);
+    let changed = changed.chain(tables(writes).into_iter().map(|write| {
+        pairs(&write).iter().fold("write".to_owned(), |all, pair| all + " " + &format_setting(pair))
+    }));
+
     let between = match tables(between) {
-        pairs if pairs.len() > PAIRS_NAMED => vec![format!("network.between={} pairs", pairs.len())],
+        pairs if pairs.len() > LISTED_LINKS_MAX => vec![format!("network.between={} pairs", pairs.len())],
         pairs => pairs.into_iter().map(|pair| list_item_text(pair, "zones")).collect(),
     };
     let stages =
@@ -85,41 +92,44 @@ fn defaults(table: &Table, protocols: &Protocols) -> Table {
     let identifying_keys =
         ["on", "clock", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
     let kind = if table.contains_key(SPREAD_KEY) { "epidemic" } else { "idle" };
+
     let mut builder = ScenarioBuilder::new(protocols.clone());
     builder.apply_preset(kind).expect("the preset exists");
-    // In a comparison of protocols, the node preset can belong to any of them.
+    // When protocols are compared, the node preset may belong to any of them.
     builder.compared_protocols = protocols.iter().map(|protocol| protocol.name.to_owned()).collect();
     for (key, value) in identifying_keys.chain(node) {
-        // The scenario can name a protocol that this program lacks, such as a library. It has no defaults.
+        // The protocol may not be registered (a library, for example), in which case it has no defaults.
         let _ = builder.set_value(key, value.clone());
     }
+
     let scenario = builder
         .finish()
         .map(|scenario| Scenario { has_fixed_warm_up: true, ..scenario }.to_toml())
         .unwrap_or_default();
     let mut defaults: Table = toml::from_str(&scenario).expect("printed by to_toml");
-    // The preset is removed because its values are already in the defaults. So it stays in the list of
-    // changes.
+
+    // Drop the preset's name but keep its values, so that only the name is reported as a change.
     if let Some(Value::Table(node)) = defaults.get_mut("node") {
         node.remove(PRESET);
     }
     defaults
 }
 
-/// The keys in which two scenario files differ, such as `node.fanout is 3 there and 4 here`. `places` has the
-/// words for the old and the new file. Names and thresholds are ignored, and so are seeds unless `with_seed` is set. `protocols`
-/// has the defaults of `[node]`.
+/// Lists the keys that differ between two scenario files, which the descriptions refer to by `labels`.
+///
+/// Names and thresholds are ignored, and so is the seed unless `with_seed` is set.
 pub fn differences(
     old: &str,
     new: &str,
     with_seed: bool,
-    places: [&str; 2],
+    labels: [&str; 2],
     protocols: &Protocols,
 ) -> Vec<KeyDifference> {
     let old = values_by_path(old);
     let new = values_by_path(new);
     let paths: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let defaults = keys(protocols);
+
     let mut differences = Vec::new();
     for path in paths {
         if ["name", crate::thresholds::KEY, REMOVED_KEY].contains(&path.as_str())
@@ -127,17 +137,19 @@ pub fn differences(
         {
             continue;
         }
-        // If a file lacks a key, it used the default.
+
+        // A missing key means the default was used.
         let default = defaults.iter().find(|key| key.path == *path).and_then(|key| key.default.as_ref());
         let old_value = old.get(path).or(default).map_or("not set", String::as_str);
         let new_value = new.get(path).or(default).map_or("not set", String::as_str);
         if !is_same_value(old_value, new_value) {
             let old_value = shortened(old_value);
             let new_value = shortened(new_value);
-            let text = format!("{path} is {old_value} {} and {new_value} {}", places[0], places[1]);
+            let text = format!("{path} is {old_value} {} and {new_value} {}", labels[0], labels[1]);
             differences.push(KeyDifference { path: path.clone(), text });
         }
     }
+
     differences
 }
 
@@ -145,12 +157,12 @@ fn values_by_path(text: &str) -> BTreeMap<String, String> {
     pairs(&toml::from_str(text).unwrap_or_default()).into_iter().collect()
 }
 
-/// Protocols can read the same number as 4 and as 4.0.
+/// Treats `4` and `4.0` as equal, because protocols may declare the same setting with different types.
 fn is_same_value(old: &str, new: &str) -> bool {
     old == new || old.parse::<f64>().is_ok_and(|number| new.parse() == Ok(number))
 }
 
-/// All values with their paths. Faults are numbered from 1.
+/// Flattens a table into `(path, value)` pairs. List entries are numbered from 1.
 fn pairs(table: &Table) -> Pairs {
     let mut pairs = Vec::new();
     for (name, value) in table {
@@ -175,22 +187,21 @@ fn add_pairs(path: &str, value: &Value, pairs: &mut Pairs) {
     }
 }
 
-/// The tables of a list.
 fn tables(list: Option<Value>) -> Vec<Table> {
     list.and_then(|list| list.try_into().ok()).unwrap_or_default()
 }
 
-fn one_word((key, value): &(String, String)) -> String {
+fn format_setting((key, value): &(String, String)) -> String {
     format!("{key}={}", shortened(&value.replace(['"', ' ', '\n'], "")))
 }
 
-/// One table of a list, as text. The value of the key `first` comes first.
+/// Formats a list entry on one line, leading with the value of `first`.
 fn list_item_text(mut table: Table, first: &str) -> String {
     let first = match table.remove(first) {
         Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).collect::<Vec<_>>().join("-"),
         other => other.as_ref().and_then(Value::as_str).unwrap_or("fault").to_owned(),
     };
-    pairs(&table).iter().fold(first, |all, pair| all + " " + &one_word(pair))
+    pairs(&table).iter().fold(first, |all, pair| all + " " + &format_setting(pair))
 }
 
 #[cfg(test)]
@@ -203,7 +214,7 @@ mod tests {
     fn changed_keys(preset: &str, settings: &[&str]) -> Vec<String> {
         let mut builder = testing::preset(preset);
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
-        changed(&builder.finish().expect("a valid scenario").to_toml(), &testing::protocols())
+        changed_settings(&builder.finish().expect("a valid scenario").to_toml(), &testing::protocols())
     }
 
     #[test]
@@ -218,7 +229,7 @@ mod tests {
             changed_keys("idle", &["protocol=foca", "node.gossip_members=5"]),
             ["node.gossip_members=5"]
         );
-        assert_eq!(changed("no scenario", &testing::protocols()), [""; 0]);
+        assert_eq!(changed_settings("no scenario", &testing::protocols()), [""; 0]);
     }
 
     #[test]
@@ -228,18 +239,18 @@ mod tests {
         let mut builder = ScenarioBuilder::new(protocols.clone());
         builder.set("protocol=mine").expect("a protocol");
         let text = builder.finish().expect("a valid scenario").to_toml();
-        assert_eq!(changed(&text, &protocols), [""; 0]);
+        assert_eq!(changed_settings(&text, &protocols), [""; 0]);
     }
 
     #[test]
-    fn a_node_preset_stands_for_its_values() {
+    fn node_preset_is_listed_instead_of_its_values() {
         let settings = ["node.preset=memberlist-wan", "node.fanout=5"];
         assert_eq!(changed_keys("idle", &settings), ["node.fanout=5", "node.preset=memberlist-wan"]);
         let compared = "protocol = \"foca\"\nseed = 1\nprice_per_gb = 0.0\n[node]\npreset = \"wan\"";
-        assert_eq!(changed(compared, &testing::protocols()), ["node.preset=wan"]);
+        assert_eq!(changed_settings(compared, &testing::protocols()), ["node.preset=wan"]);
     }
 
-    /// The two scenarios have the same [`changed`] settings, because these name the zones without their sizes.
+    /// Both scenarios have the same [`changed_settings`] settings, which list zones without their sizes.
     #[test]
     fn only_keys_that_no_scenario_sets_can_differ_by_their_defaults() {
         let file = |nodes: &str, neighbors| {
@@ -250,13 +261,15 @@ mod tests {
             }
             builder.finish().expect("a valid scenario").to_toml().replace("neighbors = 8", neighbors)
         };
+
         let old = file("6", "neighbors = 8");
         let new = file("\"50%\"", "neighbors = 9").replace("fanout = 5", "fanout = 6");
-        let set = changed(&file("6", "neighbors = 8"), &testing::protocols());
+        let set = changed_settings(&file("6", "neighbors = 8"), &testing::protocols());
         let found: Vec<_> = differences(&old, &new, false, ["there", "here"], &testing::protocols())
             .into_iter()
             .map(|difference| (difference.is_changed_default([&set, &set]), difference.path))
             .collect();
+
         assert_eq!(
             found,
             [(false, "node.fanout".into()), (true, "node.neighbors".into()), (false, "zones 1.nodes".into())]
@@ -264,9 +277,10 @@ mod tests {
     }
 
     #[test]
-    fn two_files_differ_in_keys_but_not_in_names() {
+    fn differences_ignore_the_scenario_name() {
         let old = "name = \"a\"\nseed = 1\n[node]\nfanout = 3\n[[fault]]\nat = \"1s\"\nkind = \"crash\"";
-        let new = "name = \"b\"\nseed = 2\n[node]\nfanout = 4\nsync = \"rumor\"\n[[fault]]\nat = \"1s\"\nkind = \"leave\"";
+        let new = "name = \"b\"\nseed = 2\n[node]\nfanout = 4\nsync = \"rumor\"\n[[fault]]\nat = \
+            \"1s\"\nkind = \"leave\"";
         let places = ["there", "here"];
         let differences = |old: &str, new: &str, with_seed| -> Vec<String> {
             differences(old, new, with_seed, places, &testing::protocols())
@@ -274,6 +288,7 @@ mod tests {
                 .map(|difference| difference.text)
                 .collect()
         };
+
         assert_eq!(
             differences(old, new, false),
             [
@@ -282,6 +297,7 @@ mod tests {
                 "node.sync is \"delta-tree\" there and \"rumor\" here",
             ]
         );
+
         let with_ip = |ip: u8| format!("{old}\n[network]\nip = {ip}");
         assert_eq!(differences(old, &with_ip(4), true), [""; 0]);
         assert_eq!(differences(old, &with_ip(6), true), ["network.ip is 4 there and 6 here"]);

@@ -1,6 +1,8 @@
-//! The scenario of an epidemic. It describes no cluster, so most other keys do not apply.
+//! Settings for the abstract epidemic model, in which one rumor spreads through a population.
+//!
+//! There is no protocol or network, so most other scenario keys don't apply.
 
-use rumormill_protocol::{Declared, Range, choices, settings};
+use rumormill_protocol::{DeclaredSettings, Range, choices, settings};
 use toml::{Table, Value};
 
 use crate::ScenarioError;
@@ -8,29 +10,30 @@ use crate::ScenarioError;
 /// The key that turns a scenario into an epidemic.
 pub(crate) const SPREAD_KEY: &str = "spread";
 
-/// Maximum number of nodes of an epidemic.
+/// Maximum population of an epidemic.
 pub const NODES_MAX: u32 = 10_000_000;
 
-/// The maximum number of calls per round. More calls would take minutes.
+/// Maximum calls per round. Any more would take minutes to simulate.
 const CALLS_MAX: u64 = 1_000_000_000;
 
 const MILLION: Range = Range::integer(1, 1_000_000);
 
 settings! {
-    /// The keys of an epidemic.
+    /// Parameters of the epidemic model.
     pub struct EpidemicSettings {
         /// Direction in which the rumor spreads.
         spread: Spread = Spread::Push, Spread::RANGE;
-        /// Number of other nodes that a node calls at each tick of its clock.
+        /// Number of peers that a node calls per round.
         fanout: u32 = 1, Range::integer(1, NODES_MAX as u64 - 1);
-        /// When nodes call others.
-        calls: Calls = Calls::Rounds, Calls::RANGE;
+        /// How calls are scheduled.
+        calls: CallSchedule = CallSchedule::Rounds, CallSchedule::RANGE;
         /// When a node stops spreading the rumor.
-        stop: Stop = Stop::Never, Stop::RANGE;
-        /// Parameter k of the rule `stop`. A higher value means that nodes spread the rumor longer.
+        stop: StopRule = StopRule::Never, StopRule::RANGE;
+        /// Parameter k of the `stop` rule. Higher values keep nodes spreading the rumor for longer.
         k: u32 = 1, MILLION;
-        /// Number of runs, each with a different seed. The default shown is that of an epidemic. A simulated or stepped
-        /// cluster with up to 300 nodes and five measured minutes runs three times, and any other cluster once.
+        /// Number of runs, each with a different seed. The default shown applies to epidemics. Simulated and
+        /// stepped clusters default to three runs if they have at most 300 nodes and measure for at most five
+        /// minutes. Other clusters run once.
         repetitions: u64 = 100, MILLION;
     }
 }
@@ -38,9 +41,9 @@ settings! {
 choices! {
     /// Direction in which a rumor spreads.
     pub enum Spread {
-        /// From the caller to the called node.
+        /// From caller to callee.
         Push = "push",
-        /// From the called node to the caller.
+        /// From callee to caller.
         Pull = "pull",
         /// In both directions.
         PushPull = "push-pull",
@@ -48,13 +51,13 @@ choices! {
 }
 
 choices! {
-    /// When nodes call others. Times are in rounds, which are the periods of a node's clock.
-    pub enum Calls {
-        /// All nodes call at the same time. A node that learns the rumor spreads it from the next round on.
+    /// How calls are scheduled. Time is measured in rounds, each one period of a node's clock.
+    pub enum CallSchedule {
+        /// Synchronous rounds. A newly informed node starts spreading the rumor in the next round.
         Rounds = "rounds",
-        /// Each node calls at the events of its own Poisson process, once per period on average.
+        /// Each node follows an independent Poisson process, averaging one call per period.
         Poisson = "poisson",
-        /// Each node calls once per period, at a random phase, as a timer does.
+        /// Each node calls once per period, on a timer with a random phase.
         Periodic = "periodic",
     }
 }
@@ -63,11 +66,11 @@ choices! {
     /// When a node stops spreading the rumor. These are the variants of rumor mongering (Demers et al. 1987,
     /// section 1.4).
     ///
-    /// A cycle is one round, or the time between two ticks of a node's own clock. At its end, the node checks
-    /// the copies that it sent. A copy is useful if the receiver did not know the rumor at the beginning of
-    /// the round. If nodes have own clocks, the time of sending counts instead. Cycles without any copy count
-    /// only for the blind rules.
-    pub enum Stop {
+    /// A cycle is one synchronous round, or the interval between two ticks of a node's own clock. After each
+    /// cycle, the node checks whether it sent a useful copy, meaning one whose receiver was uninformed at the
+    /// start of the round (or, with independent clocks, when it was sent). Only the blind rules count cycles
+    /// in which nothing was sent.
+    pub enum StopRule {
         /// Never. The epidemic ends when all nodes know the rumor.
         Never = "never",
         /// After k cycles without a useful copy. A useful cycle resets the count.
@@ -81,38 +84,39 @@ choices! {
     }
 }
 
-impl Stop {
+impl StopRule {
     /// Whether the rule depends on the usefulness of sent copies.
     #[inline]
     pub const fn is_feedback(self) -> bool {
         matches!(self, Self::FeedbackCounter | Self::FeedbackCoin)
     }
 
-    /// Whether the rule counts cycles. Otherwise it is random.
+    /// Whether the rule counts cycles rather than flipping a coin.
     #[inline]
     pub const fn is_counter(self) -> bool {
         matches!(self, Self::FeedbackCounter | Self::BlindCounter)
     }
 }
 
-/// Rejects keys that belong to the other kind of scenario.
-pub(crate) fn reject_foreign(explicit: &Table) -> Result<(), ScenarioError> {
+/// Rejects epidemic keys in a cluster scenario, and vice versa.
+pub(crate) fn reject_unsupported_keys(explicit: &Table) -> Result<(), ScenarioError> {
     let mut epidemic_keys = EpidemicSettings::SETTINGS.iter().map(|setting| setting.name);
     if !explicit.contains_key(SPREAD_KEY) {
         return match epidemic_keys.find(|key| explicit.contains_key(*key)) {
             Some(key) => Err(ScenarioError::conflict(
                 key,
-                "belongs to an epidemic, but this scenario is a cluster".to_owned(),
-                "set spread as well, or leave it out (the fanout of a cluster is node.fanout)",
+                "only applies to epidemics, but this scenario is a cluster".to_owned(),
+                "remove it, or set `spread` to run an epidemic (for a cluster's fanout, use `node.fanout`)",
             )),
             None => Ok(()),
         };
     }
+
     match first_cluster_key("", explicit) {
         Some(key) => Err(ScenarioError::conflict(
             &key,
-            "does not apply to an epidemic, and spread makes this scenario one".to_owned(),
-            "leave it out, or leave out spread",
+            "does not apply to an epidemic".to_owned(),
+            "remove it, or remove `spread` to run a cluster",
         )),
         None => Ok(()),
     }
@@ -132,23 +136,26 @@ fn first_cluster_key(prefix: &str, table: &Table) -> Option<String> {
     })
 }
 
-/// Checks whether the keys of an epidemic fit together.
+/// Checks the epidemic's settings against each other and the population size.
 pub(crate) fn check(epidemic: &EpidemicSettings, nodes: usize) -> Result<(), ScenarioError> {
     let fanout = epidemic.fanout;
     if fanout as usize >= nodes {
-        let problem = format!("is {fanout}, but a node has only {} others to call", nodes - 1);
-        return Err(ScenarioError::conflict("fanout", problem, "lower it, or raise cluster.nodes"));
+        let problem = format!("is {fanout}, but each node has only {} peers", nodes - 1);
+        return Err(ScenarioError::conflict("fanout", problem, "lower it, or raise `cluster.nodes`"));
     }
+
     let calls = nodes as u64 * u64::from(fanout);
     if calls > CALLS_MAX {
         let problem =
-            format!("is {fanout}, which gives {calls} calls per round, over the limit of {CALLS_MAX}");
-        return Err(ScenarioError::conflict("fanout", problem, "lower it or cluster.nodes"));
+            format!("is {fanout}, which results in {calls} calls per round (the maximum is {CALLS_MAX})");
+        return Err(ScenarioError::conflict("fanout", problem, "lower `fanout` or `cluster.nodes`"));
     }
-    if epidemic.stop == Stop::Never && epidemic.k != 1 {
-        let problem = format!("is {}, but has no effect with stop = \"never\"", epidemic.k);
-        return Err(ScenarioError::conflict("k", problem, "set stop to another rule, or leave it out"));
+
+    if epidemic.stop == StopRule::Never && epidemic.k != 1 {
+        let problem = format!("is {}, but has no effect with `stop = \"never\"`", epidemic.k);
+        return Err(ScenarioError::conflict("k", problem, "remove it, or choose another `stop` rule"));
     }
+
     Ok(())
 }
 
@@ -166,14 +173,14 @@ mod tests {
     #[test]
     fn only_the_epidemic_preset_is_an_epidemic() {
         let epidemic = preset(&[]).expect("a valid preset").epidemic.expect("an epidemic");
-        assert_eq!((epidemic.spread, epidemic.stop, epidemic.fanout), (Spread::Push, Stop::Never, 1));
+        assert_eq!((epidemic.spread, epidemic.stop, epidemic.fanout), (Spread::Push, StopRule::Never, 1));
         let other = testing::preset("crash").finish().expect("a valid preset");
         assert_eq!(other.epidemic, None);
         assert!(!other.to_toml().contains("spread"));
     }
 
     #[test]
-    fn an_epidemic_reads_back_unchanged_and_prints_only_its_keys() {
+    fn an_epidemic_round_trips_and_prints_only_its_keys() {
         let settings = [
             "spread=push-pull",
             "calls=poisson",
@@ -184,10 +191,12 @@ mod tests {
         ];
         let scenario = preset(&settings).expect("a valid epidemic");
         let text = scenario.to_toml();
+
         let mut builder = testing::builder();
         builder.overlay(&text).expect("printed by to_toml");
         assert_eq!(builder.finish().expect("printed by to_toml"), scenario);
-        assert!(!text.contains("[node]") && text.contains("repetitions = 100"), "{text}");
+        assert!(!text.contains("[node]"), "{text}");
+        assert!(text.contains("repetitions = 100"), "{text}");
     }
 
     #[test]
@@ -195,12 +204,13 @@ mod tests {
         let mut builder = testing::builder();
         builder.overlay("spread = \"pull\"\n[cluster]\nnodes = 50").expect("known keys");
         let scenario = builder.finish().expect("a valid epidemic");
+
         let expected = EpidemicSettings {
             repetitions: 100,
             spread: Spread::Pull,
             fanout: 1,
-            calls: Calls::Rounds,
-            stop: Stop::Never,
+            calls: CallSchedule::Rounds,
+            stop: StopRule::Never,
             k: 1,
         };
         assert_eq!((scenario.epidemic, scenario.cluster.nodes), (Some(expected), 50));
@@ -226,9 +236,8 @@ mod tests {
             (&["network.loss=0.1"], "network.loss"),
             (&["fault=[{at = \"5s\", kind = \"crash\", nodes = 1}]"], "fault"),
         ] {
-            let sentence = preset(settings).expect_err("a contradiction").to_string();
-            assert!(sentence.starts_with(&format!("{key} ")), "{settings:?}: {sentence}");
-            assert!(!sentence.contains('\n'));
+            let error = preset(settings).expect_err("an invalid epidemic");
+            assert_eq!(crate::location::key(&error).as_deref(), Some(key), "{settings:?}: {error}");
         }
     }
 
@@ -237,9 +246,10 @@ mod tests {
         for setting in ["fanout=4", "stop=never", "k=3"] {
             let mut builder = testing::preset("idle");
             builder.set(setting).expect("a valid key");
-            let sentence = builder.finish().expect_err("no epidemic").to_string();
-            assert!(sentence.contains("belongs to an epidemic"), "{sentence}");
+            let error = builder.finish().expect_err("not an epidemic");
+            assert_eq!(Some(testing::conflict_key(&error)), setting.split('=').next());
         }
+
         let mut builder = testing::preset("idle");
         builder.set("cluster.nodes=1000001").expect("allowed for an epidemic");
         assert!(builder.finish().is_err());

@@ -1,125 +1,125 @@
+//! Errors from parsing and validating a scenario.
+
 use thiserror::Error;
 use toml::Value;
 
-/// The reason why a scenario is not valid. The text is one sentence that names the key and the fix.
+/// An invalid scenario. The message names the offending key, and usually ends with a `hint:` line.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ScenarioError {
-    /// The text is not TOML.
+    /// The input is not valid TOML.
     #[error("line {line}: {problem}")]
     Syntax {
-        /// Line number, from 1.
+        /// The 1-based line number.
         line: usize,
-        /// Message of the parser.
+        /// The parser's message.
         problem: String,
     },
-    /// A setting without `=` or without a key.
-    #[error("`{0}` is not a setting of the form key=value, such as node.fanout=4")]
+    /// An override is not of the form `key=value`.
+    #[error("invalid setting `{0}`\nhint: expected `key=value`, such as `node.fanout=4`")]
     NotASetting(String),
     /// A preset that does not exist.
-    #[error("unknown preset `{name}`, the nearest is `{nearest}`; there are {presets}")]
+    #[error("unknown preset `{name}`\nhint: did you mean `{nearest}`? Available presets: {presets}")]
     UnknownPreset {
         /// The name as given.
         name: String,
         /// The most similar name that exists.
         nearest: &'static str,
-        /// The names of all presets, as a list for people.
+        /// All preset names, separated by commas.
         presets: String,
     },
     /// A key that does not exist.
-    #[error("unknown key `{key}`, the nearest is `{nearest}`{neighbors}")]
+    #[error("unknown key `{key}`\nhint: did you mean `{nearest}`?{siblings}")]
     UnknownKey {
         /// Dotted path of the key, as given.
         key: String,
         /// The most similar key that exists.
         nearest: String,
-        /// The end of the sentence, with all keys of the nearest table. Empty if that table is large.
-        neighbors: String,
+        /// A hint suffix listing the keys in the same table as `nearest`. Empty for large tables.
+        siblings: String,
     },
     /// A value of the wrong type or out of range.
-    #[error("{key} is {found}, but must be {wanted}")]
+    #[error("invalid value {found} for `{key}`\nhint: expected {expected}")]
     InvalidValue {
         /// Dotted path of the key.
         key: String,
         /// The given value.
         found: String,
         /// The allowed values.
-        wanted: String,
+        expected: String,
     },
     /// A required key is missing.
-    #[error("{key} is missing, it must be {wanted}")]
+    #[error("missing key `{key}`\nhint: set it to {expected}")]
     Missing {
         /// Dotted path of the key.
         key: String,
         /// The allowed values.
-        wanted: String,
+        expected: String,
     },
-    /// A problem with the matrix or the repetitions.
-    #[error("{key} {problem}: {fix}")]
+    /// The parameter sweep or repetition count is invalid.
+    #[error("`{key}` {problem}\nhint: {hint}")]
     InMatrix {
         /// Dotted path of the key.
         key: String,
-        /// The problem.
+        /// What is wrong, phrased to follow the key.
         problem: String,
-        /// The fix.
-        fix: String,
+        /// How to fix it.
+        hint: String,
     },
-    /// One cell of the matrix is not a valid scenario.
-    #[error("in the cell {point}: {error}")]
+    /// One sweep point is not a valid scenario.
+    #[error("at sweep point {point}: {error}")]
     AtPoint {
-        /// Name of the cell.
+        /// The point's `key=value` pairs.
         point: String,
-        /// The error in this cell.
+        /// The underlying error.
         error: Box<Self>,
     },
-    /// An error with its line in the file.
+    /// An error at a known line of the scenario file.
     #[error("line {line}: {error}")]
     AtLine {
-        /// Line number, from 1.
+        /// The 1-based line number.
         line: usize,
-        /// The error.
+        /// The underlying error.
         error: Box<Self>,
     },
-    /// An error in a table that the scenario names.
+    /// An error in a latency matrix or churn trace.
     #[error("{file}, line {line}, column {column}: {problem}")]
     InTable {
-        /// Name of the file, or the key that contains the table itself.
+        /// The file name, or the key if the table is inline.
         file: String,
-        /// Line number, from 1.
+        /// The 1-based line number.
         line: usize,
-        /// Number of the cell in its row, from 1.
+        /// The 1-based table column.
         column: usize,
-        /// The problem.
+        /// What is wrong, optionally followed by a hint.
         problem: String,
     },
-    /// Values that contradict each other.
-    #[error("{key} {problem}: {fix}")]
+    /// A value conflicts with other settings or exceeds a limit.
+    #[error("`{key}` {problem}\nhint: {hint}")]
     Conflict {
         /// Dotted path of the key that the user should correct first.
         key: String,
-        /// The problem.
+        /// What is wrong, phrased to follow the key.
         problem: String,
-        /// The fix.
-        fix: String,
+        /// How to fix it.
+        hint: String,
     },
 }
 
 impl ScenarioError {
-    /// The error for a value that its key does not allow.
-    pub(crate) fn invalid_value(key: &str, value: &Value, wanted: impl Into<String>) -> Self {
+    pub(crate) fn invalid_value(key: &str, value: &Value, expected: impl Into<String>) -> Self {
         let text = match value {
             Value::String(text) => format!("{text:?}"),
             other => other.to_string().replace('\n', " "),
         };
-        Self::InvalidValue { key: key.to_owned(), found: shortened(&text), wanted: wanted.into() }
+        Self::InvalidValue { key: key.to_owned(), found: shortened(&text), expected: expected.into() }
     }
 
-    /// The error for values that contradict each other.
-    pub(crate) fn conflict(key: &str, problem: String, fix: &str) -> Self {
-        Self::Conflict { key: key.to_owned(), problem, fix: fix.to_owned() }
+    pub(crate) fn conflict(key: &str, problem: String, hint: &str) -> Self {
+        Self::Conflict { key: key.to_owned(), problem, hint: hint.to_owned() }
     }
 }
 
-/// The beginning of a long text.
+/// Truncates `text` to 60 characters plus an ellipsis, for use in messages.
 pub fn shortened(text: &str) -> String {
     const SHOWN_CHARS: usize = 60;
     match text.char_indices().nth(SHOWN_CHARS) {

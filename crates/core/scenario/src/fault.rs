@@ -1,4 +1,4 @@
-//! `[[fault]]`: what goes wrong during a run. [`FaultKind`] has the kinds with their properties.
+//! Fault injection settings (`[[fault]]`). See [`FaultKind`] for the available faults.
 
 mod keys;
 mod kind;
@@ -6,7 +6,7 @@ mod kind;
 use std::time::Duration;
 
 use humantime::{format_duration, parse_duration};
-use rumormill_protocol::{Declared, NodeId};
+use rumormill_protocol::{DeclaredSettings, NodeId};
 use toml::{Table, Value};
 
 use crate::{NodeSelector, ScenarioError, values};
@@ -14,30 +14,31 @@ use crate::{NodeSelector, ScenarioError, values};
 use kind::{Requirement, keys_of};
 
 pub(crate) use keys::{FaultKey, FaultValueRange, key, keys, kinds_with};
-pub use kind::{Direction, FaultKind, FaultSettings, FaultWords, Host, RestartAddress, Timing, Verb};
+pub use kind::{
+    Direction, FaultKind, FaultPhrases, FaultSettings, HostState, RecurrenceTiming, RestartAddress, Verb,
+};
 
-/// One `[[fault]]` of a scenario.
+/// A `[[fault]]` entry as configured, before random nodes are selected.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fault {
-    /// Start, relative to the beginning of the measured phase.
+    /// Start time, relative to `phases.fault_lead_time` before the measured phase.
     pub at: Duration,
-    /// Kind of the fault.
+    /// What happens to the nodes.
     pub kind: FaultKind,
-    /// The nodes that are hit.
+    /// The target nodes.
     pub nodes: NodeSelector,
-    /// The other side of `between`. Without it, a fault of the network concerns packets between `nodes` and all others.
+    /// The second group in `between`. If `None`, a network fault applies between `nodes` and all other nodes.
     pub other_side: Option<NodeSelector>,
-    /// If this is not zero, the nodes are hit one after the other, evenly spread over this time. Otherwise all are hit at
-    /// the same time.
+    /// The period over which the nodes' start times are evenly spread. Zero affects all of them at once.
     pub over: Duration,
-    /// Duration, or that of each period if the fault recurs. `None` for a fault that does not end.
+    /// How long each occurrence lasts, or `None` if the fault is permanent.
     pub duration: Option<Duration>,
-    /// The other settings.
+    /// Kind-specific settings.
     pub settings: FaultSettings,
 }
 
 impl Fault {
-    /// Random nodes crash at this time.
+    /// Creates a fault that crashes `nodes` random nodes.
     pub fn crash(at: Duration, nodes: usize) -> Self {
         Self {
             at,
@@ -50,7 +51,7 @@ impl Fault {
         }
     }
 
-    /// A fault whose keys were checked.
+    /// Reads an already validated table.
     pub(crate) fn read(value: &Value) -> Self {
         let table = value.as_table().expect("a fault is a table");
         let kind = kind_of(table);
@@ -58,10 +59,12 @@ impl Fault {
             Some([first, second]) => (first, Some(second)),
             None => (NodeSelector::try_from(table["nodes"].clone()).expect("the key was checked"), None),
         };
-        let default = keys_of(kind).into_iter().find_map(|(name, need)| match need {
+
+        let default = keys_of(kind).into_iter().find_map(|(name, requirement)| match requirement {
             Requirement::Default(text) if name == "for" => parse_duration(text).ok(),
             _ => None,
         });
+
         Self {
             at: duration(table, "at").unwrap_or_default(),
             kind,
@@ -73,7 +76,7 @@ impl Fault {
         }
     }
 
-    /// The fault as a scenario file has it.
+    /// Converts the fault back to TOML.
     pub(crate) fn to_table(&self) -> Table {
         let mut table = Table::new();
         let durations = [("at", Some(self.at)), ("over", Some(self.over)), ("for", self.duration)];
@@ -82,6 +85,7 @@ impl Fault {
                 table.insert(name.to_owned(), format_duration(duration).to_string().into());
             }
         }
+
         table.insert("kind".to_owned(), self.kind.name().into());
         match self.other_side.clone() {
             Some(other) => {
@@ -89,37 +93,39 @@ impl Fault {
             }
             None => table.insert("nodes".to_owned(), self.nodes.clone().into()),
         };
+
         let keys = keys_of(self.kind);
         for (setting, value) in FaultSettings::SETTINGS.iter().zip(self.settings.values()) {
             let is_used = self.recurs() || !RECURRENCE.contains(&setting.name);
-            // Most scenarios have a crash, and their settings stay short without the default host.
-            let is_implied = setting.name == "host" && self.settings.host == Host::Down;
+            // Omit the default `host` to keep the common case, a plain crash, short.
+            let is_implied = setting.name == "host" && self.settings.host == HostState::Down;
             if is_used && !is_implied && keys.iter().any(|(name, _)| *name == setting.name) {
                 table.insert(setting.name.to_owned(), values::to_toml_value(value));
             }
         }
+
         table
     }
 
-    /// All nodes that the scenario lists for the fault, in ascending order. `None` if they are selected at random.
+    /// The explicitly listed nodes on both sides, sorted. `None` if the planner selects them.
     pub(crate) fn listed_nodes(&self) -> Option<Vec<NodeId>> {
-        let others = self.other_side.as_ref().and_then(NodeSelector::named);
-        let mut nodes = [self.nodes.named()?, others.unwrap_or_default()].concat();
+        let others = self.other_side.as_ref().and_then(NodeSelector::listed_ids);
+        let mut nodes = [self.nodes.listed_ids()?, others.unwrap_or_default()].concat();
         nodes.sort_unstable();
         Some(nodes)
     }
 
-    /// Whether the fault hits each of its nodes several times.
+    /// Whether the fault repeats periodically.
     pub fn recurs(&self) -> bool {
         !self.settings.every.is_zero()
     }
 
-    /// Whether the fault stops nodes that start again and join.
+    /// Whether the fault stops nodes that later restart and rejoin.
     pub(crate) const fn restarts(&self) -> bool {
         self.kind.stops_nodes() && self.duration.is_some()
     }
 
-    /// The time after which the fault has ended at all nodes. `None` for a fault that does not end.
+    /// The total duration including repeats, or `None` if the fault is permanent.
     pub fn ends_after(&self) -> Option<Duration> {
         if self.recurs() { Some(self.settings.repeat_for) } else { self.duration }
     }
@@ -134,25 +140,25 @@ fn duration(fault: &Table, key: &str) -> Option<Duration> {
     parse_duration(fault.get(key)?.as_str()?).ok()
 }
 
-/// The two groups of `between`. `None` unless both list their nodes or zones, because random groups could
-/// overlap.
+/// Parses the two groups in `between`. Both must list nodes or zones, because random groups could overlap.
 fn sides(value: &Value) -> Option<[NodeSelector; 2]> {
     let sides = value.as_array()?.iter().map(|side| NodeSelector::try_from(side.clone()).ok());
     let sides: Vec<_> =
-        sides.map(|side| side.filter(|side| side.named().is_some())).collect::<Option<_>>()?;
+        sides.map(|side| side.filter(|side| side.listed_ids().is_some())).collect::<Option<_>>()?;
     sides.try_into().ok()
 }
 
 /// Keys of a recurring fault.
 const RECURRENCE: [&str; 3] = ["every", "repeat_for", "timing"];
 
-/// Checks the combination of keys in a fault. The single keys must be valid.
+/// Checks for missing and incompatible keys. Each value must already have been validated.
 pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
     for name in ["at", "kind"] {
         if !fault.contains_key(name) {
             return Err(missing_key_error(name));
         }
     }
+
     let kind = kind_of(fault);
     let keys = keys_of(kind);
     let has_sides = fault.contains_key("between") && kind.affects_links();
@@ -160,32 +166,38 @@ pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
         return Err(missing_key_error("nodes"));
     }
     if has_sides && fault.contains_key("nodes") {
-        let problem = "names groups of nodes, and fault.nodes does too".to_owned();
-        return Err(ScenarioError::conflict("fault.between", problem, "leave one of them out"));
+        let problem = "cannot be used with `fault.nodes`".to_owned();
+        return Err(ScenarioError::conflict("fault.between", problem, "remove one of them"));
     }
+
     for name in fault.keys() {
         if !["at", "kind", "nodes"].contains(&name.as_str()) && keys.iter().all(|(key, _)| key != name) {
-            let problem = format!("does not apply to a fault of kind \"{kind}\"");
-            return Err(ScenarioError::conflict(&format!("fault.{name}"), problem, "leave it out"));
+            let problem = format!("does not apply to \"{kind}\" faults");
+            return Err(ScenarioError::conflict(&format!("fault.{name}"), problem, "remove it"));
         }
     }
+
     if RECURRENCE.into_iter().any(|name| fault.contains_key(name)) {
         if let Some(name) = ["every", "repeat_for"].into_iter().find(|name| !fault.contains_key(*name)) {
             return Err(missing_key_error(name));
         }
         if fault.contains_key("over") {
             let problem = "has no effect on a recurring fault".to_owned();
-            let fix = "leave it out, or leave out fault.every and fault.repeat_for";
-            return Err(ScenarioError::conflict("fault.over", problem, fix));
+            let hint = "remove it, or remove `fault.every` and `fault.repeat_for`";
+            return Err(ScenarioError::conflict("fault.over", problem, hint));
         }
     }
-    match keys.into_iter().find(|(name, need)| *need == Requirement::Required && !fault.contains_key(*name)) {
+
+    match keys
+        .into_iter()
+        .find(|(name, requirement)| *requirement == Requirement::Required && !fault.contains_key(*name))
+    {
         Some((name, _)) => Err(missing_key_error(name)),
         None => Ok(()),
     }
 }
 
 fn missing_key_error(name: &str) -> ScenarioError {
-    let wanted = key(name).as_ref().map(FaultKey::expected_text).unwrap_or_default();
-    ScenarioError::Missing { key: format!("fault.{name}"), wanted }
+    let expected = key(name).as_ref().map(FaultKey::expected_text).unwrap_or_default();
+    ScenarioError::Missing { key: format!("fault.{name}"), expected }
 }

@@ -1,4 +1,4 @@
-//! `[[group]]`: nodes with different settings, as during an upgrade, or with other rates, such as home nodes.
+//! Per-group overrides (`[[group]]`), for modeling a partial upgrade or nodes on slower links.
 
 use rumormill_protocol::{NodeId, Scope};
 use toml::{Table, Value};
@@ -8,27 +8,26 @@ use crate::{DeclaredProtocol, NodeSelector, ProtocolSettings, Rate, ScenarioErro
 /// The maximum number of groups in a scenario.
 pub(crate) const GROUPS_MAX: usize = 16;
 
-/// The keys of a group, each with the key that holds for all other nodes.
+/// Each group key, paired with the cluster-wide key that it overrides.
 pub(crate) const KEYS: [(&str, &str); 3] = [
     ("uplink_rate", "network.rate"),
     ("downlink_rate", "network.downlink_rate"),
     ("connections", "cluster.connections"),
 ];
 
-/// Nodes with different settings.
+/// A set of nodes that overrides cluster-wide settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
-    /// The members of the group.
     pub(crate) nodes: NodeSelector,
-    /// The settings that the group changes.
+    /// The `[node]` overrides.
     pub(crate) set: Table,
-    /// All settings of the group.
+    /// The effective protocol settings, with overrides applied.
     pub node: ProtocolSettings,
-    /// The rate at which a member can send. `None` means that of the network.
+    /// Overrides `network.rate`.
     pub uplink_rate: Option<Rate>,
-    /// The rate at which a member can receive. `None` means that of the network.
+    /// Overrides `network.downlink_rate`.
     pub downlink_rate: Option<Rate>,
-    /// Number of random nodes that a member dials. `None` means that of the cluster.
+    /// Overrides `cluster.connections`.
     pub connections: Option<usize>,
 }
 
@@ -37,7 +36,7 @@ fn read_rate(group: &Value, key: &str) -> Option<Rate> {
 }
 
 impl Group {
-    /// Reads groups whose keys are valid. Settings that a group does not change come from `[node]`.
+    /// Reads already validated groups, which inherit from the `[node]` table in `common`.
     pub(crate) fn read(
         list: Option<&Value>,
         common: &Table,
@@ -49,6 +48,7 @@ impl Group {
                 NodeSelector::try_from(value["nodes"].clone()).expect("the keys of a group are valid");
             let set = value["node"].as_table().cloned().unwrap_or_default();
             let connections = value.get("connections").and_then(Value::as_integer);
+
             let group = Self {
                 nodes,
                 set,
@@ -62,7 +62,7 @@ impl Group {
         Ok(groups)
     }
 
-    /// The same group for another protocol: its settings are those of `common`, and the changes of the group.
+    /// Resolves the group's settings for `protocol` by applying its overrides to `common`.
     pub(crate) fn for_protocol(
         &self,
         common: &Table,
@@ -71,11 +71,10 @@ impl Group {
         let mut all = common.clone();
         all.extend(self.set.clone());
         let node = protocol.settings(&all)?;
-        reject_divided(protocol, &protocol.settings(common)?, &node)?;
+        reject_cluster_wide_overrides(protocol, &protocol.settings(common)?, &node)?;
         Ok(Self { node, ..self.clone() })
     }
 
-    /// The group in the format of a scenario file.
     pub(crate) fn to_toml(&self) -> String {
         let rate = |rate: Rate| Value::from(rate.to_string());
         let group_keys = [
@@ -83,10 +82,12 @@ impl Group {
             self.downlink_rate.map(rate),
             self.connections.map(|count| Value::Integer(count as i64)),
         ];
+
         let mut text = format!("\n[[group]]\nnodes = {}\n", Value::from(self.nodes.clone()));
         for ((name, _), value) in KEYS.into_iter().zip(&group_keys) {
             text.extend(value.iter().map(|value| format!("{name} = {value}\n")));
         }
+
         if !self.set.is_empty() || group_keys.iter().all(Option::is_none) {
             text += "\n[group.node]\n";
             text.extend(self.set.iter().map(|(name, value)| format!("{name} = {value}\n")));
@@ -95,35 +96,36 @@ impl Group {
     }
 }
 
-/// Refuses a group that would not understand the other nodes, because a setting of the whole cluster differs.
-fn reject_divided(
+/// Rejects overrides of cluster-wide settings, which would make the group incompatible with other nodes.
+fn reject_cluster_wide_overrides(
     protocol: &DeclaredProtocol,
     common: &ProtocolSettings,
     group: &ProtocolSettings,
 ) -> Result<(), ScenarioError> {
     for setting in protocol.settings.iter().filter(|setting| setting.scope == Scope::Cluster) {
-        let Some(usual) = common.value(setting.name) else {
+        let Some(default) = common.value(setting.name) else {
             continue;
         };
         let Some(own) = group.value(setting.name) else {
             continue;
         };
-        if usual != own {
+
+        if default != own {
             let name = setting.name;
-            let problem = format!("is {own}, but node.{name} is {usual}, and all nodes need the same value");
-            let fix = format!("set node.{name} instead");
-            return Err(ScenarioError::conflict(&format!("group.node.{name}"), problem, &fix));
+            let problem = format!("is {own}, but must match `node.{name}` ({default}) on all nodes");
+            let hint = format!("set `node.{name}` instead");
+            return Err(ScenarioError::conflict(&format!("group.node.{name}"), problem, &hint));
         }
     }
     Ok(())
 }
 
-/// The members of each group. A group with a count or a percentage gets the highest free node numbers.
+/// Resolves each group's members. Counts and percentages are allocated from the highest node ID down.
 pub(crate) fn members(groups: &[Group], nodes: usize) -> Vec<Vec<NodeId>> {
     let mut free = nodes;
     let mut members = Vec::new();
     for group in groups {
-        members.push(match group.nodes.named() {
+        members.push(match group.nodes.listed_ids() {
             Some(list) => list.to_vec(),
             None => {
                 let end = free;

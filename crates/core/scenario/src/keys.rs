@@ -1,6 +1,6 @@
-//! All keys of a scenario with their values and meanings.
+//! The catalog of scenario keys, used for validation, typo suggestions and `rumormill keys`.
 
-use rumormill_protocol::{Declared, Range, Scope, Setting};
+use rumormill_protocol::{DeclaredSettings, Range, Scope, Setting};
 use serde::Serialize;
 use toml::Value;
 
@@ -16,49 +16,50 @@ use crate::{
     writes, zones,
 };
 
-const NAME: &str = "1 to 64 letters, digits, dots, hyphens and underscores, a letter or digit first";
+const NAME: &str = "1 to 64 letters, digits, dots, hyphens or underscores, starting with a letter or digit";
 
-/// Amount that the same table adds to the similarity of two keys. Equal names have the similarity 1.
+/// Added to a suggestion's similarity score (0 to 1) if it is in the same table as the unknown key.
 const SAME_TABLE_BONUS: f64 = 0.25;
 
-/// The least similarity of a key in another table, if the table of the wrong key exists.
+/// Minimum similarity for suggesting a key from another table, when the user named a valid table.
 const OTHER_TABLE_SIMILARITY_MIN: f64 = 0.75;
 
-/// Lists of tables whose keys have a path, such as `fault.nodes`. A matrix can vary them.
+/// Arrays of tables whose keys can be set or swept by path, as in `fault.nodes`.
 pub(crate) const TABLE_LISTS: [&str; 3] = ["fault", "stage", "write"];
 
 /// The allowed values of keys that name a file.
 pub(crate) const FILE: &str =
-    "the name of a file, relative to that of the scenario, or a text with the table itself";
+    "a path relative to the scenario file, or an inline table as a multi-line string";
 
-const REGIONS_MEANING: &str = "Table with a latency for each pair of regions, such as latencies.csv. \
-    It replaces all zones and the network between them. The first row and column have the names of the regions, \
-    and the first cell has the unit: `ms`, or `ms round trip` for both ways together. \
-    A column `nodes` can have the sizes of the regions. More tables below can have `ms jitter`, `% loss` and `mbit/s`.";
+const REGIONS_DESCRIPTION: &str = "Latency matrix between regions, such as latencies.csv. Replaces all \
+    zones and the links between them. The first row and column name the regions, and the top-left cell \
+    gives the unit: `ms` for one-way latency or `ms round trip`. An optional `nodes` column sets the \
+    region sizes. Further tables in the same file can set `ms jitter`, `% loss` and `mbit/s`.";
 
-const TRACE_MEANING: &str = "Table of nodes that join and leave, with the columns time, node, \
-    and `joins` or `leaves`. Times count from the start of the measured phase, in seconds. \
-    A node that leaves first was there from the boot. A node that joins again counts as a new node.";
+const TRACE_DESCRIPTION: &str = "Churn trace with three columns: time, node, and `joins` or `leaves`. \
+    Times are in seconds from the start of the measured phase. A node whose first event is a leave \
+    belongs to the initial cluster, and one that rejoins counts as a new node.";
 
-/// Names at the top level of a scenario that [`nearest_at_top`] suggests besides the keys.
+/// Top-level tables that [`nearest_at_top`] may also suggest.
 const LISTS: [&str; 6] = ["fault", "group", "matrix", "stage", "write", "zones"];
 
-/// A key of a scenario with its description.
+/// Documentation for one scenario key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ScenarioKey {
-    /// Dotted path. Keys of a fault begin with `fault.`.
+    /// The dotted path, such as `fault.at`.
     pub path: String,
-    /// For keys of `[node]`: the protocols that have this key.
+    /// The protocols that support the key, if it is in `[node]`.
     pub protocols: Vec<&'static str>,
-    /// Meaning of the key.
+    /// What the key does.
     pub description: String,
     /// The allowed values.
     pub takes: String,
-    /// The default. `None` if there is none.
+    /// The default value as TOML, if any.
     pub default: Option<String>,
-    /// If the key has a fixed list of values: the values with their meanings.
+    /// The possible values and their descriptions, if the key is an enumeration.
     pub values: Vec<(String, String)>,
-    /// The kinds of faults that accept the key. Empty if all do. If their defaults differ, each kind has its own.
+    /// The fault kinds that accept the key, each with its default if those differ. Empty if all kinds accept
+    /// it.
     pub kinds: Vec<(&'static str, Option<String>)>,
 }
 
@@ -74,7 +75,7 @@ impl ScenarioKey {
     }
 }
 
-/// The tables of a cluster's scenario, except `[node]`. The first one is the top level of the file.
+/// The fixed tables of a cluster scenario, which excludes `[node]`. The empty name is the top level.
 fn tables() -> [(&'static str, &'static [Setting]); 5] {
     [
         ("", RunSettings::SETTINGS),
@@ -113,7 +114,7 @@ pub(crate) fn is_key(path: &str, protocols: &Protocols) -> bool {
     }
 }
 
-/// Checks and normalises a value. `shown` is the path for error messages.
+/// Validates and normalizes a value. Errors refer to the key as `shown`.
 pub(crate) fn accept(
     path: &str,
     shown: &str,
@@ -121,10 +122,11 @@ pub(crate) fn accept(
     protocols: &Protocols,
 ) -> Result<Value, ScenarioError> {
     if let Some(key) = WorkloadKey::find(path) {
-        let unfit = || ScenarioError::invalid_value(shown, &value, key.documentation().takes);
-        return (key.accept)(&value).ok_or_else(unfit);
+        let invalid = || ScenarioError::invalid_value(shown, &value, key.documentation().takes);
+        return (key.accept)(&value).ok_or_else(invalid);
     }
-    let (accepted, wanted) = match path.split_once('.') {
+
+    let (accepted, expected) = match path.split_once('.') {
         Some(("node", name)) => (protocols.accept(name, &value), protocols.expected_text(name)),
         Some(("fault", name)) => {
             let key = fault::key(name).expect("the key exists");
@@ -141,11 +143,11 @@ pub(crate) fn accept(
         _ if path == "name" => {
             (value.as_str().filter(|text| values::is_name(text)).map(Value::from), NAME.to_owned())
         }
-        _ if path == thresholds::KEY => (thresholds::accept(&value), thresholds::WANTED.to_owned()),
-        _ if path == rate::KEY => (rate::accept(&value), rate::WANTED.to_owned()),
+        _ if path == thresholds::KEY => (thresholds::validate(&value), thresholds::EXPECTED.to_owned()),
+        _ if path == rate::KEY => (rate::accept(&value), rate::EXPECTED.to_owned()),
         _ if path == window::KEY && window::is_auto(&value) => return Ok(value),
         _ if path == "topology" => return topology::keys(&value).map(|_| value),
-        // The builder has checked the table when it read the file.
+        // Already validated when the builder read the file.
         _ if [regions::KEY, trace::KEY].contains(&path) => return Ok(value),
         _ if path == "protocol" => {
             return protocols.find(value.as_str().unwrap_or_default()).map(|_| value.clone());
@@ -157,11 +159,12 @@ pub(crate) fn accept(
             (listed.or_else(|| values::read(range, &value).map(values::to_toml_value)), takes(path, range))
         }
     };
-    accepted.ok_or_else(|| ScenarioError::invalid_value(shown, &value, wanted))
+
+    accepted.ok_or_else(|| ScenarioError::invalid_value(shown, &value, expected))
 }
 
-/// Splits the path of a key in a list of tables into the list, the number of the table if there is one, and the name:
-/// `fault.2.nodes` or `fault.nodes`. `None` for other keys.
+/// Splits `fault.2.nodes` or `fault.nodes` into list name, optional index and key. Returns `None` outside
+/// [`TABLE_LISTS`].
 pub(crate) fn in_list(path: &str) -> Option<(&'static str, Option<usize>, &str)> {
     let (list, rest) = path.split_once('.')?;
     let list = TABLE_LISTS.into_iter().find(|known| *known == list)?;
@@ -176,24 +179,47 @@ pub(crate) fn expected_text(path: &str, protocols: &Protocols) -> String {
     keys(protocols).into_iter().find(|key| key.path == path).map(|key| key.takes).unwrap_or_default()
 }
 
-/// The paths of all keys.
 pub(crate) fn paths(protocols: &Protocols) -> Vec<String> {
     let mut paths: Vec<String> = keys(protocols).into_iter().map(|key| key.path).collect();
     paths.dedup();
     paths
 }
 
-/// The existing key that is most similar to `path`. A correct name in a wrong table counts as very similar.
-/// Keys of faults are only compared with keys of faults.
+/// Former key names and the keys that replaced them.
+pub(crate) static RENAMED_KEYS: &[(&str, &str)] = &[
+    ("node.state", "node.sync"),
+    ("node.dissemination", "node.sync"),
+    ("node.partners", "node.neighbors"),
+    ("node.judge_only_when_connected", "node.defer_dead_when_isolated"),
+    ("node.member_choice", "node.member_selection"),
+    ("network.down", "network.downlink_rate"),
+    ("group.up", "group.uplink_rate"),
+    ("group.down", "group.downlink_rate"),
+    ("network.burst", "network.loss_burst"),
+    ("workload.in_turn", "workload.round_robin"),
+    ("workload.shared", "workload.hot_fraction"),
+    ("workload.deletes", "workload.delete_fraction"),
+    ("workload.counted", "workload.measured_nodes"),
+    ("phases.head_start", "phases.fault_lead_time"),
+    ("fault.reading", "fault.drain_per_packet"),
+    ("fault.during", "fault.repeat_for"),
+    ("fault.longest", "fault.max_udp_bytes"),
+];
+
+/// Suggests the key closest to `path`, including one with the right name in another table. Fault keys are
+/// only matched with each other.
 pub(crate) fn nearest(path: &str, protocols: &Protocols) -> String {
-    // Outside a stage or a fault, `duration` means that of the run.
+    // Outside a stage or fault, `duration` most likely means the length of the run.
     if last(path) == "duration" && !TABLE_LISTS.contains(&table(path)) {
         return "phases.measure".to_owned();
     }
-    // Older scenario files chose the sync strategy with these keys.
-    if matches!(path, "node.state" | "node.dissemination") {
-        return "node.sync".to_owned();
+    if path == "fault.duration" {
+        return "fault.for".to_owned();
     }
+    if let Some((_, new)) = RENAMED_KEYS.iter().find(|(old, _)| *old == path) {
+        return (*new).to_owned();
+    }
+
     let mut nearest = (f64::MIN, String::new());
     for key in paths(protocols) {
         let mut similarity = similarity(last(path), last(&key));
@@ -208,6 +234,7 @@ pub(crate) fn nearest(path: &str, protocols: &Protocols) -> String {
             nearest = (similarity, key);
         }
     }
+
     nearest.1
 }
 
@@ -219,39 +246,40 @@ fn similarity(name: &str, other: &str) -> f64 {
 /// Like [`nearest`], but also considers the names of lists.
 pub(crate) fn nearest_at_top(path: &str, protocols: &Protocols) -> String {
     let mut nearest = nearest(path, protocols);
+    // `duration` is matched by meaning, so a closer spelling must not override it.
+    let may_be_list = !path.contains('.') && path != "duration";
     for name in LISTS {
-        if !path.contains('.') && similarity(path, name) > similarity(path, last(&nearest)) {
+        if may_be_list && similarity(path, name) > similarity(path, last(&nearest)) {
             nearest = name.to_owned();
         }
     }
     nearest
 }
 
-/// The error for a key that does not exist.
 pub(crate) fn unknown_key_error(key: String, nearest: String) -> ScenarioError {
-    ScenarioError::UnknownKey { key, neighbors: neighbors(&nearest), nearest }
+    ScenarioError::UnknownKey { key, siblings: siblings(&nearest), nearest }
 }
 
-/// Lists all keys of a small table, for an error message. Users often guess synonyms of these keys.
-fn neighbors(nearest: &str) -> String {
+/// Lists the keys in a small table, because users often guess a synonym that edit distance can't match.
+fn siblings(nearest: &str) -> String {
     let (what, names): (_, Vec<&str>) = match table(nearest) {
-        "fault" => ("a fault", fault::keys().iter().map(|key| key.name).collect()),
-        "stage" => ("a stage", WriteStage::SETTINGS.iter().map(|setting| setting.name).collect()),
-        "write" => ("a write", writes::KEYS.iter().map(|(name, ..)| *name).collect()),
+        "fault" => ("[[fault]]", fault::keys().iter().map(|key| key.name).collect()),
+        "stage" => ("[[stage]]", WriteStage::SETTINGS.iter().map(|setting| setting.name).collect()),
+        "write" => ("[[write]]", writes::KEYS.iter().map(|(name, ..)| *name).collect()),
         "network" => ("[network]", NetworkSettings::SETTINGS.iter().map(|setting| setting.name).collect()),
         _ => return String::new(),
     };
-    format!("; {what} has {}", names.join(", "))
+    format!(" Valid keys in `{what}`: {}", names.join(", "))
 }
 
 fn table(path: &str) -> &str {
     path.rsplit_once('.').map_or("", |(table, _)| table)
 }
 
-/// Joins words as `a, b and c`, with `joint` before the last one.
-pub(crate) fn list(words: &[String], joint: &str) -> String {
+/// Joins words as `a, b and c`, with `conjunction` before the last one.
+pub(crate) fn list(words: &[String], conjunction: &str) -> String {
     match words {
-        [first @ .., last] if !first.is_empty() => format!("{} {joint} {last}", first.join(", ")),
+        [first @ .., last] if !first.is_empty() => format!("{} {conjunction} {last}", first.join(", ")),
         _ => words.concat(),
     }
 }
@@ -260,7 +288,7 @@ pub(crate) fn last(path: &str) -> &str {
     path.rsplit('.').next().unwrap_or(path)
 }
 
-/// All keys of a scenario, in the order of their tables.
+/// Returns the documentation for every scenario key, grouped by table.
 pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     let names: Vec<_> = protocols.iter().map(|protocol| format!("\"{}\"", protocol.name)).collect();
     let mut all = vec![
@@ -270,25 +298,26 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
         },
         ScenarioKey {
             default: Some(format!("\"{}\"", crate::RUMORMILL)),
-            ..ScenarioKey::new("protocol", "Protocol of the nodes.", &names.join(" or "))
+            ..ScenarioKey::new("protocol", "Gossip protocol to run.", &list(&names, "or"))
         },
         ScenarioKey {
             default: Some("\"none\"".to_owned()),
             values: topology::all(),
             ..ScenarioKey::new(
                 "topology",
-                "Built-in zones and the network between them. \
-                 `run --print` shows their latencies as settings that you can change.",
+                "Built-in set of zones and the latencies between them. Use `run --print` to expand it \
+                 into editable settings.",
                 &topology::expected_text(),
             )
         },
-        ScenarioKey::new(thresholds::KEY, thresholds::MEANING, thresholds::WANTED),
+        ScenarioKey::new(thresholds::KEY, thresholds::DESCRIPTION, thresholds::EXPECTED),
         ScenarioKey::new(
             "matrix",
-            "Runs each combination of these values, such as `nodes = [50, 200]`.",
+            "Parameter sweep. Runs every combination of the listed values, such as `nodes = [50, 200]`.",
             "a table with a list of values for each key",
         ),
     ];
+
     for (table, settings) in tables() {
         all.extend(settings.iter().map(|setting| describe_setting(table, setting)));
         let own_keys = workload::KEYS.iter().filter(|key| self::table(key.path) == table);
@@ -299,15 +328,16 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
             all.extend(group_keys());
         }
         if table == "network" {
-            all.push(ScenarioKey::new(regions::KEY, REGIONS_MEANING, FILE));
+            all.push(ScenarioKey::new(regions::KEY, REGIONS_DESCRIPTION, FILE));
             all.extend(zone_pair_keys());
         }
         if table == "workload" {
-            all.push(ScenarioKey::new(trace::KEY, TRACE_MEANING, FILE));
+            all.push(ScenarioKey::new(trace::KEY, TRACE_DESCRIPTION, FILE));
             all.extend(stage_keys());
             all.extend(write_keys());
         }
     }
+
     all.extend(fault::keys().iter().map(fault_key));
     all.extend(EpidemicSettings::SETTINGS.iter().map(|setting| {
         let mut key = describe_setting("", setting);
@@ -317,6 +347,7 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
         }
         key
     }));
+
     all
 }
 
@@ -327,12 +358,12 @@ fn to_owned_pairs(names: &[(&str, &str)]) -> Vec<(String, String)> {
 /// The keys of `[[zones]]`.
 fn zone_keys() -> [ScenarioKey; 2] {
     [
-        ScenarioKey::new("zones.name", "Name of the zone. Faults and writes name it as \"zone:NAME\".", NAME),
+        ScenarioKey::new("zones.name", "Zone name, which faults and writes refer to as \"zone:NAME\".", NAME),
         ScenarioKey::new(
             "zones.nodes",
-            "Size of the zone. The zones together have all nodes of the cluster. The nodes are dealt in turn: \
-             first one node for each zone, the largest zone first, and then in proportion. \
-             Three equal zones a, b and c get the nodes 0, 1, 2, and again 3, 4, 5.",
+            "Zone size. The sizes must add up to the whole cluster. Node IDs are interleaved: every \
+             zone gets one node, largest zone first, and the rest are assigned proportionally. With \
+             three equal zones, the first gets nodes 0, 3, 6 and so on.",
             "a count or a percentage",
         ),
     ]
@@ -362,27 +393,27 @@ fn group_keys() -> [ScenarioKey; 5] {
     [
         ScenarioKey::new(
             "group.nodes",
-            "The nodes of the group. A count or a percentage takes the highest node numbers that are free.",
-            "a count, a percentage or a list of node numbers",
+            "Group members. A count or percentage is allocated from the highest node ID down.",
+            "a count, a percentage or a list of node IDs",
         ),
         ScenarioKey::new(
             "group.node",
-            "The settings that differ in this group, such as `node = { fanout = 4 }`. All others come from `[node]`.",
-            "a table with keys of `[node]`",
+            "Overrides of `[node]` settings for this group, such as `node = { fanout = 4 }`.",
+            "a table of `[node]` keys",
         ),
         ScenarioKey::new(
             "group.uplink_rate",
-            "Maximum rate at which a node of the group can send. Without it, `network.rate` holds.",
-            crate::Rate::WANTED,
+            "Per-node upload bandwidth limit for this group. Defaults to `network.rate`.",
+            crate::Rate::EXPECTED,
         ),
         ScenarioKey::new(
             "group.downlink_rate",
-            "Maximum rate at which a node of the group can receive. Without it, `network.downlink_rate` holds.",
-            crate::Rate::WANTED,
+            "Per-node download bandwidth limit for this group. Defaults to `network.downlink_rate`.",
+            crate::Rate::EXPECTED,
         ),
         ScenarioKey::new(
             "group.connections",
-            "Number of random members that a node of the group dials. Without it, `cluster.connections` holds.",
+            "Number of random peers that each group member dials. Defaults to `cluster.connections`.",
             &allowed_values("cluster.connections"),
         ),
     ]
@@ -393,11 +424,11 @@ fn allowed_values(path: &str) -> String {
     values::expected_text(&setting(path).expect("the key exists").range)
 }
 
-/// The keys of `[[network.between]]`. Without one, the value of `[network]` holds.
+/// The keys of `[[network.between]]`, which default to their values in `[network]`.
 fn zone_pair_keys() -> Vec<ScenarioKey> {
     let zones = ScenarioKey::new(
         "network.between.zones",
-        "The two zones. Name one zone twice for the network inside it.",
+        "The pair of zones. Name the same zone twice to configure traffic within it.",
         "a list of two names",
     );
     let pair_settings =
@@ -407,11 +438,11 @@ fn zone_pair_keys() -> Vec<ScenarioKey> {
     std::iter::once(zones).chain(pair_settings).collect()
 }
 
-/// The allowed values of a setting outside `[node]`.
+/// Describes `range`, plus any special syntax that the key accepts.
 fn takes(path: &str, range: &Range) -> String {
     match path {
-        seeds::KEY => seeds::WANTED.to_owned(),
-        rate::KEY => rate::WANTED.to_owned(),
+        seeds::KEY => seeds::EXPECTED.to_owned(),
+        rate::KEY => rate::EXPECTED.to_owned(),
         window::KEY => format!("{}, or \"{}\"", values::expected_text(range), window::AUTO),
         _ => values::expected_text(range),
     }
@@ -419,7 +450,7 @@ fn takes(path: &str, range: &Range) -> String {
 
 fn describe_setting(table: &str, setting: &Setting) -> ScenarioKey {
     let names: &[_] = if let Range::OneOf(names) = setting.range { names } else { &[] };
-    let rule = if setting.scope == Scope::Cluster { " All nodes need the same value." } else { "" };
+    let rule = if setting.scope == Scope::Cluster { " Must be the same on all nodes." } else { "" };
     let path = if table.is_empty() { setting.name.to_owned() } else { format!("{table}.{}", setting.name) };
     ScenarioKey {
         description: format!("{}{rule}", setting.description.trim()),
@@ -433,17 +464,17 @@ fn describe_setting(table: &str, setting: &Setting) -> ScenarioKey {
 
 /// The keys of `[node]`. Protocols with the same keys share one list.
 fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
-    // Lists of keys, and the protocols that have each list.
+    // `names[i]` holds the protocols that share the key list `all[i]`.
     let mut all = Vec::<Vec<ScenarioKey>>::new();
     let mut names = Vec::<Vec<&str>>::new();
     for protocol in protocols.iter() {
         let preset = protocol.presets.first().map(|first| ScenarioKey {
             path: format!("node.{PRESET}"),
             description:
-                "Set of published values. They are the defaults of the other settings in this table."
+                "Named configuration that supplies the defaults for the other settings in this table."
                     .to_owned(),
             default: Some(format!("\"{}\"", first.name)),
-            takes: protocol.takes(PRESET).map(|taken| taken.expected_text()).unwrap_or_default(),
+            takes: protocol.value_range(PRESET).map(|range| range.expected_text()).unwrap_or_default(),
             values: protocol
                 .presets
                 .iter()
@@ -453,6 +484,7 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
         });
         let settings = protocol.settings.iter().map(|setting| describe_setting("node", setting));
         let keys: Vec<ScenarioKey> = preset.into_iter().chain(settings).collect();
+
         let index = all.iter().position(|others| *others == keys).unwrap_or(all.len());
         if index == all.len() {
             all.push(keys);
@@ -460,6 +492,7 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
         }
         names[index].push(protocol.name);
     }
+
     for (keys, names) in all.iter_mut().zip(names) {
         for key in keys.iter_mut() {
             key.protocols.clone_from(&names);
@@ -470,7 +503,8 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
 
 fn fault_key(key: &fault::FaultKey) -> ScenarioKey {
     let mut kinds = fault::kinds_with(key.name);
-    // The default of all kinds that accept the key, if they have the same.
+
+    // Show a single default if all kinds agree on it.
     let mut default = kinds.first().and_then(|(_, default)| default.clone());
     if kinds.iter().any(|(_, kind_default)| *kind_default != default) {
         default = None;
@@ -479,6 +513,7 @@ fn fault_key(key: &fault::FaultKey) -> ScenarioKey {
             *kind_default = None;
         }
     }
+
     let names: &[_] = if let FaultValueRange::In(Range::OneOf(names)) = key.takes { names } else { &[] };
     ScenarioKey {
         path: format!("fault.{}", key.name),

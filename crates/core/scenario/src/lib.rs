@@ -1,8 +1,10 @@
-//! The configuration language. It combines presets, scenario files and single settings into one typed
-//! [`Scenario`].
+//! Scenario configuration: the cluster, network, workload and faults of a benchmark.
 //!
-//! [`ScenarioBuilder`] collects the layers and checks each key. `ScenarioBuilder::finish` then checks rules about several keys.
-//! Each table and each protocol declares its keys in one place. [`Protocols`] has the list of protocols.
+//! [`ScenarioBuilder`] layers presets, TOML files and `key=value` overrides, validating each key as it goes.
+//! [`ScenarioBuilder::finish`] then checks constraints between keys and returns a [`Scenario`], while
+//! [`ScenarioBuilder::into_matrix`] expands a parameter sweep into one scenario per point.
+//!
+//! Each protocol declares its own `[node]` settings and is registered in [`Protocols`].
 
 mod backend;
 mod builder;
@@ -50,10 +52,13 @@ mod zones;
 pub use backend::BackendKind;
 pub use builder::{ReadText, ReadTextError, ScenarioBuilder};
 pub use clock::Clock;
-pub use differences::{KeyDifference, changed, differences};
-pub use epidemic::{Calls, EpidemicSettings, NODES_MAX, Spread, Stop};
+pub use differences::{KeyDifference, changed_settings, differences};
+pub use epidemic::{CallSchedule, EpidemicSettings, NODES_MAX, Spread, StopRule};
 pub use error::{ScenarioError, shortened};
-pub use fault::{Direction, Fault, FaultKind, FaultSettings, FaultWords, Host, RestartAddress, Timing, Verb};
+pub use fault::{
+    Direction, Fault, FaultKind, FaultPhrases, FaultSettings, HostState, RecurrenceTiming, RestartAddress,
+    Verb,
+};
 pub use group::Group;
 pub use keys::{ScenarioKey, keys};
 pub use matrix::{Matrix, MatrixPoint};
@@ -73,7 +78,7 @@ pub use settings::{
 pub use stages::WriteStage;
 pub use topology::topologies;
 pub use trace::ChurnEvent;
-pub use unused_keys::without_effect;
+pub use unused_keys::unused_keys;
 pub use workload::{
     sizes::InitialData,
     values::{ValueFile, Values},

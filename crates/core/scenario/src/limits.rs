@@ -1,10 +1,9 @@
-//! Limits that several tables of a scenario check.
+//! Size limits shared by several scenario tables.
 
 /// Maximum number of nodes in a cluster.
 pub(crate) const NODES_MAX: usize = 1_000_000;
 
-/// The maximum number of nodes that join after the boot. The recorder tracks each pair of a new node and
-/// another node.
+/// Maximum number of nodes that join mid-run. The recorder keeps state for every (new node, observer) pair.
 pub(crate) const JOINING_NODES_MAX: f64 = 10_000.0;
 
 /// Only some protocols accept writes above [`MAX_VALUE_BYTES`](rumormill_protocol::MAX_VALUE_BYTES).

@@ -1,4 +1,4 @@
-//! Checks the lists of tables whose keys are also keys of other tables: `[[network.between]]` and `[[group]]`.
+//! Validation for `[[network.between]]` and `[[group]]`, which reuse keys from other tables.
 
 use toml::{Table, Value};
 
@@ -9,17 +9,19 @@ use crate::{
     zones::PAIR_KEYS,
 };
 
-/// Checks the value of `network.between` in a scenario file or option.
+/// Validates and normalizes `[[network.between]]`.
 pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
-    const WANTED: &str = "a list of tables such as [{zones = [\"a\", \"b\"], latency = \"40ms\"}]";
+    const EXPECTED: &str = "a list of tables such as [{zones = [\"a\", \"b\"], latency = \"40ms\"}]";
     let Value::Array(list) = value else {
-        return Err(ScenarioError::invalid_value("network.between", &value, WANTED));
+        return Err(ScenarioError::invalid_value("network.between", &value, EXPECTED));
     };
+
     let mut pairs = Vec::new();
     for pair in list {
         let Some(ZoneLink { set, .. }) = ZoneLink::read(&pair) else {
-            return Err(ScenarioError::invalid_value("network.between", &pair, WANTED));
+            return Err(ScenarioError::invalid_value("network.between", &pair, EXPECTED));
         };
+
         let mut accepted = Table::from_iter([("zones".to_owned(), pair["zones"].clone())]);
         for (name, value) in set {
             let path = format!("network.{name}");
@@ -32,24 +34,30 @@ pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, Scenar
         }
         pairs.push(Value::Table(accepted));
     }
+
     Ok(Value::Array(pairs))
 }
 
-/// Checks the list of groups in a layer.
+/// Validates and normalizes `[[group]]`.
 pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
-    const WANTED: &str = "a list of tables such as [{nodes = \"50%\", node = {fanout = 4}}] or [{nodes = 5, uplink_rate = \"50mbit\"}]";
-    let Value::Array(list) = value else { return Err(ScenarioError::invalid_value("group", &value, WANTED)) };
+    const EXPECTED: &str = "a list of tables such as [{nodes = \"50%\", node = {fanout = 4}}] or \
+        [{nodes = 5, uplink_rate = \"50mbit\"}]";
+    let Value::Array(list) = value else {
+        return Err(ScenarioError::invalid_value("group", &value, EXPECTED));
+    };
     if list.len() > GROUPS_MAX {
-        let problem = format!("is a list of {}, over the limit of {GROUPS_MAX}", list.len());
-        return Err(ScenarioError::conflict("group", problem, "leave some out"));
+        let problem = format!("has {} entries (the maximum is {GROUPS_MAX})", list.len());
+        return Err(ScenarioError::conflict("group", problem, "merge or remove some groups"));
     }
+
     let mut groups = Vec::new();
     for value in list {
         let Value::Table(mut unread_keys) = value.clone() else {
-            return Err(ScenarioError::invalid_value("group", &value, WANTED));
+            return Err(ScenarioError::invalid_value("group", &value, EXPECTED));
         };
         let nodes = unread_keys.remove("nodes");
         let node = unread_keys.remove("node");
+
         let mut group = Table::new();
         for (name, common) in KEYS {
             if let Some(value) = unread_keys.remove(name) {
@@ -57,18 +65,22 @@ pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, Scena
                 group.insert(name.to_owned(), keys::accept(common, &path, value, protocols)?);
             }
         }
+
+        // A group must select nodes, override something, and have no unknown keys.
         let has_changes = node.is_some() || !group.is_empty();
         let node = node.unwrap_or_else(|| Value::Table(Table::new()));
         if !has_changes || !unread_keys.is_empty() {
-            return Err(ScenarioError::invalid_value("group", &value, WANTED));
+            return Err(ScenarioError::invalid_value("group", &value, EXPECTED));
         }
         let (Some(nodes), Value::Table(node)) = (nodes, node) else {
-            return Err(ScenarioError::invalid_value("group", &value, WANTED));
+            return Err(ScenarioError::invalid_value("group", &value, EXPECTED));
         };
-        if !matches!(NodeSelector::try_from(nodes.clone()), Ok(victims) if victims != NodeSelector::Leader) {
-            let wanted = "a count, a percentage or a list of node numbers";
-            return Err(ScenarioError::invalid_value("group.nodes", &nodes, wanted.to_owned()));
+        if !matches!(NodeSelector::try_from(nodes.clone()), Ok(selector) if selector != NodeSelector::Leader)
+        {
+            let expected = "a count, a percentage or a list of node IDs";
+            return Err(ScenarioError::invalid_value("group.nodes", &nodes, expected.to_owned()));
         }
+
         let mut accepted = Table::new();
         for (name, value) in node {
             let path = format!("node.{name}");
@@ -81,9 +93,11 @@ pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, Scena
             let value = keys::accept(&path, &format!("group.{path}"), value.clone(), protocols)?;
             accepted.insert(name.clone(), value);
         }
+
         group.insert("nodes".to_owned(), nodes);
         group.insert("node".to_owned(), Value::Table(accepted));
         groups.push(Value::Table(group));
     }
+
     Ok(Value::Array(groups))
 }

@@ -1,4 +1,4 @@
-//! Finds the line of an error in a scenario file.
+//! Maps validation errors back to a line in the scenario file.
 
 use std::ops::Range;
 
@@ -7,16 +7,16 @@ use toml::{
     de::{DeTable, DeValue},
 };
 
-use crate::{Protocols, ScenarioError, builder::one_table};
+use crate::{Protocols, ScenarioError, builder::check_entry};
 
-/// Adds the line to an error, if it can be found.
+/// Attaches a line number to `error` if its key can be located.
 pub(crate) fn with_location(text: &str, error: ScenarioError, protocols: &Protocols) -> ScenarioError {
     let Some(span) = key(&error).and_then(|key| span(text, &key, protocols)) else { return error };
     let before = text.get(..span.start).unwrap_or_default();
     ScenarioError::AtLine { line: 1 + before.matches('\n').count(), error: Box::new(error) }
 }
 
-fn key(error: &ScenarioError) -> Option<String> {
+pub(crate) fn key(error: &ScenarioError) -> Option<String> {
     match error {
         ScenarioError::UnknownKey { key, .. }
         | ScenarioError::InvalidValue { key, .. }
@@ -27,37 +27,43 @@ fn key(error: &ScenarioError) -> Option<String> {
     }
 }
 
-/// The position of a key. If it does not exist, the position of the innermost table around it.
+/// The byte range of `key`, or of the innermost enclosing table if the key is missing.
 fn span(text: &str, key: &str, protocols: &Protocols) -> Option<Range<usize>> {
     let root = DeTable::parse(text).ok()?;
     let mut table = root.get_ref();
     let mut found = None;
+
     for name in names(key) {
-        let Some((own, value)) = table.iter().find(|(own, _)| own.get_ref().as_ref() == name) else { break };
-        found = Some(own.span());
+        let Some((candidate, value)) =
+            table.iter().find(|(candidate, _)| candidate.get_ref().as_ref() == name)
+        else {
+            break;
+        };
+        found = Some(candidate.span());
         match value.get_ref() {
             DeValue::Table(inner) => table = inner,
             DeValue::Array(list) if crate::keys::TABLE_LISTS.contains(&name.as_str()) => {
-                // The error refers to the first table that is not valid.
-                let index = wrong_table(text, &name, protocols)?;
-                let wrong = list.get(index)?;
-                found = Some(wrong.span());
-                let DeValue::Table(inner) = wrong.get_ref() else { break };
+                // Validation stops at the first invalid entry, so that must be the one.
+                let index = first_invalid_entry(text, &name, protocols)?;
+                let invalid = list.get(index)?;
+                found = Some(invalid.span());
+                let DeValue::Table(inner) = invalid.get_ref() else { break };
                 table = inner;
             }
             _ => break,
         }
     }
+
     found
 }
 
-/// The position of the first fault or write that is not valid.
-fn wrong_table(text: &str, list: &str, protocols: &Protocols) -> Option<usize> {
+/// The index of the first invalid entry in `list`.
+fn first_invalid_entry(text: &str, list: &str, protocols: &Protocols) -> Option<usize> {
     let table: Table = toml::from_str(text).ok()?;
-    let is_wrong = |value: &toml::Value| {
-        value.as_table().is_none_or(|table| one_table(list, table.clone(), protocols).is_err())
+    let is_invalid = |value: &toml::Value| {
+        value.as_table().is_none_or(|table| check_entry(list, table.clone(), protocols).is_err())
     };
-    table.get(list)?.as_array()?.iter().position(is_wrong)
+    table.get(list)?.as_array()?.iter().position(is_invalid)
 }
 
 /// Splits a dotted path into names. Names can be quoted.
@@ -78,7 +84,7 @@ fn names(path: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing;
+    use crate::{ScenarioError, testing};
 
     #[test]
     fn errors_are_reported_with_their_line() {
@@ -88,23 +94,26 @@ mod tests {
             ("[node]\nfanout = 300\n", 2),
             ("node.fanout = 3\nnode.fanuot = 3\n", 2),
             (
-                "[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\n[[fault]]\nat = \"2s\"\nkind = \"crahs\"\nnodes = 1\n",
+                "[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\n[[fault]]\nat = \"2s\"\nkind = \
+                 \"crahs\"\nnodes = 1\n",
                 7,
             ),
             (
-                "[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\n\n[[fault]]\nkind = \"crash\"\nnodes = 1\n",
+                "[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\n\n[[fault]]\nkind = \"crash\"\n\
+                 nodes = 1\n",
                 6,
             ),
             (
-                "fault = [\n  {at = \"1s\", kind = \"crash\", nodes = 1},\n  {at = \"1s\", kind = \"crash\", ndoes = 1},\n]\n",
+                "fault = [\n  {at = \"1s\", kind = \"crash\", nodes = 1},\n  {at = \"1s\", kind = \
+                 \"crash\", ndoes = 1},\n]\n",
                 3,
             ),
             ("[matrix]\n\"node.fanout\" = [2]\n\"node.fanuot\" = [2]\n", 3),
             ("[matrix]\nnodes = [10, 1]\n", 2),
             ("[nodes]\nfanout = 3\n", 2),
         ] {
-            let error = testing::builder().overlay(text).expect_err("an error").to_string();
-            assert!(error.starts_with(&format!("line {line}: ")), "{text}: {error}");
+            let error = testing::builder().overlay(text).expect_err("an error");
+            assert!(matches!(error, ScenarioError::AtLine { line: at, .. } if at == line), "{text}: {error}");
         }
     }
 }

@@ -1,5 +1,4 @@
-//! Creates many scenarios from one file: one for each combination of values in the matrix. Each can be
-//! repeated.
+//! Parameter sweeps: expands `[matrix]` into one scenario per combination of values.
 
 use toml::{Table, Value};
 
@@ -13,13 +12,12 @@ use crate::{
 /// The maximum number of values per key.
 const VALUES_MAX: usize = 100;
 
-/// The maximum number of cells in a matrix.
 const POINTS_MAX: usize = 1_000;
 
-/// The maximum number of runs: cells × repetitions.
+/// Limit on sweep points × repetitions.
 const RUNS_MAX: u64 = 10_000;
 
-/// The keys whose values in a cell can follow from other keys.
+/// Keys that may be derived from others, and so can differ between points without being swept.
 const DERIVED: [&str; 7] = [
     window::KEY,
     "phases.warm_up",
@@ -30,38 +28,38 @@ const DERIVED: [&str; 7] = [
     rate::KEY,
 ];
 
-/// A key of the matrix with its values.
+/// A swept key and its values.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Axis {
     key: String,
     values: Vec<Value>,
 }
 
-/// All scenarios of a file.
+/// An expanded parameter sweep. A scenario without `[matrix]` has a single point.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Matrix {
-    /// The cells, at least one. The last key of the matrix changes fastest.
+    /// The sweep points, with the last key varying fastest. Never empty.
     pub points: Vec<MatrixPoint>,
-    /// The runs per cell, each with a different seed, if the user has set their number.
+    /// The number of runs per point, if set explicitly.
     pub repetitions: Option<u64>,
     matrix: Table,
-    /// The values that the user has set for [`DERIVED`].
+    /// The explicit values of the [`DERIVED`] keys.
     given: [Option<Value>; DERIVED.len()],
-    /// Whether each cell is measured with several protocols.
+    /// Whether each point runs several protocols.
     compares_protocols: bool,
 }
 
 /// One combination of values in a matrix.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MatrixPoint {
-    /// The keys of the matrix with their values. Empty without a matrix.
+    /// The swept keys and their values at this point. Empty without a sweep.
     pub values: Vec<(String, String)>,
     /// The scenario with the seed of the first repetition.
     pub scenario: Scenario,
 }
 
 impl Axis {
-    /// Whether this is the axis of a key. `fault.nodes` and `fault.1.nodes` are the same.
+    /// Whether this axis sweeps `key`, treating `fault.nodes` and `fault.1.nodes` as equal.
     pub(crate) fn has_key(&self, key: &str) -> bool {
         self.key == key || in_list(&self.key).is_some_and(|axis_key| Some(axis_key) == in_list(key))
     }
@@ -83,8 +81,8 @@ impl Axis {
         (self.key == "protocol").then(|| names.collect())
     }
 
-    /// Whether this key can turn a cell into the simulation of an epidemic.
-    pub(crate) fn makes_epidemics(&self) -> bool {
+    /// Whether this axis turns its points into epidemics.
+    pub(crate) fn sweeps_spread(&self) -> bool {
         self.key == epidemic::SPREAD_KEY
     }
 }
@@ -98,32 +96,34 @@ impl MatrixPoint {
 }
 
 impl Matrix {
-    /// Records that every cell runs with each of these values, so that the saved scenario repeats all of them.
-    /// This is the inverse of [`ScenarioBuilder::take_list`].
-    pub fn restore_list(&mut self, key: &str, values: &[&str]) {
+    /// Adds an axis back to the saved scenario without changing the points. This is the inverse of
+    /// [`ScenarioBuilder::take_axis`].
+    pub fn restore_axis(&mut self, key: &str, values: &[&str]) {
         self.matrix.insert(key.to_owned(), values.to_vec().into());
     }
 
-    /// The table `[matrix]` of a scenario file. Empty without one.
-    pub fn lists_toml(&self) -> String {
+    /// Serializes just the `[matrix]` table. Empty without a sweep.
+    pub fn axes_toml(&self) -> String {
         if self.matrix.is_empty() { String::new() } else { format!("\n[matrix]\n{}", self.matrix) }
     }
 
-    /// The scenario file that repeats all runs.
+    /// Serializes a scenario file that reproduces the whole sweep.
     pub fn to_toml(&self) -> String {
         let first = &self.points[0].scenario;
-        // With several presets or protocols, nodes have different values in `[node]`.
+        // The `[node]` defaults depend on the protocol and preset, so omit them if those can vary.
         let differ = self.compares_protocols
             || self.matrix.keys().any(|key| key.starts_with("node.") || key == "protocol");
         let mut text = if differ { first.to_common_toml() } else { first.to_toml() };
+
         if let [.., Some(per_node @ Value::String(_))] = &self.given {
-            // The rate stays that of a node, so the file fits other sizes too.
+            // Keep the rate in per-node form so that it still scales with the cluster size.
             let line = |rate: &Value| format!("\nwrites_per_second = {rate}\n");
             text = text.replacen(&line(&first.workload.writes_per_second.into()), &line(per_node), 1);
         }
         if self.matrix.is_empty() && self.repetitions.is_none() {
             return text;
         }
+
         let mut table: Table = toml::from_str(&text).expect("printed by to_toml");
         if let Some(repetitions) = self.repetitions {
             table.insert("repetitions".to_owned(), Value::Integer(repetitions as i64));
@@ -132,11 +132,12 @@ impl Matrix {
             self.restore_given(&mut table);
             table.insert("matrix".to_owned(), Value::Table(self.matrix.clone()));
         }
-        toml::to_string(&table)
-            .expect("a scenario contains only tables, texts and numbers that TOML supports")
+
+        toml::to_string(&table).expect("a scenario is representable as TOML")
     }
 
-    /// Replaces the values that the first cell has derived with those of the user. Each cell then derives its own ones.
+    /// Replaces the first point's derived values with the explicit ones, so that each point derives its own
+    /// when the file is loaded.
     fn restore_given(&self, scenario: &mut Table) {
         for (path, given) in DERIVED.into_iter().zip(&self.given) {
             let (table, key) = path.split_once('.').expect("each of these keys is in a table");
@@ -151,8 +152,9 @@ impl Matrix {
 /// of a path if that is unique.
 pub(crate) fn merge(axes: &mut Vec<Axis>, matrix: Value, protocols: &Protocols) -> Result<(), ScenarioError> {
     let Value::Table(table) = matrix else {
-        return Err(ScenarioError::invalid_value("matrix", &matrix, WANTED.to_owned()));
+        return Err(ScenarioError::invalid_value("matrix", &matrix, EXPECTED.to_owned()));
     };
+
     let mut added = Vec::new();
     add_axes(&mut added, "", table, protocols)?;
     axes.retain(|axis| !added.iter().any(|other| other.has_key(&axis.key)));
@@ -161,7 +163,7 @@ pub(crate) fn merge(axes: &mut Vec<Axis>, matrix: Value, protocols: &Protocols) 
     Ok(())
 }
 
-const WANTED: &str = "a table of lists such as {\"node.fanout\" = [2, 3]}";
+const EXPECTED: &str = "a table of lists such as {\"node.fanout\" = [2, 3]}";
 
 fn add_axes(
     added: &mut Vec<Axis>,
@@ -175,11 +177,12 @@ fn add_axes(
             add_axes(added, &path, inner, protocols)?;
             continue;
         }
+
         let axis = axis(&path, join("matrix", &path), value, protocols)?;
         if added.iter().any(|other| other.has_key(&axis.key)) {
             let key = join("matrix", &path);
-            let problem = format!("repeats {}", axis.key);
-            return Err(ScenarioError::InMatrix { key, problem, fix: "name it once".into() });
+            let problem = format!("is a duplicate of `{}`", axis.key);
+            return Err(ScenarioError::InMatrix { key, problem, hint: "list each key only once".into() });
         }
         added.push(axis);
     }
@@ -206,101 +209,113 @@ pub(crate) fn axis(
     ]
     .contains(&key.as_str())
     {
-        let fix = match key.as_str() {
-            "seed" | "repetitions" => "set repetitions = 5 at the top level to use different seeds",
-            "on" => "use compare --backends",
-            regions::KEY => "use topology, or one scenario for each file",
-            key if key == named::KEY.path => "use one command for each workload",
-            _ => "leave it out",
+        let hint = match key.as_str() {
+            "seed" | "repetitions" => "to run several seeds, set `repetitions` to a single number such as 5",
+            "on" => "use `compare --backends`",
+            regions::KEY => "sweep `topology` instead, or use a separate scenario for each file",
+            key if key == named::KEY.path => "run a separate command for each workload",
+            _ => "set it to a single value",
         };
-        return Err(ScenarioError::InMatrix { key: shown, problem: "cannot vary".into(), fix: fix.into() });
+        return Err(ScenarioError::InMatrix {
+            key: shown,
+            problem: "cannot be swept".into(),
+            hint: hint.into(),
+        });
     }
+
     let list = match value {
         Value::Array(list) if (1..=VALUES_MAX).contains(&list.len()) => list,
         value => {
-            let wanted = format!(
+            let expected = format!(
                 "a list of 1 to {VALUES_MAX} values, each {}",
                 keys::expected_text(&path_without_index(&key), protocols)
             );
-            return Err(ScenarioError::invalid_value(&shown, &value, wanted));
+            return Err(ScenarioError::invalid_value(&shown, &value, expected));
         }
     };
+
     let mut values: Vec<Value> = Vec::with_capacity(list.len());
     for value in list {
         let value = keys::accept(&path_without_index(&key), &shown, value, protocols)?;
         if value.is_array() {
-            // Names of cells separate their values by commas.
-            let problem = format!("has the list {value} as a value");
-            let fix = "give counts, percentages or ranges";
-            return Err(ScenarioError::InMatrix { key: shown, problem, fix: fix.into() });
+            // Commas in a value would make point names ambiguous.
+            let problem = format!("contains the nested list {value}");
+            let hint = "use counts, percentages or ranges instead";
+            return Err(ScenarioError::InMatrix { key: shown, problem, hint: hint.into() });
         }
         if values.contains(&value) {
-            let problem = format!("has {value} twice");
-            return Err(ScenarioError::InMatrix { key: shown, problem, fix: "name it once".into() });
+            let problem = format!("contains {value} twice");
+            return Err(ScenarioError::InMatrix { key: shown, problem, hint: "remove the duplicate".into() });
         }
         values.push(value);
     }
+
     Ok(Axis { key, values })
 }
 
-/// The path of a key without the number of a fault or write.
+/// Strips the list index, so `fault.2.nodes` becomes `fault.nodes`.
 fn path_without_index(key: &str) -> String {
     in_list(key).map_or_else(|| key.to_owned(), |(list, _, name)| format!("{list}.{name}"))
 }
 
-/// The list to which a key belongs, such as `fault`, the position of the table there, and the name of the
-/// key. `None` for other keys.
+/// Like [`keys::in_list`], but with a 0-based index that defaults to the first entry.
 fn in_list(key: &str) -> Option<(&'static str, usize, &str)> {
     let (list, number, name) = keys::in_list(key)?;
     Some((list, number.unwrap_or(1).saturating_sub(1), name))
 }
 
-/// The key that a path of the matrix refers to.
+/// Resolves a possibly abbreviated key, such as `nodes`, to its full path.
 fn key(path: &str, shown: String, protocols: &Protocols) -> Result<String, ScenarioError> {
     if keys::is_key(&path_without_index(path), protocols) {
         return Ok(path.to_owned());
     }
-    let mut fitting = keys::paths(protocols);
-    fitting.retain(|key| {
+
+    let mut candidates = keys::paths(protocols);
+    candidates.retain(|key| {
         keys::in_list(key).is_none() && key.rsplit_once('.').is_some_and(|(_, last)| last == path)
     });
-    // Excludes keys inside lists, such as `zones.nodes`. A matrix cannot change them.
-    fitting.retain(|key| keys::is_key(key, protocols));
-    fitting.sort();
-    fitting.dedup();
-    match fitting.as_slice() {
+    // Keys such as `zones.nodes` are documented but can't be swept.
+    candidates.retain(|key| keys::is_key(key, protocols));
+    candidates.sort();
+    candidates.dedup();
+
+    match candidates.as_slice() {
         [] => Err(keys::unknown_key_error(shown, keys::nearest(path, protocols))),
         [only] => Ok(only.clone()),
         [first, second, ..] => Err(ScenarioError::InMatrix {
             key: shown,
-            problem: format!("may mean {first} or {second}"),
-            fix: "give the whole path in quotes".into(),
+            problem: format!("is ambiguous between `{first}` and `{second}`"),
+            hint: "use the full dotted path, in quotes".into(),
         }),
     }
 }
 
 impl ScenarioBuilder {
-    /// Removes a key from the matrix and returns its names, for a caller that compares them within each cell.
-    pub fn take_list(&mut self, key: &str) -> Vec<String> {
+    /// Removes an axis and returns its string values, so that the caller can compare them as variants at each
+    /// point.
+    pub fn take_axis(&mut self, key: &str) -> Vec<String> {
         let Some(position) = self.axes.iter().position(|axis| axis.has_key(key)) else { return Vec::new() };
         self.axes.remove(position).values.iter().filter_map(Value::as_str).map(str::to_owned).collect()
     }
 
-    /// Creates all scenarios of the matrix. [`ScenarioBuilder::finish`] ignores the matrix.
+    /// Expands the parameter sweep into one scenario per point.
     ///
     /// # Errors
-    /// If there are too many cells, or if settings of a cell contradict each other.
+    /// If the sweep is too large, or any point is invalid.
     pub fn into_matrix(mut self) -> Result<Matrix, ScenarioError> {
         let repetitions = self.take_repetitions();
-        // All cells of a matrix have equal writes, also if their protocols differ.
+
+        // Clamp before expanding, so that every protocol in the sweep gets the same write size.
         self.clamp_default_size()?;
         if self.has_default_size && self.axes.iter().any(|axis| axis.has_key(sizes::VALUE_BYTES)) {
             self.remove(sizes::WRITE_BYTES);
         }
-        // As in a comparison, `[node]` may have settings that only some of the protocols know.
+
+        // As in a comparison, `[node]` may contain settings that only some of the protocols support.
         if let Some(protocols) = self.axes.iter().find_map(Axis::protocols) {
             self.compared_protocols = protocols;
         }
+
         let given = DERIVED.map(|path| self.get(path).cloned());
         let axes = std::mem::take(&mut self.axes);
         let count = axes.iter().map(|axis| axis.values.len()).try_fold(1, usize::checked_mul);
@@ -308,21 +323,27 @@ impl ScenarioBuilder {
             let lengths: Vec<_> = axes.iter().map(|axis| axis.values.len().to_string()).collect();
             return Err(ScenarioError::InMatrix {
                 key: "matrix".into(),
-                problem: format!("makes {} cells, over the limit of {POINTS_MAX}", lengths.join(" × ")),
-                fix: "give fewer values".into(),
+                problem: format!(
+                    "expands to {} sweep points (the maximum is {POINTS_MAX})",
+                    lengths.join(" × ")
+                ),
+                hint: "sweep fewer values".into(),
             });
         };
+
         if let Some(repetitions) = repetitions
             && count as u64 * repetitions > RUNS_MAX
         {
             return Err(ScenarioError::InMatrix {
                 key: "repetitions".into(),
                 problem: format!(
-                    "is {repetitions}, which gives {count} × {repetitions} runs, over the limit of {RUNS_MAX}"
+                    "is {repetitions}, which results in {count} × {repetitions} runs (the maximum is \
+                     {RUNS_MAX})"
                 ),
-                fix: "lower it, or give the matrix fewer values".into(),
+                hint: "lower it, or sweep fewer values".into(),
             });
         }
+
         let points =
             (0..count).map(|number| self.point(&axes, number, repetitions)).collect::<Result<_, _>>()?;
         let matrix = axes.into_iter().map(|axis| (axis.key, Value::Array(axis.values))).collect();
@@ -335,7 +356,7 @@ impl ScenarioBuilder {
         })
     }
 
-    /// The cell with this number. The last axis changes fastest.
+    /// Builds the point at index `number`, with the last axis varying fastest.
     fn point(
         &self,
         axes: &[Axis],
@@ -352,6 +373,7 @@ impl ScenarioBuilder {
             values.push((axis.key.clone(), shown));
         }
         values.reverse();
+
         match builder.finish().and_then(|scenario| check_repetitions(scenario, repetitions)) {
             Ok(scenario) => Ok(MatrixPoint { values, scenario }),
             Err(error) if values.is_empty() => Err(error),
@@ -363,7 +385,7 @@ impl ScenarioBuilder {
     }
 }
 
-/// Checks all repetitions of a scenario, because another seed can make more nodes leave than are available.
+/// Plans every repetition up front, because churn may run out of nodes with only some seeds.
 fn check_repetitions(scenario: Scenario, repetitions: Option<u64>) -> Result<Scenario, ScenarioError> {
     for number in 1..repetitions.unwrap_or_else(|| scenario.default_repetitions()) {
         scenario.repetition(number)?;
@@ -373,24 +395,27 @@ fn check_repetitions(scenario: Scenario, repetitions: Option<u64>) -> Result<Sce
 
 #[cfg(test)]
 mod tests {
+    use expect_test::{expect, expect_file};
+
     use super::*;
     use crate::testing;
 
-    fn series(text: &str) -> Result<Matrix, ScenarioError> {
+    fn expand(text: &str) -> Result<Matrix, ScenarioError> {
         let mut builder = testing::builder();
         builder.overlay(text)?;
         builder.into_matrix()
     }
 
-    fn rejection(text: &str) -> String {
-        series(text).expect_err("a refusal").to_string()
+    fn rejection(text: &str) -> ScenarioError {
+        expand(text).expect_err("an invalid scenario")
     }
 
     #[test]
-    fn every_combination_is_a_cell_and_the_last_key_changes_fastest() {
+    fn every_combination_is_a_point_and_the_last_key_changes_fastest() {
         let text = "repetitions = 2\n[matrix]\nnodes = [10, 20]\n\"node.sync\" = [\"full\", \"delta\"]";
-        let series = series(text).expect("a matrix");
-        let names: Vec<_> = series.points.iter().map(MatrixPoint::name).collect();
+        let matrix = expand(text).expect("a matrix");
+
+        let names: Vec<_> = matrix.points.iter().map(MatrixPoint::name).collect();
         assert_eq!(
             names,
             [
@@ -400,26 +425,27 @@ mod tests {
                 "cluster.nodes=20, node.sync=delta",
             ]
         );
-        assert_eq!(series.points[2].scenario.cluster.nodes, 20);
-        assert_eq!(series.repetitions, Some(2));
+        assert_eq!(matrix.points[2].scenario.cluster.nodes, 20);
+        assert_eq!(matrix.repetitions, Some(2));
     }
 
     #[test]
-    fn a_printed_matrix_gives_the_same_cells() {
+    fn a_printed_matrix_gives_the_same_points() {
         for text in [
             "seed = 7",
             "repetitions = 3",
-            "node.sync = \"full\"\n[matrix]\npeers = [\"sticky\", \"uniform\"]\n[matrix.network]\nloss = [0, 0.1]",
+            "node.sync = \"full\"\n[matrix]\npeers = [\"sticky\", \"uniform\"]\n[matrix.network]\nloss \
+             = [0, 0.1]",
             "[node]\nfanout = 2\n[matrix]\n\"node.preset\" = [\"lan\", \"memberlist-lan\"]",
             "[matrix]\n\"node.protocol_period\" = [\"2s\", \"200ms\"]",
             "[node]\nprobe_timeout = \"100ms\"\n[matrix]\n\"node.protocol_period\" = [\"200ms\", \"2s\"]",
             "spread = \"push\"\n[matrix]\nspread = [\"push\", \"pull\"]",
             "[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\n[matrix]\n\"fault.nodes\" = [2, \"10%\"]",
         ] {
-            let series = series(text).expect("a matrix");
-            let mut again = testing::builder();
-            again.overlay(&series.to_toml()).expect("printed by to_toml");
-            assert_eq!(again.into_matrix().map(|again| again.points), Ok(series.points), "{text}");
+            let matrix = expand(text).expect("a matrix");
+            let mut reloaded = testing::builder();
+            reloaded.overlay(&matrix.to_toml()).expect("printed by to_toml");
+            assert_eq!(reloaded.into_matrix().map(|reloaded| reloaded.points), Ok(matrix.points), "{text}");
         }
     }
 
@@ -430,7 +456,8 @@ mod tests {
         builder.set("node.probe_interval=5s").expect("a setting of memberlist");
         builder.set("node.preset=consul").expect("a preset of memberlist");
         let text = builder.into_matrix().expect("a valid scenario").to_toml();
-        assert!(text.contains("probe_interval = \"5s\"") && text.contains("preset = \"consul\""), "{text}");
+        assert!(text.contains("probe_interval = \"5s\""), "{text}");
+        assert!(text.contains("preset = \"consul\""), "{text}");
     }
 
     #[test]
@@ -451,63 +478,64 @@ mod tests {
         let faults = "[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\n\
                       [[fault]]\nat = \"2s\"\nkind = \"loss\"\nnodes = 3\nfor = \"5s\"\nloss = 0.1\n";
         let matrix = "[matrix]\n\"fault.2.loss\" = [0.2, 0.5]\n\"fault.1.at\" = [\"3s\"]";
-        let series = series(&format!("{faults}{matrix}")).expect("a matrix");
-        let faults = series.points.iter().map(|point| &point.scenario.faults);
+        let matrix = expand(&format!("{faults}{matrix}")).expect("a matrix");
+        let faults = matrix.points.iter().map(|point| &point.scenario.faults);
         let varied: Vec<_> = faults.map(|faults| (faults[0].at.as_secs(), faults[1].settings.loss)).collect();
         assert_eq!(varied, [(3, 0.2), (3, 0.5)]);
-        assert_eq!(series.points[1].name(), "fault.1.at=3s, fault.2.loss=0.5");
+        assert_eq!(matrix.points[1].name(), "fault.1.at=3s, fault.2.loss=0.5");
     }
 
     #[test]
-    fn repetitions_have_different_seeds_and_cells_the_same() {
-        let series = series("seed = 5\nrepetitions = 3\n[matrix]\nnodes = [10, 20]").expect("a matrix");
+    fn seeds_vary_by_repetition_but_not_by_sweep_point() {
+        let matrix = expand("seed = 5\nrepetitions = 3\n[matrix]\nnodes = [10, 20]").expect("a matrix");
         let seeds =
-            |point: usize| [0, 1, 2].map(|number| series.points[point].scenario.seed_of_repetition(number));
+            |point: usize| [0, 1, 2].map(|number| matrix.points[point].scenario.seed_of_repetition(number));
         assert_eq!(seeds(0), seeds(1));
         assert_eq!(seeds(0)[0], 5);
-        assert!(seeds(0)[1] != seeds(0)[2] && seeds(0).iter().all(|seed| *seed <= i64::MAX as u64));
+        assert!(seeds(0)[1] != seeds(0)[2]);
+        assert!(seeds(0).iter().all(|seed| *seed <= i64::MAX as u64));
     }
 
     #[test]
     fn all_repetitions_are_checked_before_the_first_run() {
         let text = "seed = 3\n[cluster]\nnodes = 10\n[workload]\nleaves_per_second = 0.235\n";
         assert!(
-            series(&format!("repetitions = 1\n{text}")).is_ok(),
+            expand(&format!("repetitions = 1\n{text}")).is_ok(),
             "an eighth node leaves only with one seed in twenty"
         );
-        assert!(
-            rejection(&format!("repetitions = 200\n{text}")).contains("workload.leaves_per_second is 0.235")
-        );
+        let error = rejection(&format!("repetitions = 200\n{text}"));
+        assert_eq!(testing::conflict_key(&error), "workload.leaves_per_second");
     }
 
     #[test]
     fn errors_in_a_matrix_name_the_key() {
-        for (text, parts) in [
-            ("[matrix]\nnodse = [1]", &["matrix.nodse", "cluster.nodes"][..]),
-            ("[matrix]\nnodes = 5", &["matrix.nodes is 5", "a list of 1 to 100 values", "a whole number"]),
-            ("[matrix]\nnodes = []", &["matrix.nodes is []"]),
-            ("[matrix]\nnodes = [1]", &["matrix.nodes is 1"]),
-            ("[matrix]\nnodes = [10, 10]", &["matrix.nodes has 10 twice"]),
-            ("[matrix]\nseed = [1, 2]", &["matrix.seed", "repetitions"]),
-            ("[matrix]\n\"fault.at\" = [\"1s\"]", &["fault.at changes the only fault, but there are 0"]),
-            ("[matrix]\n\"fault.nodes\" = [[1, 2]]", &["the list [1, 2]"]),
-            ("[matrix]\n\"fault.2.nodse\" = [1]", &["fault.nodes"]),
-            ("[matrix]\nnodes = [20]\n\"cluster.nodes\" = [30]", &["matrix.", "repeats cluster.nodes"]),
-            ("matrix = 3", &["matrix is 3"]),
-            ("repetitions = 0", &["repetitions is 0"]),
-            ("repetitions = 20000", &["repetitions is 20000", "over the limit of 10000"]),
-            (
-                "[matrix]\nprobe_timeout = [\"10ms\", \"2s\"]",
-                &["node.probe_timeout=2s", "node.probe_timeout is 2s"],
-            ),
-        ] {
-            let rejection = rejection(text);
-            assert!(parts.iter().all(|part| rejection.contains(part)), "{rejection} lacks one of {parts:?}");
-        }
+        let cases = [
+            "[matrix]\nnodse = [1]",
+            "[matrix]\nnodes = 5",
+            "[matrix]\nnodes = []",
+            "[matrix]\nnodes = [1]",
+            "[matrix]\nnodes = [10, 10]",
+            "[matrix]\nseed = [1, 2]",
+            "[matrix]\n\"fault.at\" = [\"1s\"]",
+            "[matrix]\n\"fault.nodes\" = [[1, 2]]",
+            "[matrix]\n\"fault.2.nodse\" = [1]",
+            "[matrix]\nnodes = [20]\n\"cluster.nodes\" = [30]",
+            "matrix = 3",
+            "repetitions = 0",
+            "repetitions = 20000",
+            "[matrix]\nprobe_timeout = [\"10ms\", \"2s\"]",
+        ];
+
+        let errors = testing::errors(cases, rejection);
+        expect_file!["snapshots/matrix.txt"].assert_eq(&errors);
+
         let many: Vec<_> = (10..50).map(|n| n.to_string()).collect();
         let many = many.join(",");
         let text = format!("[matrix]\nnodes = [{many}]\nfanout_ = 1")
             .replace("fanout_ = 1", &format!("\"node.fanout\" = [{many}]"));
-        assert!(rejection(&text).contains("makes 40 × 40 cells, over the limit of 1000"));
+        expect![[r#"
+            `matrix` expands to 40 × 40 sweep points (the maximum is 1000)
+            hint: sweep fewer values"#]]
+        .assert_eq(&rejection(&text).to_string());
     }
 }

@@ -1,3 +1,5 @@
+//! Syntax for selecting nodes by count, percentage, ID, range or zone.
+
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use rumormill_protocol::{NodeId, parse_count};
@@ -7,56 +9,56 @@ use toml::Value;
 
 use crate::limits::NODES_MAX;
 
-/// The nodes that a fault hits.
+/// A selection of nodes, such as a fault's targets or a group's members.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "Value", into = "Value")]
 pub enum NodeSelector {
-    /// This number of random nodes.
+    /// A number of nodes.
     Count(usize),
-    /// This percentage of all nodes, selected at random. The number is rounded, and at least 1 unless the
-    /// percentage is 0.
+    /// A percentage of the cluster. Any nonzero percentage selects at least one node.
     Percent(f64),
-    /// These nodes.
+    /// An explicit list of node IDs.
     Nodes(Vec<NodeId>),
-    /// All nodes of some zones and ranges, and single nodes.
-    Places {
-        /// The texts of the scenario: `"zone:a"`, `"0-9"`, or the number of a node.
+    /// A list with at least one zone or ID range, and optionally single IDs.
+    ZonesOrRanges {
+        /// The entries as written: `"zone:a"`, `"0-9"` or a node ID.
         names: Vec<Value>,
-        /// The nodes in ascending order. Empty until the scenario is complete.
+        /// The sorted node IDs. Empty until zones are resolved.
         nodes: Vec<NodeId>,
     },
-    /// The expected leader: the first node in rank that no other fault stops before. It is determined before
-    /// the run. In a protocol without leaders it is an ordinary node.
+    /// The expected leader, determined before the run as the top-ranked node that no earlier fault stops. In
+    /// a leaderless protocol this is an ordinary node.
     Leader,
 }
 
 impl NodeSelector {
     /// The allowed values in a scenario.
-    pub(crate) const WANTED: &str = "a count, a percentage from \"0%\" to \"100%\", \"leader\", \
-        a zone such as \"zone:a\", a range such as \"0-9\", or a list of zones, ranges and node numbers";
+    pub(crate) const EXPECTED: &str = "a count, a percentage from \"0%\" to \"100%\", \"leader\", \
+        a zone such as \"zone:a\", a range such as \"0-9\", or a list of zones, ranges and node IDs";
 
-    /// The number of nodes that are hit in a cluster of `nodes` nodes.
+    /// The number of selected nodes in a cluster of size `nodes`.
     pub fn count(&self, nodes: usize) -> usize {
         match self {
             Self::Count(count) => *count,
             Self::Percent(percent) if *percent == 0.0 => 0,
             Self::Percent(percent) => ((nodes as f64 * percent / 100.0).round() as usize).max(1),
-            Self::Nodes(list) | Self::Places { nodes: list, .. } => list.len(),
+            Self::Nodes(list) | Self::ZonesOrRanges { nodes: list, .. } => list.len(),
             Self::Leader => 1,
         }
     }
 
-    /// The nodes, if the scenario lists them or their zones.
-    pub fn named(&self) -> Option<&[NodeId]> {
+    /// The node IDs, if they are selected explicitly or by zone.
+    pub fn listed_ids(&self) -> Option<&[NodeId]> {
         match self {
-            Self::Nodes(list) | Self::Places { nodes: list, .. } => Some(list),
+            Self::Nodes(list) | Self::ZonesOrRanges { nodes: list, .. } => Some(list),
             Self::Count(_) | Self::Percent(_) | Self::Leader => None,
         }
     }
 
-    /// Replaces zones and ranges by their nodes.
+    /// Expands zones and ranges into node IDs.
     pub(crate) fn resolve(&mut self, nodes_by_zone: &BTreeMap<&str, Vec<NodeId>>) -> Result<(), UnknownZone> {
-        let Self::Places { names, nodes } = self else { return Ok(()) };
+        let Self::ZonesOrRanges { names, nodes } = self else { return Ok(()) };
+
         let mut found = Vec::new();
         for name in names {
             if let Some(zone) = name.as_str().and_then(|name| name.strip_prefix(ZONE)) {
@@ -67,19 +69,19 @@ impl NodeSelector {
                 found.extend(node(name));
             }
         }
+
         found.sort_unstable();
         *nodes = found;
         Ok(())
     }
 }
 
-/// The name of a zone that the scenario does not have.
 #[derive(Debug)]
 pub(crate) struct UnknownZone(pub(crate) String);
 
-/// A value that is not [`NodeSelector`].
+/// The error returned when a value is not a valid [`NodeSelector`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("not {}", NodeSelector::WANTED)]
+#[error("expected {}", NodeSelector::EXPECTED)]
 pub struct ParseNodeSelectorError;
 
 impl TryFrom<Value> for NodeSelector {
@@ -91,13 +93,13 @@ impl TryFrom<Value> for NodeSelector {
 }
 
 impl From<NodeSelector> for Value {
-    fn from(victims: NodeSelector) -> Self {
-        match victims {
+    fn from(selector: NodeSelector) -> Self {
+        match selector {
             NodeSelector::Count(count) => Self::Integer(i64::try_from(count).unwrap_or(i64::MAX)),
             NodeSelector::Percent(percent) => Self::String(format!("{percent}%")),
             NodeSelector::Leader => Self::String("leader".to_owned()),
-            NodeSelector::Places { mut names, .. } if names.len() == 1 => names.remove(0),
-            NodeSelector::Places { names, .. } => Self::Array(names),
+            NodeSelector::ZonesOrRanges { mut names, .. } if names.len() == 1 => names.remove(0),
+            NodeSelector::ZonesOrRanges { names, .. } => Self::Array(names),
             NodeSelector::Nodes(list) => {
                 Self::Array(list.iter().map(|id| Self::Integer(i64::from(id.0))).collect())
             }
@@ -112,7 +114,7 @@ fn node(value: &Value) -> Option<NodeId> {
     value.as_integer().and_then(|id| u32::try_from(id).ok()).map(NodeId)
 }
 
-/// The node numbers of a range such as `"0-9"`.
+/// The node IDs of a range such as `"0-9"`.
 fn range(value: &Value) -> Option<RangeInclusive<u32>> {
     let (first, last) = value.as_str()?.split_once('-')?;
     let first = first.parse().ok()?;
@@ -120,8 +122,7 @@ fn range(value: &Value) -> Option<RangeInclusive<u32>> {
     (first <= last && (last as usize) < NODES_MAX).then_some(first..=last)
 }
 
-/// Whether the value stands for several nodes that only the whole scenario determines.
-fn is_place(value: &Value) -> bool {
+fn is_zone_or_range(value: &Value) -> bool {
     value.as_str().is_some_and(|text| text.starts_with(ZONE)) || range(value).is_some()
 }
 
@@ -129,8 +130,8 @@ fn read(value: &Value) -> Option<NodeSelector> {
     match value {
         Value::Integer(count) => Some(NodeSelector::Count(usize::try_from(*count).ok()?)),
         Value::String(text) if text == "leader" => Some(NodeSelector::Leader),
-        Value::String(_) if is_place(value) => {
-            Some(NodeSelector::Places { names: vec![value.clone()], nodes: Vec::new() })
+        Value::String(_) if is_zone_or_range(value) => {
+            Some(NodeSelector::ZonesOrRanges { names: vec![value.clone()], nodes: Vec::new() })
         }
         Value::String(text) => {
             let Some(percent) = text.strip_suffix('%') else {
@@ -139,9 +140,9 @@ fn read(value: &Value) -> Option<NodeSelector> {
             let percent: f64 = percent.trim().parse().ok()?;
             (0.0..=100.0).contains(&percent).then_some(NodeSelector::Percent(percent))
         }
-        Value::Array(list) if list.iter().any(is_place) => {
-            let is_valid = list.iter().all(|value| is_place(value) || node(value).is_some());
-            is_valid.then(|| NodeSelector::Places { names: list.clone(), nodes: Vec::new() })
+        Value::Array(list) if list.iter().any(is_zone_or_range) => {
+            let is_valid = list.iter().all(|value| is_zone_or_range(value) || node(value).is_some());
+            is_valid.then(|| NodeSelector::ZonesOrRanges { names: list.clone(), nodes: Vec::new() })
         }
         Value::Array(list) => Some(NodeSelector::Nodes(list.iter().map(node).collect::<Option<_>>()?)),
         _ => None,
@@ -160,28 +161,29 @@ mod tests {
     }
 
     #[test]
-    fn a_range_has_all_its_nodes_and_reads_back() {
+    fn a_range_has_all_its_nodes_and_round_trips() {
         for (text, nodes) in [("\"3-5\"", &[3, 4, 5][..]), ("[9, \"1-2\"]", &[1, 2, 9])] {
             let value: Value = text.parse().expect("a TOML value");
-            let mut victims = NodeSelector::try_from(value.clone()).expect("a range");
-            victims.resolve(&BTreeMap::new()).expect("no zones");
-            let named: Vec<u32> = victims.named().expect("listed").iter().map(|node| node.0).collect();
+            let mut selector = NodeSelector::try_from(value.clone()).expect("a range");
+            selector.resolve(&BTreeMap::new()).expect("no zones");
+            let named: Vec<u32> = selector.listed_ids().expect("listed").iter().map(|node| node.0).collect();
             assert_eq!(named, nodes);
-            assert_eq!(Value::from(victims), value);
+            assert_eq!(Value::from(selector), value);
         }
     }
 
     #[test]
-    fn all_valid_values_read_back_and_others_are_rejected() {
-        for victims in [
+    fn all_valid_values_round_trip_and_others_are_rejected() {
+        for selector in [
             NodeSelector::Count(3),
             NodeSelector::Percent(0.5),
             NodeSelector::Percent(100.0),
             NodeSelector::Nodes(vec![NodeId(7)]),
             NodeSelector::Leader,
         ] {
-            assert_eq!(NodeSelector::try_from(Value::from(victims.clone())), Ok(victims));
+            assert_eq!(NodeSelector::try_from(Value::from(selector.clone())), Ok(selector));
         }
+
         for text in [
             "-1",
             "1.5",

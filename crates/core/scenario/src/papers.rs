@@ -1,4 +1,6 @@
-/// The scenario files of published results, with their names.
+//! Embedded scenarios that reproduce published results.
+
+/// The `(name, TOML)` pairs for `rumormill reproduce`.
 pub const PAPERS: [(&str, &str); 14] = [
     ("corrosion-plumtree", include_str!("../../../../scenarios/papers/corrosion-plumtree.toml")),
     ("demers-blind", include_str!("../../../../scenarios/papers/demers-blind.toml")),

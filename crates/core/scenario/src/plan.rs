@@ -1,37 +1,40 @@
+//! Schedules a run's faults and churn ahead of time.
+
 use std::{collections::BTreeSet, time::Duration};
 
 use humantime::format_duration;
 use rand::RngExt;
-use rumormill_protocol::{NodeId, Purpose, Random, generator, stream};
+use rumormill_protocol::{NodeId, Random, RandomStream, derive_seed, seeded_rng};
 
 use crate::{FaultKind, PlannedFault, Scenario, ScenarioError, selection::select};
 
-/// The faults, joins and leaves of a scenario with their nodes. They depend only on the scenario and its seed, so
-/// all variants have the same plan. Times count from the start of the measured phase.
+/// The schedule of faults, joins and leaves, with their nodes selected.
+///
+/// It depends only on the scenario and seed, so all variants see the same events. Join and leave times are
+/// relative to the start of the measured phase.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FaultPlan {
-    /// The faults, in the order of time.
+    /// The faults, sorted by start time.
     pub faults: Vec<PlannedFault>,
-    /// New nodes and the times at which they join, in the order of time. A `join_storm` is a fault.
+    /// Joins from churn, sorted by time. Excludes `join_storm` faults.
     pub joins: Vec<(Duration, NodeId)>,
-    /// Nodes and the times at which they leave, in the order of time. A fault of kind `leave` is not here.
+    /// Leaves from churn, sorted by time. Excludes `leave` faults.
     pub leaves: Vec<(Duration, NodeId)>,
-    /// The seed nodes for nodes that restart or join later. These are the nodes that `cluster.seeds` lists, or the
-    /// lowest-numbered nodes that no fault stops. In a rolling restart of all nodes there may be none.
+    /// The seed nodes for later joins and restarts: those listed in `cluster.seeds`, or else the lowest IDs
+    /// that no fault stops. May be empty if every node restarts.
     pub seeds: Vec<NodeId>,
-    /// Number of all nodes in the run, including nodes that join later. First come the nodes of the boot, then
-    /// those of each `join_storm`, then those of `joins`.
+    /// The total node count. IDs go first to the initial nodes, then to each `join_storm`, then to `joins`.
     pub nodes: usize,
 }
 
 impl FaultPlan {
-    /// Names a node once for each time that it crashes, leaves or stops for a restart.
-    pub fn stops(&self) -> impl Iterator<Item = NodeId> {
+    /// Yields a node once for each time it crashes, leaves or restarts.
+    pub fn stopped_nodes(&self) -> impl Iterator<Item = NodeId> {
         let faults = self.faults.iter().filter(|fault| fault.kind.stops_nodes());
         faults.flat_map(|fault| fault.nodes.iter().copied()).chain(self.leaves.iter().map(|&(_, node)| node))
     }
 
-    /// Plans a scenario whose numbers were checked.
+    /// Builds the plan for a validated scenario.
     ///
     /// # Errors
     /// If a fault or a leave needs more nodes than are available.
@@ -40,70 +43,79 @@ impl FaultPlan {
         if scenario.epidemic.is_some() {
             return Ok(plan);
         }
+
         plan.faults = select(scenario)?;
-        let boot = (0..plan.nodes as u32).map(NodeId);
+        let initial_nodes = (0..plan.nodes as u32).map(NodeId);
         let mut stopped = BTreeSet::<NodeId>::new();
-        let mut hit = BTreeSet::<NodeId>::new();
-        // New nodes with the times of their joins.
-        let mut coming = Vec::new();
+        let mut protected = BTreeSet::<NodeId>::new();
+        let mut joiners = Vec::new();
         for fault in &plan.faults {
             if fault.kind == FaultKind::JoinStorm {
                 plan.nodes += fault.nodes.len();
-                coming.extend(fault.nodes.iter().map(|&node| (fault.at, node)));
+                joiners.extend(fault.nodes.iter().map(|&node| (fault.at, node)));
             }
             if fault.kind.stops_nodes() {
                 stopped.extend(&fault.nodes);
             }
-            // A rekey hits every node, so it must not exclude its nodes from those that may leave.
+            // A rekey may target the whole cluster, which would leave no candidates for churn.
             if fault.kind != FaultKind::Rekey {
-                hit.extend(&fault.nodes);
+                protected.extend(&fault.nodes);
             }
         }
+
         plan.seeds.clone_from(&scenario.seeds);
         if plan.seeds.is_empty() {
-            let staying = boot.clone().filter(|id| !stopped.contains(id));
-            plan.seeds = staying.take(scenario.cluster.seeds).collect();
+            let survivors = initial_nodes.clone().filter(|id| !stopped.contains(id));
+            plan.seeds = survivors.take(scenario.cluster.seeds).collect();
         }
 
         let workload = &scenario.workload;
         let measured = scenario.phases.measure;
-        let mut random = generator(stream(scenario.run.seed, Purpose::Churn, None));
-        // Nodes that a fault hits, seed nodes, one of few writers, and nodes with writes at fixed times do not leave.
-        hit.extend(scenario.protected_writer());
-        hit.extend(scenario.writes.iter().filter_map(|write| write.node));
-        let mut staying: Vec<_> = boot.filter(|id| !hit.contains(id) && !plan.seeds.contains(id)).collect();
+        let mut random = seeded_rng(derive_seed(scenario.run.seed, RandomStream::Churn, None));
+
+        // Churn never removes fault targets, seed nodes, the protected writer or nodes with scheduled writes.
+        protected.extend(scenario.protected_writer());
+        protected.extend(scenario.writes.iter().filter_map(|write| write.node));
+        let mut leave_candidates: Vec<_> =
+            initial_nodes.filter(|id| !protected.contains(id) && !plan.seeds.contains(id)).collect();
+
         if !scenario.trace.is_empty() {
-            plan.follow(scenario, staying, &mut random)?;
+            plan.replay_trace(scenario, leave_candidates, &mut random)?;
             return Ok(plan);
         }
+
         for at in times(workload.joins_per_second, measured, &mut random) {
             plan.joins.push((at, NodeId(plan.nodes as u32)));
             plan.nodes += 1;
         }
-        coming.extend(&plan.joins);
-        coming.sort();
-        let mut coming = coming.into_iter().peekable();
+
+        // A new node becomes a candidate for leaving only once it has joined.
+        joiners.extend(&plan.joins);
+        joiners.sort();
+        let mut joiners = joiners.into_iter().peekable();
         for at in times(workload.leaves_per_second, measured, &mut random) {
-            while let Some((_, node)) = coming.next_if(|(joined, _)| *joined <= at) {
-                staying.push(node);
+            while let Some((_, node)) = joiners.next_if(|(joined, _)| *joined <= at) {
+                leave_candidates.push(node);
             }
-            if staying.is_empty() {
+            if leave_candidates.is_empty() {
                 let at = format_duration(Duration::from_secs(at.as_secs()));
                 let rate = workload.leaves_per_second;
                 let problem = format!(
-                    "is {rate}, but after {at} of the measured phase there is no node left that may leave"
+                    "is {rate}, so the cluster runs out of nodes that can leave {at} into the measured phase"
                 );
-                let fix = "lower it, or let more nodes join";
-                return Err(ScenarioError::conflict("workload.leaves_per_second", problem, fix));
+                let hint = "lower it, or raise `cluster.nodes` or `workload.joins_per_second`";
+                return Err(ScenarioError::conflict("workload.leaves_per_second", problem, hint));
             }
-            plan.leaves.push((at, staying.swap_remove(random.random_range(0..staying.len()))));
+            plan.leaves
+                .push((at, leave_candidates.swap_remove(random.random_range(0..leave_candidates.len()))));
         }
+
         Ok(plan)
     }
 }
 
-/// One random time in each interval of `1 / per_second`, over the measured phase. The numbers of events differ by at
-/// most one between seeds, so runs differ less than with a Poisson process.
+/// Draws one random time from each `1 / per_second` interval. Unlike with a Poisson process, the event count
+/// varies by at most one between seeds, which reduces run-to-run variance.
 fn times(per_second: f64, measured: Duration, random: &mut Random) -> Vec<Duration> {
     let seconds = measured.as_secs_f64();
     let intervals = (seconds * per_second).ceil() as u64;
@@ -134,19 +146,23 @@ mod tests {
             "workload.leaves_per_second=3",
             r#"fault=[{at="50s",kind="join_storm",nodes=30},{at="1s",kind="crash",nodes=40}]"#,
         ];
+
         for seed in 0..20 {
             let scenario = scenario(seed, &settings);
             let FaultPlan { faults, joins, leaves, seeds, nodes } = &scenario.plan;
             assert_eq!(FaultPlan::new(&scenario).as_ref(), Ok(&scenario.plan));
-            assert!(joins.is_sorted() && leaves.is_sorted());
+            assert!(joins.is_sorted());
+            assert!(leaves.is_sorted());
             assert_eq!([joins.len(), leaves.len(), *nodes], [200, 300, 630]);
+
             let gone: BTreeSet<NodeId> = leaves.iter().map(|(_, node)| *node).collect();
             assert_eq!(gone.len(), 300, "no node leaves twice");
             for crash in faults.iter().filter(|fault| fault.kind == FaultKind::Crash) {
                 assert!(crash.nodes.iter().all(|node| !gone.contains(node)));
             }
             assert!(seeds.iter().all(|seed| !gone.contains(seed)));
-            // A new node leaves only after its join. The nodes of the storm have the first 30 numbers.
+
+            // A new node must join before it leaves. The storm's nodes take the first 30 new IDs.
             for (at, node) in leaves.iter().filter(|(_, node)| node.index() >= 400) {
                 let joined = joins.iter().find(|(_, joined)| joined == node).map(|(at, _)| *at);
                 assert!(*at >= joined.unwrap_or(Duration::from_secs(50)), "{node} at {at:?}");
@@ -157,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rate_of_leaves_does_not_change_the_joins() {
+    fn the_leave_rate_does_not_change_the_joins() {
         let joins = |leaves: &str| scenario(7, &["workload.joins_per_second=1", leaves]).plan.joins;
         assert_eq!(joins("workload.leaves_per_second=0"), joins("workload.leaves_per_second=1"));
     }

@@ -1,3 +1,5 @@
+//! Faults with concrete target nodes, and queries about when and where they are active.
+
 use std::{ops::Range, time::Duration};
 
 use rand::seq::SliceRandom;
@@ -5,29 +7,28 @@ use rumormill_protocol::{NodeId, Random};
 
 use crate::{Fault, FaultKind, FaultSettings, Recurrence, RestartAddress};
 
-/// A fault with the nodes that it hits.
+/// A fault whose target nodes have been selected.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlannedFault {
-    /// Start, relative to the beginning of the measured phase, or to `phases.fault_lead_time` before it.
+    /// Start time, relative to `phases.fault_lead_time` before the measured phase.
     pub at: Duration,
-    /// Kind of the fault.
+    /// What happens to the nodes.
     pub kind: FaultKind,
-    /// Duration, or that of each period if the fault recurs. `None` for a fault that does not end.
+    /// How long each occurrence lasts, or `None` if the fault is permanent.
     pub duration: Option<Duration>,
-    /// The other settings.
+    /// Kind-specific settings.
     pub settings: FaultSettings,
-    /// The nodes, in ascending order.
+    /// The target nodes, sorted.
     pub nodes: Vec<NodeId>,
-    /// If the fault affects only packets between two groups of `nodes`, this is the first group, in ascending
-    /// order.
-    pub apart: Option<Vec<NodeId>>,
-    /// For a recurring fault: when it hits each node.
+    /// For a fault with `between`, the sorted first group. The rest of `nodes` is the second.
+    pub first_side: Option<Vec<NodeId>>,
+    /// The per-node schedule, if the fault recurs.
     pub recurrence: Option<Recurrence>,
 }
 
 impl PlannedFault {
-    /// Plans one fault for all these nodes, or one per node if the nodes are hit one after the other. `cluster` is the number of
-    /// nodes after the boot.
+    /// Expands `fault` into one planned fault, or several if it is rolled out gradually or restarts nodes
+    /// repeatedly. `cluster` is the initial cluster size.
     pub(crate) fn plan(
         fault: &Fault,
         mut nodes: Vec<NodeId>,
@@ -36,6 +37,7 @@ impl PlannedFault {
     ) -> Vec<Self> {
         let recurrence =
             if fault.recurs() { Some(Recurrence::draw(&fault.settings, nodes.len(), random)) } else { None };
+
         let mut planned = Vec::new();
         if fault.kind.stops_nodes()
             && let Some(recurrence) = &recurrence
@@ -52,15 +54,18 @@ impl PlannedFault {
                 }
             }
         } else if fault.over.is_zero() {
-            let mut apart = fault.other_side.as_ref().and(fault.nodes.named()).map(<[NodeId]>::to_vec);
-            if let Some(side) = &mut apart {
+            let mut first_side =
+                fault.other_side.as_ref().and(fault.nodes.listed_ids()).map(<[NodeId]>::to_vec);
+            if let Some(side) = &mut first_side {
                 side.sort_unstable();
             }
-            planned.push(Self { apart, recurrence, ..Self::new(fault, fault.at, nodes) });
+            planned.push(Self { first_side, recurrence, ..Self::new(fault, fault.at, nodes) });
         } else if fault.kind == FaultKind::Rekey {
             nodes.shuffle(random);
             let duration = fault.over / nodes.len().max(1) as u32;
-            // Each time, the nodes with the new key do not reach the others. This ends when all nodes have it, or after `over`.
+
+            // Model each step as a partition between the rekeyed nodes and the rest, until all nodes are
+            // rekeyed or `over` has elapsed.
             for turn in 1..=nodes.len().min(cluster - 1) {
                 let mut rekeyed = nodes[..turn].to_vec();
                 rekeyed.sort_unstable();
@@ -74,22 +79,24 @@ impl PlannedFault {
                 planned.push(Self::new(fault, fault.at + fault.over * turn / turns, vec![node]));
             }
         }
+
         planned
     }
 
     fn new(fault: &Fault, at: Duration, nodes: Vec<NodeId>) -> Self {
         let &Fault { kind, duration, ref settings, .. } = fault;
-        Self { at, kind, duration, settings: settings.clone(), nodes, apart: None, recurrence: None }
+        Self { at, kind, duration, settings: settings.clone(), nodes, first_side: None, recurrence: None }
     }
 
-    /// Takes a node out of the fault. A fault without nodes does nothing.
-    pub fn spare(&mut self, spared: NodeId) {
+    /// Removes a node from the targets. If that empties either side, the fault becomes a no-op.
+    pub fn remove_target(&mut self, spared: NodeId) {
         let Ok(index) = self.nodes.binary_search(&spared) else { return };
         self.nodes.remove(index);
+
         if let Some(recurrence) = &mut self.recurrence {
             recurrence.remove(index);
         }
-        if let Some(side) = &mut self.apart {
+        if let Some(side) = &mut self.first_side {
             side.retain(|node| *node != spared);
             if side.is_empty() || side.len() == self.nodes.len() {
                 self.nodes.clear();
@@ -97,46 +104,48 @@ impl PlannedFault {
         }
     }
 
-    /// The time after which the fault has ended at all nodes. `None` for a fault that does not end.
+    /// The total duration including repeats, or `None` if the fault is permanent.
     pub fn ends_after(&self) -> Option<Duration> {
         self.recurrence.as_ref().map_or(self.duration, |recurrence| Some(recurrence.repeat_for))
     }
 
-    /// The end of a fault that does not recur. `None` if it does not end.
+    /// The end time of a non-recurring fault, or `None` if it is permanent.
     #[inline]
     pub fn end(&self) -> Option<Duration> {
         self.duration.map(|duration| self.at + duration)
     }
 
     /// Whether restarted nodes get a new address.
-    pub fn moves(&self) -> bool {
+    pub fn changes_address(&self) -> bool {
         self.settings.address == RestartAddress::New
     }
 
-    /// Whether the fault keeps nodes down at some moment of this time.
+    /// Whether the fault keeps its nodes down at any point in `span`.
     #[inline]
     pub(crate) fn keeps_down(&self, span: &Range<Duration>) -> bool {
         self.kind.stops_nodes() && self.at < span.end && self.end().is_none_or(|end| span.start < end)
     }
 
-    /// Whether the fault keeps its nodes down for the whole of this time.
-    pub(crate) fn outlasts(&self, span: &Range<Duration>) -> bool {
+    /// Whether the fault keeps its nodes down throughout `span`.
+    pub(crate) fn keeps_down_throughout(&self, span: &Range<Duration>) -> bool {
         self.kind.stops_nodes() && self.at <= span.start && self.end().is_none_or(|end| span.end <= end)
     }
 
-    /// Whether the fault keeps this node down at this time.
+    /// Whether the fault keeps `node` down at time `at`.
     #[inline]
     pub fn is_down(&self, node: NodeId, at: Duration) -> bool {
         self.keeps_down(&(at..at + Duration::from_nanos(1))) && self.nodes.binary_search(&node).is_ok()
     }
 
-    /// Whether the fault hits a node in the view of `observer`. A fault between two groups hits their nodes only
-    /// in the view of the other group. A partition also hits all nodes that `observer` cannot reach.
+    /// Whether `node` is affected from the point of view of `observer`.
+    ///
+    /// With `between`, only the opposite group sees a node as affected. A partition also affects every node
+    /// that `observer` can't reach.
     #[inline]
-    pub fn hits(&self, node: NodeId, observer: NodeId) -> bool {
-        let is_listed = self.apart.is_none() && self.nodes.binary_search(&node).is_ok();
-        let disturbs_link = self.apart.is_some() || self.kind.is_partition();
-        is_listed || disturbs_link && self.is_across(node, observer)
+    pub fn affects(&self, node: NodeId, observer: NodeId) -> bool {
+        let is_listed = self.first_side.is_none() && self.nodes.binary_search(&node).is_ok();
+        let affects_link = self.first_side.is_some() || self.kind.is_partition();
+        is_listed || affects_link && self.is_across(node, observer)
     }
 
     /// Whether the fault is a partition that separates two nodes.
@@ -145,19 +154,18 @@ impl PlannedFault {
         self.kind.is_partition() && self.is_across(node, other)
     }
 
-    /// Whether a fault of the network affects packets between two nodes.
+    /// Whether two nodes are on opposite sides of a network fault.
     #[inline]
     fn is_across(&self, node: NodeId, other: NodeId) -> bool {
-        let side = self.apart.as_ref().unwrap_or(&self.nodes);
-        let is_apart = side.binary_search(&node).is_ok() != side.binary_search(&other).is_ok();
-        is_apart
-            && (self.apart.is_none()
+        let side = self.first_side.as_ref().unwrap_or(&self.nodes);
+        let is_opposite = side.binary_search(&node).is_ok() != side.binary_search(&other).is_ok();
+        is_opposite
+            && (self.first_side.is_none()
                 || [node, other].iter().all(|node| self.nodes.binary_search(node).is_ok()))
     }
 
-    /// The end of the period in which the fault disturbs a node at this time. `None` if there is no such
-    /// period, or if it never ends.
-    pub fn end_of_disturbance(&self, node: NodeId, at: Duration) -> Option<Duration> {
+    /// When the occurrence that affects `node` at time `at` ends. `None` if there is none or it is permanent.
+    pub fn active_until(&self, node: NodeId, at: Duration) -> Option<Duration> {
         let index = self.nodes.binary_search(&node).ok()?;
         let since = at.checked_sub(self.at)?;
         let end = match &self.recurrence {
@@ -167,15 +175,15 @@ impl PlannedFault {
         (since < end).then_some(self.at + end)
     }
 
-    /// Whether the fault disturbs a node at the time `since` after its start. A disturbance that ended less
-    /// than `before` ago also counts.
+    /// Whether the fault is active on `node` at offset `since` from its start, or ended less than `grace`
+    /// earlier.
     #[inline]
-    pub fn disturbs(&self, node: NodeId, since: Duration, before: Duration) -> bool {
+    pub fn is_active_on(&self, node: NodeId, since: Duration, grace: Duration) -> bool {
         let Ok(index) = self.nodes.binary_search(&node) else { return false };
         let period = match (self.duration, &self.recurrence) {
             (Some(duration), Some(recurrence)) => recurrence.period_before(index, duration, since),
             (duration, _) => Some(Duration::ZERO..duration.unwrap_or(Duration::MAX)),
         };
-        period.is_some_and(|period| since < period.end.saturating_add(before))
+        period.is_some_and(|period| since < period.end.saturating_add(grace))
     }
 }

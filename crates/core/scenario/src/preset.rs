@@ -1,20 +1,22 @@
+//! The built-in scenarios for `--preset`.
+
 use crate::ScenarioError;
 
-/// A preset: its name, and the text of its scenario file.
+/// A preset's name and TOML source.
 type BuiltInScenario = (&'static str, &'static str);
 
-/// The preset of a file in `scenarios/`.
+/// Embeds a file from `scenarios/`.
 macro_rules! preset {
     ($name:literal) => {
         ($name, include_str!(concat!("../../../../scenarios/", $name, ".toml")))
     };
 }
 
-/// The presets by purpose.
+/// The presets, grouped under their headings in `rumormill presets`.
 pub const PRESETS: [(&str, &[BuiltInScenario]); 5] = [
-    ("First measurements", &[preset!("idle"), preset!("writes"), preset!("crash"), preset!("join")]),
+    ("Basics", &[preset!("idle"), preset!("writes"), preset!("crash"), preset!("join")]),
     (
-        "Changes and failures of a cluster",
+        "Churn and failures",
         &[
             preset!("churn"),
             preset!("join-storm"),
@@ -24,10 +26,10 @@ pub const PRESETS: [(&str, &[BuiltInScenario]); 5] = [
             preset!("leader"),
         ],
     ),
-    ("Incidents of real clusters", &[preset!("short-outage"), preset!("semi-detached")]),
-    ("Formulas and papers", &[preset!("epidemic"), preset!("detection-law"), preset!("lifeguard")]),
+    ("Real-world incidents", &[preset!("short-outage"), preset!("semi-detached")]),
+    ("Theory and papers", &[preset!("epidemic"), preset!("detection-law"), preset!("lifeguard")]),
     (
-        "Defaults and examples of other commands",
+        "Defaults and examples for other commands",
         &[preset!("compare"), preset!("versions"), preset!("fleet-demo")],
     ),
 ];
@@ -41,9 +43,9 @@ fn all() -> impl Iterator<Item = &'static BuiltInScenario> {
     PRESETS.iter().flat_map(|(_, presets)| *presets)
 }
 
-/// The scenario file of a preset.
+/// Looks up a preset's TOML source.
 pub(crate) fn text(name: &str) -> Result<&'static str, ScenarioError> {
-    if let Some((_, text)) = all().find(|(own, _)| *own == name) {
+    if let Some((_, text)) = all().find(|(candidate, _)| *candidate == name) {
         return Ok(text);
     }
     let nearest = presets().min_by_key(|preset| strsim::osa_distance(name, preset));

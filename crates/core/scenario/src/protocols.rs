@@ -1,29 +1,29 @@
-//! The protocols that a scenario can use, and their settings.
+//! The protocol registry, and the protocol-specific settings in `[node]`.
 
 use std::time::Duration;
 
 use rumormill_protocol::{
-    AnySpec, Declaration, Declared, NodeKind, Preset, ProtocolTraits, Resolved, Setting, SettingConflict,
-    SettingValue, Settings,
+    AnySpec, Declaration, DeclaredSettings, NodeKind, Preset, ProtocolCapabilities, ResolvedSettings,
+    Setting, SettingConflict, SettingValue, Settings,
 };
 use toml::{Table, Value};
 
 use crate::{ScenarioError, limits::WRITE_BYTES_MAX, shortened, values};
 
-/// A name that differs from a known one in at most this many letters is a typing error.
-const TYPO_LETTERS_MAX: usize = 2;
+/// Maximum edit distance at which an unknown name is treated as a typo.
+const TYPO_DISTANCE_MAX: usize = 2;
 
-/// The protocol of this project.
+/// The name of our own protocol, which is the default.
 pub const RUMORMILL: &str = "rumormill";
 
-/// The key of `[node]` that selects a set of published values.
+/// The `[node]` key that selects a named configuration.
 pub(crate) const PRESET: &str = "preset";
 
 /// The protocols that a scenario can use.
 #[derive(Clone, Debug, Default)]
 pub struct Protocols {
     declared: Vec<DeclaredProtocol>,
-    /// Names that are no protocols, and what to use for them.
+    /// Hints for names that users may mistake for protocols.
     hint_by_name: Vec<(&'static str, String)>,
 }
 
@@ -32,22 +32,22 @@ pub struct Protocols {
 pub struct DeclaredProtocol {
     /// Name of the protocol.
     pub name: &'static str,
-    /// The settings, in the order of their declaration.
+    /// The settings, in declaration order.
     pub settings: &'static [Setting],
-    /// Named sets of published values.
+    /// The configurations that `node.preset` can select.
     pub presets: &'static [Preset],
-    /// The code that the nodes run. With a library, `[node]` can have any other keys too, and the nodes get them as text.
+    /// How the nodes are implemented. A library accepts arbitrary `[node]` keys and receives them as strings.
     pub kind: NodeKind,
     declaration: Declaration,
 }
 
 impl Protocols {
-    /// Adds a protocol. It replaces an earlier one with the same name.
+    /// Registers a protocol, replacing any with the same name.
     pub fn add<S: Settings>(&mut self, name: &'static str) {
         self.declare(DeclaredProtocol::new(name, NodeKind::Protocol, Declaration::new::<S>()));
     }
 
-    /// Like [`add`](Self::add), for a protocol whose type is not known.
+    /// Like [`add`](Self::add), for a type-erased protocol.
     pub fn insert(&mut self, spec: &dyn AnySpec) {
         let kind = if spec.command().is_some() { NodeKind::Library } else { NodeKind::Protocol };
         self.declare(DeclaredProtocol::new(spec.name(), kind, spec.declaration()));
@@ -58,18 +58,17 @@ impl Protocols {
         self.declared.push(protocol);
     }
 
-    /// Explains a name that is no protocol, such as that of a program. `fix` says what to use, and errors about unknown protocols
-    /// repeat it.
-    pub fn explain(&mut self, name: &'static str, fix: String) {
-        self.hint_by_name.push((name, fix));
+    /// Registers the hint to show when `name`, such as a program's name, is mistaken for a protocol.
+    pub fn add_hint(&mut self, name: &'static str, hint: String) {
+        self.hint_by_name.push((name, hint));
     }
 
-    /// The protocols in the order in which they were added.
+    /// Iterates over the protocols in registration order.
     pub fn iter(&self) -> impl Iterator<Item = &DeclaredProtocol> {
         self.declared.iter()
     }
 
-    /// Finds a protocol by its name. A name that ends with `.toml` is the recipe of an external program.
+    /// Looks up a protocol. A name ending in `.toml` refers to an external program's recipe.
     ///
     /// # Errors
     /// If there is no such protocol.
@@ -82,28 +81,31 @@ impl Protocols {
 
     fn unknown_protocol_error(&self, name: &str) -> ScenarioError {
         let names: Vec<_> = self.iter().map(|protocol| protocol.name).collect();
-        let choices =
-            format!("choose one of {}, or measure real code with --program or --library", names.join(", "));
-        let fix = match self.suggestion(name) {
-            Some(suggestion) => format!("{suggestion}. Otherwise, {choices}"),
+        let choices = format!(
+            "choose one of {}, or measure real code with `--program` or `--library`",
+            names.join(", ")
+        );
+        let hint = match self.suggestion(name) {
+            Some(suggestion) => format!("{suggestion}\nhint: otherwise, {choices}"),
             None => choices,
         };
+
         ScenarioError::conflict(
             "protocol",
             format!("is {:?}, which is not a built-in protocol", shortened(name)),
-            &fix,
+            &hint,
         )
     }
 
     /// What the user probably meant by an unknown protocol name.
     fn suggestion(&self, name: &str) -> Option<String> {
         if name.contains(',') {
-            return Some("for several protocols, use compare --protocols".to_owned());
+            return Some("to run several protocols, use `compare --protocols`".to_owned());
         }
 
         let name = name.to_lowercase();
-        if let Some(meant) = self.iter().find(|protocol| protocol.name == name) {
-            return Some(format!("write \"{}\"", meant.name));
+        if let Some(intended) = self.iter().find(|protocol| protocol.name == name) {
+            return Some(format!("did you mean `{}`?", intended.name));
         }
 
         // `redis` means `redis-cluster`, and `gossipsub` means `libp2p-gossipsub`.
@@ -115,44 +117,44 @@ impl Protocols {
 
         for protocol in self.iter() {
             if protocol.presets.iter().any(|preset| preset.name == name) {
-                return Some(format!("use --protocol {} --set node.preset={name}", protocol.name));
+                return Some(format!("use `--protocol {} --set node.preset={name}`", protocol.name));
             }
         }
 
-        let meant =
-            self.iter().find(|protocol| strsim::osa_distance(protocol.name, &name) <= TYPO_LETTERS_MAX)?;
-        Some(format!("you may mean \"{}\"", meant.name))
+        let intended =
+            self.iter().find(|protocol| strsim::osa_distance(protocol.name, &name) <= TYPO_DISTANCE_MAX)?;
+        Some(format!("did you mean `{}`?", intended.name))
     }
 
     /// Whether at least one protocol has this setting.
     pub(crate) fn declares(&self, name: &str) -> bool {
-        self.iter().any(|protocol| protocol.kind == NodeKind::Library || protocol.takes(name).is_some())
+        self.iter().any(|protocol| protocol.kind == NodeKind::Library || protocol.value_range(name).is_some())
     }
 
-    /// Checks and normalises a value of `[node]`. `None` if no protocol accepts it.
+    /// Validates and normalizes a `[node]` value. Returns `None` if no protocol accepts it.
     pub(crate) fn accept(&self, name: &str, value: &Value) -> Option<Value> {
-        let mut takers = self.iter().filter_map(|protocol| protocol.takes(name)).peekable();
-        if takers.peek().is_none() && self.iter().any(|protocol| protocol.kind == NodeKind::Library) {
+        let mut ranges = self.iter().filter_map(|protocol| protocol.value_range(name)).peekable();
+        if ranges.peek().is_none() && self.iter().any(|protocol| protocol.kind == NodeKind::Library) {
             return (!value.is_table() && !value.is_array()).then(|| value.clone());
         }
-        takers.find_map(|taken| taken.accept(value))
+        ranges.find_map(|range| range.accept(value))
     }
 
-    /// The values that the first protocol with this setting accepts, as text after "must be".
+    /// Describes the valid values according to the first protocol that declares the setting.
     pub(crate) fn expected_text(&self, name: &str) -> String {
-        let taken = self.iter().find_map(|protocol| protocol.takes(name));
-        taken.map_or_else(|| "a single value".to_owned(), |taken| taken.expected_text())
+        let range = self.iter().find_map(|protocol| protocol.value_range(name));
+        range.map_or_else(|| "a single value".to_owned(), |range| range.expected_text())
     }
 }
 
-/// The settings of an external program. It has its own configuration, and no settings in a scenario.
+/// An empty placeholder, because external programs are configured outside the scenario.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct ProgramSettings;
 
 static PROGRAM: DeclaredProtocol =
     DeclaredProtocol::new("program", NodeKind::Program, Declaration::new::<ProgramSettings>());
 
-impl Declared for ProgramSettings {
+impl DeclaredSettings for ProgramSettings {
     const SETTINGS: &'static [Setting] = &[];
 
     fn read(_: impl FnMut(&Setting) -> SettingValue) -> Self {
@@ -165,19 +167,19 @@ impl Declared for ProgramSettings {
 }
 
 impl Settings for ProgramSettings {
-    /// Assumes that a program checks a member every second, as most programs do. Its recipe limits the length of writes.
-    fn traits(&self) -> ProtocolTraits {
-        ProtocolTraits {
+    /// Assumes the typical probe interval of one second. The recipe enforces the actual write size limit.
+    fn capabilities(&self) -> ProtocolCapabilities {
+        ProtocolCapabilities {
             period: Duration::from_secs(1),
             writes_are_events: true,
-            leave_time: ProtocolTraits::ASSUMED_LEAVE_TIME,
+            leave_time: ProtocolCapabilities::ASSUMED_LEAVE_TIME,
             write_bytes_max: Some(WRITE_BYTES_MAX),
-            ..ProtocolTraits::default()
+            ..ProtocolCapabilities::default()
         }
     }
 }
 
-/// The allowed values of a key of `[node]`.
+/// The values that a `[node]` key accepts.
 pub enum NodeValueRange {
     /// The range of a setting.
     Setting(&'static Setting),
@@ -186,7 +188,8 @@ pub enum NodeValueRange {
 }
 
 impl NodeValueRange {
-    /// Checks a value. A text such as `"1kB"` becomes a number, because a library gets the values without their types.
+    /// Validates a value. Strings such as `"1kB"` are converted to numbers, because libraries receive values
+    /// untyped.
     pub fn accept(&self, value: &Value) -> Option<Value> {
         match self {
             Self::Setting(setting) => match values::read(&setting.range, value)? {
@@ -201,13 +204,13 @@ impl NodeValueRange {
         }
     }
 
-    /// The allowed values, as text after "must be".
+    /// Describes the valid values, phrased to follow "expected".
     pub fn expected_text(&self) -> String {
         match self {
             Self::Setting(setting) => values::expected_text(&setting.range),
             Self::Preset(presets) => {
                 let names: Vec<_> = presets.iter().map(|preset| format!("\"{}\"", preset.name)).collect();
-                names.join(" or ")
+                crate::keys::list(&names, "or")
             }
         }
     }
@@ -219,110 +222,116 @@ impl DeclaredProtocol {
         Self { name, settings, presets, kind, declaration }
     }
 
-    /// The allowed values of a key of `[node]`. `None` if the protocol lacks the key.
-    pub fn takes(&self, name: &str) -> Option<NodeValueRange> {
+    /// The valid values for a `[node]` key, or `None` if this protocol doesn't support it.
+    pub fn value_range(&self, name: &str) -> Option<NodeValueRange> {
         if name == PRESET && !self.presets.is_empty() {
             return Some(NodeValueRange::Preset(self.presets));
         }
         self.settings.iter().find(|setting| setting.name == name).map(NodeValueRange::Setting)
     }
 
-    /// The settings of this protocol with the values in `[node]`. Keys and presets of other protocols are ignored.
+    /// Resolves this protocol's settings from a `[node]` table, ignoring other protocols' keys and presets.
     ///
     /// # Errors
     /// If two settings contradict each other, or a value is allowed only for another protocol.
     pub fn settings(&self, node: &Table) -> Result<ProtocolSettings, ScenarioError> {
         let explicit = node.clone();
         for (name, value) in explicit.iter().filter(|(name, _)| *name != PRESET) {
-            if let Some(taken) = self.takes(name)
-                && taken.accept(value).is_none()
+            if let Some(range) = self.value_range(name)
+                && range.accept(value).is_none()
             {
                 let key = format!("node.{name}");
                 let found = value.to_string();
-                return Err(ScenarioError::InvalidValue { key, found, wanted: taken.expected_text() });
+                return Err(ScenarioError::InvalidValue { key, found, expected: range.expected_text() });
             }
         }
+
         let preset = explicit.get(PRESET).and_then(Value::as_str);
         let preset =
             self.presets.iter().find(|candidate| Some(candidate.name) == preset).or(self.presets.first());
         let set = |setting: &Setting| values::read(&setting.range, explicit.get(setting.name)?);
         let resolved = self.declaration.resolve(&set, preset.map_or(&[], |preset| preset.values));
-        let Resolved { values, traits } = resolved.map_err(|SettingConflict { setting, problem, fix }| {
-            ScenarioError::Conflict { key: format!("node.{setting}"), problem, fix: fix.to_owned() }
-        })?;
+        let ResolvedSettings { values, capabilities } =
+            resolved.map_err(|SettingConflict { setting, problem, fix: hint }| ScenarioError::Conflict {
+                key: format!("node.{setting}"),
+                problem,
+                hint: hint.to_owned(),
+            })?;
+
         let names = self.settings.iter().map(|setting| setting.name);
         Ok(ProtocolSettings {
             preset: preset.map(|preset| preset.name),
             values: names.zip(values).collect(),
             explicit,
             kind: self.kind,
-            traits,
+            capabilities,
         })
     }
 }
 
-/// `[node]`: the settings of one protocol.
+/// The resolved `[node]` settings for one protocol.
 #[derive(Clone, Debug, Default)]
 pub struct ProtocolSettings {
     /// The preset. `None` if the protocol has none.
     pub preset: Option<&'static str>,
     values: Vec<(&'static str, SettingValue)>,
-    /// The values in `[node]` of the scenario, for all protocols.
+    /// The `[node]` table as written, including other protocols' keys.
     pub(crate) explicit: Table,
-    /// The code that the nodes run.
+    /// How the nodes are implemented.
     pub kind: NodeKind,
-    /// Properties that the measurement needs.
-    pub traits: ProtocolTraits,
+    /// Protocol properties that affect how it is measured.
+    pub capabilities: ProtocolCapabilities,
 }
 
 impl ProtocolSettings {
-    /// A warning if a probe has no time left for indirect probes.
+    /// Warns if the probe timeout leaves no time for indirect probes.
     pub(crate) fn warning(&self) -> Option<String> {
-        let duration = |name: &str| match self.values.iter().find(|(own, _)| *own == name) {
+        let duration = |name: &str| match self.values.iter().find(|(entry, _)| *entry == name) {
             Some((_, SettingValue::Duration(duration))) => Some(*duration),
             _ => None,
         };
         let timeout = duration("probe_timeout")?;
         let interval = duration("probe_interval")?;
+
         (timeout > interval).then(|| {
             format!(
-                "probe_timeout is {timeout:?}, longer than probe_interval of {interval:?}. \
-                 No time is left for indirect probes, so one lost packet can cause a suspicion."
+                "`node.probe_timeout` ({timeout:?}) exceeds `node.probe_interval` ({interval:?}), which \
+                 leaves no time for indirect probes, so one lost packet can cause a suspicion. Lower \
+                 the timeout or raise the interval."
             )
         })
     }
 
-    /// All keys of `[node]`, as text without quotation marks.
-    pub fn texts(&self) -> Vec<(String, String)> {
+    /// The explicit `[node]` settings as unquoted strings.
+    pub fn explicit_strings(&self) -> Vec<(String, String)> {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         self.explicit.iter().map(|(name, value)| (name.clone(), text(value))).collect()
     }
 }
 
 impl PartialEq for ProtocolSettings {
-    /// Compares the behaviour of nodes.
+    /// Compares effective values, whether they were set explicitly or not.
     fn eq(&self, other: &Self) -> bool {
         (self.preset, &self.values) == (other.preset, &other.values)
     }
 }
 
 impl ProtocolSettings {
-    /// Converts the settings to the type of a protocol. A setting that this protocol lacks, or that has
-    /// another type, keeps its default.
-    pub fn read<S: Declared>(&self) -> S {
+    /// Converts to a protocol's typed settings. Missing or mistyped values fall back to their defaults.
+    pub fn read<S: DeclaredSettings>(&self) -> S {
         S::from_values(&self.values)
     }
 
-    /// Whether the protocol has exactly the settings `S`. Code that understands these settings can then work with it.
-    pub fn is<S: Declared>(&self) -> bool {
+    /// Whether the protocol declares exactly the settings in `S`.
+    pub fn is<S: DeclaredSettings>(&self) -> bool {
         self.values.iter().map(|(name, _)| *name).eq(S::SETTINGS.iter().map(|setting| setting.name))
     }
 
-    /// Replaces the values of these settings.
-    pub fn write<S: Declared>(&mut self, settings: &S) {
+    /// Overwrites the values that also appear in `settings`.
+    pub fn write<S: DeclaredSettings>(&mut self, settings: &S) {
         for (setting, value) in S::SETTINGS.iter().zip(settings.values()) {
-            if let Some((_, own)) = self.values.iter_mut().find(|(name, _)| *name == setting.name) {
-                *own = value;
+            if let Some((_, entry)) = self.values.iter_mut().find(|(name, _)| *name == setting.name) {
+                *entry = value;
             }
         }
     }
@@ -332,9 +341,8 @@ impl ProtocolSettings {
         &self.values
     }
 
-    /// The value of a setting.
     pub(crate) fn value(&self, name: &str) -> Option<Value> {
-        self.values.iter().find(|(own, _)| *own == name).map(|(_, value)| values::to_toml_value(*value))
+        self.values.iter().find(|(entry, _)| *entry == name).map(|(_, value)| values::to_toml_value(*value))
     }
 
     /// All keys with their values.
@@ -353,19 +361,20 @@ mod tests {
     use crate::testing;
 
     #[test]
-    fn an_unknown_protocol_gets_the_fix_for_its_name() {
+    fn an_unknown_protocol_gets_a_specific_hint() {
         let mut protocols = testing::protocols();
-        protocols.explain("redis-cluster", "use --program redis-cluster".to_owned());
-        for (name, fix) in [
+        protocols.add_hint("redis-cluster", "use --program redis-cluster".to_owned());
+        for (name, hint) in [
             ("redis", "--program redis-cluster"),
             ("Consul", "--protocol memberlist --set node.preset=consul"),
             ("corrosion", "--protocol foca --set node.preset=corrosion"),
-            ("membrlist", "\"memberlist\""),
+            ("membrlist", "`memberlist`"),
             ("loki", "rumormill, all-to-all"),
         ] {
             let message = protocols.find(name).expect_err("not a protocol").to_string();
-            assert!(message.contains(fix), "{message}");
-            assert!(message.contains("--program or --library"), "{message}");
+            assert!(message.contains(hint), "{message}");
+            assert!(message.contains("`--program`"), "{message}");
+            assert!(message.contains("`--library`"), "{message}");
         }
     }
 
@@ -381,9 +390,10 @@ mod tests {
             settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
             let scenario = builder.finish().expect("a valid scenario");
             assert_eq!(scenario.node.read::<MemberlistSettings>().tags, tags, "{settings:?}");
-            let mut again = testing::builder();
-            again.overlay(&scenario.to_toml()).expect("printed by to_toml");
-            assert_eq!(again.finish(), Ok(scenario));
+
+            let mut reloaded = testing::builder();
+            reloaded.overlay(&scenario.to_toml()).expect("printed by to_toml");
+            assert_eq!(reloaded.finish(), Ok(scenario));
         }
     }
 
@@ -401,6 +411,7 @@ mod tests {
             builder.set("protocol=memberlist").expect("a protocol");
             builder.set(&format!("node.preset={preset}")).expect("a preset");
             let settings = builder.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
+
             assert_eq!((settings.serf, settings.coordinates), (serf, coordinates), "{preset}");
             let intervals = [settings.push_pull_interval, settings.reconnect_interval];
             assert_eq!(intervals.map(|interval| interval.as_secs()), [push_pull, reconnect], "{preset}");

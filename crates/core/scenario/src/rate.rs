@@ -1,9 +1,11 @@
+//! Parsing and formatting of link rates.
+
 use std::{fmt, str::FromStr};
 
-use rumormill_protocol::{SettingType, SettingValue, parse_bytes_per_second, whole};
+use rumormill_protocol::{SettingType, SettingValue, parse_bytes_per_second, to_integer};
 use thiserror::Error;
 
-/// A data rate. In a scenario, this is `"none"` for no limit, or a number with a unit, such as `"512kbit"` or `"2.4 kB/s"`.
+/// A bandwidth limit, written as `"none"` or with a unit, such as `"512kbit"` or `"2.4 kB/s"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rate {
     /// The limit in bits per second, at least 1,000. `None` for no limit.
@@ -21,12 +23,12 @@ const BITS_PER_SECOND_MAX: u64 = 1_000_000_000_000;
 
 impl Rate {
     /// The allowed values in a scenario.
-    pub(crate) const WANTED: &str = "\"none\" or a rate from \"1kbit\" to \"1000gbit\", such as \"10mbit\"";
+    pub(crate) const EXPECTED: &str = "\"none\" or a rate from \"1kbit\" to \"1000gbit\", such as \"10mbit\"";
 }
 
-/// A text that is not a [`Rate`].
+/// The error returned when a string is not a valid [`Rate`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("not {}", Rate::WANTED)]
+#[error("expected {}", Rate::EXPECTED)]
 pub struct ParseRateError;
 
 impl FromStr for Rate {
@@ -36,8 +38,9 @@ impl FromStr for Rate {
         if text == "none" {
             return Ok(Self::default());
         }
+
         let bytes = parse_bytes_per_second(text).map_err(|_| ParseRateError)?;
-        match whole((bytes * 8.0).round()) {
+        match to_integer((bytes * 8.0).round()) {
             Some(bits @ BITS_PER_SECOND_MIN..=BITS_PER_SECOND_MAX) => {
                 Ok(Self { bits_per_second: Some(bits) })
             }
@@ -71,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_reads_back_in_its_largest_unit() {
+    fn a_rate_round_trips_in_its_largest_unit() {
         for (text, bits, printed) in [
             ("none", None, "none"),
             ("512kbit", Some(512_000), "512kbit"),
@@ -86,6 +89,7 @@ mod tests {
             assert_eq!((rate.bits_per_second, rate.to_string().as_str()), (bits, printed));
             assert_eq!(printed.parse(), Ok(rate));
         }
+
         for text in
             ["", "10", "0kbit", "-1mbit", "999bit", "10MB", "mbit", "1001gbit", "99999999999999999999gbit"]
         {

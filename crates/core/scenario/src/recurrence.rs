@@ -1,40 +1,41 @@
+//! Schedules for recurring faults.
+
 use std::{ops::Range, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::Random;
 
-use crate::{FaultSettings, Timing};
+use crate::{FaultSettings, RecurrenceTiming};
 
-/// The times at which a recurring fault hits each of its nodes.
+/// When a recurring fault is active on each of its nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recurrence {
-    /// Time from one start of the fault to the next at the same node.
+    /// The interval between consecutive starts on one node.
     every: Duration,
-    /// Total duration of the fault. At its end, all nodes are released.
+    /// The total duration. An occurrence still in progress at the end is cut short.
     pub repeat_for: Duration,
-    /// The first start at each node, relative to the start of the fault. The order is that of the fault's
-    /// nodes. All values are below `every`.
+    /// Each node's offset from the start of the fault, indexed like the fault's nodes. Always less than
+    /// `every`.
     phases: Vec<Duration>,
 }
 
 impl Recurrence {
-    /// Selects the phases of this number of nodes.
+    /// Chooses a phase for each node.
     pub(crate) fn draw(settings: &FaultSettings, nodes: usize, random: &mut Random) -> Self {
         let &FaultSettings { every, repeat_for, timing, .. } = settings;
         let mut phases = vec![Duration::ZERO; nodes];
-        if timing == Timing::Staggered {
+        if timing == RecurrenceTiming::Staggered {
             phases.fill_with(|| every.mul_f64(random.random_range(0.0..1.0)));
         }
         Self { every, repeat_for, phases }
     }
 
-    /// Forgets one of the nodes.
     pub(crate) fn remove(&mut self, index: usize) {
         self.phases.remove(index);
     }
 
-    /// All periods in which the fault is active at one node, relative to the start of the fault. `duration` is
-    /// the duration of one period.
+    /// The periods of length `duration` in which the node at `index` is affected, relative to the start of
+    /// the fault.
     pub fn periods(&self, index: usize, duration: Duration) -> impl Iterator<Item = Range<Duration>> {
         let &Self { every, repeat_for, .. } = self;
         let begins = std::iter::successors(Some(self.phases[index]), move |begin| Some(*begin + every));
@@ -57,11 +58,11 @@ impl Recurrence {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::generator;
+    use rumormill_protocol::seeded_rng;
 
     use super::*;
 
-    fn recurring(every: Duration, repeat_for: Duration, timing: Timing) -> FaultSettings {
+    fn recurring(every: Duration, repeat_for: Duration, timing: RecurrenceTiming) -> FaultSettings {
         FaultSettings { every, repeat_for, timing, ..FaultSettings::default() }
     }
 
@@ -70,14 +71,19 @@ mod tests {
         let every = Duration::from_secs(30);
         let repeat_for = Duration::from_secs(180);
         let duration = Duration::from_secs(20);
-        let recurrence =
-            Recurrence::draw(&recurring(every, repeat_for, Timing::Staggered), 50, &mut generator(3));
+        let recurrence = Recurrence::draw(
+            &recurring(every, repeat_for, RecurrenceTiming::Staggered),
+            50,
+            &mut seeded_rng(3),
+        );
+
         let firsts: Vec<_> = (0..50).filter_map(|index| recurrence.periods(index, duration).next()).collect();
         let early = firsts.iter().filter(|period| period.start < Duration::from_secs(10)).count();
         assert!(
             (8..26).contains(&early),
             "expected a third of the phases within three standard deviations, got {early}"
         );
+
         for index in 0..50 {
             let periods: Vec<_> = recurrence.periods(index, duration).collect();
             assert_eq!(periods.len(), 6);
@@ -87,7 +93,8 @@ mod tests {
                     .all(|period| period.end <= repeat_for && period.end - period.start <= duration)
             );
             assert!(periods.windows(2).all(|pair| pair[1].start == pair[0].start + every));
-            // The arithmetic search finds the same period as the list.
+
+            // The closed form must agree with a linear search.
             for second in 0..200 {
                 let at = Duration::from_secs(second);
                 let last = periods.iter().rfind(|period| period.start <= at).cloned();
@@ -95,12 +102,16 @@ mod tests {
             }
         }
     }
+
     #[test]
-    fn timing_together_hits_all_nodes_at_the_same_time() {
+    fn synchronized_timing_targets_all_nodes_at_the_same_time() {
         let every = Duration::from_secs(3);
         let repeat_for = Duration::from_secs(9);
-        let recurrence =
-            Recurrence::draw(&recurring(every, repeat_for, Timing::Synchronized), 5, &mut generator(3));
+        let recurrence = Recurrence::draw(
+            &recurring(every, repeat_for, RecurrenceTiming::Synchronized),
+            5,
+            &mut seeded_rng(3),
+        );
         let begins = |index| -> Vec<u64> {
             recurrence.periods(index, Duration::from_secs(1)).map(|period| period.start.as_secs()).collect()
         };

@@ -1,8 +1,8 @@
-//! `network.matrix`: the network between regions, as a table with their names in the first row and column.
+//! Parses `network.matrix`, a file of region-by-region tables for latency, jitter, loss and bandwidth.
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{Declared, ZONES_MAX};
+use rumormill_protocol::{DeclaredSettings, ZONES_MAX};
 use toml::{Table, Value};
 
 use crate::{
@@ -11,23 +11,22 @@ use crate::{
     values,
 };
 
-/// The key with the network between regions.
 pub(crate) const KEY: &str = "network.matrix";
 
-/// The first cells that a table can have.
-const QUANTITIES: &str = "\"ms\" for one way, \"ms round trip\", \"ms jitter\", \"% loss\" or \"mbit/s\"";
+/// The valid units for a table's top-left cell.
+const QUANTITIES: &str = "\"ms\" (one-way), \"ms round trip\", \"ms jitter\", \"% loss\" or \"mbit/s\"";
 
-/// A row or column with one of these words in its name has the sizes of the regions.
+/// Header words that mark a row or column as holding region sizes.
 const SIZES: [&str; 5] = ["nodes", "share", "shares", "weight", "weights"];
 
-/// The meaning of the numbers in a table.
+/// What a table measures, and in which unit.
 #[derive(Debug)]
 struct Quantity {
     /// The key of `[[network.between]]` that the table sets.
     key: &'static str,
-    /// The unit as it stands in the first cell.
+    /// The unit as written in the top-left cell.
     unit: String,
-    /// The value of one unit in seconds, as a share, or in bits per second.
+    /// Converts the unit to seconds, a fraction or bits per second.
     factor: f64,
 }
 
@@ -36,50 +35,55 @@ struct Quantity {
 enum Line {
     Region(usize),
     Sizes,
-    /// It has no name, so it must be empty.
+    /// An unnamed row or column, which must be empty.
     Nothing,
 }
 
-/// A table of the file. There can be several, one below the other.
+/// One of the tables stacked in the file.
 struct RegionTable {
     quantity: Quantity,
     columns: Vec<Line>,
-    /// The rows with their line numbers. The first row has no region.
+    /// Each row's role and line number, starting with the header.
     rows: Vec<(Line, usize)>,
 }
 
-/// The regions of a file, and all that its tables say about them.
+/// The data accumulated from all tables in a file.
 #[derive(Default)]
 struct Regions {
     names: Vec<String>,
     /// The relative size of each region. Empty if the file has no sizes.
     sizes: BTreeMap<usize, f64>,
-    /// The keys of `[[network.between]]` from one region to another.
+    /// The link settings for each `(from, to)` pair.
     paths: BTreeMap<(usize, usize), Table>,
 }
 
-/// The keys `zones` and `network.between` with the regions of a file.
+/// Converts a matrix file into the equivalent `zones` and `network.between` keys.
 pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
     let mut regions = Regions::default();
     let mut parts = Vec::<RegionTable>::new();
     for row in file.rows() {
         let (first, rest) = row.split_first().expect("a row has a cell");
-        // Each table repeats the names of the regions.
+
+        // A row that repeats the region names is the header of a new table.
         let begins_table =
             !regions.is_known_region(first) && rest.iter().any(|cell| regions.is_known_region(cell));
         let current_part = if begins_table { None } else { parts.last_mut() };
         let Some(part) = current_part else {
             if rest.is_empty() {
-                let problem = "the row has only one cell: separate columns by commas, semicolons or tabs";
+                let problem =
+                    "the header has only one column\nhint: separate columns with commas, semicolons or tabs";
                 return Err(file.error(first, problem));
             }
-            let problem = || format!("the first cell is {:?}, but must be {QUANTITIES}", first.text);
+
+            let problem =
+                || format!("invalid unit {:?} in the top-left cell\nhint: expected {QUANTITIES}", first.text);
             let quantity = Quantity::read(&first.text).ok_or_else(|| file.error(first, problem()))?;
             let columns =
                 rest.iter().map(|cell| regions.register_line(file, cell)).collect::<Result<_, _>>()?;
             parts.push(RegionTable { quantity, columns, rows: vec![(Line::Nothing, first.line)] });
             continue;
         };
+
         let line = regions.register_line(file, first)?;
         part.rows.push((line, first.line));
         for (index, cell) in rest.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
@@ -87,15 +91,17 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
             regions.add(file, &part.quantity, [line, column], cell)?;
         }
     }
+
     regions.prune_and_check(file, &parts)?;
     Ok(regions.into_keys())
 }
 
 impl Quantity {
-    /// Reads the first cell of a table. `None` if the unit is missing or a word is unknown.
+    /// Parses the top-left cell. Returns `None` if it has no unit or contains an unknown word.
     fn read(text: &str) -> Option<Self> {
         let text = text.to_lowercase();
         let words = text.split(|letter: char| !letter.is_alphanumeric() && !"/%".contains(letter));
+
         let mut found = None;
         let mut is_jitter = false;
         let mut ways = 1.0;
@@ -121,12 +127,13 @@ impl Quantity {
                 _ => return None,
             });
         }
+
         let (key, unit, factor) = found?;
         let key = if is_jitter { "jitter" } else { key };
         Some(Self { key, unit: unit.to_owned(), factor: factor / ways })
     }
 
-    /// The value of a cell in the format of a scenario.
+    /// Converts a cell to a validated TOML value.
     fn value(&self, file: TextFile<'_>, cell: &CsvCell) -> Result<Value, ScenarioError> {
         let setting = NetworkSettings::SETTINGS.iter().find(|setting| setting.name == self.key);
         let range = &setting.expect("it is a key of [network]").range;
@@ -135,19 +142,23 @@ impl Quantity {
             "rate" => format!("{}kbit", (number * self.factor / 1e3).round()).into(),
             _ => format!("{}us", (number * self.factor * 1e6).round()).into(),
         });
+
         let accepted = value.and_then(|value| values::read(range, &value));
         accepted.map(values::to_toml_value).ok_or_else(|| {
-            let wanted =
-                if self.key == "rate" { Rate::WANTED.to_owned() } else { values::expected_text(range) };
+            let expected =
+                if self.key == "rate" { Rate::EXPECTED.to_owned() } else { values::expected_text(range) };
             let unit = if self.unit.is_empty() { String::new() } else { format!(" in {}", self.unit) };
-            file.error(cell, format!("{:?} is no {}{unit}, which must be {wanted}", cell.text, self.key))
+            file.error(
+                cell,
+                format!("invalid {}{unit}: {:?}\nhint: expected {expected}", self.key, cell.text),
+            )
         })
     }
 }
 
 impl RegionTable {
-    /// The cell for the value between two regions, or the first cell if there is none.
-    fn place(&self, region: usize, other: usize) -> CsvCell {
+    /// Locates the cell for a pair of regions, falling back to the top-left one.
+    fn locate(&self, region: usize, other: usize) -> CsvCell {
         let cell = |from, to| {
             let (_, line) = self.rows.iter().find(|(row, _)| *row == Line::Region(from))?;
             let column = self.columns.iter().position(|column| *column == Line::Region(to))?;
@@ -160,12 +171,11 @@ impl RegionTable {
 }
 
 impl Regions {
-    /// Whether the cell has the name of a known region.
     fn is_known_region(&self, cell: &CsvCell) -> bool {
         self.names.contains(&to_zone_name(&cell.text))
     }
 
-    /// Returns the role of the row or column that begins with this cell. Adds its region if that is new.
+    /// Classifies a row or column by its header cell, registering its region if it is new.
     fn register_line(&mut self, file: TextFile<'_>, cell: &CsvCell) -> Result<Line, ScenarioError> {
         let name = to_zone_name(&cell.text);
         if cell.text.is_empty() {
@@ -175,14 +185,14 @@ impl Regions {
             return Ok(Line::Sizes);
         }
         if !values::is_name(&name) {
-            let problem =
-                format!("{:?} is no name of a region, which needs Latin letters or digits", cell.text);
+            let problem = format!("invalid region name {:?}\nhint: use ASCII letters or digits", cell.text);
             return Err(file.error(cell, problem));
         }
+
         let known = self.names.iter().position(|known| *known == name);
         if known.is_none() {
             if self.names.len() == ZONES_MAX {
-                return Err(file.error(cell, format!("there are more than {ZONES_MAX} regions")));
+                return Err(file.error(cell, format!("too many regions\nhint: use at most {ZONES_MAX}")));
             }
             self.names.push(name);
         }
@@ -204,16 +214,21 @@ impl Regions {
             }
             [Line::Region(region), Line::Sizes] | [Line::Sizes, Line::Region(region)] => {
                 let size = cell.number("%").ok_or_else(|| {
-                    file.error(cell, format!("the size of a region is {:?}, but must be a number", cell.text))
+                    file.error(cell, format!("invalid region size {:?}\nhint: expected a number", cell.text))
                 })?;
                 self.sizes.insert(region, size).is_none()
             }
-            _ => return Err(file.error(cell, "the row or column of this cell has no name")),
+            _ => return Err(file.error(cell, "value in an unnamed row or column\nhint: add a region name")),
         };
-        if is_new { Ok(()) } else { Err(file.error(cell, "the file has this value twice")) }
+
+        if is_new {
+            Ok(())
+        } else {
+            Err(file.error(cell, "duplicate value\nhint: remove the repeated row or column"))
+        }
     }
 
-    /// Leaves out regions without nodes, and checks that each table has a value for each pair of the others.
+    /// Drops empty regions, and checks that every table covers all remaining pairs.
     fn prune_and_check(&mut self, file: TextFile<'_>, parts: &[RegionTable]) -> Result<(), ScenarioError> {
         if self.sizes.is_empty() {
             self.sizes = (0..self.names.len()).map(|region| (region, 1.0)).collect();
@@ -221,8 +236,9 @@ impl Regions {
         self.sizes.retain(|_, size| *size > 0.0);
         if self.sizes.is_empty() {
             let first = CsvCell { text: String::new(), line: 1, column: 1 };
-            return Err(file.error(&first, "the table has no regions with nodes"));
+            return Err(file.error(&first, "no region has any nodes\nhint: add a region with a nonzero size"));
         }
+
         let regions: Vec<_> = self.sizes.keys().copied().collect();
         for part in parts {
             let key = part.quantity.key;
@@ -233,21 +249,26 @@ impl Regions {
                 {
                     let first = &self.names[other];
                     let second = &self.names[region];
-                    let problem = format!("the {key} between {first} and {second} is missing");
-                    return Err(file.error(&part.place(other, region), problem));
+                    let problem = format!(
+                        "missing {key} between `{first}` and `{second}`\n\
+                        hint: add a value for at least one direction"
+                    );
+                    return Err(file.error(&part.locate(other, region), problem));
                 }
             }
         }
+
         Ok(())
     }
 
-    /// The keys of a scenario. A value for one direction holds for both, unless the other one has its own.
+    /// Converts to scenario keys. Links are symmetric unless both directions are given.
     fn into_keys(self) -> Table {
         let path = |from, to| {
-            let there = self.paths.get(&(from, to)).into_iter().flatten();
-            let back = self.paths.get(&(to, from)).into_iter().flatten();
-            back.chain(there).map(|(key, value)| (key.clone(), value.clone())).collect::<Table>()
+            let forward = self.paths.get(&(from, to)).into_iter().flatten();
+            let reverse = self.paths.get(&(to, from)).into_iter().flatten();
+            reverse.chain(forward).map(|(key, value)| (key.clone(), value.clone())).collect::<Table>()
         };
+
         let mut zones = Vec::new();
         let mut between = Vec::new();
         let all: f64 = self.sizes.values().sum();
@@ -257,13 +278,16 @@ impl Regions {
                 ("name", self.names[region].as_str().into()),
                 ("nodes", format!("{percent}%").into()),
             ]));
+
             for &other in self.sizes.keys().filter(|other| **other >= region) {
-                let there = path(region, other);
-                let back = path(other, region);
-                let differs = there != back;
-                let back = differs.then_some(([other, region], back));
-                for (ends, path) in
-                    [([region, other], there)].into_iter().chain(back).filter(|(_, path)| !path.is_empty())
+                let forward = path(region, other);
+                let reverse = path(other, region);
+                let differs = forward != reverse;
+                let reverse = differs.then_some(([other, region], reverse));
+                for (ends, path) in [([region, other], forward)]
+                    .into_iter()
+                    .chain(reverse)
+                    .filter(|(_, path)| !path.is_empty())
                 {
                     let names = ends.map(|region| self.names[region].clone()).to_vec();
                     between.push(Value::Table(
@@ -272,6 +296,7 @@ impl Regions {
                 }
             }
         }
+
         let zones = zones.into_iter().map(Value::Table).collect::<Vec<_>>();
         table([("zones", zones.into()), ("network", table([("between", between.into())]).into())])
     }
@@ -281,7 +306,7 @@ fn table<const N: usize>(pairs: [(&str, Value); N]) -> Table {
     pairs.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
-/// The name of a region as the name of a zone: `US East (Ohio)` becomes `US-East-Ohio`.
+/// Sanitizes a region name, so `US East (Ohio)` becomes `US-East-Ohio`.
 fn to_zone_name(name: &str) -> String {
     let words = name.split(|letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter));
     words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
@@ -290,6 +315,8 @@ fn to_zone_name(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
+
+    use expect_test::expect_file;
 
     use super::*;
     use crate::{Scenario, testing};
@@ -306,7 +333,7 @@ mod tests {
         scenario.network_between(index(from), index(to)).latency.as_secs_f64() * 1e3
     }
 
-    /// A part of the table that IBM Cloud published for August and September 2024.
+    /// An excerpt from IBM Cloud's published latencies for August and September 2024.
     #[test]
     fn a_published_table_loads_after_a_change_of_its_first_cell() {
         let published = "
@@ -317,11 +344,9 @@ mod tests {
 | **Washington DC** |  32 | 20 |  | 118 |
 | **Sao Paulo** |  146 | 130 | 119 |  |
 ";
-        let error = scenario(published).expect_err("the times could be for one way").to_string();
-        assert!(
-            error.starts_with("network.matrix, line 2, column 1: the first cell is \"Average latency"),
-            "{error}"
-        );
+        let error = scenario(published).expect_err("could be one-way or round-trip");
+        assert!(matches!(error, ScenarioError::InTable { line: 2, column: 1, .. }), "{error}");
+
         let scenario =
             scenario(&published.replace("Average latency (ms)", "Round trip (ms)")).expect("a valid table");
         assert_eq!(latency(&scenario, "Dallas", "Sao-Paulo"), 72.5);
@@ -330,9 +355,10 @@ mod tests {
     }
 
     #[test]
-    fn tables_of_different_forms_mean_the_same() {
+    fn table_formats_are_equivalent() {
         let expected = scenario("ms,a,b,c\na,,20,30\nb,20,,40.5\nc,30,40.5,\n").expect("a full table");
         assert_eq!(latency(&expected, "b", "c"), 40.5);
+
         for text in [
             "ms,a,b,c\na,,20,30\nb,,,40.5\nc,,,\n",
             "ms,a,b,c\na\nb,20\nc,30,40.5\n",
@@ -347,10 +373,11 @@ mod tests {
     }
 
     #[test]
-    fn more_tables_set_loss_jitter_and_rates_and_a_row_the_sizes() {
-        let text = "ms,us,eu,asia\nus,,40,90\neu,,,120\nnodes,30%,70%,0%\n\n% loss,us,eu,asia\nus,,0.5,1\neu,,,1\n\
-                    ms jitter,us,eu\nus,1,3\neu,3,1\nmbit/s,us,eu\nus,,100\n";
+    fn matrix_file_sets_loss_jitter_rates_and_region_sizes() {
+        let text = "ms,us,eu,asia\nus,,40,90\neu,,,120\nnodes,30%,70%,0%\n\n% loss,us,eu,asia\n\
+            us,,0.5,1\neu,,,1\nms jitter,us,eu\nus,1,3\neu,3,1\nmbit/s,us,eu\nus,,100\n";
         let scenario = scenario(text).expect("valid tables");
+
         let names: Vec<_> = scenario.zones.iter().map(|zone| zone.name.as_str()).collect();
         assert_eq!(names, ["us", "eu"], "a region without nodes has no zone");
         assert_eq!(scenario.zone_of_nodes().iter().filter(|zone| **zone == 1).count(), 70);
@@ -362,33 +389,28 @@ mod tests {
 
     #[test]
     fn errors_name_the_cell() {
-        for (text, expected) in [
-            ("\n", "line 1, column 1: the table has no regions with nodes"),
-            ("ms a b\na - 1\n", "line 1, column 1: the row has only one cell: separate columns by commas"),
-            ("ms,a,b,nodes\na,,1,0\nb,,,0\n", "line 1, column 1: the table has no regions with nodes"),
-            (",a,b\na,,1\n", "line 1, column 1: the first cell is \"\", but must be \"ms\" for one way"),
-            ("km,a,b\na,,1\n", "line 1, column 1: the first cell is \"km\""),
-            ("ms,a,b,c\na,,1\nb,,,2\n", "line 2, column 4: the latency between a and c is missing"),
-            (
-                "ms,a,b\n#\na,,x1\n",
-                "line 3, column 3: \"x1\" is no latency in ms, which must be a duration from",
-            ),
-            ("s,a,b\na,,90.6\n", "line 2, column 3: \"90.6\" is no latency in s"),
-            ("ms,a,b\na,,-1\n", "line 2, column 3: \"-1\" is no latency"),
-            ("ms,a,b\na,,1\na,,1\n", "line 3, column 3: the file has this value twice"),
-            ("ms,a,b\na,,1,4\n", "line 2, column 4: the row or column of this cell has no name"),
-            ("ms,a,北京\na,,1\n", "line 1, column 3: \"北京\" is no name of a region"),
-            ("ms,a,b\na,,1\nlost,a,b\na,,1\n", "line 3, column 1: the first cell is \"lost\""),
-            (
-                "ms,a,b\na,,1\nloss,a,b\na,,7\n",
-                "line 4, column 3: \"7\" is no loss, which must be a number from 0 to 1",
-            ),
-        ] {
-            let error = scenario(text).expect_err(text).to_string();
-            assert!(error.starts_with(&format!("network.matrix, {expected}")), "{text}: {error}");
-        }
+        let cases = [
+            "\n",
+            "ms a b\na - 1\n",
+            "ms,a,b,nodes\na,,1,0\nb,,,0\n",
+            ",a,b\na,,1\n",
+            "km,a,b\na,,1\n",
+            "ms,a,b,c\na,,1\nb,,,2\n",
+            "ms,a,b\n#\na,,x1\n",
+            "s,a,b\na,,90.6\n",
+            "ms,a,b\na,,-1\n",
+            "ms,a,b\na,,1\na,,1\n",
+            "ms,a,b\na,,1,4\n",
+            "ms,a,北京\na,,1\n",
+            "ms,a,b\na,,1\nlost,a,b\na,,1\n",
+            "ms,a,b\na,,1\nloss,a,b\na,,7\n",
+        ];
+
+        let errors = testing::errors(cases, |text| scenario(text).expect_err(text));
+        expect_file!["snapshots/regions.txt"].assert_eq(&errors);
+
         let many = (0..=ZONES_MAX).map(|number| format!(",r{number}")).collect::<String>();
-        let error = scenario(&format!("ms{many}\n")).expect_err("too many").to_string();
-        assert_eq!(error, "network.matrix, line 1, column 66: there are more than 64 regions");
+        let error = scenario(&format!("ms{many}\n")).expect_err("too many");
+        assert!(matches!(error, ScenarioError::InTable { line: 1, column: 66, .. }), "{error}");
     }
 }

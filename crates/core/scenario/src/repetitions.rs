@@ -1,4 +1,4 @@
-//! How often a scenario runs, and with which seeds.
+//! Repetition counts and per-repetition seeds.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const REPEATED_NODES_MAX: usize = 300;
 const REPEATED_DURATION_MAX: Duration = Duration::from_secs(300);
 
 impl Scenario {
-    /// The number of runs unless the user sets one: three for a small simulated or stepped cluster, and otherwise one.
+    /// The default number of runs: three for a small simulated or stepped cluster, otherwise one.
     pub fn default_repetitions(&self) -> u64 {
         let is_cheap = self.epidemic.is_none()
             && self.clock() != Some(Clock::Real)
@@ -23,9 +23,9 @@ impl Scenario {
         if is_cheap { REPETITIONS } else { 1 }
     }
 
-    /// The seed of a repetition, counted from 0. All cells of a matrix use the same seed in the same repetition.
+    /// The seed for a 0-based repetition. All sweep points share the same sequence of seeds.
     pub const fn seed_of_repetition(&self, number: u64) -> u64 {
-        // TOML integers end at 2⁶³ − 1.
+        // Drop one bit, because TOML integers are signed.
         if number == 0 { self.run.seed } else { mix(mix(self.run.seed) ^ number) >> 1 }
     }
 

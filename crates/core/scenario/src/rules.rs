@@ -1,4 +1,4 @@
-//! Checks rules about the combination of settings.
+//! Validation of constraints that span several keys.
 
 mod faults;
 
@@ -12,13 +12,13 @@ use crate::{
 /// The maximum size of all values in a cluster, 1 GiB. Each value is stored once per process.
 const STATE_BYTES_MAX: usize = 1 << 30;
 
-/// The maximum number of writes in all tables `[[write]]`. The driver plans them before the run.
+/// Limit on the total across all `[[write]]` entries, which are planned in memory before the run.
 const FIXED_WRITES_MAX: f64 = 1e6;
 
 /// The maximum number of consensus slots in the measured phase. The recorder tracks each slot at each node.
 const PROPOSALS_MAX: f64 = 1e4;
-/// The maximum number of writes in a run with shared keys. The recorder compares each pair of writes.
-const SHARED_WRITES_MAX: f64 = 20_000.0;
+/// Limit on writes in a run with hot keys, because the recorder compares them pairwise.
+const HOT_KEY_WRITES_MAX: f64 = 20_000.0;
 
 /// Checks the scenario and plans its faults, joins and leaves.
 pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
@@ -26,13 +26,16 @@ pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
         epidemic::check(epidemic, scenario.cluster.nodes)?;
         return scenario.update_plan();
     }
+
     cluster(scenario)?;
     scenario.check_zones()?;
     scenario.check_clock()?;
     network(scenario)?;
     workload(scenario)?;
-    newcomers(scenario)?;
+    churn(scenario)?;
     faults::check(scenario)?;
+
+    // Planning assumes the checks above, and the remaining ones need the plan.
     scenario.update_plan()?;
     faults::check_planned(scenario)?;
     state(scenario)
@@ -41,21 +44,23 @@ pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
 fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
     let cluster = &scenario.cluster;
     if cluster.nodes > NODES_MAX {
-        let problem = format!("is {}, over the limit of {NODES_MAX} for a cluster", cluster.nodes);
-        return conflict("cluster.nodes", problem, "lower it; only an epidemic may have more");
+        let problem = format!("is {}, but a cluster can have at most {NODES_MAX} nodes", cluster.nodes);
+        return conflict(
+            "cluster.nodes",
+            problem,
+            "lower it, or use `--preset epidemic` for larger populations",
+        );
     }
+
     let members = group::members(&scenario.groups, cluster.nodes);
     if let Some(id) = members.iter().flatten().find(|id| id.index() >= cluster.nodes) {
         let problem = format!("contains node {}, which does not exist", id.0);
-        return conflict(
-            "group.nodes",
-            problem,
-            &format!("nodes are numbered from 0 to {}", cluster.nodes - 1),
-        );
+        return conflict("group.nodes", problem, &format!("node IDs range from 0 to {}", cluster.nodes - 1));
     }
+
     if cluster.boot == Boot::Join && cluster.seeds > cluster.nodes {
         let problem = format!("is {}, but there are only {} nodes", cluster.seeds, cluster.nodes);
-        return conflict("cluster.seeds", problem, "give at most cluster.nodes");
+        return conflict("cluster.seeds", problem, "lower it, or raise `cluster.nodes`");
     }
     scenario.check_seeds()
 }
@@ -63,78 +68,85 @@ fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
     let cluster = &scenario.cluster;
     let nodes = scenario.total_nodes();
-    if scenario.node.traits.writes_are_events {
+    if scenario.node.capabilities.writes_are_events {
         return Ok(());
     }
+
     let growth_bytes = scenario.workload.write_bytes.saturating_sub(cluster.value_bytes);
     let state_bytes =
-        scenario.initial_data().bytes + scenario.owners() * cluster.keys_per_node * growth_bytes;
+        scenario.initial_data().bytes + scenario.owner_count() * cluster.keys_per_node * growth_bytes;
     if state_bytes > STATE_BYTES_MAX {
         let problem = format!(
-            "is {}, so {} nodes store up to {state_bytes} bytes of {}-byte values, over the limit of {STATE_BYTES_MAX}",
+            "is {}, so {} nodes would store up to {state_bytes} bytes in {}-byte values (the maximum is \
+             {STATE_BYTES_MAX})",
             cluster.keys_per_node,
-            scenario.owners(),
+            scenario.owner_count(),
             cluster.value_bytes + growth_bytes
         );
-        let fix = "use fewer nodes, fewer keys (--state-size) or smaller values";
-        return conflict("cluster.keys_per_node", problem, fix);
+        let hint = "use fewer nodes, fewer keys (`--state-size`) or smaller values";
+        return conflict("cluster.keys_per_node", problem, hint);
     }
-    // Later writes of a node replace its earlier ones.
+
+    // A node's later writes overwrite its earlier ones.
     let fixed_bytes = scenario.fixed_writes().bytes;
     let bytes_max = scenario.writes.iter().map(|write| write.all_bytes(scenario)).max();
     let stored = fixed_bytes.min(nodes * bytes_max.unwrap_or(0));
     if stored > STATE_BYTES_MAX {
-        let problem = format!("makes nodes store up to {stored} bytes, over the limit of {STATE_BYTES_MAX}");
-        return conflict("write.count", problem, "lower it, or write.bytes");
+        let problem = format!("results in up to {stored} bytes of state (the maximum is {STATE_BYTES_MAX})");
+        return conflict("write.count", problem, "lower `write.count` or `write.bytes`");
     }
+
     Ok(())
 }
 
 /// Checks nodes that join or leave during the run.
-fn newcomers(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn churn(scenario: &Scenario) -> Result<(), ScenarioError> {
     let measure = scenario.phases.measure.as_secs_f64();
     let storms = scenario.faults.iter().filter(|fault| fault.kind == FaultKind::JoinStorm);
     let mut storm_nodes = 0usize;
     for fault in storms {
         if !matches!(fault.nodes, NodeSelector::Count(_) | NodeSelector::Percent(_)) {
-            let problem = "lists nodes, but the nodes of a join_storm do not exist yet".to_owned();
-            return conflict("fault.nodes", problem, "give a count, or a percentage of cluster.nodes");
+            let problem = "selects existing nodes, but a `join_storm` adds new ones".to_owned();
+            return conflict("fault.nodes", problem, "use a count, or a percentage of `cluster.nodes`");
         }
         storm_nodes = storm_nodes.saturating_add(fault.nodes.count(scenario.cluster.nodes));
     }
     if storm_nodes as f64 > JOINING_NODES_MAX {
-        let problem = format!("makes {storm_nodes} nodes join, over the limit of {JOINING_NODES_MAX}");
-        return conflict("fault.nodes", problem, "lower it");
+        let problem = format!("adds {storm_nodes} nodes (the maximum is {JOINING_NODES_MAX})");
+        return conflict("fault.nodes", problem, "use smaller or fewer `join_storm` faults");
     }
+
     for (key, rate) in [
         ("workload.joins_per_second", scenario.workload.joins_per_second),
         ("workload.leaves_per_second", scenario.workload.leaves_per_second),
     ] {
         if rate > 0.0 && !scenario.trace.is_empty() {
-            let problem = format!("is {rate}, but workload.trace has all joins and leaves");
-            return conflict(key, problem, "leave one of them out");
+            let problem = format!("is {rate}, but `workload.trace` already defines all joins and leaves");
+            return conflict(key, problem, "remove one of them");
         }
+
         let churned_nodes = rate * measure;
         if churned_nodes > JOINING_NODES_MAX {
             let problem = format!(
-                "is {rate}, which gives {churned_nodes:.0} nodes, over the limit of {JOINING_NODES_MAX}"
+                "is {rate}, which adds up to {churned_nodes:.0} nodes (the maximum is {JOINING_NODES_MAX})"
             );
-            return conflict(key, problem, "lower it or phases.measure");
+            return conflict(key, problem, "lower it, or shorten `phases.measure`");
         }
     }
+
     Ok(())
 }
 
 fn network(scenario: &Scenario) -> Result<(), ScenarioError> {
     let network = &scenario.network;
-    // The mean length of a series of losses if packets are lost independently.
+    // The mean burst length when losses are independent.
     let burst_min = 1.0 / (1.0 - network.loss);
     if network.loss_burst > 1.0 && network.loss_burst < burst_min {
         let problem = format!(
-            "is {}, but at a network.loss of {} independent losses already come {burst_min:.1} in a row",
+            "is {}, but with a `network.loss` of {} even independent losses average {burst_min:.1} in a row",
             network.loss_burst, network.loss
         );
-        return conflict("network.loss_burst", problem, "raise it, or leave it at 1");
+        return conflict("network.loss_burst", problem, "raise it, or set it to 1 for independent losses");
     }
     Ok(())
 }
@@ -142,38 +154,48 @@ fn network(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
     let rate = scenario.peak_writes_per_second();
     fixed_writes(scenario)?;
-    let shares_all = scenario.workload.hot_keys > 0 && scenario.workload.hot_key_fraction >= 1.0;
-    if rate > 0.0 && scenario.cluster.keys_per_node == 0 && !shares_all {
-        let problem = format!("is {rate}, but cluster.keys_per_node is 0, so there is no key to write");
-        return conflict("workload.writes_per_second", problem, "give nodes at least one key, or no writes");
+
+    let writes_only_hot_keys = scenario.workload.hot_keys > 0 && scenario.workload.hot_fraction >= 1.0;
+    if rate > 0.0 && scenario.cluster.keys_per_node == 0 && !writes_only_hot_keys {
+        let problem = format!("is {rate}, but the nodes have no keys to write");
+        return conflict(
+            "workload.writes_per_second",
+            problem,
+            "set `cluster.keys_per_node` to at least 1, or the write rate to 0",
+        );
     }
+
     let proposals = scenario.workload.proposals_per_second * scenario.phases.measure.as_secs_f64();
     if proposals > PROPOSALS_MAX {
         let rate = scenario.workload.proposals_per_second;
         let problem =
-            format!("is {rate}, which gives {proposals:.0} proposals, over the limit of {PROPOSALS_MAX}");
-        return conflict("workload.proposals_per_second", problem, "lower it or phases.measure");
+            format!("is {rate}, which adds up to {proposals:.0} proposals (the maximum is {PROPOSALS_MAX})");
+        return conflict("workload.proposals_per_second", problem, "lower it, or shorten `phases.measure`");
     }
     if scenario.workload.proposers > scenario.cluster.nodes {
         let proposers = scenario.workload.proposers;
         let nodes = scenario.cluster.nodes;
         let problem = format!("is {proposers}, but there are only {nodes} nodes");
-        return conflict("workload.proposers", problem, "give at most cluster.nodes");
+        return conflict("workload.proposers", problem, "lower it, or raise `cluster.nodes`");
     }
+
     let fixed = scenario.fixed_writes().count;
     if fixed as f64 > FIXED_WRITES_MAX {
-        let problem = format!("gives {fixed} writes with all tables, over the limit of {FIXED_WRITES_MAX}");
-        return conflict("write.count", problem, "lower it");
+        let problem = format!("adds up to {fixed} writes (the maximum is {FIXED_WRITES_MAX})");
+        return conflict("write.count", problem, "lower it, or remove some `[[write]]` entries");
     }
-    let all = scenario.random_writes() + fixed as f64;
-    if scenario.workload.hot_keys > 0 && all > SHARED_WRITES_MAX {
+
+    let all = scenario.random_write_count() + fixed as f64;
+    if scenario.workload.hot_keys > 0 && all > HOT_KEY_WRITES_MAX {
         let problem = format!(
-            "is {}, and the run has {all:.0} writes, over the limit of {SHARED_WRITES_MAX} for shared keys",
+            "is {}, which limits the run to {HOT_KEY_WRITES_MAX} writes, but it has {all:.0}",
             scenario.workload.hot_keys
         );
-        let fix = "give 0, lower workload.writes_per_second, or shorten phases.warm_up or phases.measure";
-        return conflict("workload.hot_keys", problem, fix);
+        let hint = "set it to 0, lower `workload.writes_per_second`, or shorten `phases.warm_up` or \
+            `phases.measure`";
+        return conflict("workload.hot_keys", problem, hint);
     }
+
     Ok(())
 }
 
@@ -185,24 +207,26 @@ fn fixed_writes(scenario: &Scenario) -> Result<(), ScenarioError> {
         if write.at >= measure {
             let at = format_duration(write.at);
             let measure = format_duration(measure);
-            let problem = format!("is {at}, but phases.measure is {measure}");
-            return conflict("write.at", problem, "make the write earlier, or the phase longer");
+            let problem = format!("is {at}, but the measured phase ends after {measure}");
+            return conflict("write.at", problem, "schedule the write earlier, or lengthen `phases.measure`");
         }
+
         if let Some(node) = write.node.filter(|node| node.index() >= nodes) {
-            let problem = format!("is {}, which does not exist", node.0);
-            return conflict("write.node", problem, &format!("nodes are numbered from 0 to {}", nodes - 1));
+            let problem = format!("refers to node {}, which does not exist", node.0);
+            return conflict("write.node", problem, &format!("node IDs range from 0 to {}", nodes - 1));
         }
+
         let bytes = write.all_bytes(scenario);
         if bytes > STATE_BYTES_MAX {
             let count = write.count;
             let problem =
-                format!("is {count}, which gives {bytes} bytes, over the limit of {STATE_BYTES_MAX}");
-            return conflict("write.count", problem, "lower it, or write.bytes");
+                format!("is {count}, which adds up to {bytes} bytes (the maximum is {STATE_BYTES_MAX})");
+            return conflict("write.count", problem, "lower `write.count` or `write.bytes`");
         }
     }
     Ok(())
 }
 
-fn conflict(key: &str, problem: String, fix: &str) -> Result<(), ScenarioError> {
-    Err(ScenarioError::conflict(key, problem, fix))
+fn conflict(key: &str, problem: String, hint: &str) -> Result<(), ScenarioError> {
+    Err(ScenarioError::conflict(key, problem, hint))
 }

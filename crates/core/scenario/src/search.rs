@@ -1,20 +1,20 @@
-//! Finds the keys for a word, also if the keys use another word for the same thing.
+//! Keyword search for `rumormill keys`, with synonyms and typo correction.
 
-use crate::{Protocols, ScenarioKey, keys::keys};
+use crate::{Protocols, ScenarioKey, keys::RENAMED_KEYS, keys::keys};
 
 /// A word must be at least this similar to a known word to count as a misspelling.
 const MISSPELLING_SIMILARITY_MIN: f64 = 0.75;
 
-/// Shorter words only match whole words.
-const LONG_WORD: usize = 4;
+/// Minimum length for matching a synonym by prefix.
+const PREFIX_LENGTH_MIN: usize = 4;
 
-/// A subject with the words that people use for it.
+/// A set of synonyms and the keys they lead to.
 struct Topic {
-    /// The first word is its name.
+    /// The synonyms, starting with the topic's name.
     words: &'static [&'static str],
-    /// Paths of the keys that belong to it. A path that ends with a dot stands for all keys below it.
+    /// Key paths. A trailing dot matches a whole table.
     keys: &'static [&'static str],
-    /// Features that no key sets.
+    /// Explains that the feature isn't configurable.
     note: Option<&'static str>,
 }
 
@@ -72,8 +72,8 @@ static TOPICS: &[Topic] = &[
         words: &["mtu", "packet size", "datagram", "fragment", "fragmentation", "jumbo"],
         keys: &["workload.write_bytes", "cluster.value_bytes", "network.ip"],
         note: Some(
-            "No key sets the maximum size of a packet. Its UDP payload has up to 1,200 bytes over QUIC, \
-             1,400 with memberlist and 1,150 with foca. These keys change what packets carry:",
+            "The maximum packet size is not configurable. UDP payloads are at most 1,200 bytes with \
+             QUIC, 1,400 with memberlist and 1,150 with foca. These keys affect packet contents:",
         ),
     },
     topic(
@@ -105,7 +105,10 @@ static TOPICS: &[Topic] = &[
     Topic {
         words: &["reconnect timeout", "reap", "forget", "tombstone"],
         keys: &["node.reconnect_interval"],
-        note: Some("No key sets when a node forgets a dead member (reconnect_timeout). These keys are near:"),
+        note: Some(
+            "The time until a dead member is reaped (`reconnect_timeout`) is not configurable. \
+            Related keys:",
+        ),
     },
     topic(&["blob", "payload"], &["workload.write_bytes"]),
     topic(
@@ -115,37 +118,18 @@ static TOPICS: &[Topic] = &[
     topic(&["encryption", "tls"], &["node.encrypt"]),
 ];
 
-/// Former key names, in normalized form, and the keys that replaced them.
-static RENAMED_KEYS: &[(&str, &str)] = &[
-    ("node.partners", "node.neighbors"),
-    ("node.judge only when connected", "node.defer_dead_when_isolated"),
-    ("node.member choice", "node.member_selection"),
-    ("network.down", "network.downlink_rate"),
-    ("group.up", "group.uplink_rate"),
-    ("group.down", "group.downlink_rate"),
-    ("network.burst", "network.loss_burst"),
-    ("workload.in turn", "workload.round_robin"),
-    ("workload.shared", "workload.hot_key_fraction"),
-    ("workload.deletes", "workload.delete_fraction"),
-    ("workload.counted", "workload.measured_nodes"),
-    ("phases.head start", "phases.fault_lead_time"),
-    ("fault.reading", "fault.drain_per_packet"),
-    ("fault.during", "fault.repeat_for"),
-    ("fault.longest", "fault.max_udp_bytes"),
-];
-
-/// The keys that a search found.
+/// The results of a [`search`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MatchingKeys {
-    /// The keys. The best ones come first.
+    /// The matching keys, best first.
     pub keys: Vec<ScenarioKey>,
-    /// A hint for the reader, which stands before the keys.
+    /// A note to print above the keys.
     pub note: Option<String>,
 }
 
-/// A word that no key is about.
+/// The error returned when a [`search`] finds nothing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no key is about \"{word}\"; there are keys for {}", topic_names())]
+#[error("no keys match \"{word}\"\nhint: try one of these topics: {}", topic_names())]
 pub struct NoMatchingKey {
     word: String,
 }
@@ -155,25 +139,28 @@ fn topic_names() -> String {
     names.join(", ")
 }
 
-/// Finds the keys for a word. Keys with the word in their name come first, then those of a subject with this name, and then those
-/// whose text has the word.
+/// Searches the scenario keys, ranking name matches first, then synonyms, then description matches.
 ///
 /// # Errors
-/// If there are none. The text lists the subjects.
+/// If nothing matches, even after typo correction.
 pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKeys, NoMatchingKey> {
     let all = keys(protocols);
     let word = normalize(word.trim());
     if word.is_empty() {
         return Ok(MatchingKeys { keys: all, note: None });
     }
+
     let mut found = MatchingKeys::default();
+    found.add(&all, |key| key.path.split_once('.').is_some_and(|(table, _)| table == word));
     found.add(&all, |key| has_word(&key.path, &word, false));
     for (old, new) in RENAMED_KEYS {
-        if *old == word || old.rsplit('.').next() == Some(&word) {
+        let old = normalize(old);
+        if old == word || old.rsplit('.').next() == Some(&word) {
             found.add(&all, |key| key.path == *new);
         }
     }
-    for topic in TOPICS.iter().filter(|topic| topic.words.iter().any(|known| is_same(&word, known))) {
+    for topic in TOPICS.iter().filter(|topic| topic.words.iter().any(|known| matches_by_prefix(&word, known)))
+    {
         found.add_topic(topic, &all);
     }
     for is_whole in [true, false] {
@@ -182,20 +169,22 @@ pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKeys, NoMatch
     if !found.keys.is_empty() {
         return Ok(found);
     }
+
+    // Nothing matched, so try the word as a misspelled synonym.
     let shown = word.escape_debug();
     let Some((known, topic)) = nearest(&word) else {
         return Err(NoMatchingKey { word: shown.to_string() });
     };
     found.add_topic(topic, &all);
-    found.note = Some(format!("No key mentions \"{shown}\". These keys are about \"{known}\":"));
+    found.note = Some(format!("No keys match \"{shown}\". Showing results for \"{known}\":"));
     Ok(found)
 }
 
 impl MatchingKeys {
-    /// Adds the keys that fit, each once.
-    fn add(&mut self, all: &[ScenarioKey], fits: impl Fn(&ScenarioKey) -> bool) {
+    /// Appends the matching keys, skipping duplicates.
+    fn add(&mut self, all: &[ScenarioKey], matches: impl Fn(&ScenarioKey) -> bool) {
         for key in all {
-            if fits(key) && !self.keys.contains(key) {
+            if matches(key) && !self.keys.contains(key) {
                 self.keys.push(key.clone());
             }
         }
@@ -209,18 +198,19 @@ impl MatchingKeys {
     }
 }
 
-/// A text in lower case, with spaces between its words.
+/// Lowercases `text` and replaces hyphens and underscores with spaces.
 fn normalize(text: &str) -> String {
     text.to_lowercase().replace(['-', '_'], " ")
 }
 
 /// Whether two words are equal, or one is a longer form of the other, such as a plural.
-fn is_same(word: &str, known: &str) -> bool {
+fn matches_by_prefix(word: &str, known: &str) -> bool {
     let (short, long) = if word.len() < known.len() { (word, known) } else { (known, word) };
-    word == known || short.len() >= LONG_WORD && long.starts_with(short)
+    word == known || short.len() >= PREFIX_LENGTH_MIN && long.starts_with(short)
 }
 
-/// Whether a text has this word, or one that begins with it. So `fault` does not find `default`.
+/// Matches `word` at a word boundary, so `fault` doesn't find `default`. Unless `is_whole` is set, a prefix
+/// is enough.
 fn has_word(text: &str, word: &str, is_whole: bool) -> bool {
     let text = normalize(text);
     text.match_indices(word).any(|(start, _)| {
@@ -230,20 +220,20 @@ fn has_word(text: &str, word: &str, is_whole: bool) -> bool {
     })
 }
 
-/// The texts about a key, without its path.
+/// A key's searchable text, apart from its path.
 fn texts(key: &ScenarioKey) -> impl Iterator<Item = &str> {
     let values = key.values.iter().flat_map(|(name, description)| [name.as_str(), description]);
     std::iter::once(key.description.as_str()).chain(values)
 }
 
-/// The known word that a misspelled word means, with its topic.
+/// The closest synonym to a misspelled word, and its topic.
 fn nearest(word: &str) -> Option<(&'static str, &'static Topic)> {
     let mut nearest = (MISSPELLING_SIMILARITY_MIN, None);
     for topic in TOPICS {
         for &known in topic.words {
-            let likeness = strsim::normalized_damerau_levenshtein(word, known);
-            if likeness >= nearest.0 {
-                nearest = (likeness, Some((known, topic)));
+            let similarity = strsim::normalized_damerau_levenshtein(word, known);
+            if similarity >= nearest.0 {
+                nearest = (similarity, Some((known, topic)));
             }
         }
     }
@@ -261,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn words_of_users_find_the_keys_that_use_other_words() {
+    fn synonyms_find_keys() {
         for (word, key) in [
             ("bandwidth", "network.rate"),
             ("Bandwith", "network.rate"),
@@ -278,9 +268,8 @@ mod tests {
         assert_eq!(paths("bandwidth")[0], "network.rate");
     }
 
-    /// Words of operators, with the first key that helps them.
     #[test]
-    fn the_first_key_is_the_one_that_the_user_needs() {
+    fn best_match_is_listed_first() {
         for (word, key) in [
             ("queue", "network.rate"),
             ("reconnect_timeout", "node.reconnect_interval"),
@@ -303,8 +292,9 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_word_gets_the_list_of_subjects() {
+    fn an_unknown_word_gets_the_list_of_topics() {
         let none = search("xyzzy", &testing::protocols()).expect_err("no key").to_string();
-        assert!(none.contains("\"xyzzy\"") && none.contains("bandwidth"), "{none}");
+        assert!(none.contains("\"xyzzy\""), "{none}");
+        assert!(none.contains("bandwidth"), "{none}");
     }
 }

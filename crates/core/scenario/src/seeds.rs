@@ -7,17 +7,14 @@ use toml::Value;
 
 use crate::{Boot, Scenario, ScenarioError};
 
-/// The path of the key.
 pub(crate) const KEY: &str = "cluster.seeds";
 
-/// The largest number of seed nodes.
 pub(crate) const SEEDS_MAX: usize = 64;
 
 /// The allowed values.
-pub(crate) const WANTED: &str =
-    "a whole number from 1 to 64, or a list of up to 64 node numbers such as [0, 1, 2]";
+pub(crate) const EXPECTED: &str = "an integer from 1 to 64, or a list of up to 64 node IDs such as [0, 1, 2]";
 
-/// The nodes of a list, in ascending order. `None` if the value is no list of allowed length.
+/// Parses a list into sorted, distinct node IDs. Returns `None` if it is malformed, empty or too long.
 pub(crate) fn parse_list(value: &Value) -> Option<Vec<NodeId>> {
     let numbers = value.as_array()?.iter().map(|number| u32::try_from(number.as_integer()?).ok().map(NodeId));
     let nodes: BTreeSet<NodeId> = numbers.collect::<Option<_>>()?;
@@ -36,31 +33,35 @@ impl Scenario {
         let boot = self.cluster.boot;
         if let Some(id) = self.seeds.iter().find(|id| id.index() >= nodes) {
             let problem = format!("contains node {}, which does not exist", id.0);
-            let fix = format!("nodes are numbered from 0 to {}", nodes - 1);
-            return Err(ScenarioError::conflict(KEY, problem, &fix));
+            let hint = format!("node IDs range from 0 to {}", nodes - 1);
+            return Err(ScenarioError::conflict(KEY, problem, &hint));
         }
+
         if boot == Boot::Join && self.seeds.iter().enumerate().any(|(index, id)| id.index() != index) {
-            let problem = format!("is {}, but the first nodes start the cluster", to_toml_value(&self.seeds));
-            let fix = "list the nodes from 0 on, or leave out cluster.boot = \"join\"";
-            return Err(ScenarioError::conflict(KEY, problem, fix));
+            let problem = format!(
+                "is {}, but with `cluster.boot = \"join\"` the seeds must be the first nodes",
+                to_toml_value(&self.seeds)
+            );
+            let hint = "list consecutive IDs starting at 0, or use a warm boot";
+            return Err(ScenarioError::conflict(KEY, problem, hint));
         }
         Ok(())
     }
 
-    /// Whether a node is a seed node as long as no fault stops it.
+    /// Whether `node` is a configured seed, before faults are taken into account.
     pub(crate) fn is_seed(&self, node: NodeId) -> bool {
         if self.seeds.is_empty() { node.index() < self.cluster.seeds } else { self.seeds.contains(&node) }
     }
 
-    /// The usual seed nodes, if a fault stops all of them together and others replace them. A list in the
-    /// scenario prevents this.
+    /// The number of default seeds, if one fault restarts them all so that other nodes take over their role.
+    /// Explicitly listed seeds are never replaced.
     pub fn replaced_seeds(&self) -> Option<u64> {
         let default_seeds = (0..self.cluster.seeds as u32).map(NodeId);
         let restarts =
             self.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.duration.is_some());
         let all_stop =
             restarts.into_iter().any(|fault| default_seeds.clone().all(|node| fault.nodes.contains(&node)));
-        let has_seeds = !self.node.traits.dials_random_members;
+        let has_seeds = !self.node.capabilities.dials_random_members;
         (self.cluster.seeds > 1 && all_stop && has_seeds && self.seeds.is_empty())
             .then_some(self.cluster.seeds as u64)
     }
@@ -68,6 +69,8 @@ impl Scenario {
 
 #[cfg(test)]
 mod tests {
+    use expect_test::expect;
+
     use super::*;
     use crate::{ScenarioBuilder, testing};
 
@@ -91,33 +94,42 @@ mod tests {
     }
 
     #[test]
-    fn a_list_reads_back() {
+    fn a_list_round_trips() {
         let scenario = builder(&["cluster.seeds=[7, 3]"]).finish().expect("a valid scenario");
-        let mut again = testing::builder();
-        again.overlay(&scenario.to_toml()).expect("printed by to_toml");
-        assert_eq!((again.finish(), scenario.cluster.seeds), (Ok(scenario.clone()), 2));
+        let mut reloaded = testing::builder();
+        reloaded.overlay(&scenario.to_toml()).expect("printed by to_toml");
+        assert_eq!((reloaded.finish(), scenario.cluster.seeds), (Ok(scenario.clone()), 2));
     }
 
     #[test]
-    fn restarts_hit_listed_seed_nodes_last() {
+    fn restarts_target_listed_seed_nodes_last() {
         let faults = r#"fault=[{at="1s",kind="restart",nodes=8}]"#;
         let scenario = builder(&["cluster.nodes=10", "cluster.seeds=[4, 7]", faults]).finish();
-        let hit = &scenario.expect("a valid scenario").plan.faults[0].nodes;
-        assert_eq!(hit, &[0, 1, 2, 3, 5, 6, 8, 9].map(NodeId));
+        let targets = &scenario.expect("a valid scenario").plan.faults[0].nodes;
+        assert_eq!(targets, &[0, 1, 2, 3, 5, 6, 8, 9].map(NodeId));
     }
 
     #[test]
     fn an_invalid_list_is_explained() {
         let missing = builder(&["cluster.nodes=6", "cluster.seeds=[0, 6]"]).finish().expect_err("no node 6");
-        let text = missing.to_string();
-        assert!(text.contains("cluster.seeds contains node 6, which does not exist"), "{text}");
-        assert!(text.contains("from 0 to 5"), "{text}");
+        expect![[r#"
+            `cluster.seeds` contains node 6, which does not exist
+            hint: node IDs range from 0 to 5"#]]
+        .assert_eq(&missing.to_string());
+
         let late =
             builder(&["cluster.boot=join", "cluster.seeds=[3, 4]"]).finish().expect_err("not the first");
-        assert!(late.to_string().contains("cluster.seeds is [3, 4], but the first nodes start"), "{late}");
+        expect![[r#"
+            `cluster.seeds` is [3, 4], but with `cluster.boot = "join"` the seeds must be the first nodes
+            hint: list consecutive IDs starting at 0, or use a warm boot"#]]
+        .assert_eq(&late.to_string());
+
         for value in ["[]", "[-1]", "[\"a\"]", "0", "65", "three"] {
             let error = testing::builder().set(&format!("cluster.seeds={value}")).expect_err(value);
-            assert!(error.to_string().contains("or a list of up to 64 node numbers"), "{error}");
+            assert!(
+                matches!(&error, ScenarioError::InvalidValue { expected, .. } if expected == EXPECTED),
+                "{error}"
+            );
         }
     }
 }

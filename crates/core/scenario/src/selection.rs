@@ -1,3 +1,5 @@
+//! Chooses the target nodes for each fault.
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
@@ -6,44 +8,45 @@ use std::{
 
 use humantime::format_duration;
 use rand::seq::SliceRandom;
-use rumormill_protocol::{NodeId, Purpose, Random, generator, rank, stream};
+use rumormill_protocol::{NodeId, Random, RandomStream, derive_seed, rank, seeded_rng};
 
 use crate::{Boot, Fault, FaultKind, NodeSelector, PlannedFault, Scenario, ScenarioError};
 
-/// Selects the nodes of all faults. Returns the faults in the order of time. The selection depends only on the
-/// scenario and its seed.
+/// Selects every fault's nodes, deterministically for a given seed, and returns the faults sorted by time.
 ///
-/// - A fault hits exactly the requested number of nodes, or the scenario is rejected.
-/// - A node is stopped at most once. Nodes that another fault lists explicitly are not selected if that
-///   would conflict.
-/// - Other faults may hit a node several times. They prefer nodes that never crash or leave.
-/// - Seed nodes are selected last for restarts, and for all faults if the cluster boots by joining.
-/// - If only some nodes write, one of them is selected last for faults that stop nodes.
-/// - The new nodes of a `join_storm` have the numbers after those of the boot.
+/// - A fault gets exactly the requested number of nodes, or the scenario is rejected.
+/// - A node is stopped at most once, and random selection avoids conflicts with explicitly listed nodes.
+/// - Other faults may share nodes, and prefer those that never crash or leave.
+/// - Restarts choose a seed node only if they run out of other nodes. If the cluster boots by joining, so
+///   do all other faults.
+/// - If only some nodes write, faults that stop nodes spare one writer in the same way.
+/// - A `join_storm` allocates IDs after those of the initial nodes.
 pub(crate) fn select(scenario: &Scenario) -> Result<Vec<PlannedFault>, ScenarioError> {
     if scenario.faults.is_empty() {
         return Ok(Vec::new());
     }
+
     let mut selection = Selection::new(scenario);
-    // These come first, because other faults must not hit stopped nodes.
+    // Plan stops first, because the other faults must avoid nodes that are down.
     selection.plan_stops()?;
     selection.plan_others()?;
+
     let mut planned = selection.planned;
     planned.sort_by_key(|(index, fault)| (fault.at, *index));
     Ok(planned.into_iter().map(|(_, fault)| fault).collect())
 }
 
-/// The faults that have their nodes, and the nodes that are left for others.
+/// The faults planned so far, and the nodes still available.
 struct Selection<'a> {
     scenario: &'a Scenario,
     random: Random,
     /// The planned faults, each with its index in the scenario.
     planned: Vec<(usize, PlannedFault)>,
-    /// All nodes of the boot.
+    /// The initial nodes.
     all: BTreeSet<NodeId>,
-    /// The nodes that faults with random nodes can still stop.
+    /// The remaining candidates for a random crash, leave or restart.
     stoppable_nodes: BTreeSet<NodeId>,
-    /// The nodes that no fault stops for ever.
+    /// The nodes that no fault stops permanently.
     survivors: BTreeSet<NodeId>,
 }
 
@@ -52,7 +55,7 @@ impl<'a> Selection<'a> {
         let all: BTreeSet<_> = (0..scenario.cluster.nodes as u32).map(NodeId).collect();
         Self {
             scenario,
-            random: generator(stream(scenario.run.seed, Purpose::Faults, None)),
+            random: seeded_rng(derive_seed(scenario.run.seed, RandomStream::Faults, None)),
             planned: Vec::new(),
             stoppable_nodes: all.clone(),
             survivors: all.clone(),
@@ -70,16 +73,18 @@ impl<'a> Selection<'a> {
     fn plan_stops(&mut self) -> Result<(), ScenarioError> {
         let mut stops = self.faults(true);
         for (_, fault) in &stops {
-            for node in fault.nodes.named().unwrap_or_default() {
+            for node in fault.nodes.listed_ids().unwrap_or_default() {
                 self.stoppable_nodes.remove(node);
             }
         }
         let leaders = self.stopped_leaders(&stops)?;
-        // The fault with the fewest available nodes is first. So a shortage of nodes does not depend on the seed.
+
+        // Plan the most constrained fault first, so that running out of nodes doesn't depend on the seed.
         stops.sort_by_cached_key(|(index, fault)| {
             let spared = spared_nodes(self.scenario, fault);
             (self.stoppable_nodes.len() - spared.intersection(&self.stoppable_nodes).count(), *index)
         });
+
         for (index, fault) in stops {
             let nodes = if let Some(&leader) = leaders.get(&index) {
                 vec![leader]
@@ -90,6 +95,7 @@ impl<'a> Selection<'a> {
                 let free = self.stoppable_nodes.difference(&spared).copied().collect();
                 draw(self.scenario, fault, &free, &self.all, &mut self.random)?
             };
+
             for node in &nodes {
                 self.stoppable_nodes.remove(node);
                 if !fault.restarts() {
@@ -98,10 +104,11 @@ impl<'a> Selection<'a> {
             }
             self.plan(index, fault, nodes);
         }
+
         Ok(())
     }
 
-    /// The leader that each of these faults stops, by the index of the fault. After each stop, the next node in rank leads.
+    /// Maps the index of each fault that stops the leader to its target. Leadership passes on in rank order.
     fn stopped_leaders(
         &mut self,
         stops: &[(usize, &Fault)],
@@ -109,6 +116,7 @@ impl<'a> Selection<'a> {
         let mut leader_stops = stops.to_vec();
         leader_stops.retain(|(_, fault)| fault.nodes == NodeSelector::Leader);
         leader_stops.sort_by_key(|(_, fault)| fault.at);
+
         let mut leaders = BTreeMap::new();
         for (index, fault) in leader_stops {
             let leader = leader(&self.stoppable_nodes).ok_or_else(|| shortage(fault, 1, 0))?;
@@ -118,7 +126,7 @@ impl<'a> Selection<'a> {
         Ok(leaders)
     }
 
-    /// Plans all faults that stop no nodes.
+    /// Plans the faults that leave their nodes running.
     fn plan_others(&mut self) -> Result<(), ScenarioError> {
         let mut next_new = self.scenario.cluster.nodes as u32;
         for (index, fault) in self.faults(false) {
@@ -135,10 +143,11 @@ impl<'a> Selection<'a> {
             };
             self.plan(index, fault, nodes);
         }
+
         Ok(())
     }
 
-    /// The leader at this time, if a node is left.
+    /// The expected leader at time `at`, if any node remains.
     fn leader_at(&self, at: Duration) -> Option<NodeId> {
         let mut up = self.all.clone();
         for (_, stop) in self.planned.iter().filter(|(_, stop)| stop.kind.stops_nodes() && stop.at <= at) {
@@ -149,28 +158,31 @@ impl<'a> Selection<'a> {
         leader(&up)
     }
 
-    /// Selects random nodes for a fault that stops none.
+    /// Selects random nodes for a fault that doesn't stop them.
     fn draw_for(&mut self, fault: &Fault) -> Result<Vec<NodeId>, ScenarioError> {
         let mut free = self.all.clone();
         let mut preferred = self.survivors.clone();
         let span = fault.span();
-        let needed = fault.needs_up();
+        let needed = fault.required_uptime();
+
         for (_, stop) in &self.planned {
-            // A fault that holds up its nodes needs them at its start. Others have an effect as soon as the nodes are up.
-            let (is_unreachable, is_down) = if fault.kind.suspends_nodes() {
+            // A `pause` or `block` fault needs its nodes to be up when it starts. Other faults take effect
+            // once a node is back.
+            let (is_ineligible, should_avoid) = if fault.kind.suspends_nodes() {
                 (stop.keeps_down(&needed), stop.keeps_down(&span))
             } else {
-                (stop.outlasts(&span), false)
+                (stop.keeps_down_throughout(&span), false)
             };
             for node in &stop.nodes {
-                if is_unreachable {
+                if is_ineligible {
                     free.remove(node);
                 }
-                if is_down {
+                if should_avoid {
                     preferred.remove(node);
                 }
             }
         }
+
         draw(self.scenario, fault, &free, &preferred, &mut self.random)
     }
 
@@ -180,8 +192,7 @@ impl<'a> Selection<'a> {
     }
 }
 
-/// Selects random nodes for a fault from `free`, in ascending order. Nodes outside `preferred` are selected only if
-/// the preferred nodes are too few.
+/// Draws a sorted sample from `free`, using nodes outside `preferred` only when necessary.
 fn draw(
     scenario: &Scenario,
     fault: &Fault,
@@ -195,10 +206,12 @@ fn draw(
     if requested > left {
         return Err(shortage(fault, requested, left));
     }
+
     let writer = if fault.kind.stops_nodes() { scenario.protected_writer() } else { None };
     let is_needed = |id: NodeId| needs_seeds && scenario.is_seed(id) || writer == Some(id);
     let (mut first, mut rest): (Vec<_>, Vec<_>) =
         free.iter().partition(|id| preferred.contains(id) && !is_needed(**id));
+
     let more = requested.saturating_sub(first.len());
     let mut nodes: Vec<NodeId> = first.partial_shuffle(random, requested - more).0.to_vec();
     nodes.extend_from_slice(rest.partial_shuffle(random, more).0);
@@ -206,18 +219,20 @@ fn draw(
     Ok(nodes)
 }
 
-/// The nodes that this fault must not stop: nodes that a pause or block lists for the same time, and nodes
-/// with a later `[[write]]`.
+/// The nodes that this fault must not stop: explicit targets of an overlapping `pause` or `block` fault, and
+/// nodes with a later `[[write]]`.
 fn spared_nodes(scenario: &Scenario, fault: &Fault) -> BTreeSet<NodeId> {
     let down = fault.span();
     let until = down.end.saturating_add(fault.over);
+
     let mut spared = BTreeSet::new();
     for other in scenario.faults.iter().filter(|other| other.kind.suspends_nodes()) {
-        let needed = other.needs_up();
+        let needed = other.required_uptime();
         if needed.start < until && down.start < needed.end {
-            spared.extend(other.nodes.named().unwrap_or_default());
+            spared.extend(other.nodes.listed_ids().unwrap_or_default());
         }
     }
+
     for write in
         scenario.writes.iter().filter(|write| down.start <= scenario.phases.fault_lead_time + write.at)
     {
@@ -226,7 +241,6 @@ fn spared_nodes(scenario: &Scenario, fault: &Fault) -> BTreeSet<NodeId> {
     spared
 }
 
-/// The leader among these nodes.
 fn leader(nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
     nodes.iter().copied().min_by_key(|node| rank(*node))
 }
@@ -235,20 +249,22 @@ fn leader(nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
 fn shortage(fault: &Fault, requested: usize, left: usize) -> ScenarioError {
     let kind = fault.kind.name();
     let at = format_duration(fault.at);
-    let problem = format!("needs {requested} nodes for a {kind} at {at}, but other faults leave only {left}");
-    let fix = format!("use at most {left} nodes, or change the time or the nodes of the other faults");
-    ScenarioError::conflict("fault.nodes", problem, &fix)
+    let problem = format!(
+        "needs {requested} nodes for the `{kind}` fault at {at}, but other faults \
+        leave only {left} available"
+    );
+    let hint = format!("target at most {left} nodes, or change the other faults' times or targets");
+    ScenarioError::conflict("fault.nodes", problem, &hint)
 }
 
 impl Fault {
-    /// The time in which the fault has effects. It has no end if the fault does not end.
+    /// The interval in which the fault is active, ending at `Duration::MAX` if it is permanent.
     fn span(&self) -> Range<Duration> {
         self.at..self.ends_after().map_or(Duration::MAX, |duration| self.at + duration)
     }
 
-    /// The time in which the nodes must be up. This is the start of the fault, or its whole duration if it
-    /// recurs.
-    fn needs_up(&self) -> Range<Duration> {
+    /// When the targets must be up: at the start of the fault, or throughout if it recurs.
+    fn required_uptime(&self) -> Range<Duration> {
         let duration = if self.recurs() { self.settings.repeat_for } else { Duration::from_nanos(1) };
         self.at..self.at + duration
     }
@@ -284,6 +300,7 @@ mod tests {
             {at = "1s", kind = "leave", nodes = [3, 1]},
             {at = "5s", kind = "crash", nodes = 7},
         ]"#;
+
         for seed in 0..50 {
             let scenario = scenario(seed, &["cluster.nodes=20"], faults);
             let faults = scenario.plan.faults;
@@ -294,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn a_temporary_fault_hits_nodes_that_are_up_at_its_start() {
+    fn a_temporary_fault_targets_nodes_that_are_up_at_its_start() {
         let faults = r#"fault = [
             {at = "1s", kind = "pause", for = "1s", nodes = "100%"},
             {at = "2s", kind = "loss", loss = 0.5, for = "1s", nodes = 4},
@@ -302,13 +319,14 @@ mod tests {
             {at = "9s", kind = "restart", nodes = 1},
             {at = "12s", kind = "pause", for = "1s", nodes = "50%"},
         ]"#;
+
         for seed in 0..50 {
             let faults = scenario(seed, &["cluster.nodes=10"], faults).plan.faults;
             let sizes: Vec<usize> = faults.iter().map(|fault| fault.nodes.len()).collect();
             assert_eq!(sizes, [10, 4, 5, 1, 5]);
-            let [lossy, dead, still] = [1, 2, 4].map(|at| distinct(&faults[at..=at]));
+            let [lossy, dead, paused] = [1, 2, 4].map(|at| distinct(&faults[at..=at]));
             assert!(lossy.is_disjoint(&dead), "nodes that survive are preferred");
-            assert!(still.is_disjoint(&dead));
+            assert!(paused.is_disjoint(&dead));
         }
     }
 
@@ -320,18 +338,19 @@ mod tests {
             {at = "14s", kind = "partition", for = "5s", nodes = "80%"},
             {at = "16s", kind = "pause", for = "5s", nodes = "100%"},
         ]"#;
+
         for seed in 0..20 {
             let faults = scenario(seed, &["cluster.nodes=10"], faults).plan.faults;
-            let [down, still, cut, later] = [0, 1, 2, 3].map(|at| distinct(&faults[at..=at]));
-            assert!(still.len() == 6 && still.is_disjoint(&down));
-            assert_eq!((cut.len(), later.len()), (8, 10));
+            let [down, paused, partitioned, later] = [0, 1, 2, 3].map(|at| distinct(&faults[at..=at]));
+            assert_eq!(paused.len(), 6);
+            assert!(paused.is_disjoint(&down));
+            assert_eq!((partitioned.len(), later.len()), (8, 10));
         }
     }
 
-    /// Every kind of fault hits the requested number or share of nodes, alone and after other faults.
-    /// Otherwise the scenario is rejected.
+    /// Covers every pair of the listed fault kinds.
     #[test]
-    fn a_fault_hits_the_requested_number_of_nodes_or_is_rejected() {
+    fn a_fault_targets_the_requested_number_of_nodes_or_is_rejected() {
         let kinds = [
             r#"kind = "crash""#,
             r#"kind = "leave""#,
@@ -344,6 +363,7 @@ mod tests {
             r#"kind = "skew", drift = 0.5, for = "9s""#,
             r#"kind = "join_storm""#,
         ];
+
         let mut valid = 0;
         let mut rejected = 0;
         for (nodes, boot) in [(3, "warm"), (3, "join"), (10, "warm"), (10, "join")] {
@@ -353,28 +373,32 @@ mod tests {
                     builder.set(&format!("cluster.nodes={nodes}")).expect("a valid setting");
                     builder.set(&format!("cluster.boot={boot}")).expect("a valid setting");
                     let faults = format!(
-                        r#"fault=[{{at="5s",{first},nodes="{fraction}%"}},{{at="6s",{second},nodes="{other}%"}}]"#
+                        concat!(r#"fault=[{{at="5s",{},nodes="{}%"}},"#, r#"{{at="6s",{},nodes="{}%"}}]"#),
+                        first, fraction, second, other
                     );
                     builder.set(&faults).expect("valid faults");
+
                     let Ok(scenario) = builder.finish() else {
                         rejected += 1;
                         continue;
                     };
                     valid += 1;
+
                     let expected = [fraction, other]
                         .map(|percent| (f64::from(nodes * percent) / 100.0).round().max(1.0));
-                    let hit: Vec<f64> =
+                    let targets: Vec<f64> =
                         scenario.plan.faults.iter().map(|fault| fault.nodes.len() as f64).collect();
-                    assert_eq!(hit, expected, "{nodes} nodes, {boot}, {faults}");
+                    assert_eq!(targets, expected, "{nodes} nodes, {boot}, {faults}");
                     assert!(!scenario.plan.seeds.is_empty());
                 }
             }
         }
-        assert!(valid > 600 && rejected > 100, "{valid} valid, {rejected} refused");
+
+        assert!(valid > 600, "{valid} valid, {rejected} rejected");
+        assert!(rejected > 100, "{valid} valid, {rejected} rejected");
     }
 
-    /// The crash cannot hit nodes 5 and 6, which are paused later. So its nodes are selected before those of
-    /// the restart.
+    /// The crash must avoid nodes 5 and 6, which are paused later, so it is planned before the restart.
     #[test]
     fn a_shortage_of_nodes_does_not_depend_on_the_seed() {
         let faults = r#"fault = [
@@ -388,41 +412,50 @@ mod tests {
     }
 
     #[test]
-    fn the_key_over_hits_nodes_at_equal_intervals_in_random_order() {
+    fn staggered_fault_targets_nodes_at_equal_intervals_in_random_order() {
         let restart = r#"fault = [{at = "4s", kind = "restart", nodes = "20%", over = "10s"}]"#;
         let faults = scenario(3, &[], restart).plan.faults;
         let at: Vec<_> = faults.iter().map(|fault| fault.at.as_millis()).collect();
         assert_eq!(at, (0..20).map(|turn| 4_000 + 500 * turn).collect::<Vec<_>>());
-        assert!(faults.iter().all(|fault| fault.nodes.len() == 1) && distinct(&faults).len() == 20);
+        assert!(faults.iter().all(|fault| fault.nodes.len() == 1));
+        assert_eq!(distinct(&faults).len(), 20);
         assert!(!faults.is_sorted_by_key(|fault| fault.nodes[0]));
     }
 
     #[test]
-    fn the_groups_of_between_are_sorted() {
+    fn partition_sides_are_sorted() {
         let partition =
             r#"fault = [{at = "1s", kind = "partition", for = "1s", between = [[7, 3], [2, 1]]}]"#;
         let [fault] = &scenario(1, &[], partition).plan.faults[..] else { panic!("one fault") };
         assert_eq!(fault.nodes, [1, 2, 3, 7].map(NodeId));
-        assert_eq!(fault.apart, Some(vec![NodeId(3), NodeId(7)]));
+        assert_eq!(fault.first_side, Some(vec![NodeId(3), NodeId(7)]));
     }
 
     #[test]
-    fn seed_nodes_are_hit_last() {
+    fn seed_nodes_are_selected_last() {
         let all = r#"fault = [{at = "1s", kind = "restart", nodes = "100%"}]"#;
         let faults = scenario(1, &["cluster.nodes=10", "cluster.seeds=3"], r#"fault = []"#).plan.faults;
         assert_eq!(faults, []);
+
         for boot in ["cluster.boot=warm", "cluster.boot=join"] {
             let restart = |fraction| {
                 scenario(1, &["cluster.nodes=10", "cluster.seeds=4", boot], &all.replace("100%", fraction))
             };
             assert_eq!(distinct(&restart("60%").plan.faults), (4..10).collect());
             assert_eq!(restart("60%").plan.seeds, [0, 1, 2, 3].map(NodeId));
-            let hit = distinct(&restart("80%").plan.faults);
+
+            let targets = distinct(&restart("80%").plan.faults);
             let seeds = restart("80%").plan.seeds;
-            assert!(hit.len() == 8 && hit.is_superset(&(4..10).collect()));
-            assert!(seeds.len() == 2 && seeds.iter().all(|seed| !hit.contains(&seed.0)));
+            assert_eq!(targets.len(), 8);
+            assert!(targets.is_superset(&(4..10).collect()));
+            assert_eq!(seeds.len(), 2);
+            assert!(seeds.iter().all(|seed| !targets.contains(&seed.0)));
         }
-        let named = r#"fault = [{at = "1s", kind = "restart", nodes = [0, 2]}, {at = "1s", kind = "leave", nodes = [1]}]"#;
+
+        let named = r#"fault = [
+            {at = "1s", kind = "restart", nodes = [0, 2]},
+            {at = "1s", kind = "leave", nodes = [1]},
+        ]"#;
         assert_eq!(scenario(1, &["cluster.nodes=5"], named).plan.seeds, [3, 4].map(NodeId));
     }
 
@@ -439,16 +472,22 @@ mod tests {
     fn leaders_fail_in_the_order_of_rank_and_are_not_selected_at_random() {
         let mut builder = testing::builder();
         builder.set("cluster.nodes=20").expect("a valid setting");
-        let faults = r#"fault=[{at = "9s", kind = "crash", nodes = "leader"}, {at = "1s", kind = "crash", nodes = 15},
-            {at = "2s", kind = "crash", nodes = "leader"}, {at = "5s", kind = "pause", for = "1s", nodes = "leader"}]"#;
+        let faults = r#"fault=[
+            {at = "9s", kind = "crash", nodes = "leader"},
+            {at = "1s", kind = "crash", nodes = 15},
+            {at = "2s", kind = "crash", nodes = "leader"},
+            {at = "5s", kind = "pause", for = "1s", nodes = "leader"},
+        ]"#;
         builder.set(faults).expect("valid faults");
         let faults = builder.finish().expect("a valid scenario").plan.faults;
+
         let mut order: Vec<NodeId> = (0..20).map(NodeId).collect();
         order.sort_by_key(|node| rank(*node));
-        let [many, first, still, second] = &faults[..] else { panic!("four faults") };
+        let [many, first, paused, second] = &faults[..] else { panic!("four faults") };
         assert_eq!(first.nodes, [order[0]]);
         assert_eq!(second.nodes, [order[1]]);
-        assert!(!many.nodes.contains(&order[0]) && !many.nodes.contains(&order[1]));
-        assert_eq!(still.nodes, second.nodes, "it is the leader by then, and it is up");
+        assert!(!many.nodes.contains(&order[0]));
+        assert!(!many.nodes.contains(&order[1]));
+        assert_eq!(paused.nodes, second.nodes, "it is the leader by then, and it is up");
     }
 }

@@ -1,7 +1,12 @@
+//! The [`Scenario`] type and its fixed tables.
+//!
+//! Doc comments inside `settings!` and `choices!` are shown to users by `rumormill keys`.
+
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Declared, IpVersion, MAX_VALUE_BYTES, NodeId, NodeKind, NodeSet, Range, SettingValue, choices, settings,
+    DeclaredSettings, IpVersion, MAX_VALUE_BYTES, NodeId, NodeKind, NodeSet, Range, SettingValue, choices,
+    settings,
 };
 use toml::{Table, Value};
 
@@ -17,23 +22,22 @@ use crate::{
     writes,
 };
 
-/// A complete scenario. All values are within their ranges and do not contradict each other.
+/// A fully resolved and validated scenario.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
     /// Name of the scenario.
     pub name: String,
     /// The pass/fail criteria, as written. They don't affect the runs.
     pub thresholds: Vec<String>,
-    /// Settings of the whole run.
+    /// The top-level settings.
     pub run: RunSettings,
-    /// Whether the scenario has the key `clock`. Otherwise a command may choose the clock.
+    /// Whether `clock` was set explicitly. If not, the command may choose one.
     pub has_explicit_clock: bool,
     /// Whether `phases.warm_up` is final. Otherwise a command may lengthen it to suit the sync strategy.
     pub has_fixed_warm_up: bool,
-    /// Name of the nodes' protocol.
+    /// The protocol name.
     pub protocol: String,
-    /// Set if the scenario is an epidemic instead of a cluster. An epidemic uses only the number of nodes
-    /// from the other fields.
+    /// Set if the scenario is an epidemic, which ignores all cluster settings except the node count.
     pub epidemic: Option<EpidemicSettings>,
     /// `[cluster]`
     pub cluster: ClusterSettings,
@@ -53,65 +57,67 @@ pub struct Scenario {
     pub workload: WorkloadSettings,
     /// `workload.values`
     pub values: Values,
-    /// `workload.writers`. Call [`update_plan`](Self::update_plan) if the seed or the number of nodes changes.
+    /// `workload.writers`. Call [`update_plan`](Self::update_plan) if the seed or the number of nodes
+    /// changes.
     pub writers: Writers,
-    /// `workload.trace`, in the order of time.
+    /// `workload.trace`, sorted by time.
     pub trace: Vec<ChurnEvent>,
-    /// `[[write]]`, in the order of time.
+    /// `[[write]]`, sorted by time.
     pub writes: Vec<FixedWrites>,
-    /// `[[stage]]`, in the order of time. Without stages, the measured phase has the rate of `[workload]`.
+    /// `[[stage]]`, in order. If empty, the measured phase uses the `[workload]` write rate.
     pub stages: Vec<WriteStage>,
     /// `[phases]`
     pub phases: Phases,
     /// `[[fault]]`
     pub faults: Vec<Fault>,
-    /// The nodes of the faults, joins and leaves. Call [`update_plan`](Self::update_plan) if these change.
+    /// The schedule of faults and churn. Call [`update_plan`](Self::update_plan) after changing either.
     pub plan: FaultPlan,
 }
 
 const COUNT_MAX: u64 = i64::MAX as u64;
 const FRACTION: Range = Range::number(0.0, 1.0);
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-pub(crate) const PAUSE: Range = Range::Duration { least: Duration::ZERO, most: DAY };
-const CPU_PER_PACKET: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(1) };
+pub(crate) const UP_TO_A_DAY: Range = Range::Duration { min: Duration::ZERO, max: DAY };
+const CPU_PER_PACKET: Range = Range::Duration { min: Duration::ZERO, max: Duration::from_secs(1) };
 /// The maximum is low because packets in flight are stored in memory.
-const DELAY: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(60) };
+const DELAY: Range = Range::Duration { min: Duration::ZERO, max: Duration::from_secs(60) };
 const RATE: Range = Range::number(0.0, 1_000.0);
-/// The highest rate of writes in a scenario, per second.
+/// The maximum cluster-wide write rate.
 pub const WRITES_PER_SECOND_MAX: f64 = 100_000.0;
 pub(crate) const WRITE_RATE: Range = Range::number(0.0, WRITES_PER_SECOND_MAX);
 const VALUE_BYTES: Range = Range::integer(1, WRITE_BYTES_MAX as u64);
 /// The highest value of `cluster.keys_per_node`.
 pub(crate) const KEYS_PER_NODE_MAX: usize = 1_024;
-/// The seconds of 365.25 days.
+/// 365.25 days.
 const YEAR_SECONDS: u64 = 31_557_600;
-const AGE: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(10 * YEAR_SECONDS) };
-/// Each protocol with state accepts a value of this size, also as Base64.
+const AGE: Range = Range::Duration { min: Duration::ZERO, max: Duration::from_secs(10 * YEAR_SECONDS) };
+/// Small enough for every stateful protocol, even after Base64 encoding.
 const CONSTANT_BYTES: Range = Range::integer(0, MAX_VALUE_BYTES as u64 / 2);
 
 settings! {
-    /// Settings of the whole run.
+    /// The top-level settings in a scenario file.
     pub struct RunSettings {
-        /// Seed of all random numbers.
+        /// Seed for the random number generators.
         seed: u64 = 1, Range::integer(0, COUNT_MAX);
-        /// Backend of the nodes.
+        /// Backend that runs the nodes.
         on: BackendKind = BackendKind::default(), BackendKind::RANGE;
-        /// Price of a GB that is sent from one zone to another, in any currency. With a price, the result has the monthly cost.
+        /// Price per GB of cross-zone traffic, in any currency. If set, the result includes the monthly cost.
         price_per_gb: f64 = 0.0, Range::number(0.0, 1_000.0);
-        /// In virtual time: the unit of simulation.
+        /// Level of detail in a simulation.
         fidelity: Fidelity = Fidelity::Message, Fidelity::RANGE;
-        /// The clock of real nodes. Without this key, `compare` uses the stepped clock, and so does `run` if this
-        /// machine is too small for real time. `load`, programs, hosts and several processes always use real time.
+        /// Clock that drives real nodes. If unset, `compare` uses the stepped clock, and so does `run` when
+        /// this machine can't keep up in real time. `load`, external programs, and multi-host or
+        /// multi-process runs always use real time.
         clock: Clock = Clock::Real, Clock::RANGE;
     }
 }
 
 choices! {
-    /// The unit of simulation.
+    /// The level of detail in a simulation.
     pub enum Fidelity {
-        /// A message. The packets that QUIC makes of it are modelled.
+        /// Simulate whole messages, and model the QUIC packets that would carry them.
         Message = "message",
-        /// A QUIC packet. Each connection runs QUIC's own state machines.
+        /// Simulate individual packets, running the real QUIC state machine for each connection.
         Quic = "quic",
     }
 }
@@ -119,56 +125,56 @@ choices! {
 settings! {
     /// `[cluster]`: the nodes and their state.
     pub struct ClusterSettings {
-        /// Number of nodes after the boot.
+        /// Initial cluster size.
         nodes: usize = 100, Range::integer(2, NODES_MAX as u64);
-        /// How the nodes become a cluster.
+        /// How the cluster is bootstrapped.
         boot: Boot = Boot::Warm, Boot::RANGE;
-        /// Number of seed nodes, or a list of them such as `[0, 1, 2]`. Restarted and new nodes join through them. A
-        /// number stands for the lowest-numbered nodes that no fault shuts down. Listed nodes stay the seed nodes,
-        /// whatever faults do.
+        /// Seed nodes that new and restarted nodes join through, as a count or a list such as `[0, 1, 2]`. A
+        /// count selects the lowest node IDs that no fault stops, while listed nodes remain seeds regardless
+        /// of faults.
         seeds: usize = 3, Range::integer(1, SEEDS_MAX as u64);
-        /// Number of random members that each node dials. Only programs that do not find their peers
-        /// themselves use it, such as `--program libp2p-gossipsub`.
+        /// Number of random peers that each node dials. Applies only to programs without peer discovery, such
+        /// as `--program libp2p-gossipsub`.
         connections: usize = 10, Range::integer(1, 64);
-        /// The nodes that start with keys.
+        /// Which nodes own keys at startup.
         owners: Owners = Owners::All, Owners::RANGE;
-        /// Number of keys that each node owns at the start. Its writes replace their values.
+        /// Number of keys that each node owns at startup. A node's writes update these keys.
         keys_per_node: usize = 8, Range::integer(0, KEYS_PER_NODE_MAX as u64);
-        /// Size of each value at the start, in bytes. If only `workload.write_bytes` is set, that holds here too.
+        /// Size of each initial value, in bytes. Follows `workload.write_bytes` if only that is set.
         value_bytes: usize = 128, VALUE_BYTES;
-        /// Size of one more value of each node, in bytes. It is random and never changes, like the tokens of a hash ring.
+        /// Size of an extra random value per node that never changes, like hash ring tokens, in bytes.
         constant_bytes: usize = 0, CONSTANT_BYTES;
-        /// How long the cluster has made its writes before a warm boot. An older cluster has larger versions, so its
-        /// digests are longer.
+        /// How long the workload is assumed to have run before a warm boot. Older clusters have higher
+        /// version numbers, and therefore larger digests.
         age: Duration = Duration::from_secs(60 * 60), AGE;
-        /// CPU time that a simulated node needs for each packet that it sends, and for each packet that it receives.
-        /// Acknowledgements count, and a long message counts as all its packets. A node handles one packet after the
-        /// other, so it manages 1 s / `cpu_per_packet` packets per second, sent and received together. It drops
-        /// packets while more than 1 s of work waits. With 0, nodes need no CPU time. Real nodes need about "25us".
-        /// Only a simulation has this limit.
+        /// CPU time to send or receive one packet. Simulation only. Acknowledgments count, as does every
+        /// packet of a large message. Nodes process packets sequentially, so this caps their combined send
+        /// and receive rate, and they drop packets once the backlog exceeds 1 s. Real nodes take about
+        /// "25us", and 0 disables the limit.
         cpu_per_packet: Duration = Duration::ZERO, CPU_PER_PACKET;
     }
 }
 
-/// The CPU time that a real node needs to send a packet, or to receive one. It is a constant, so that no simulated
-/// result depends on the machine. On a Xeon with 2 GHz, 10,000 nodes need 1.5 cores to send and receive 30,000
-/// packets per second.
+/// The approximate CPU time for a real node to send or receive one packet.
+///
+/// This is a constant so that simulations don't depend on the machine. On a 2 GHz Xeon, 10,000 nodes use 1.5
+/// cores to send and receive 30,000 packets per second.
 pub const TYPICAL_CPU_PER_PACKET: Duration = Duration::from_micros(25);
 
 choices! {
-    /// The nodes that start with keys.
+    /// Which nodes own keys at startup.
     pub enum Owners {
-        /// All nodes, also those that never write.
+        /// All nodes, including those that never write.
         All = "all",
-        /// Only the nodes of `workload.writers`.
+        /// Only the nodes selected by `workload.writers`.
         Writers = "writers",
     }
 }
 
 choices! {
-    /// How nodes become a cluster.
+    /// How the cluster is bootstrapped.
     pub enum Boot {
-        /// All nodes know all members and the whole state from the start.
+        /// Start with membership and state already converged.
         Warm = "warm",
         /// Nodes join through the seeds.
         Join = "join",
@@ -178,39 +184,40 @@ choices! {
 settings! {
     /// `[network]`: properties of the network between any two nodes.
     pub struct NetworkSettings {
-        /// Version of IP.
+        /// IP version.
         ip: IpVersion = IpVersion::V4, Range::Numbers(&[4, 6]);
-        /// Minimum one-way latency. The default is 1 ms in a simulation and with the stepped clock, and 0 in real time.
+        /// Minimum one-way latency. The default is 1 ms in a simulation and with the stepped clock, and 0 in
+        /// real time.
         latency: Duration = Duration::ZERO, DELAY;
-        /// Maximum additional latency. Each packet has its own random value.
+        /// Maximum extra latency, drawn at random for each packet.
         jitter: Duration = Duration::ZERO, DELAY;
-        /// Share of packets that are lost.
+        /// Fraction of packets lost.
         loss: f64 = 0.0, FRACTION;
-        /// Mean number of packets that are lost in a row. With 1, each packet is lost independently.
+        /// Mean number of consecutive packets lost. Use 1 for independent losses.
         loss_burst: f64 = 1.0, Range::number(1.0, 1000.0);
-        /// Maximum rate at which a node can send.
+        /// Per-node upload bandwidth limit.
         rate: Rate = Rate { bits_per_second: None }, Range::Rate;
-        /// Maximum rate at which a node can receive. Only a simulation has this limit.
+        /// Per-node download bandwidth limit. Simulation only.
         downlink_rate: Rate = Rate { bits_per_second: None }, Range::Rate;
-        /// Share of packets that get an additional delay, so that later packets can overtake them.
+        /// Fraction of packets that are delayed so that later ones can overtake them.
         reorder: f64 = 0.0, FRACTION;
-        /// Share of packets that arrive twice.
+        /// Fraction of packets delivered twice.
         duplicate: f64 = 0.0, FRACTION;
-        /// Share of packets that the real network between hosts may lose. A higher loss makes the result invalid.
+        /// Fraction of packets that the real network between hosts may lose before the result is invalid.
         real_loss_max: f64 = 0.001, FRACTION;
-        /// TCP's congestion control between programs (`--program`). Only they use the TCP of the host.
+        /// TCP congestion control algorithm. Applies only to `--program`, which uses the host's TCP stack.
         congestion_control: CongestionControl = CongestionControl::Reno, CongestionControl::RANGE;
     }
 }
 
 choices! {
-    /// TCP's congestion control.
+    /// A TCP congestion control algorithm.
     pub enum CongestionControl {
-        /// Each host has it.
+        /// Available on every host.
         Reno = "reno",
-        /// The usual default of Linux.
+        /// The default on most Linux systems.
         Cubic = "cubic",
-        /// Google's algorithm, which measures the bandwidth.
+        /// Google's algorithm, based on estimating the bottleneck bandwidth.
         Bbr = "bbr",
     }
 }
@@ -218,42 +225,42 @@ choices! {
 settings! {
     /// `[workload]`: writes, proposals, joins and leaves.
     pub struct WorkloadSettings {
-        /// Writes per second in the whole cluster. Their number is exact, and each comes at a random time from a
-        /// random writer. With "/node", this is the rate of each node that writes. Another time than the second can
-        /// follow a slash too.
+        /// Cluster-wide write rate. The number of writes is exact, but their times and writers are random.
+        /// Append "/node" for a per-writer rate, or a unit such as "/min" for another time base.
         writes_per_second: f64 = 0.0, WRITE_RATE;
-        /// Size of each written value in bytes. If only `cluster.value_bytes` is set, that holds here too.
+        /// Size of each written value, in bytes. Follows `cluster.value_bytes` if only that is set.
         write_bytes: usize = 128, VALUE_BYTES;
-        /// Time between two bursts of writes. All writes of this time come in its first fifth, and within 1 s. The
-        /// time is adjusted so that each phase has a whole number of bursts. With 0, writes come evenly.
-        burst_interval: Duration = Duration::ZERO, PAUSE;
+        /// Interval between write bursts, or 0 for a steady rate. Each burst takes the first fifth of its
+        /// interval, up to 1 s. The interval is adjusted to divide each phase evenly.
+        burst_interval: Duration = Duration::ZERO, UP_TO_A_DAY;
         /// Whether the writers take turns, so that each one writes at regular intervals.
         round_robin: bool = false, Range::Flag;
-        /// New slots per second. For each slot, nodes propose values, and the cluster agrees on one of them.
+        /// Consensus slots started per second. In each slot, nodes propose values and the cluster decides on
+        /// one.
         proposals_per_second: f64 = 0.0, RATE;
-        /// Number of nodes that propose a value for each slot, all at the same time.
+        /// Number of nodes that propose concurrently in each slot.
         proposers: usize = 1, Range::integer(1, 1_000);
-        /// Number of keys that all nodes write, besides their own.
+        /// Number of shared keys that all nodes write to, in addition to their own.
         hot_keys: usize = 0, Range::integer(0, 65_536);
-        /// Share of writes that go to a hot key, if there are hot keys.
-        hot_key_fraction: f64 = 1.0, FRACTION;
-        /// Share of writes that delete their key.
+        /// Fraction of writes that go to a hot key, if there are any.
+        hot_fraction: f64 = 1.0, FRACTION;
+        /// Fraction of writes that delete their key.
         delete_fraction: f64 = 0.0, FRACTION;
-        /// The nodes whose writes count in the metrics, and that these writes must reach.
+        /// Which nodes the write metrics cover, both as writers and as receivers.
         measured_nodes: MeasuredNodes = MeasuredNodes::All, MeasuredNodes::RANGE;
-        /// New nodes per second that join.
+        /// Rate at which new nodes join the cluster.
         joins_per_second: f64 = 0.0, RATE;
-        /// Nodes per second that leave.
+        /// Rate at which nodes leave gracefully.
         leaves_per_second: f64 = 0.0, RATE;
     }
 }
 
 choices! {
-    /// The nodes whose writes count.
+    /// Which nodes the write metrics cover.
     pub enum MeasuredNodes {
         /// All nodes that are up.
         All = "all",
-        /// Only nodes that no fault of the scenario hits.
+        /// Only nodes that no fault targets.
         Healthy = "healthy",
     }
 }
@@ -261,33 +268,34 @@ choices! {
 settings! {
     /// `[phases]`: the duration of each phase of a run.
     pub struct Phases {
-        /// Time before the measured phase in which nodes already make writes. These writes do not count. An explicit value is
-        /// used as written. The default is lengthened if the sync strategy needs more time to reach steady traffic.
-        warm_up: Duration = Duration::from_secs(5), PAUSE;
-        /// How long before the measured phase faults can begin. Their times count from then. At most `warm_up`.
-        fault_lead_time: Duration = Duration::ZERO, PAUSE;
-        /// Duration of the measured phase. The default experiment has `"auto"`: 35 s, or longer if writes are rare or
-        /// the sync interval is long.
+        /// How long the workload runs before measurement starts. The default is extended if the sync strategy
+        /// needs longer to reach a steady state, but an explicit value is used as is.
+        warm_up: Duration = Duration::from_secs(5), UP_TO_A_DAY;
+        /// Start the fault schedule this long before the measured phase, so that `fault.at` counts from
+        /// there. Must not exceed `warm_up`.
+        fault_lead_time: Duration = Duration::ZERO, UP_TO_A_DAY;
+        /// Duration of the measured phase. The default experiment uses `"auto"`, which is 35 s, or longer if
+        /// writes are rare or the sync interval is long.
         measure: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// Maximum time to wait until all writes and failures are known to all nodes.
-        cool_down: Duration = Duration::from_secs(30), PAUSE;
-        /// With 1, a crash round follows the cool-down and measures detection without writes: a tenth of the nodes
-        /// crash, at most 30. The default experiment has one, except in a parameter sweep. A scenario with faults, joins
-        /// or leaves has none. Use `repetitions` for more crashes.
+        /// Maximum time to wait after the measured phase for writes to converge and failures to be detected.
+        cool_down: Duration = Duration::from_secs(30), UP_TO_A_DAY;
+        /// Set to 1 to measure detection latency after the cool-down, by crashing 10% of the nodes (at most
+        /// 30) with no writes running. The default experiment does this, except in a parameter sweep. Ignored
+        /// in scenarios with faults or churn. Use `repetitions` for more samples.
         crash_rounds: usize = 0, Range::integer(0, 1);
     }
 }
 
-/// The default latency of a simulated network. It corresponds to a data centre.
+/// The default simulated latency, typical of a single data center.
 pub(crate) const SIMULATED_LATENCY: Duration = Duration::from_millis(1);
 
-/// Reads a table with valid keys. Missing keys get their defaults.
-pub(crate) fn read_table<S: Declared>(table: Option<&Value>) -> S {
+/// Reads an already validated table, filling in defaults.
+pub(crate) fn read_table<S: DeclaredSettings>(table: Option<&Value>) -> S {
     values::declared(table.and_then(Value::as_table))
 }
 
 impl Scenario {
-    /// Creates a scenario from a table with valid keys.
+    /// Builds a scenario from individually validated keys.
     pub(crate) fn read(
         explicit: &Table,
         values: Values,
@@ -299,12 +307,14 @@ impl Scenario {
         if (run.on.has_virtual_time() || run.clock == Clock::Stepped) && !sets_latency {
             network.latency = SIMULATED_LATENCY;
         }
+
         let name = explicit.get("name").and_then(Value::as_str).unwrap_or("custom").to_owned();
         let protocol =
             explicit.get("protocol").and_then(Value::as_str).unwrap_or(crate::RUMORMILL).to_owned();
         let empty = Table::new();
         let node = explicit.get("node").and_then(Value::as_table).unwrap_or(&empty);
         let declared = protocols.find(&protocol)?;
+
         let faults = explicit.get("fault").and_then(Value::as_array).into_iter().flatten();
         let between = explicit.get("network").and_then(|network| network.get("between"));
         let mut scenario = Self {
@@ -334,11 +344,14 @@ impl Scenario {
             network,
             plan: FaultPlan::default(),
         };
+
         let seeds = explicit.get("cluster").and_then(|cluster| cluster.get("seeds"));
         if let Some(listed) = seeds.and_then(seeds::parse_list) {
             scenario.cluster.seeds = listed.len();
             scenario.seeds = listed;
         }
+
+        // Order matters: the automatic duration depends on the write rate, and stages override it.
         scenario.read_rate(value_at(explicit, rate::KEY))?;
         if value_at(explicit, window::KEY).is_some_and(window::is_auto) {
             scenario.phases.measure = scenario.auto_window();
@@ -348,7 +361,7 @@ impl Scenario {
         Ok(scenario)
     }
 
-    /// The same scenario with another protocol. Its nodes use the settings of `[node]` that the protocol has.
+    /// Returns a copy that runs another protocol, with whichever `[node]` settings it supports.
     ///
     /// # Errors
     /// If the protocol does not exist, or its settings contradict each other.
@@ -360,7 +373,7 @@ impl Scenario {
         Ok(Self { protocol: name.to_owned(), node, groups, ..self.clone() })
     }
 
-    /// The same scenario with other values for some keys of `[node]`. Groups get them too, unless they have their own.
+    /// Returns a copy with some `[node]` settings changed. Group overrides still take precedence.
     ///
     /// # Errors
     /// If the settings then contradict each other.
@@ -376,7 +389,7 @@ impl Scenario {
         changed.with_protocol(&self.protocol, protocols)
     }
 
-    /// Selects the writers, and the nodes of all faults, joins and leaves again.
+    /// Reselects the writers and rebuilds the schedule of faults and churn.
     ///
     /// # Errors
     /// If there are too few nodes.
@@ -388,12 +401,12 @@ impl Scenario {
         Ok(())
     }
 
-    /// The number of all nodes in the run, including nodes that join later.
+    /// The total node count, including nodes that join later.
     pub const fn total_nodes(&self) -> usize {
         self.plan.nodes
     }
 
-    /// The members of each group, and the scenario with the settings of the group.
+    /// Yields each group's members, and a copy of the scenario with that group's settings.
     pub fn groups(&self) -> impl Iterator<Item = (NodeSet, Self)> {
         let members = group::members(&self.groups, self.cluster.nodes);
         members.into_iter().zip(&self.groups).map(|(nodes, group)| {
@@ -402,7 +415,7 @@ impl Scenario {
         })
     }
 
-    /// Number of random members that a node dials.
+    /// The number of random peers that `node` dials.
     pub fn connections_of(&self, node: NodeId) -> usize {
         let common = self.cluster.connections;
         if self.groups.iter().all(|group| group.connections.is_none()) {
@@ -413,8 +426,8 @@ impl Scenario {
         node_group.and_then(|(_, group)| group.connections).unwrap_or(common)
     }
 
-    /// The members and the rates of each group that has its own: to send, and to receive.
-    pub fn rates(&self) -> impl Iterator<Item = (NodeSet, [Rate; 2])> {
+    /// Yields the members and `[uplink, downlink]` rates of each group that overrides either rate.
+    pub fn group_link_rates(&self) -> impl Iterator<Item = (NodeSet, [Rate; 2])> {
         let members = group::members(&self.groups, self.cluster.nodes);
         let groups = members.into_iter().zip(&self.groups);
         groups.filter(|(_, group)| group.uplink_rate.or(group.downlink_rate).is_some()).map(
@@ -428,14 +441,16 @@ impl Scenario {
         )
     }
 
-    /// Whether a simulation may carry several messages as one: nothing splits, queues or drops them on their way.
+    /// Whether the simulator may deliver several messages as one, because nothing splits, queues or drops
+    /// them in transit.
     pub fn allows_bundles(&self) -> bool {
-        /// With longer round trips, the congestion window spreads the messages out enough to affect convergence.
+        /// With longer round trips, the congestion window spreads the messages out enough to affect
+        /// convergence.
         const DELAY_MAX: Duration = Duration::from_millis(5);
 
         let network = &self.network;
         let has_queues = network.rate.bits_per_second.or(network.downlink_rate.bits_per_second).is_some()
-            || self.rates().next().is_some()
+            || self.group_link_rates().next().is_some()
             || !self.cluster.cpu_per_packet.is_zero();
         let has_special_paths = self
             .between
@@ -451,17 +466,17 @@ impl Scenario {
             && self.faults.iter().all(|fault| fault.kind.stops_nodes())
     }
 
-    /// The scenario as a file. It reads back as the same scenario.
+    /// Serializes the scenario as TOML that parses back to an equal scenario.
     pub fn to_toml(&self) -> String {
         if self.node.kind == NodeKind::Library {
-            // A library has settings of its own.
+            // A library's settings aren't declared, so only the explicit ones are known.
             return self.to_common_toml();
         }
         self.write(self.node.keys().map(|(name, value)| (name.to_owned(), value)))
     }
 
-    /// Like [`to_toml`](Self::to_toml), but `[node]` contains only the settings that the scenario sets. This
-    /// is needed if variants or cells of a matrix have different protocols or presets.
+    /// Like [`to_toml`](Self::to_toml), but omits the `[node]` defaults, so that variants or sweep points
+    /// with different protocols or presets can share the file.
     pub fn to_common_toml(&self) -> String {
         self.write(self.node.explicit.clone())
     }
@@ -471,18 +486,21 @@ impl Scenario {
         if !self.thresholds.is_empty() {
             text += &format!("{} = {}\n", thresholds::KEY, Value::from(self.thresholds.clone()));
         }
+
         if let Some(epidemic) = &self.epidemic {
             let seed = self.run.seed;
             text += &format!("seed = {seed}\n{}", lines(epidemic));
             return text + &format!("\n[cluster]\nnodes = {}\n", self.cluster.nodes);
         }
+
         let run = lines(&self.run);
         text += &if self.has_explicit_clock { run } else { run.replace("clock = \"real\"\n", "") };
         text += &format!("protocol = {}\n", Value::from(self.protocol.as_str()));
+
         let mut cluster = lines(&self.cluster);
         let mut workload = lines(&self.workload);
         if self.values.file().is_some() {
-            // The values of a file have their own sizes.
+            // Sizes come from the values file, and setting them too would be an error.
             cluster = cluster.replace(&format!("value_bytes = {}\n", self.cluster.value_bytes), "");
             workload = workload.replace(&format!("write_bytes = {}\n", self.workload.write_bytes), "");
         }
@@ -490,35 +508,41 @@ impl Scenario {
             let number = format!("\nseeds = {}\n", self.seeds.len());
             cluster = cluster.replace(&number, &format!("\nseeds = {}\n", seeds::to_toml_value(&self.seeds)));
         }
+
         text += &format!("\n[cluster]\n{cluster}\n[node]\n");
         text.extend(node.into_iter().map(|(name, value)| format!("{name} = {value}\n")));
         text.extend(self.groups.iter().map(Group::to_toml));
+
         let mut network = lines(&self.network);
         if !self.run.on.has_virtual_time() {
-            // Otherwise a simulated network would use this latency instead of its default.
+            // Omit the zero default, so that simulating this file still uses the simulator's default latency.
             network = network.replace("latency = \"0s\"\n", "");
         }
         text.extend(self.zones.iter().map(Zone::to_toml));
         text += &format!("\n[network]\n{network}");
         text.extend(self.between.iter().map(ZoneLink::to_toml));
+
         text += &format!("\n[workload]\nvalues = {}\n", self.values.to_value());
         text += &format!("writers = {}\n{workload}", self.writers.to_value());
         if !self.trace.is_empty() {
             text += &format!("trace = {}\n", trace::to_toml_value(&self.trace));
         }
+
         text += "\n[phases]\n";
         let is_written = |line: &&str| self.has_fixed_warm_up || !line.starts_with("warm_up =");
         text.extend(lines(&self.phases).split_inclusive('\n').filter(is_written));
+
         text.extend(self.stages.iter().map(WriteStage::to_toml));
         text.extend(self.writes.iter().map(FixedWrites::to_toml));
         for fault in &self.faults {
             text += &format!("\n[[fault]]\n{}", fault.to_table());
         }
+
         text
     }
 }
 
-fn lines<S: Declared>(settings: &S) -> String {
+fn lines<S: DeclaredSettings>(settings: &S) -> String {
     let mut lines = String::new();
     for (setting, value) in S::SETTINGS.iter().zip(settings.values()) {
         lines += &format!("{} = {}\n", setting.name, values::to_toml_value(value));

@@ -1,9 +1,9 @@
-//! `[[stage]]`: a rate of writes that changes during the measured phase, for ramps, spikes and soak tests.
+//! Load stages (`[[stage]]`), which vary the write rate over time for ramps, spikes and soak tests.
 
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_protocol::{Declared, Range, Setting, settings};
+use rumormill_protocol::{DeclaredSettings, Range, Setting, settings};
 use toml::{Table, Value};
 
 use crate::{
@@ -13,24 +13,22 @@ use crate::{
     values, window,
 };
 
-/// The name of the list in a scenario file.
 pub(crate) const KEY: &str = "stage";
 
-/// The maximum number of stages.
 const STAGES_MAX: usize = 1_000;
 
 /// The keys that each stage must have.
 pub(crate) const REQUIRED: [&str; 2] = ["duration", "writes_per_second"];
 
 settings! {
-    /// `[[stage]]`: a part of the measured phase with its own rate of writes.
+    /// `[[stage]]`: a segment of the measured phase with its own write rate.
     pub struct WriteStage {
-        /// Duration of the stage. The stages follow each other, and together they are the measured phase. The warm-up
-        /// has the rate `workload.writes_per_second`.
+        /// Duration of the stage. Stages run in order and together make up the measured phase. The warm-up
+        /// runs at `workload.writes_per_second`.
         duration: Duration = Duration::ZERO, Range::INTERVAL;
-        /// Writes per second in the whole cluster. With `ramp`, this is the rate at the end of the stage.
+        /// Cluster-wide write rate. With `ramp`, this is the target rate at the end of the stage.
         writes_per_second: f64 = 0.0, WRITE_RATE;
-        /// Whether the rate changes linearly, from the rate before the stage. Otherwise it changes immediately.
+        /// Ramp linearly from the previous rate instead of switching immediately.
         ramp: bool = false, Range::Flag;
     }
 }
@@ -44,7 +42,6 @@ impl WriteStage {
         Self { duration, writes_per_second, ramp: false }
     }
 
-    /// The stage in the format of a scenario file.
     pub(crate) fn to_toml(&self) -> String {
         let duration = format_duration(self.duration);
         let rate = Value::from(self.writes_per_second);
@@ -53,65 +50,69 @@ impl WriteStage {
     }
 }
 
-/// The declaration of a key of a stage.
 pub(crate) fn setting(name: &str) -> Option<&'static Setting> {
     WriteStage::SETTINGS.iter().find(|setting| setting.name == name)
 }
 
-/// Checks that a table has the required keys. The single keys must be valid.
+/// Checks that a stage has all required keys.
 pub(crate) fn check(stage: &Table) -> Result<(), ScenarioError> {
     let mut required = REQUIRED.into_iter().filter_map(setting);
     match required.find(|setting| !stage.contains_key(setting.name)) {
-        Some(Setting { name, range, .. }) => {
-            Err(ScenarioError::Missing { key: format!("{KEY}.{name}"), wanted: values::expected_text(range) })
-        }
+        Some(Setting { name, range, .. }) => Err(ScenarioError::Missing {
+            key: format!("{KEY}.{name}"),
+            expected: values::expected_text(range),
+        }),
         None => Ok(()),
     }
 }
 
 impl Scenario {
-    /// Reads the stages of a scenario with valid keys. They set the duration of the measured phase.
+    /// Reads the validated stages and sets the measured phase to their total duration.
     pub(crate) fn read_stages(&mut self, scenario: &Table) -> Result<(), ScenarioError> {
         let tables = scenario.get(KEY).and_then(Value::as_array).into_iter().flatten();
         self.stages = tables.map(|table| read_table(Some(table))).collect();
         if self.stages.is_empty() {
             return Ok(());
         }
+
         let total: Duration = self.stages.iter().map(|stage| stage.duration).sum();
         if self.stages.len() > STAGES_MAX || total > DAY {
             let problem = format!(
-                "has {} tables for {}, over the limit of {STAGES_MAX} tables for one day",
+                "has {} entries lasting {} in total (the maximum is {STAGES_MAX} entries and one day)",
                 self.stages.len(),
                 format_duration(total)
             );
             return Err(ScenarioError::conflict(KEY, problem, "use fewer or shorter stages"));
         }
+
         let sets_measure = value_at(scenario, window::KEY).is_some_and(|value| !window::is_auto(value));
         if sets_measure && self.phases.measure != total {
             let problem = format!(
-                "is {}, but the stages last {}",
+                "is {}, but the stages add up to {}",
                 format_duration(self.phases.measure),
                 format_duration(total)
             );
-            let fix = "leave it out, or change stage.duration";
-            return Err(ScenarioError::conflict("phases.measure", problem, fix));
+            let hint = "remove it, or change `stage.duration`";
+            return Err(ScenarioError::conflict("phases.measure", problem, hint));
         }
+
         self.phases.measure = total;
         Ok(())
     }
 
-    /// The highest rate of random writes in the run, per second.
+    /// The peak write rate across all stages and the warm-up, excluding `[[write]]` entries.
     pub fn peak_writes_per_second(&self) -> f64 {
         let rates = self.stages.iter().map(|stage| stage.writes_per_second);
         rates.fold(self.workload.writes_per_second, f64::max)
     }
 
     /// The number of random writes in the warm-up and the measured phase, before rounding.
-    pub fn random_writes(&self) -> f64 {
+    pub fn random_write_count(&self) -> f64 {
         let mut rate = self.workload.writes_per_second;
         if self.stages.is_empty() {
             return rate * (self.phases.warm_up + self.phases.measure).as_secs_f64();
         }
+
         let mut writes = rate * self.phases.warm_up.as_secs_f64();
         for stage in &self.stages {
             let first_rate = if stage.ramp { rate } else { stage.writes_per_second };
@@ -124,8 +125,13 @@ impl Scenario {
 
 #[cfg(test)]
 mod tests {
+    use expect_test::expect_file;
+
     use super::*;
-    use crate::{ScenarioBuilder, testing::protocols};
+    use crate::{
+        ScenarioBuilder,
+        testing::{self, protocols},
+    };
 
     const SPIKE: &str = r#"
         workload.writes_per_second = 10
@@ -143,24 +149,24 @@ mod tests {
     }
 
     #[test]
-    fn stages_are_the_measured_phase_and_survive_a_file() {
+    fn stages_are_the_measured_phase_and_round_trip() {
         let spike = scenario(&["phases.measure = '1m'", SPIKE]).expect("stages replace the earlier duration");
         assert_eq!(spike.phases.measure, Duration::from_secs(12));
         assert_eq!(spike.peak_writes_per_second(), 500.0);
-        assert_eq!(spike.random_writes(), 5.0 * 10.0 + 10.0 * 60.0 + 2.0 * 500.0);
+        assert_eq!(spike.random_write_count(), 5.0 * 10.0 + 10.0 * 60.0 + 2.0 * 500.0);
         assert_eq!(scenario(&[&spike.to_toml()]).expect("the file is valid").stages, spike.stages);
     }
 
     #[test]
     fn mistakes_name_the_key() {
-        for (layers, expected) in [
-            (&[SPIKE, "phases.measure = '1m'"][..], "the stages last 12s"),
-            (&["stage = [{ duration = '1s' }]"], "stage.writes_per_second"),
-            (&["stage = [{ duration = '1s', target = 5 }]"], "a stage has duration, writes_per_second, ramp"),
-            (&["stage = [{ duration = '25h', writes_per_second = 5 }]"], "stage.duration"),
-        ] {
-            let message = scenario(layers).expect_err("it is wrong").to_string();
-            assert!(message.contains(expected), "{message}");
-        }
+        let cases = [
+            &[SPIKE, "phases.measure = '1m'"][..],
+            &["stage = [{ duration = '1s' }]"],
+            &["stage = [{ duration = '1s', target = 5 }]"],
+            &["stage = [{ duration = '25h', writes_per_second = 5 }]"],
+        ];
+
+        let errors = testing::errors(cases, |layers| scenario(layers).expect_err("invalid stages"));
+        expect_file!["snapshots/stages.txt"].assert_eq(&errors);
     }
 }

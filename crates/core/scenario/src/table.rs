@@ -1,13 +1,12 @@
-//! Tables in text files that a scenario names, such as the latencies between regions.
+//! A lenient reader for CSV, TSV and Markdown tables, used for latency matrices and churn traces.
 
 use csv::{ReaderBuilder, Trim};
 
 use crate::ScenarioError;
 
-/// The characters that can separate columns. The first one in the first row separates them in the whole file.
+/// Column separators in order of preference. The first row determines which one the file uses.
 const SEPARATORS: [u8; 4] = [b'|', b'\t', b';', b','];
 
-/// The text of a file.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TextFile<'a> {
     /// The name for error messages.
@@ -15,7 +14,7 @@ pub(crate) struct TextFile<'a> {
     pub text: &'a str,
 }
 
-/// A cell of a table, with its position for error messages. Both numbers count from 1.
+/// A table cell and its 1-based position, for error messages.
 #[derive(Clone, Debug)]
 pub(crate) struct CsvCell {
     pub text: String,
@@ -24,17 +23,19 @@ pub(crate) struct CsvCell {
 }
 
 impl TextFile<'_> {
-    /// The rows without empty lines and comments, which begin with `#`. Each row has at least one cell.
+    /// Parses the rows, skipping blank lines and `#` comments. Every row has at least one cell.
     pub(crate) fn rows(self) -> Vec<Vec<CsvCell>> {
         let lines = (1..).zip(self.text.trim_start_matches('\u{feff}').lines());
         let lines: Vec<_> =
             lines.filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#')).collect();
         let Some((_, first)) = lines.first() else { return Vec::new() };
+
         let separator = SEPARATORS.into_iter().find(|separator| first.as_bytes().contains(separator));
-        // Rows of a table in Markdown begin and end with a separator.
+        // Markdown rows start with a separator, which yields an empty first field.
         let is_markdown = first.trim_start().starts_with('|');
         let mut reader = ReaderBuilder::new();
         reader.has_headers(false).trim(Trim::All).delimiter(separator.unwrap_or(b','));
+
         let mut rows = Vec::new();
         for (line, text) in lines {
             let record = reader.from_reader(text.as_bytes()).into_records().next();
@@ -43,17 +44,19 @@ impl TextFile<'_> {
             let cells =
                 (1..).zip(texts).map(|(column, text)| CsvCell { text: text.to_owned(), line, column });
             let cells: Vec<_> = cells.collect();
-            // The second row of a table in Markdown has only lines.
+
+            // Skip the `|---|` rule below a Markdown header.
             let is_rule =
                 is_markdown && cells.iter().all(|cell| cell.text.trim_matches(['-', ':']).is_empty());
             if !is_rule && !cells.is_empty() {
                 rows.push(cells);
             }
         }
+
         rows
     }
 
-    /// The error for a cell.
+    /// Builds an error located at `cell`.
     pub(crate) fn error(self, cell: &CsvCell, problem: impl Into<String>) -> ScenarioError {
         ScenarioError::InTable {
             file: self.name.to_owned(),
@@ -71,7 +74,7 @@ impl CsvCell {
             || ["n/a", "na", "nan"].contains(&self.text.to_lowercase().as_str())
     }
 
-    /// The number in the cell, which can repeat the unit of the table.
+    /// Parses a finite, non-negative number with an optional `unit` suffix.
     pub(crate) fn number(&self, unit: &str) -> Option<f64> {
         let text = self.text.to_lowercase();
         let number = text.strip_suffix(unit).unwrap_or(&text).trim_end().parse().ok();

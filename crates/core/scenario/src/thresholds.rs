@@ -1,17 +1,17 @@
-//! The key `thresholds`. A scenario only stores the texts, because parsing them needs the catalog of metrics.
+//! The `thresholds` key. Thresholds are stored as strings, because parsing them requires the metric catalog.
 
 use toml::{Table, Value};
 
 use crate::{ScenarioBuilder, ScenarioError};
 
 pub(crate) const KEY: &str = "thresholds";
-pub(crate) const MEANING: &str = "Pass/fail criteria. Each one applies to every row of the summary, unless it selects \
-    rows as in `bandwidth{variant=delta} < 2kB/s`. `--threshold` adds to this list.";
-pub(crate) const WANTED: &str = "a list of up to 100 strings, such as [\"convergence-p99 < 2s\"]";
+pub(crate) const DESCRIPTION: &str = "Pass/fail criteria. Each one applies to every row of the summary, \
+    unless it selects rows as in `bandwidth{variant=delta} < 2kB/s`. `--threshold` adds to this list.";
+pub(crate) const EXPECTED: &str = "a list of up to 100 strings, such as [\"convergence-p99 < 2s\"]";
 
 const COUNT_MAX: usize = 100;
 
-pub(crate) fn accept(value: &Value) -> Option<Value> {
+pub(crate) fn validate(value: &Value) -> Option<Value> {
     let list = value.as_array()?;
     (list.len() <= COUNT_MAX && list.iter().all(Value::is_str)).then(|| value.clone())
 }
@@ -22,7 +22,7 @@ pub(crate) fn read(scenario: &Table) -> Vec<String> {
 }
 
 impl ScenarioBuilder {
-    /// The thresholds that the layers have set so far.
+    /// The thresholds that the configuration layers have set so far.
     pub fn thresholds(&self) -> Vec<String> {
         read(&self.explicit)
     }

@@ -1,4 +1,4 @@
-//! `workload.trace`: nodes that join and leave at recorded times.
+//! Replays recorded churn from `workload.trace`.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,35 +9,38 @@ use toml::Value;
 
 use crate::{FaultPlan, Scenario, ScenarioError, limits::JOINING_NODES_MAX, table::TextFile};
 
-/// The key that names the file.
 pub(crate) const KEY: &str = "workload.trace";
 
-/// The units that the first cell can name. Without one, numbers are seconds.
+/// Time units that the header may specify. The default is seconds.
 const UNITS: [&str; 3] = ["us", "ms", "s"];
 
-/// A node that joins or leaves.
+/// A join or leave in a churn trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChurnEvent {
     /// Time since the start of the measured phase.
     pub at: Duration,
     /// Name of the node in the trace.
     pub node: String,
-    /// Whether the node joins. Otherwise it leaves.
+    /// `true` for a join, `false` for a leave.
     pub joins: bool,
 }
 
-/// Reads a trace, and puts it in the order of time.
+/// Parses a trace and sorts it by time.
 pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<ChurnEvent>, ScenarioError> {
-    let mut moves = Vec::new();
+    let mut events = Vec::new();
     let mut unit = "s";
     for (index, row) in file.rows().iter().enumerate() {
         let [at, node, event, ..] = &row[..] else {
-            return Err(file.error(&row[0], "the row must have a time, a node, and \"joins\" or \"leaves\""));
+            return Err(file.error(
+                &row[0],
+                "too few columns\nhint: expected a time, a node, and \"joins\" or \"leaves\"",
+            ));
         };
+
         let joins = match event.text.to_lowercase().as_str() {
             "join" | "joins" => true,
             "leave" | "leaves" => false,
-            // The first row can have titles.
+            // The first row may be a header.
             _ if index == 0 => {
                 let words = at.text.split(|letter: char| !letter.is_alphanumeric());
                 unit = words
@@ -47,31 +50,37 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<ChurnEvent>, ScenarioError>
                 continue;
             }
             _ => {
-                let problem = format!("the event is {:?}, but must be \"joins\" or \"leaves\"", event.text);
+                let problem =
+                    format!("unknown event {:?}\nhint: expected \"joins\" or \"leaves\"", event.text);
                 return Err(file.error(event, problem));
             }
         };
+
         let text =
             if at.text.parse::<f64>().is_ok() { format!("{}{unit}", at.text) } else { at.text.clone() };
         let at = parse_duration(&text).map_err(|_| {
             file.error(
                 at,
-                format!("the time is {:?}, but must be a number or a duration such as 1m 30s", at.text),
+                format!(
+                    "invalid time {:?}\nhint: expected a number or a duration such as \"1m 30s\"",
+                    at.text
+                ),
             )
         })?;
-        moves.push(ChurnEvent { at, node: node.text.clone(), joins });
+        events.push(ChurnEvent { at, node: node.text.clone(), joins });
     }
-    moves.sort_by_key(|step| step.at);
-    Ok(moves)
+
+    events.sort_by_key(|step| step.at);
+    Ok(events)
 }
 
-/// Reads the value of a key that [`to_toml_value`] wrote.
+/// The inverse of [`to_toml_value`].
 pub(crate) fn read_key(value: Option<&Value>) -> Vec<ChurnEvent> {
     let text = value.and_then(Value::as_str).unwrap_or_default();
     read(TextFile { name: KEY, text }).unwrap_or_default()
 }
 
-/// The trace in the format of a scenario file.
+/// Serializes a trace as inline CSV.
 pub(crate) fn to_toml_value(trace: &[ChurnEvent]) -> Value {
     let mut text = "time,node,event\n".to_owned();
     for ChurnEvent { at, node, joins } in trace {
@@ -82,44 +91,43 @@ pub(crate) fn to_toml_value(trace: &[ChurnEvent]) -> Value {
 }
 
 impl FaultPlan {
-    /// Plans the joins and leaves of a trace. `staying` are the nodes of the boot that may leave.
-    pub(crate) fn follow(
+    /// Schedules a trace's joins and leaves. `leave_candidates` are the initial nodes that may leave.
+    pub(crate) fn replay_trace(
         &mut self,
         scenario: &Scenario,
-        mut staying: Vec<NodeId>,
+        mut leave_candidates: Vec<NodeId>,
         random: &mut Random,
     ) -> Result<(), ScenarioError> {
-        let conflict = |problem: String, fix: &str| Err(ScenarioError::conflict(KEY, problem, fix));
+        let conflict = |problem: String, hint: &str| Err(ScenarioError::conflict(KEY, problem, hint));
         if scenario.trace.len() as f64 > JOINING_NODES_MAX {
-            let problem = format!(
-                "has {} joins and leaves, over the limit of {JOINING_NODES_MAX}",
-                scenario.trace.len()
-            );
-            return conflict(problem, "shorten it");
+            let problem = format!("has {} events (the maximum is {JOINING_NODES_MAX})", scenario.trace.len());
+            return conflict(problem, "use a shorter trace");
         }
-        // The nodes of the trace. `None` stands for a node that has left.
+
+        // Maps trace names to node IDs, or to `None` once the node has left.
         let mut nodes = BTreeMap::<&str, Option<NodeId>>::new();
         for ChurnEvent { at, node: name, joins } in &scenario.trace {
             let shown = format_duration(*at);
             if *at >= scenario.phases.measure {
                 let measure = format_duration(scenario.phases.measure);
                 return conflict(
-                    format!("ends at {shown}, but phases.measure is {measure}"),
-                    "make the phase longer",
+                    format!("has an event at {shown}, but the measured phase ends after {measure}"),
+                    "lengthen `phases.measure`",
                 );
             }
+
             let known = nodes.get(name.as_str()).copied();
             match (joins, known) {
                 (true, Some(Some(_))) => {
                     return conflict(
-                        format!("makes {name} join at {shown}, but it is up"),
-                        "let it leave before",
+                        format!("has a join for `{name}` at {shown}, but that node is already up"),
+                        "remove the join, or add a leave before it",
                     );
                 }
                 (false, Some(None)) => {
                     return conflict(
-                        format!("makes {name} leave at {shown}, but it is not up"),
-                        "let it join before",
+                        format!("has a leave for `{name}` at {shown}, but that node has already left"),
+                        "remove the leave, or add a join before it",
                     );
                 }
                 (true, _) => {
@@ -134,24 +142,29 @@ impl FaultPlan {
                 }
                 // A node whose first event is a leave was up before the trace began.
                 (false, None) => {
-                    if staying.is_empty() {
+                    if leave_candidates.is_empty() {
                         let problem =
-                            format!("makes {name} leave at {shown}, but no node is left that may leave");
-                        return conflict(problem, "raise cluster.nodes");
+                            format!("has a leave for `{name}` at {shown}, but no remaining node can leave");
+                        return conflict(problem, "raise `cluster.nodes`");
                     }
-                    let position = staying.iter().position(|node| name.parse() == Ok(node.0));
-                    let place = position.unwrap_or_else(|| random.random_range(0..staying.len()));
-                    self.leaves.push((*at, staying.swap_remove(place)));
+
+                    // Use the name as a node ID if possible, and otherwise pick a node at random.
+                    let position = leave_candidates.iter().position(|node| name.parse() == Ok(node.0));
+                    let index = position.unwrap_or_else(|| random.random_range(0..leave_candidates.len()));
+                    self.leaves.push((*at, leave_candidates.swap_remove(index)));
                     nodes.insert(name, None);
                 }
             }
         }
+
         Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use expect_test::expect_file;
+
     use super::*;
     use crate::testing;
 
@@ -167,48 +180,40 @@ mod tests {
         let trace = "time in ms,node,event\n9000,peer 1,leaves\n1500,peer 1,joins\n12s,peer 1,joins\n\
             2000,17,leaves\n3000,x,leaves\n";
         let scenario = scenario(trace, &["cluster.nodes=20"]).expect("a valid trace");
+
         let ms = |(at, node): &(Duration, NodeId)| (at.as_millis(), node.0);
         let FaultPlan { joins, leaves, seeds, nodes, .. } = &scenario.plan;
         assert_eq!(
             joins.iter().map(ms).collect::<Vec<_>>(),
             [(1_500, 20), (12_000, 21)],
-            "a second life is a new node"
+            "a node that rejoins gets a new ID"
         );
         assert_eq!((*nodes, leaves.len()), (22, 3));
         assert_eq!([ms(&leaves[0]), ms(&leaves[2])], [(2_000, 17), (9_000, 20)]);
         let resident = leaves[1].1;
-        assert!(resident.0 < 20 && resident.0 != 17 && !seeds.contains(&resident));
-        let mut again = testing::builder();
-        again.overlay(&scenario.to_toml()).expect("printed by to_toml");
-        assert_eq!(again.finish(), Ok(scenario));
+        assert!(resident.0 < 20);
+        assert!(resident.0 != 17);
+        assert!(!seeds.contains(&resident));
+
+        let mut reloaded = testing::builder();
+        reloaded.overlay(&scenario.to_toml()).expect("printed by to_toml");
+        assert_eq!(reloaded.finish(), Ok(scenario));
     }
 
     #[test]
-    fn traces_that_contradict_themselves_are_refused() {
-        for (trace, settings, expected) in [
-            ("1,a\n", &[][..], "workload.trace, line 1, column 1: the row must have a time, a node, and"),
-            (
-                "t,n,e\n1,a,dies\n",
-                &[],
-                "workload.trace, line 2, column 3: the event is \"dies\", but must be",
-            ),
-            ("soon,a,joins\n", &[], "workload.trace, line 1, column 1: the time is \"soon\", but must be"),
-            ("1,a,joins\n2,a,joins\n", &[], "workload.trace makes a join at 2s, but it is up: "),
-            ("1,a,leaves\n2,a,leaves\n", &[], "workload.trace makes a leave at 2s, but it is not up: "),
-            ("31,a,joins\n", &[], "workload.trace ends at 31s, but phases.measure is 30s: "),
-            (
-                "1,a,leaves\n2,b,leaves\n",
-                &["cluster.nodes=4"],
-                "workload.trace makes b leave at 2s, but no node is left",
-            ),
-            (
-                "1,a,joins\n",
-                &["workload.joins_per_second=1"],
-                "workload.joins_per_second is 1, but workload.trace has all",
-            ),
-        ] {
-            let error = scenario(trace, settings).expect_err(trace).to_string();
-            assert!(error.starts_with(expected), "{trace}: {error}");
-        }
+    fn traces_that_contradict_themselves_are_rejected() {
+        let cases = [
+            ("1,a\n", &[][..]),
+            ("t,n,e\n1,a,dies\n", &[]),
+            ("soon,a,joins\n", &[]),
+            ("1,a,joins\n2,a,joins\n", &[]),
+            ("1,a,leaves\n2,a,leaves\n", &[]),
+            ("31,a,joins\n", &[]),
+            ("1,a,leaves\n2,b,leaves\n", &["cluster.nodes=4"]),
+            ("1,a,joins\n", &["workload.joins_per_second=1"]),
+        ];
+
+        let errors = testing::errors(cases, |(trace, settings)| scenario(trace, settings).expect_err(trace));
+        expect_file!["snapshots/trace.txt"].assert_eq(&errors);
     }
 }

@@ -1,6 +1,6 @@
-//! Finds keys that were changed but have no effect.
+//! Detects non-default settings that have no effect, for the `settings-without-effect` warning.
 
-use rumormill_protocol::{Declared, Range};
+use rumormill_protocol::{DeclaredSettings, Range};
 use toml::{Table, Value};
 
 use crate::{
@@ -8,45 +8,50 @@ use crate::{
     protocols::PRESET, settings::SIMULATED_LATENCY, values, workload::named,
 };
 
-/// The keys that the scenario changes without effect. `behave_the_same` tells whether nodes with two sets of
-/// settings are indistinguishable.
-pub fn without_effect(
+/// Lists the keys that the scenario changes to no effect. `behave_the_same` reports whether two node
+/// configurations are equivalent.
+pub fn unused_keys(
     scenario: &Scenario,
     protocols: &Protocols,
     behave_the_same: impl Fn(&ProtocolSettings, &ProtocolSettings) -> bool,
 ) -> Vec<String> {
-    let mut idle = changed_without_effect("", &scenario.run, scenario);
-    idle.extend(changed_without_effect("cluster", &scenario.cluster, scenario));
+    let mut unused = changed_but_unused("", &scenario.run, scenario);
+    unused.extend(changed_but_unused("cluster", &scenario.cluster, scenario));
+
     let protocol = protocols.find(&scenario.protocol).expect("the scenario is valid");
     let explicit = &scenario.node.explicit;
     if replaces_preset(protocol, explicit) {
-        idle.push(format!("node.{PRESET}"));
+        unused.push(format!("node.{PRESET}"));
     }
+
     for name in explicit.keys() {
         // A group inherits the keys that it doesn't set.
-        let heirs = scenario.groups.iter().filter(|group| !group.set.contains_key(name));
-        let mut users = heirs.map(|group| &group.node).chain([&scenario.node]);
+        let inheriting_groups = scenario.groups.iter().filter(|group| !group.set.contains_key(name));
+        let mut users = inheriting_groups.map(|group| &group.node).chain([&scenario.node]);
         if users.all(|node| is_ignored(protocol, node, name, &behave_the_same)) {
-            idle.push(join("node", name));
+            unused.push(join("node", name));
         }
     }
+
     for group in &scenario.groups {
         for name in group.set.keys() {
             let key = join("group.node", name);
-            if is_ignored(protocol, &group.node, name, &behave_the_same) && !idle.contains(&key) {
-                idle.push(key);
+            if is_ignored(protocol, &group.node, name, &behave_the_same) && !unused.contains(&key) {
+                unused.push(key);
             }
         }
     }
-    idle.extend(changed_without_effect("network", &scenario.network, scenario));
-    idle.extend(changed_without_effect("workload", &scenario.workload, scenario));
-    idle.extend(changed_without_effect("phases", &scenario.phases, scenario));
-    if !has_use(scenario, "cluster", "connections")
+
+    unused.extend(changed_but_unused("network", &scenario.network, scenario));
+    unused.extend(changed_but_unused("workload", &scenario.workload, scenario));
+    unused.extend(changed_but_unused("phases", &scenario.phases, scenario));
+    if !is_used(scenario, "cluster", "connections")
         && scenario.groups.iter().any(|group| group.connections.is_some())
     {
-        idle.push("group.connections".to_owned());
+        unused.push("group.connections".to_owned());
     }
-    idle
+
+    unused
 }
 
 /// Whether an explicit node setting differs from its default and from the preset, yet changes nothing.
@@ -58,7 +63,7 @@ fn is_ignored(
 ) -> bool {
     let Some(setting) = protocol.settings.iter().find(|setting| setting.name == name) else {
         // In a comparison, the key may belong to another protocol.
-        return protocol.takes(name).is_none();
+        return protocol.value_range(name).is_none();
     };
 
     let default = (setting.default)();
@@ -70,7 +75,7 @@ fn is_ignored(
         return false;
     }
 
-    // Try every name, because two of them may mean the same.
+    // Try every choice, because the default may be equivalent to the selected one.
     let alternatives = match setting.range {
         Range::OneOf(names) => names.iter().map(|(name, _)| Value::from(*name)).collect(),
         _ => vec![values::to_toml_value(default)],
@@ -84,11 +89,12 @@ fn is_ignored(
     !others.is_empty() && others.iter().all(|other| behave_the_same(node, other))
 }
 
-/// Whether `[node]` replaces all values of its preset. A printed scenario has all settings, so another preset does not
-/// change it.
+/// Whether `[node]` overrides everything that its preset changes. This happens when a preset is applied to
+/// `--print` output, which spells out every setting.
 fn replaces_preset(protocol: &DeclaredProtocol, explicit: &Table) -> bool {
     let name = explicit.get(PRESET).and_then(Value::as_str);
     let Some(preset) = protocol.presets.iter().find(|preset| Some(preset.name) == name) else { return false };
+
     let mut replaces = false;
     for setting in protocol.settings {
         let Some((_, value)) = preset.values.iter().find(|(name, _)| *name == setting.name) else { continue };
@@ -96,6 +102,7 @@ fn replaces_preset(protocol: &DeclaredProtocol, explicit: &Table) -> bool {
         if *value == (setting.default)() {
             continue;
         }
+
         let explicit_value = explicit
             .get(setting.name)
             .and_then(|explicit_value| values::read(&setting.range, explicit_value));
@@ -104,43 +111,46 @@ fn replaces_preset(protocol: &DeclaredProtocol, explicit: &Table) -> bool {
         }
         replaces = true;
     }
+
     replaces
 }
 
-fn changed_without_effect<S: Declared>(table: &str, settings: &S, scenario: &Scenario) -> Vec<String> {
+fn changed_but_unused<S: DeclaredSettings>(table: &str, settings: &S, scenario: &Scenario) -> Vec<String> {
     let changed =
         S::SETTINGS.iter().zip(settings.values()).filter(|(setting, value)| (setting.default)() != *value);
-    let idle = changed.filter(|(setting, _)| !has_use(scenario, table, setting.name));
-    // A named workload describes its state for all protocols. The result says which of them start without one.
-    let idle =
-        idle.filter(|(setting, value)| table != "cluster" || !named::has_cluster_setting(setting, *value));
-    idle.map(|(setting, _)| join(table, setting.name)).collect()
+    let unused = changed.filter(|(setting, _)| !is_used(scenario, table, setting.name));
+    // Built-in workloads configure initial state even for stateless protocols, which the result reports
+    // separately.
+    let unused =
+        unused.filter(|(setting, value)| table != "cluster" || !named::has_cluster_setting(setting, *value));
+    unused.map(|(setting, _)| join(table, setting.name)).collect()
 }
 
 /// Whether the scenario uses the feature that a key belongs to.
-fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
+fn is_used(scenario: &Scenario, table: &str, key: &str) -> bool {
     let workload = &scenario.workload;
-    let traits = &scenario.node.traits;
+    let capabilities = &scenario.node.capabilities;
     let writes = scenario.has_writes();
-    let has_state = !traits.writes_are_events;
+    let has_state = !capabilities.writes_are_events;
     let has_values = has_state && scenario.cluster.keys_per_node > 0;
-    // One of both sizes can have set the other.
+    // Either size may have been derived from the other.
     let has_one_size = scenario.cluster.value_bytes == workload.write_bytes;
+
     match (table, key) {
         ("", "price_per_gb") => !scenario.zones.is_empty(),
         ("", "fidelity") | ("cluster", "cpu_per_packet") => scenario.run.on.has_virtual_time(),
         ("cluster", "seeds") => {
             // Programs get a seed node, even if they do not need it.
-            let is_used = !traits.dials_random_members || !scenario.run.on.has_virtual_time();
-            is_used && (has_joins(scenario) || rejoins(scenario) || traits.gossips_with_seeds)
+            let is_used = !capabilities.dials_random_members || !scenario.run.on.has_virtual_time();
+            is_used && (has_joins(scenario) || rejoins(scenario) || capabilities.gossips_with_seeds)
         }
-        // The preset sets this key for protocols with data.
+        // The preset sets this for stateful protocols, so don't blame the user.
         ("cluster", "keys_per_node") if scenario.name == "join" => true,
         ("cluster", "keys_per_node" | "constant_bytes" | "owners") => has_state,
         ("cluster", "value_bytes") => has_values || has_one_size && scenario.uses_write_bytes(),
-        ("cluster", "age") => traits.boots_with_history && scenario.cluster.boot == Boot::Warm,
-        ("cluster", "connections") => traits.dials_random_members,
-        // The scenario of a simulation always has a latency.
+        ("cluster", "age") => capabilities.preloads_write_history && scenario.cluster.boot == Boot::Warm,
+        ("cluster", "connections") => capabilities.dials_random_members,
+        // A simulation sets this latency implicitly.
         ("network", "latency") => {
             scenario.network.latency == SIMULATED_LATENCY || !scenario.has_all_latencies()
         }
@@ -150,14 +160,15 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
         ("workload", "write_bytes") => scenario.uses_write_bytes() || has_one_size && has_values,
         ("workload", "burst_interval" | "round_robin") => scenario.peak_writes_per_second() > 0.0,
         ("workload", "delete_fraction" | "hot_keys") => writes,
-        ("workload", "hot_key_fraction") => writes && workload.hot_keys > 0,
-        ("workload", "proposers") => traits.has_consensus && workload.proposals_per_second > 0.0,
+        ("workload", "hot_fraction") => writes && workload.hot_keys > 0,
+        ("workload", "proposers") => capabilities.has_consensus && workload.proposals_per_second > 0.0,
         ("phases", "fault_lead_time") => !scenario.faults.is_empty(),
+        ("phases", "crash_rounds") => scenario.is_stable(),
         _ => true,
     }
 }
 
-/// Whether members join again through the seed nodes.
+/// Whether members periodically rejoin through the seed nodes.
 fn rejoins(scenario: &Scenario) -> bool {
     scenario.node.value("rejoin_interval").is_some_and(|interval| interval.as_str() != Some("0s"))
 }
@@ -178,43 +189,41 @@ mod tests {
     use super::*;
     use crate::{ScenarioBuilder, testing};
 
-    /// The keys without effect, for a node that uses only its protocol period.
-    fn idle_of(preset: &str, settings: &[&str]) -> Vec<String> {
+    /// The unused keys for a protocol that ignores everything but its protocol period.
+    fn unused_with(preset: &str, settings: &[&str]) -> Vec<String> {
         let mut builder = testing::preset(preset);
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
-        idle_in(builder)
+        unused_in(builder)
     }
 
-    fn idle_in(builder: ScenarioBuilder) -> Vec<String> {
+    fn unused_in(builder: ScenarioBuilder) -> Vec<String> {
         let scenario = builder.finish().expect("a valid scenario");
         let period = |settings: &ProtocolSettings| settings.read::<NodeSettings>().protocol_period;
-        without_effect(&scenario, &testing::protocols(), |one, other| period(one) == period(other))
+        unused_keys(&scenario, &testing::protocols(), |one, other| period(one) == period(other))
     }
 
     #[test]
-    fn keys_without_effect_are_found() {
-        let settings = [
-            "node.protocol_period=2s",
-            "node.fanout=5",
-            "network.loss_burst=4",
-            "workload.hot_key_fraction=0.5",
-        ];
+    fn unused_keys_are_found() {
+        let settings =
+            ["node.protocol_period=2s", "node.fanout=5", "network.loss_burst=4", "workload.hot_fraction=0.5"];
         assert_eq!(
-            idle_of("writes", &settings),
-            ["node.fanout", "network.loss_burst", "workload.hot_key_fraction"]
+            unused_with("writes", &settings),
+            ["node.fanout", "network.loss_burst", "workload.hot_fraction"]
         );
+
         let settings = [
             "network.loss=0.1",
             "network.loss_burst=4",
             "node.preset=memberlist-lan",
             "node.gossip_fanout=3",
         ];
-        assert_eq!(idle_of("idle", &settings), [""; 0]);
+        assert_eq!(unused_with("idle", &settings), [""; 0]);
+
         assert_eq!(
-            idle_of("idle", &["cluster.seeds=2", "price_per_gb=1"]),
+            unused_with("idle", &["cluster.seeds=2", "price_per_gb=1"]),
             ["price_per_gb", "cluster.seeds"]
         );
-        assert_eq!(idle_of("idle", &["cluster.seeds=2", "cluster.boot=join"]), [""; 0]);
+        assert_eq!(unused_with("idle", &["cluster.seeds=2", "cluster.boot=join"]), [""; 0]);
     }
 
     #[test]
@@ -223,16 +232,17 @@ mod tests {
             let mut builder = testing::builder();
             builder.set(&format!("node.preset={printed}")).expect("a preset");
             let text = builder.finish().expect("a valid scenario").to_toml();
+
             let mut builder = testing::builder();
             builder.overlay(&text).expect("printed by to_toml");
             builder.set(&format!("node.preset={explicit}")).expect("a preset");
-            idle_in(builder).iter().any(|key| key == "node.preset")
+            unused_in(builder).iter().any(|key| key == "node.preset")
         };
         assert_eq!([warns("lan", "wan"), warns("wan", "wan")], [true, false]);
     }
 
     #[test]
     fn a_derived_timeout_does_not_count_as_changed() {
-        assert_eq!(idle_of("writes", &["node.protocol_period=300ms"]), [""; 0]);
+        assert_eq!(unused_with("writes", &["node.protocol_period=300ms"]), [""; 0]);
     }
 }

@@ -8,16 +8,15 @@ use crate::Scenario;
 
 pub(crate) const KEY: &str = "phases.measure";
 
-/// The value that asks for a derived length.
 pub(crate) const AUTO: &str = "auto";
 
-/// The longest cycle of the default node is the rebuilding of its tree, once 30 s and 64 writes have passed. Both
-/// limits are a little higher, so that the window contains the traffic of a rebuild and not just its start. At
-/// 10 writes/s, three such runs are enough for a p99.
+/// The default protocol's longest cycle is its broadcast tree rebuild, after both 30 s and 64 writes. These
+/// minimums are slightly higher so that the window covers the whole rebuild. At 10 writes/s, three such runs
+/// yield enough samples for a p99.
 const DURATION_MIN: Duration = Duration::from_secs(35);
 const WRITES_MIN: f64 = 70.0;
 
-/// How long a phase may become while waiting for rare writes.
+/// Caps how far a low write rate can extend the phase.
 const WAIT_FOR_WRITES_SECONDS_MAX: f64 = 100.0;
 
 const DURATION_MAX: Duration = Duration::from_secs(300);

@@ -1,6 +1,6 @@
-//! The user's own workload: its values, their sizes, its writers and their rate. `named` has complete workloads.
+//! Workload configuration: value contents and sizes, writers, write rate and built-in workloads.
 //!
-//! This file lists the keys whose values have a form of their own. `settings` declares all others.
+//! The keys listed here need custom parsing. All others are declared in `settings`.
 
 pub(crate) mod named;
 pub(crate) mod rate;
@@ -12,12 +12,12 @@ use toml::Value;
 
 use crate::ScenarioKey;
 
-/// A key whose values are no [`Range`](rumormill_protocol::Range).
+/// A key that is parsed and documented by hand rather than through `settings!`.
 pub(crate) struct WorkloadKey {
     pub(crate) path: &'static str,
-    /// Checks and normalises a value.
+    /// Validates and normalizes a value.
     pub(crate) accept: fn(&Value) -> Option<Value>,
-    /// The documentation. Its path is empty.
+    /// Returns the key's documentation, without its path.
     describe: fn() -> ScenarioKey,
 }
 

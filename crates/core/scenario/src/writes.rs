@@ -1,4 +1,4 @@
-//! `[[write]]`: writes at fixed times, besides those of `[workload]`.
+//! Scheduled writes (`[[write]]`), which are issued in addition to the random workload.
 
 use std::time::Duration;
 
@@ -8,41 +8,37 @@ use toml::{Table, Value};
 
 use crate::{
     Scenario, ScenarioError, limits::NODES_MAX, limits::WRITE_BYTES_MAX, node_selector::ZONE,
-    settings::PAUSE, values, workload::sizes::WRITE_BYTES,
+    settings::UP_TO_A_DAY, values, workload::sizes::WRITE_BYTES,
 };
 
-/// The maximum number of writes of one table.
+/// Maximum `count` for one entry.
 const COUNT_MAX: u64 = 10_000;
 
-/// The keys of a write, with their meanings and values.
+/// The name, description and range of each `[[write]]` key.
 pub(crate) const KEYS: [(&str, &str, Range); 4] = [
-    ("at", "Time of the writes, counted from the start of the measured phase.", PAUSE),
+    ("at", "When to issue the writes, relative to the start of the measured phase.", UP_TO_A_DAY),
     (
         "node",
-        "Number of the node that makes the writes, such as the proposer of a block. For a zone such as \"zone:a\", \
-         this is the first node of the zone. Without it, this is a random node.",
+        "ID of the node that issues the writes, such as a block proposer. A zone such as \"zone:a\" \
+         selects its first node. Defaults to a random node.",
         Range::integer(0, NODES_MAX as u64 - 1),
     ),
-    (
-        "count",
-        "Number of writes. The same node makes all of them, at the same time.",
-        Range::integer(1, COUNT_MAX),
-    ),
+    ("count", "Number of writes, all issued at once by the same node.", Range::integer(1, COUNT_MAX)),
     (
         "bytes",
-        "Size of each written value in bytes. Without it, `workload.write_bytes` holds.",
+        "Size of each written value, in bytes. Defaults to `workload.write_bytes`.",
         Range::integer(1, WRITE_BYTES_MAX as u64),
     ),
 ];
 
-/// Writes of one node at a fixed time.
+/// A batch of writes that one node issues at a fixed time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FixedWrites {
     /// Time since the start of the measured phase.
     pub at: Duration,
     /// The writer. `None` means a random node.
     pub node: Option<NodeId>,
-    /// The zone of the writer, if the scenario names it instead of the node.
+    /// The writer's zone, if it was selected by zone.
     pub zone: Option<String>,
     /// Number of writes.
     pub count: usize,
@@ -52,7 +48,7 @@ pub struct FixedWrites {
 
 /// The allowed values of a key.
 pub(crate) fn range(name: &str) -> Option<Range> {
-    KEYS.into_iter().find(|(own, ..)| *own == name).map(|(.., range)| range)
+    KEYS.into_iter().find(|(key, ..)| *key == name).map(|(.., range)| range)
 }
 
 /// The allowed values of a key, for an error message.
@@ -61,26 +57,26 @@ pub(crate) fn expected_text(name: &str, range: &Range) -> String {
     values::expected_text(range) + or_zone
 }
 
-/// Checks and normalises the value of an existing key.
+/// Validates and normalizes the value of an existing key.
 pub(crate) fn accept(name: &str, range: &Range, value: &Value) -> Option<Value> {
     let is_zone = name == "node" && zone(value).is_some();
     if is_zone { Some(value.clone()) } else { values::read(range, value).map(values::to_toml_value) }
 }
 
-/// The name of a zone in the key `node`.
+/// Extracts `NAME` from `"zone:NAME"`.
 fn zone(value: &Value) -> Option<&str> {
     value.as_str()?.strip_prefix(ZONE)
 }
 
-/// Checks that a table has the required key. The single keys must be valid.
+/// Checks that the required `at` key is present.
 pub(crate) fn check(write: &Table) -> Result<(), ScenarioError> {
     if write.contains_key("at") {
         return Ok(());
     }
-    Err(ScenarioError::Missing { key: "write.at".to_owned(), wanted: values::expected_text(&PAUSE) })
+    Err(ScenarioError::Missing { key: "write.at".to_owned(), expected: values::expected_text(&UP_TO_A_DAY) })
 }
 
-/// Reads a valid list, and puts it in the order of time.
+/// Reads a validated list and sorts it by time.
 pub(crate) fn read(list: Option<&Value>) -> Vec<FixedWrites> {
     let tables = list.and_then(Value::as_array).into_iter().flatten();
     let mut writes: Vec<_> = tables.map(FixedWrites::read).collect();
@@ -101,12 +97,10 @@ impl FixedWrites {
         }
     }
 
-    /// The bytes of all values.
     pub(crate) fn all_bytes(&self, scenario: &Scenario) -> usize {
         self.count * self.bytes.unwrap_or(scenario.workload.write_bytes)
     }
 
-    /// The writes in the format of a scenario file.
     pub(crate) fn to_toml(&self) -> String {
         let mut text = format!("\n[[write]]\nat = \"{}\"\n", format_duration(self.at));
         match (&self.zone, self.node) {
@@ -127,12 +121,12 @@ impl FixedWrites {
 pub struct WriteTotals {
     /// The number of writes.
     pub count: usize,
-    /// The bytes of all writes together.
+    /// Their total size.
     pub bytes: usize,
 }
 
 impl Scenario {
-    /// Whether nodes make writes after the boot.
+    /// Whether the scenario has any random or scheduled writes.
     pub fn has_writes(&self) -> bool {
         self.peak_writes_per_second() > 0.0 || !self.writes.is_empty()
     }
@@ -142,7 +136,7 @@ impl Scenario {
         self.peak_writes_per_second() > 0.0 || self.writes.iter().any(|write| write.bytes.is_none())
     }
 
-    /// The size of the longest write in bytes, and the key that sets it. `None` without writes.
+    /// The key that determines the largest write, and its size in bytes. `None` without writes.
     pub fn longest_write(&self) -> Option<(&'static str, usize)> {
         let fixed_sizes = self.writes.iter().filter_map(|write| Some(("write.bytes", write.bytes?)));
         let common =
@@ -150,7 +144,7 @@ impl Scenario {
         fixed_sizes.chain(common).max_by_key(|(_, bytes)| *bytes)
     }
 
-    /// The number of all writes of `[[write]]`, and their bytes.
+    /// The total count and size of the `[[write]]` entries.
     pub fn fixed_writes(&self) -> WriteTotals {
         let mut count = 0;
         let mut all_bytes = 0;
@@ -166,18 +160,20 @@ impl Scenario {
 mod tests {
     use std::time::Duration;
 
+    use expect_test::expect_file;
     use rumormill_protocol::NodeId;
 
     use super::FixedWrites;
     use crate::testing;
 
     #[test]
-    fn writes_are_sorted_and_read_back() {
+    fn writes_are_sorted_and_round_trip() {
         let mut builder = testing::builder();
         builder
             .overlay("[[write]]\nat = \"9s\"\n[[write]]\nat = \"1500ms\"\nnode = 7\ncount = 12\nbytes = 300")
             .expect("valid writes");
         let scenario = builder.finish().expect("a valid scenario");
+
         let blobs = FixedWrites {
             at: Duration::from_millis(1_500),
             node: Some(NodeId(7)),
@@ -190,50 +186,48 @@ mod tests {
         assert_eq!(scenario.writes, [blobs, single]);
         assert_eq!(scenario.fixed_writes(), super::WriteTotals { count: 13, bytes: 12 * 300 + 128 });
         assert_eq!(scenario.longest_write(), Some(("write.bytes", 300)));
-        let mut again = testing::builder();
-        again.overlay(&scenario.to_toml()).expect("printed by to_toml");
-        assert_eq!(again.finish().expect("the same scenario").writes, scenario.writes);
+
+        let mut reloaded = testing::builder();
+        reloaded.overlay(&scenario.to_toml()).expect("printed by to_toml");
+        assert_eq!(reloaded.finish().expect("the same scenario").writes, scenario.writes);
     }
 
-    /// The first three nodes are in different zones. The largest zone comes first, and also gets the next node.
+    /// The first three nodes are in different zones. The largest zone comes first, and also gets the next
+    /// node.
     #[test]
     fn the_first_node_of_a_zone_can_write() {
         let mut builder = testing::builder();
         let text = "zones = [{ name = \"a\", nodes = \"20%\" }, { name = \"b\", nodes = \"20%\" }, \
-            { name = \"c\", nodes = \"60%\" }]\n\
-                    write = [{ at = \"1s\", node = \"zone:b\" }]";
+            { name = \"c\", nodes = \"60%\" }]\nwrite = [{ at = \"1s\", node = \"zone:b\" }]";
         builder.overlay(text).expect("a valid file");
         let scenario = builder.finish().expect("a valid scenario");
         assert_eq!(scenario.writes[0].node, Some(NodeId(2)));
         assert_eq!(scenario.zone_of_nodes()[..4], [2, 0, 1, 2]);
-        let mut again = testing::builder();
-        again.overlay(&scenario.to_toml()).expect("printed by to_toml");
-        assert_eq!(again.finish().expect("the same scenario").writes, scenario.writes);
+
+        let mut reloaded = testing::builder();
+        reloaded.overlay(&scenario.to_toml()).expect("printed by to_toml");
+        assert_eq!(reloaded.finish().expect("the same scenario").writes, scenario.writes);
     }
 
     #[test]
-    fn errors_of_writes_name_the_key() {
-        for (text, problem) in [
-            ("write = 3", "write is 3, but must be a list of tables such as [{at = \"5s\"}]"),
-            ("write = [{}]", "write.at is missing, it must be a duration"),
-            ("write = [{at = \"1s\", nodes = 3}]", "unknown key `write.nodes`, the nearest is `write.node`"),
-            ("write = [{at = \"1s\", count = 0}]", "write.count is 0, but must be a whole number from 1 to"),
-            ("write = [{at = \"40s\"}]", "write.at is 40s, but phases.measure is 30s"),
-            ("write = [{at = \"1s\", node = 100}]", "write.node is 100, which does not exist: "),
-            ("write = [{at = \"1s\", node = \"zone:x\"}]", "write.node names zone x, which does not exist: "),
-            (
-                "write = [{at = \"1s\", bytes = 70000}]",
-                "write.bytes is 70000, but rumormill accepts at most 65536",
-            ),
-            (
-                "write = [{at = \"9s\", node = 3}]\nfault = [{at = \"2s\", kind = \"crash\", nodes = [3]}]",
-                "write.node is 3 at 9s, but a crash stops this node at 2s: ",
-            ),
-        ] {
+    fn write_errors_name_the_key() {
+        let cases = [
+            "write = 3",
+            "write = [{}]",
+            "write = [{at = \"1s\", nodes = 3}]",
+            "write = [{at = \"1s\", count = 0}]",
+            "write = [{at = \"40s\"}]",
+            "write = [{at = \"1s\", node = 100}]",
+            "write = [{at = \"1s\", node = \"zone:x\"}]",
+            "write = [{at = \"1s\", bytes = 70000}]",
+            "write = [{at = \"9s\", node = 3}]\nfault = [{at = \"2s\", kind = \"crash\", nodes = [3]}]",
+        ];
+
+        let errors = testing::errors(cases, |text| {
             let mut builder = testing::builder();
-            let error = builder.overlay(text).and_then(|()| builder.finish()).expect_err("not valid");
-            assert!(error.to_string().contains(problem), "{error}");
-        }
+            builder.overlay(text).and_then(|()| builder.finish()).expect_err(text)
+        });
+        expect_file!["snapshots/writes.txt"].assert_eq(&errors);
     }
 
     #[test]
@@ -249,6 +243,7 @@ mod tests {
             ] {
                 builder.set(setting).expect("a valid setting");
             }
+
             let plan = builder.finish().expect("a valid scenario").plan;
             assert!(!plan.faults[0].nodes.contains(&NodeId(7)));
             assert!(plan.leaves.iter().all(|(_, node)| *node != NodeId(7)));
@@ -259,9 +254,9 @@ mod tests {
     fn a_matrix_varies_the_number_of_writes() {
         let mut builder = testing::builder();
         builder.overlay("write = [{at = \"1s\"}]\n[matrix]\n\"write.count\" = [2, 5]").expect("a matrix");
-        let series = builder.into_matrix().expect("a matrix");
-        let counts: Vec<_> = series.points.iter().map(|point| point.scenario.writes[0].count).collect();
+        let matrix = builder.into_matrix().expect("a matrix");
+        let counts: Vec<_> = matrix.points.iter().map(|point| point.scenario.writes[0].count).collect();
         assert_eq!(counts, [2, 5]);
-        assert_eq!(series.points[1].name(), "write.count=5");
+        assert_eq!(matrix.points[1].name(), "write.count=5");
     }
 }

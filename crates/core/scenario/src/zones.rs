@@ -1,22 +1,22 @@
-//! `[[zones]]` and `[[network.between]]`: nodes in zones, and the network between them.
+//! Assigns nodes to zones (`[[zones]]`) and configures the links between them (`[[network.between]]`).
 
 use std::{collections::BTreeMap, time::Duration};
 
 use humantime::parse_duration;
-use rumormill_protocol::{Declared, NodeId, ZONES_MAX};
+use rumormill_protocol::{DeclaredSettings, NodeId, ZONES_MAX};
 use toml::{Table, Value};
 
 use crate::{
     NetworkSettings, NodeSelector, Rate, Scenario, ScenarioError, node_selector::UnknownZone, values,
 };
 
-/// The sum of all percentages can differ from 100 % by this much, because a third has no exact percentage.
+/// How far zone sizes may deviate from 100% in total, since thirds can't be written exactly.
 const SUM_TOLERANCE_PERCENT: f64 = 0.05;
 
 /// The keys of `[network]` that can be set for a pair of zones.
 pub(crate) const PAIR_KEYS: [&str; 4] = ["latency", "jitter", "loss", "rate"];
 
-/// A group of nodes in the same place, for example in a zone, a region or a rack.
+/// A set of colocated nodes, such as an availability zone, region or rack.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Zone {
     /// The zone's name.
@@ -30,26 +30,27 @@ pub struct Zone {
 pub struct ZoneLink {
     /// The names of the zones.
     pub zones: [String; 2],
-    /// The keys of `[network]` that are set for this pair.
+    /// The `[network]` overrides for this link.
     pub(crate) set: Table,
 }
 
 /// Checks the value of `zones` in a scenario file or option.
 pub(crate) fn accept(value: Value) -> Result<Value, ScenarioError> {
-    const WANTED: &str = "a list of up to 64 tables such as [{name = \"a\", nodes = \"50%\"}, …]";
+    const EXPECTED: &str = "a list of up to 64 tables such as [{name = \"a\", nodes = \"50%\"}, …]";
     match value.as_array() {
         Some(list) if list.len() <= ZONES_MAX && list.iter().all(Zone::is_valid) => Ok(value),
-        _ => Err(ScenarioError::invalid_value("zones", &value, WANTED)),
+        _ => Err(ScenarioError::invalid_value("zones", &value, EXPECTED)),
     }
 }
 
-/// Leaves only the zones of a topology that a layer names in its own list, which sets their sizes.
+/// Drops a topology's links to any zone that the layer's `own` zone list omits.
 pub(crate) fn keep(topology: &mut Table, own: &Value) -> Result<(), ScenarioError> {
     let own: Vec<_> = Zone::read_all(Some(own)).into_iter().map(|zone| zone.name).collect();
     let known = Zone::read_all(topology.get("zones"));
     if let Some(name) = own.iter().find(|name| known.iter().all(|zone| zone.name != **name)) {
         return Err(unknown_zone_error("zones.name", name, &known));
     }
+
     if let Some(Value::Array(pairs)) =
         topology.get_mut("network").and_then(|network| network.get_mut("between"))
     {
@@ -106,25 +107,26 @@ impl ZoneLink {
         list.and_then(Value::as_array).into_iter().flatten().filter_map(Self::read).collect()
     }
 
-    /// The latency, if this pair has its own.
+    /// The link's latency override, if any.
     pub(crate) fn latency(&self) -> Option<Duration> {
         parse_duration(self.set.get("latency")?.as_str()?).ok()
     }
 
-    /// Whether this is the pair of these zones, in any order.
+    /// Whether the link connects these zones, in either direction.
     fn connects(&self, from: &str, to: &str) -> bool {
         self.zones == [from, to] || self.zones == [to, from]
     }
 }
 
 impl Scenario {
-    /// The network settings between two zones, or inside one. The arguments are positions in
-    /// [`zones`](Self::zones). The rate is only set if the pair has its own rate.
+    /// The effective network settings between two indexes into [`zones`](Self::zones), which may be equal.
+    /// Unlike the other settings, `rate` is not inherited from `[network]`.
     pub fn network_between(&self, from: usize, to: usize) -> NetworkSettings {
         let from = self.zones[from].name.as_str();
         let to = self.zones[to].name.as_str();
         let same_direction = self.between.iter().find(|pair| pair.zones == [from, to]);
         let pair = same_direction.or_else(|| self.between.iter().find(|pair| pair.zones == [to, from]));
+
         let common = NetworkSettings::SETTINGS.iter().zip(self.network.values());
         let mut common =
             common.map(|(setting, value)| if setting.name == "rate" { (setting.default)() } else { value });
@@ -135,18 +137,20 @@ impl Scenario {
         })
     }
 
-    /// Doubles each limited rate: those of the network, of groups, and between zones.
+    /// Doubles every bandwidth limit, including group and cross-zone limits.
     pub fn double_link_rates(&mut self) {
         let doubled =
             |rate: Rate| Rate { bits_per_second: rate.bits_per_second.map(|bits| bits.saturating_mul(2)) };
-        let of_groups = self
+
+        let group_rates = self
             .groups
             .iter_mut()
             .flat_map(|group| [&mut group.uplink_rate, &mut group.downlink_rate])
             .flatten();
-        for rate in of_groups.chain([&mut self.network.rate, &mut self.network.downlink_rate]) {
+        for rate in group_rates.chain([&mut self.network.rate, &mut self.network.downlink_rate]) {
             *rate = doubled(*rate);
         }
+
         for value in self.between.iter_mut().filter_map(|pair| pair.set.get_mut("rate")) {
             if let Some(rate) = value.as_str().and_then(|text| text.parse().ok()) {
                 *value = doubled(rate).to_string().into();
@@ -165,7 +169,7 @@ impl Scenario {
             && self.zones.iter().all(|zone| self.zones.iter().all(|other| has(zone, other)))
     }
 
-    /// The longest latency between any two nodes, without jitter.
+    /// The highest latency between any two nodes, excluding jitter.
     pub fn latency_max(&self) -> Duration {
         self.zone_latencies().max().unwrap_or(self.network.latency)
     }
@@ -180,7 +184,7 @@ impl Scenario {
             .unwrap_or(self.network.latency + self.network.jitter)
     }
 
-    /// The shortest latency between any two nodes.
+    /// The lowest latency between any two nodes.
     pub fn latency_min(&self) -> Duration {
         self.zone_latencies().min().unwrap_or(self.network.latency)
     }
@@ -191,31 +195,34 @@ impl Scenario {
         (0..zones).flat_map(move |from| (0..zones).map(move |to| self.network_between(from, to).latency))
     }
 
-    /// The position of each node's zone in [`zones`](Self::zones), by node number. Empty without zones.
+    /// Maps each node ID to an index into [`zones`](Self::zones). Empty without zones.
     ///
-    /// Consecutive nodes are in different zones, so the seeds are as well. Nodes that join later are
-    /// distributed in the same proportions.
+    /// Zones are interleaved, which spreads the seed nodes across them. Nodes that join later are distributed
+    /// in the same proportions.
     pub fn zone_of_nodes(&self) -> Vec<u8> {
         self.zone_of_first(self.total_nodes())
     }
 
-    /// Like [`zone_of_nodes`](Self::zone_of_nodes), for the first `count` nodes. Does not need a checked scenario.
+    /// Like [`zone_of_nodes`](Self::zone_of_nodes), for the first `count` nodes. Safe to call before
+    /// validation.
     fn zone_of_first(&self, count: usize) -> Vec<u8> {
         let Ok(sizes) = sizes(&self.zones, self.cluster.nodes) else { return Vec::new() };
         let nodes = self.cluster.nodes as i64;
-        let mut dealt = vec![0; sizes.len()];
+
+        let mut assigned = vec![0; sizes.len()];
         let mut zone_of_nodes = Vec::with_capacity(count);
         for turn in 0..count as i64 {
-            // Each zone gets a node first, and then the zone that lacks the most nodes for its share.
-            let open = (0..sizes.len()).filter(|&zone| turn >= nodes || dealt[zone] < sizes[zone] as i64);
+            // Prefer empty zones, then the zone furthest below its proportional size.
+            let open = (0..sizes.len()).filter(|&zone| turn >= nodes || assigned[zone] < sizes[zone] as i64);
             let next = open.max_by_key(|&zone| {
-                let lack = sizes[zone] as i64 * (turn + 1) - dealt[zone] * nodes;
-                (dealt[zone] == 0, lack, std::cmp::Reverse(zone))
+                let deficit = sizes[zone] as i64 * (turn + 1) - assigned[zone] * nodes;
+                (assigned[zone] == 0, deficit, std::cmp::Reverse(zone))
             });
             let Some(next) = next else { break };
-            dealt[next] += 1;
+            assigned[next] += 1;
             zone_of_nodes.push(next as u8);
         }
+
         zone_of_nodes
     }
 
@@ -223,10 +230,11 @@ impl Scenario {
     pub(crate) fn check_zones(&self) -> Result<(), ScenarioError> {
         for (index, zone) in self.zones.iter().enumerate() {
             if self.zones[..index].iter().any(|other| other.name == zone.name) {
-                let problem = format!("has two zones with the name {}", zone.name);
-                return Err(ScenarioError::conflict("zones", problem, "give each zone its own name"));
+                let problem = format!("defines zone `{}` twice", zone.name);
+                return Err(ScenarioError::conflict("zones", problem, "give each zone a unique name"));
             }
         }
+
         if !self.zones.is_empty()
             && let Err(fraction) = sizes(&self.zones, self.cluster.nodes)
         {
@@ -234,22 +242,24 @@ impl Scenario {
             return Err(ScenarioError::conflict(
                 "zones.nodes",
                 problem,
-                "change the sizes so that all zones together have 100%",
+                "adjust the zone sizes to add up to 100%",
             ));
         }
+
         for (index, pair) in self.between.iter().enumerate() {
             if let Some(name) = pair.zones.iter().find(|name| self.zone(name).is_none()) {
                 return Err(unknown_zone_error("network.between.zones", name, &self.zones));
             }
             if self.between[..index].iter().any(|earlier| earlier.zones == pair.zones) {
-                let problem = format!("has the zones {} twice", pair.zones.join(" and "));
-                return Err(ScenarioError::conflict("network.between", problem, "name each pair once"));
+                let problem = format!("defines the link between {} twice", pair.zones.join(" and "));
+                return Err(ScenarioError::conflict("network.between", problem, "merge the two entries"));
             }
         }
+
         Ok(())
     }
 
-    /// Replaces the names of zones in faults, groups and writes by their nodes.
+    /// Resolves zone names in faults, groups and writes to node IDs.
     pub(crate) fn resolve_zones(&mut self) -> Result<(), ScenarioError> {
         let zone_by_node = self.zone_of_first(self.cluster.nodes);
         let mut nodes_by_zone: BTreeMap<&str, Vec<NodeId>> =
@@ -257,23 +267,27 @@ impl Scenario {
         for (&zone, number) in zone_by_node.iter().zip(0..) {
             nodes_by_zone.entry(&self.zones[usize::from(zone)].name).or_default().push(NodeId(number));
         }
+
         for fault in &mut self.faults {
-            for victims in [Some(&mut fault.nodes), fault.other_side.as_mut()].into_iter().flatten() {
-                let resolved = victims.resolve(&nodes_by_zone);
+            for selector in [Some(&mut fault.nodes), fault.other_side.as_mut()].into_iter().flatten() {
+                let resolved = selector.resolve(&nodes_by_zone);
                 resolved
                     .map_err(|UnknownZone(name)| unknown_zone_error("fault.nodes", &name, &self.zones))?;
             }
         }
+
         for group in &mut self.groups {
             let resolved = group.nodes.resolve(&nodes_by_zone);
             resolved.map_err(|UnknownZone(name)| unknown_zone_error("group.nodes", &name, &self.zones))?;
         }
+
         for write in &mut self.writes {
             if let Some(zone) = &write.zone {
                 let first = nodes_by_zone.get(zone.as_str()).and_then(|nodes| nodes.first());
                 write.node = Some(*first.ok_or_else(|| unknown_zone_error("write.node", zone, &self.zones))?);
             }
         }
+
         Ok(())
     }
 
@@ -284,15 +298,15 @@ impl Scenario {
 
 fn unknown_zone_error(key: &str, name: &str, zones: &[Zone]) -> ScenarioError {
     let names: Vec<_> = zones.iter().map(|zone| zone.name.as_str()).collect();
-    let fix = if names.is_empty() {
-        "set [[zones]] or topology".to_owned()
+    let hint = if names.is_empty() {
+        "define zones with `[[zones]]` or `topology`".to_owned()
     } else {
-        format!("the zones are {}", names.join(", "))
+        format!("available zones: {}", names.join(", "))
     };
-    ScenarioError::conflict(key, format!("names zone {name}, which does not exist"), &fix)
+    ScenarioError::conflict(key, format!("refers to unknown zone `{name}`"), &hint)
 }
 
-/// The number of nodes of each zone. The error is the sum of all sizes in percent, if it is not 100.
+/// Computes each zone's node count. If the sizes don't add up to 100%, the error is their total percentage.
 fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
     let mut percentages = Vec::with_capacity(zones.len());
     for zone in zones {
@@ -302,20 +316,24 @@ fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
             _ => 0.0,
         });
     }
+
     let sum = percentages.iter().sum::<f64>();
     let exact: Vec<f64> = percentages.iter().map(|percent| percent * nodes as f64 / 100.0).collect();
     let mut sizes: Vec<usize> = exact.iter().map(|exact| (exact + 1e-9) as usize).collect();
+
     // Rounding can leave some nodes without a zone. They go to the zones with the largest remainders.
     let mut rest: Vec<usize> =
         (0..zones.len()).filter(|zone| matches!(zones[*zone].nodes, NodeSelector::Percent(_))).collect();
     let remainders: Vec<f64> = exact.iter().zip(&sizes).map(|(exact, &size)| exact - size as f64).collect();
     rest.sort_by(|a, b| remainders[*b].total_cmp(&remainders[*a]));
+
     let missing = nodes.checked_sub(sizes.iter().sum());
     let adds_up = (sum - 100.0).abs() <= SUM_TOLERANCE_PERCENT;
     let fits = adds_up && missing.is_some_and(|missing| missing == 0 || !rest.is_empty());
     if !fits {
         return Err((sum * 100.0).round() / 100.0);
     }
+
     for zone in rest.into_iter().cycle().take(missing.unwrap_or(0)) {
         sizes[zone] += 1;
     }
@@ -334,13 +352,14 @@ mod tests {
     }
 
     #[test]
-    fn zones_get_their_shares_and_seeds_lie_in_different_zones() {
+    fn zones_are_proportional_and_seeds_span_them() {
         let zones =
             r#"zones=[{name="eu", nodes="50%"}, {name="us", nodes="30%"}, {name="asia", nodes="20%"}]"#;
         for nodes in [10, 11, 997] {
             let assigned = scenario(&[&format!("cluster.nodes={nodes}"), zones])
                 .expect("a valid scenario")
                 .zone_of_nodes();
+
             for (zone, fraction) in [(0, 0.5), (1, 0.3), (2, 0.2)] {
                 let count = assigned.iter().filter(|own| **own == zone).count() as f64;
                 assert!(
@@ -353,19 +372,20 @@ mod tests {
     }
 
     #[test]
-    fn shares_that_do_not_add_up_to_all_nodes_are_refused() {
+    fn zone_sizes_that_do_not_add_up_to_all_nodes_are_rejected() {
         for (sizes, sum) in [("\"40%\",\"50%\"", "90%"), ("60,\"50%\"", "110%"), ("60,39", "99%")] {
             let sizes: Vec<_> = sizes.split(',').collect();
             let zones =
                 format!("zones=[{{name=\"a\", nodes={}}}, {{name=\"b\", nodes={}}}]", sizes[0], sizes[1]);
-            let error = scenario(&[&zones]).expect_err("not all nodes have a zone").to_string();
-            assert!(error.starts_with(&format!("zones.nodes adds up to {sum} of 100 nodes: ")), "{error}");
+            let error = scenario(&[&zones]).expect_err("not all nodes have a zone");
+            assert_eq!(testing::conflict_key(&error), "zones.nodes");
+            assert!(error.to_string().contains(sum), "{error}");
         }
         assert!(scenario(&["topology=three-zones", "cluster.nodes=7"]).is_ok());
     }
 
     #[test]
-    fn too_many_crashes_are_refused_with_and_without_zones() {
+    fn too_many_crashes_are_rejected_with_and_without_zones() {
         let crash = r#"fault=[{at="1s", kind="crash", nodes=200}]"#;
         let [without, with] = ["none", "three-zones"].map(|topology| {
             let rejected = scenario(&[&format!("topology={topology}"), crash]);
@@ -375,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scenario_with_zones_reads_back_the_same() {
+    fn a_scenario_with_zones_round_trips() {
         let settings = [
             "topology=three-regions",
             concat!(
@@ -384,21 +404,22 @@ mod tests {
             ),
         ];
         let first = scenario(&settings).expect("a valid scenario");
+
         let mut builder = testing::builder();
         builder.overlay(&first.to_toml()).expect("it was just printed");
         assert_eq!(builder.finish().expect("the same scenario"), first);
         assert_eq!(first.network_between(2, 0).latency, Duration::from_micros(61_500));
+
         let faults = &first.plan.faults;
         assert_eq!(
             (faults[0].nodes.len(), faults[1].nodes.len()),
             (68, 33),
             "zones a and b with one node of c, and c"
         );
+
         let unknown =
             scenario(&["fault=[{at=\"1s\", kind=\"crash\", nodes=\"zone:x\"}]"]).expect_err("no zones");
-        assert!(
-            unknown.to_string().starts_with("fault.nodes names zone x, which does not exist: "),
-            "{unknown}"
-        );
+        assert_eq!(testing::conflict_key(&unknown), "fault.nodes");
+        assert!(unknown.to_string().contains("`x`"), "{unknown}");
     }
 }

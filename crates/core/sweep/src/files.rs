@@ -1,18 +1,18 @@
-//! The files of results: their directory, the list of files that belong to a result, reading and writing.
+//! Reads and writes result directories without touching unrelated files.
 
+pub(crate) mod checksum;
 pub mod confined;
 mod directory;
 mod failure;
 pub mod inventory;
 pub(crate) mod logs;
-mod new_directory;
 pub mod result;
 pub mod save;
-pub(crate) mod seal;
+mod staged_directory;
 pub mod summary;
 mod text;
 
-pub use directory::{Existing, RunDirectory, write};
-pub use failure::{failed, unusable};
-pub use new_directory::NewDirectory;
+pub use directory::{OverwritePolicy, RunDirectory, write};
+pub use failure::{failed, user_path_error};
+pub use staged_directory::StagedDirectory;
 pub use text::{is_in_result, read_scenario, read_text, read_text_inside};

@@ -1,4 +1,5 @@
-//! A hash of everything that determines the result of a run.
+//! Computes a run's fingerprint: a hash of all its inputs, which tells `--resume` whether a saved run can be
+//! reused.
 
 use std::{
     collections::BTreeMap,
@@ -18,10 +19,10 @@ use crate::{
 };
 
 /// The fingerprint of each run: a hash of its resolved scenario, seed, backend and executable.
-pub(crate) fn of_runs(plan: &Plan<'_>) -> Result<Vec<Hash>, Error> {
+pub(crate) fn for_plan(plan: &Plan<'_>) -> Result<Vec<Hash>, Error> {
     // On Linux, this is the running executable even after a rebuild has replaced its file.
     let executable = hash_file(Path::new("/proc/self/exe")).or_else(|_| hash_file(&env::current_exe()?));
-    let executable = executable.map_err(|error| failed("cannot read this executable", &error))?;
+    let executable = executable.map_err(|error| failed("failed to read this executable", &error))?;
 
     let mut files = BTreeMap::new();
     let mut fingerprints = Vec::new();
@@ -51,7 +52,8 @@ fn describe(run: Run<'_>) -> String {
     text
 }
 
-/// The recipe of a program, or the files that a library's command names. What those load in turn is unknown.
+/// The files that define an external node: its recipe, or the files named in the `--library` command. Their
+/// own dependencies are not tracked.
 fn code_files(run: Run<'_>) -> Vec<PathBuf> {
     let Some(variant) = run.variant() else { return Vec::new() };
     let mut words = variant.command().and_then(shlex::split).unwrap_or_default();

@@ -4,7 +4,7 @@ use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
 use rumormill_metrics::{EpidemicRun, Threshold};
 use rumormill_report::{
     Collector,
-    summary::{Invocation, Point, Reference, check_selector},
+    summary::{Invocation, Point, RatioVariants, check_selector},
 };
 use rumormill_scenario::{Matrix, Scenario};
 
@@ -18,14 +18,14 @@ pub type SimulateEpidemic = fn(&Scenario, &mut dyn Progress) -> EpidemicRun;
 pub struct Plan<'a> {
     /// How many runs may share the machine. The default is one per core, or fewer if memory is short.
     pub jobs: Option<usize>,
-    /// The origin of the result.
+    /// The command line, start time and machine to record in the result.
     pub invocation: Invocation,
-    /// The rows that ratios refer to.
-    pub reference: Option<Reference>,
+    /// The baseline and headline variants for the ratios in the summary.
+    pub reference: Option<RatioVariants>,
     thresholds: Vec<Threshold>,
     /// Never empty.
     pub(crate) points: Vec<PlannedPoint>,
-    /// The scenario file that repeats all runs.
+    /// The scenario file that reproduces all runs.
     pub(crate) file: String,
     pub(crate) registry: &'a Registry,
 }
@@ -48,7 +48,7 @@ pub(crate) struct Run<'a> {
     /// Its position in the plan and in the summary.
     pub(crate) index: usize,
     pub(crate) planned_point: &'a PlannedPoint,
-    /// The position of its variant in the cell.
+    /// The index of its variant within the sweep point.
     pub(crate) variant_index: usize,
     /// Counted from 0.
     pub(crate) repetition: u64,
@@ -73,7 +73,7 @@ impl<'a> Plan<'a> {
             } else {
                 Subject::Cluster(experiment(scenario).map_err(|error| match error {
                     Error::BadInput(problem) if !matrix_point.values.is_empty() => {
-                        Error::BadInput(format!("in the cell {point}: {problem}"))
+                        Error::BadInput(format!("at sweep point {point}: {problem}"))
                     }
                     other => other,
                 })?)
@@ -82,7 +82,7 @@ impl<'a> Plan<'a> {
             points.push(PlannedPoint { point, subject, repetitions });
         }
 
-        let head = points[0].experiment().map(Experiment::head).unwrap_or_default();
+        let head = points[0].experiment().map(Experiment::header).unwrap_or_default();
         Ok(Self {
             jobs: None,
             invocation: Invocation::default(),
@@ -94,7 +94,7 @@ impl<'a> Plan<'a> {
         })
     }
 
-    /// Sets the thresholds that the summary judges.
+    /// Sets the thresholds that the summary evaluates.
     ///
     /// # Errors
     /// If one of them selects no row.
@@ -118,15 +118,11 @@ impl<'a> Plan<'a> {
         self.points.iter().filter_map(PlannedPoint::experiment).flat_map(|experiment| &experiment.variants)
     }
 
-    /// All points with the first seed, then all with the next, so that a drifting machine affects them alike.
+    /// Lists the runs seed by seed, so that drift in machine performance affects all points alike.
     pub(crate) fn runs(&self) -> Vec<Run<'_>> {
         let mut runs = Vec::new();
-        for repetition in
-            0..self.points.iter().map(|planned_point| planned_point.repetitions).max().unwrap_or(0)
-        {
-            for planned_point in
-                self.points.iter().filter(|planned_point| repetition < planned_point.repetitions)
-            {
+        for repetition in 0..self.points.iter().map(|point| point.repetitions).max().unwrap_or(0) {
+            for planned_point in self.points.iter().filter(|point| repetition < point.repetitions) {
                 for variant_index in
                     0..planned_point.experiment().map_or(1, |experiment| experiment.variants.len())
                 {
@@ -146,6 +142,7 @@ impl<'a> Plan<'a> {
                 run.planned_point.scenario().seed_of_repetition(run.repetition),
             )
         });
+
         let mut collector = Collector::new(&self.scenario().name, self.invocation.clone(), runs);
         collector.thresholds.clone_from(&self.thresholds);
         collector.reference = self.reference;
@@ -154,14 +151,15 @@ impl<'a> Plan<'a> {
 }
 
 impl Subject {
-    /// The variants of a point share their seeds, so one in real time makes all of them run once.
+    /// All variants of a point use the same seeds, so if any of them runs on the wall clock, they all default
+    /// to a single repetition.
     fn default_repetitions(&self) -> u64 {
         let Self::Cluster(experiment) = self else { return 1 };
-        let of_variants = experiment
+        let per_variant = experiment
             .variants
             .iter()
             .map(|variant| if variant.has_programs() { 1 } else { variant.scenario.default_repetitions() });
-        of_variants.min().unwrap_or(1)
+        per_variant.min().unwrap_or(1)
     }
 }
 

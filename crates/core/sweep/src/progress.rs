@@ -1,46 +1,46 @@
-//! The reports of a sweep to its caller.
+//! Progress callbacks for sweeps.
 
 use std::{path::Path, time::Duration};
 
 use rumormill_harness::{Error, Progress, Variant};
 use rumormill_protocol::units;
 
-/// Receives the progress of many runs, besides that of each run.
+/// Extends the per-run [`Progress`] callbacks with events about the whole sweep.
 pub trait SweepProgress: Progress {
-    /// A run begins that has the machine for itself. [`Progress::directory`] must return `directory` until the run
-    /// ends. The receiver can add observers to the variant.
+    /// Called before a run that has the machine to itself. The implementation may attach observers to the
+    /// variant, and [`Progress::directory`] must return `directory` until the run ends.
     fn begin_run(&mut self, _variant: &mut Variant, _directory: &Path) {}
 
-    /// The run of [`begin_run`](Self::begin_run) has ended.
+    /// Called when the run announced by [`begin_run`](Self::begin_run) ends.
     fn end_run(&mut self) {}
 
-    /// The share of all work that is done, from 0 to 1, while several runs share the machine. All other
-    /// reports are then about one of them.
+    /// Reports overall progress, from 0 to 1, during parallel runs. The per-run callbacks then follow just
+    /// one of them.
     fn batch_progress(&mut self, _done: f64) {}
 
-    /// No more progress follows for now. A terminal removes its progress bar.
+    /// Clears the progress display so that other output can be printed.
     fn clear(&mut self) {}
 
-    /// A sentence that the user must see even without progress.
-    fn warn(&mut self, _sentence: &str) {}
+    /// Reports a warning, which must be shown even if progress is hidden.
+    fn warn(&mut self, _message: &str) {}
 
-    /// The next run ends at this fraction of all work.
-    fn plan_progress(&mut self, _end: f64) {}
+    /// Announces the overall progress, from 0 to 1, at which the next run will end.
+    fn set_next_run_end(&mut self, _end: f64) {}
 
-    /// The latest estimate of the time until all runs have ended.
-    fn expect_end_in(&mut self, _left: Duration) {}
+    /// Updates the estimated time remaining.
+    fn set_time_remaining(&mut self, _left: Duration) {}
 
-    /// Checks whether the work may go on.
+    /// Checks for a pending interrupt.
     ///
     /// # Errors
-    /// If the user has interrupted it.
+    /// [`Error::Interrupted`] if the user has asked to stop.
     fn check_interruption(&self) -> Result<(), Error> {
         if self.interrupted() { Err(Error::Interrupted) } else { Ok(()) }
     }
 }
 
-/// The first line of progress: the number of runs or tests and their estimated wall time.
-pub fn announcement(scenario: &str, count: usize, noun: &str, seconds: f64) -> String {
+/// Formats the first progress line: the number of runs or tests and their estimated wall time.
+pub fn start_message(scenario: &str, count: usize, noun: &str, seconds: f64) -> String {
     let time = match seconds {
         ..100.0 => format!("{} s", seconds.ceil()),
         ..7_200.0 => format!("{:.0} min", seconds / 60.0),

@@ -13,21 +13,24 @@ use rumormill_report::{Collector, Detail, Layout, Report, Summary};
 
 use crate::{
     Destination, SweepProgress,
-    files::{Existing, RunDirectory, inventory::UNUSED, logs, result::SCENARIO, save, summary},
+    files::{
+        OverwritePolicy, RunDirectory, inventory::UNUSED_RUNS_DIR, logs, result::SCENARIO, save, summary,
+    },
     fingerprint,
     plan::{Plan, Run},
     resume,
     schedule::{self, Task},
 };
 
-/// Rewriting `summary.json` during a sweep may take one part in this many of its time.
+/// The pause between checkpoints as a multiple of their duration, which caps their overhead at 2%.
 const CHECKPOINT_SPACING: u32 = 50;
 
 /// The result of a command, even if it ended early.
 pub struct Outcome {
     /// The summary of all runs.
     pub report: Report,
-    /// Where it was saved, if it could be. An unfinished result that must not replace an earlier one lies below it.
+    /// Where the result was saved, or `None` if saving failed. An incomplete `--overwrite` goes to a
+    /// subdirectory.
     pub directory: Option<PathBuf>,
     /// The error that ended the command.
     pub failure: Option<Error>,
@@ -63,7 +66,7 @@ pub fn measure_and_save(
     destination: &Destination,
     progress: &mut dyn SweepProgress,
 ) -> Result<Outcome, Error> {
-    let fingerprints = fingerprint::of_runs(plan)?;
+    let fingerprints = fingerprint::for_plan(plan)?;
     let mut sweep = Sweep {
         plan,
         directory: destination.working_directory(plan, &fingerprints)?,
@@ -75,16 +78,18 @@ pub fn measure_and_save(
         backends: BTreeMap::new(),
         next_checkpoint: None,
     };
+
     let mut waiting = tasks(plan, &sweep.collector, sweep.directory.path());
     for task in &waiting {
-        logs::forget_new(&task.directory)?;
+        logs::discard_new(&task.directory)?;
     }
-    if destination.existing == Existing::Resume {
+    if destination.existing == OverwritePolicy::Resume {
         waiting = sweep.resume(waiting, progress)?;
     }
 
     let ended =
         schedule::execute(plan, waiting, progress, &mut |task, result| sweep.end_run(task.run, result));
+
     let mut failure = ended.err();
     for (variant, error) in std::mem::take(&mut sweep.failures) {
         if sweep.measured_variants.is_empty() {
@@ -100,22 +105,22 @@ pub fn measure_and_save(
 
     let report = sweep.collector.report();
     let is_complete = failure.is_none() && sweep.finished_runs == report.summary.runs.len();
-    Ok(match sweep.save(&report, &destination.home, is_complete) {
+    Ok(match sweep.save(&report, &destination.out_dir, is_complete) {
         Ok(directory) => Outcome { report, directory: Some(directory), failure },
         Err(error) => Outcome { report, directory: None, failure: failure.or(Some(error)) },
     })
 }
 
-fn tasks<'a>(plan: &'a Plan<'_>, collector: &Collector, home: &Path) -> Vec<Task<'a>> {
+fn tasks<'a>(plan: &'a Plan<'_>, collector: &Collector, out_dir: &Path) -> Vec<Task<'a>> {
     let runs = plan.runs().into_iter().zip(&collector.outline().runs);
-    runs.map(|(run, planned)| Task { run, directory: home.join(&planned.directory) }).collect()
+    runs.map(|(run, planned)| Task { run, directory: out_dir.join(&planned.directory) }).collect()
 }
 
 /// A sweep in progress.
 struct Sweep<'a> {
     plan: &'a Plan<'a>,
     directory: RunDirectory,
-    /// By the index of their run.
+    /// Indexed by run.
     fingerprints: Vec<Hash>,
     collector: Collector,
     finished_runs: usize,
@@ -138,7 +143,8 @@ impl<'a> Sweep<'a> {
         let Ok(Some(earlier)) = summary::read(self.directory.path()) else { return Ok(tasks) };
         self.collector.continue_from(&earlier);
 
-        // The summary says which files are ours, so it changes between removing the old names and adding the new ones.
+        // The summary lists the files that we may delete. Remove the old runs before rewriting it, and add
+        // the new ones afterward, so that a crash leaves no unlisted files.
         resume::clear(&self.directory, &earlier, &tasks, &self.fingerprints)?;
         self.checkpoint(&self.collector.summary())?;
         let unused = resume::restore(&self.directory, &tasks, &self.fingerprints)?;
@@ -153,15 +159,15 @@ impl<'a> Sweep<'a> {
         self.checkpoint(&self.collector.summary())?;
 
         progress.notify(&format!(
-            "resuming: {} of {} runs finished earlier",
+            "resuming: {} of {} runs already finished",
             self.finished_runs,
             self.fingerprints.len()
         ));
         if unused > 0 {
             let runs = if unused == 1 { "run" } else { "runs" };
-            let directory = self.directory.path().join(UNUSED);
+            let directory = self.directory.path().join(UNUSED_RUNS_DIR);
             progress.warn(&format!(
-                "{} holds {unused} earlier {runs} that this command can't reuse",
+                "{} contains {unused} earlier {runs} that this command can't reuse",
                 directory.display()
             ));
         }
@@ -180,17 +186,19 @@ impl<'a> Sweep<'a> {
             }
         };
 
-        // The run is collected first, so that its figures are printed even if the disk is full. The summary is
-        // saved before the run, because it proves that the other files are ours.
+        // The run is collected first, so that its figures are printed even if the disk is full. The summary
+        // is saved before the run, because it proves that the other files are ours.
         self.add(run, measurement.clone());
+
         if self.next_checkpoint.is_none_or(|due| Instant::now() >= due) {
             let began_at = Instant::now();
             self.checkpoint(&self.collector.summary())?;
             self.next_checkpoint =
                 Some(began_at + Duration::from_secs(1).max(CHECKPOINT_SPACING * began_at.elapsed()));
         }
+
         let name = &self.collector.outline().runs[run.index].directory;
-        save::run(&self.directory, name, &measurement, self.fingerprints[run.index])
+        save::save_run(&self.directory, name, &measurement, self.fingerprints[run.index])
     }
 
     fn add(&mut self, run: Run<'_>, measurement: Measurement) {
@@ -206,8 +214,10 @@ impl<'a> Sweep<'a> {
 
     /// Computes the differences between the backends of a point as soon as all of them have run.
     fn compare_backends(&mut self, run: Run<'_>, result: &VariantResult) {
-        let Some(experiment) =
-            run.planned_point.experiment().filter(|all| all.crosses_backends() && all.has_one_protocol())
+        let Some(experiment) = run
+            .planned_point
+            .experiment()
+            .filter(|all| all.has_multiple_backends() && all.has_one_protocol())
         else {
             return;
         };
@@ -218,7 +228,7 @@ impl<'a> Sweep<'a> {
             .map(|index| self.backends.get(&index).cloned())
             .collect();
         if let Some(results) = results {
-            let gossip_interval_us = experiment.scenario.node.traits.gossip_interval.as_micros() as u64;
+            let gossip_interval_us = experiment.scenario.node.capabilities.gossip_interval.as_micros() as u64;
             self.collector
                 .add_differences(&run.planned_point.point, &differences(&results, gossip_interval_us));
         }
@@ -231,16 +241,16 @@ impl<'a> Sweep<'a> {
     }
 
     /// Writes the final files and returns their directory. Only a complete result replaces an earlier one.
-    fn save(&self, report: &Report, home: &RunDirectory, is_complete: bool) -> Result<PathBuf, Error> {
+    fn save(&self, report: &Report, out_dir: &RunDirectory, is_complete: bool) -> Result<PathBuf, Error> {
         self.checkpoint(&report.summary)?;
         self.directory
             .write_all(rumormill_report::summary_files(report, &Layout::new(report, Detail::Summary)))?;
         self.directory
             .write_all(rumormill_report::histogram_files(&report.summary, self.collector.histograms()))?;
 
-        if is_complete && self.directory.path() != home.path() {
-            save::replace(home, &self.directory)?;
-            return Ok(home.path().to_owned());
+        if is_complete && self.directory.path() != out_dir.path() {
+            save::replace_results(out_dir, &self.directory)?;
+            return Ok(out_dir.path().to_owned());
         }
         Ok(self.directory.path().to_owned())
     }

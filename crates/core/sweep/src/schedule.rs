@@ -1,4 +1,5 @@
-//! Executes runs: simulated and stepped ones in parallel, and all others alone.
+//! Executes runs. Those in virtual time (simulated or on the stepped clock) run in parallel, while wall-clock
+//! runs get the machine to themselves.
 
 mod queue;
 mod tracker;
@@ -13,7 +14,7 @@ use std::{
     thread,
 };
 
-use rumormill_harness::{ClusterError, Demand, Error, Variant};
+use rumormill_harness::{ClusterError, Error, ResourceDemand, Variant};
 use rumormill_metrics::Measurement;
 use tracing::{debug, info};
 
@@ -23,8 +24,9 @@ use self::{
     worker::{Event, Worker},
 };
 use crate::{
-    SweepProgress, announcement,
+    SweepProgress,
     plan::{Plan, Run, Subject},
+    start_message,
 };
 
 /// A run with its directory.
@@ -35,7 +37,7 @@ pub(crate) struct Task<'a> {
 
 impl Task<'_> {
     /// `None` if the run needs the machine to itself.
-    fn demand(&self) -> Option<Demand> {
+    fn demand(&self) -> Option<ResourceDemand> {
         let variant = self.run.variant()?;
         variant.backend.demand(variant)
     }
@@ -58,6 +60,7 @@ pub(crate) fn execute(
     // The last variant of a comparison needs the least memory. Among sequential runs it comes first, because
     // what the allocator retains from one run counts toward the peak of the next.
     tasks.sort_by_key(|Task { run, .. }| (run.index - run.variant_index, Reverse(run.variant_index)));
+
     let mut alone = Vec::new();
     let mut shared = Vec::new();
     for (position, task) in tasks.iter().enumerate() {
@@ -72,13 +75,14 @@ pub(crate) fn execute(
 
     let queue = Queue::new(shared, queue::limits(plan.jobs));
     let tracker = Tracker::new(&tasks, &queue);
-    progress.notify(&announcement(
+
+    progress.notify(&start_message(
         &plan.scenario().name,
         tasks.len(),
         "run",
         tracker.time_left().as_secs_f64(),
     ));
-    progress.expect_end_in(tracker.time_left());
+    progress.set_time_remaining(tracker.time_left());
     if let Some(experiment) = plan.points[0].experiment() {
         experiment.warn(plan.registry, progress);
     }
@@ -90,10 +94,11 @@ pub(crate) fn execute(
         progress,
         on_end,
         failed_variants: BTreeSet::new(),
-        said: BTreeSet::new(),
+        notices: BTreeSet::new(),
         is_stopped: false,
         outcome: Ok(()),
     };
+
     for position in alone {
         batch.run_alone(position);
     }
@@ -110,8 +115,8 @@ struct Batch<'a> {
     progress: &'a mut dyn SweepProgress,
     on_end: &'a mut OnEnd<'a>,
     failed_variants: BTreeSet<&'static str>,
-    /// The notices of parallel runs so far. Each repetition would repeat them.
-    said: BTreeSet<String>,
+    /// Notices already shown, which every repetition would otherwise print again.
+    notices: BTreeSet<String>,
     is_stopped: bool,
     outcome: Result<(), Error>,
 }
@@ -125,8 +130,9 @@ impl Batch<'_> {
         let task = &self.tasks[position];
         self.tracker.start(position, 1);
         self.tracker.advance(position, 1.0);
-        self.progress.plan_progress(self.tracker.fraction_done());
+        self.progress.set_next_run_end(self.tracker.fraction_done());
         self.announce(position);
+
         let result = measure(self.plan, task.run, self.progress, |variant, progress| {
             progress.begin_run(variant, &task.directory);
         });
@@ -180,9 +186,9 @@ impl Batch<'_> {
             }
             Event::Phase(phase, duration) if position == followed => self.progress.phase(phase, duration),
             Event::Clock(elapsed) if position == followed => self.progress.clock(elapsed),
-            Event::Notice(text) if !self.said.contains(&text) => {
+            Event::Notice(text) if !self.notices.contains(&text) => {
                 self.progress.notify(&text);
-                self.said.insert(text);
+                self.notices.insert(text);
             }
             Event::Phase(..) | Event::Clock(_) | Event::Notice(_) => {}
         }
@@ -207,7 +213,7 @@ impl Batch<'_> {
     fn end(&mut self, position: usize, result: Result<Measurement, Error>) {
         let task = &self.tasks[position];
         let took = self.tracker.end(position);
-        self.progress.expect_end_in(self.tracker.time_left());
+        self.progress.set_time_remaining(self.tracker.time_left());
 
         if let Ok(measurement) = &result {
             let name = task.directory.file_name().unwrap_or_default().display();
@@ -257,7 +263,7 @@ fn measure(
     progress: &mut dyn SweepProgress,
     prepare: impl FnOnce(&mut Variant, &mut dyn SweepProgress),
 ) -> Result<Measurement, Error> {
-    debug!(run = run.index + 1, variant = run.variant_name(), "the run begins");
+    debug!(run = run.index + 1, variant = run.variant_name(), "starting run");
     let commit = &plan.invocation.machine.commit;
 
     match &run.planned_point.subject {

@@ -1,84 +1,84 @@
-//! The planted bugs, and the other settings of the protocol.
+//! Planted bugs and protocol settings.
 
 use std::time::Duration;
 
-use rumormill_protocol::{ProtocolTraits, Range, Settings, choices, settings};
+use rumormill_protocol::{ProtocolCapabilities, Range, Settings, choices, settings};
 
 choices! {
-    /// A planted bug. Most bugs only show under a fault, which their comments name.
+    /// A planted bug. Each description starts with the fault that triggers it.
     pub enum Bug {
         /// The protocol is correct.
         None = "none",
-        /// Always: node 1 does not pass writes on to its second child, and nodes do not ask for missing writes.
+        /// Always: node 1 doesn't forward writes to its second child, and anti-entropy is disabled.
         SkipsChild = "skips-child",
-        /// Crash: each question to a silent member resets the time of its silence. So nobody declares it dead.
+        /// Crash: each ping resets a silent member's timeout, so it is never declared dead.
         AsksForEver = "asks-for-ever",
-        /// Restart: nodes ignore the heartbeats of a member that they consider dead, even if it has restarted.
+        /// Restart: heartbeats from a dead member are ignored, even after it restarts.
         IgnoresRestarts = "ignores-restarts",
-        /// Restart of a second: nodes that did not miss the member keep its old generation.
+        /// One-second restart: nodes that never suspected the member keep its old generation.
         MissesQuickRestarts = "misses-quick-restarts",
-        /// Leave and return: a member that has left stays gone for the others.
+        /// Leave and rejoin: a member that has left is never accepted again.
         BuriesLeavers = "buries-leavers",
         /// Partition: nodes send nothing to dead members, so the two sides never find each other again.
         ForgetsTheDead = "forgets-the-dead",
-        /// Partition or loss: missing writes go to their writer, and not to the node that asked for them.
+        /// Partition or loss: missing writes are sent to their writer instead of the requester.
         AnswersWrongNode = "answers-wrong-node",
-        /// Partition or restart: nodes search only their first writes for missing ones.
+        /// Partition or restart: anti-entropy only scans the first few writes in the store.
         SearchesFirstWrites = "searches-first-writes",
-        /// Pause of a few seconds: only a restart ends a suspicion, an answer does not.
+        /// Pause of a few seconds: a heartbeat doesn't clear a suspicion, so only a restart does.
         LosesRefutation = "loses-refutation",
-        /// Block or one-way partition: nodes believe a node that declares all others dead.
+        /// Block or one-way partition: nodes trust an isolated node that declares all others dead.
         BelievesAccuser = "believes-accuser",
-        /// Pause, then a crash: a node that stood still does not set its timer again.
+        /// Pause, then a crash: a paused node never rearms its timer.
         LosesTimer = "loses-timer",
-        /// Partition, and a crash during it: nodes do not pass on the missing writes of dead members.
+        /// Crash during a partition: anti-entropy skips the writes of dead members.
         DropsDeadWriters = "drops-dead-writers",
-        /// Partition, and a join during it: a new node learns only of the members that its seed node can reach.
+        /// Join during a partition: a new node only learns about members that its seed can reach.
         ListsOnlyLive = "lists-only-live",
-        /// Partition of the seed node, and a join during it: a new node asks its seed node only once.
+        /// Join while the seed is partitioned: the join request is never retried.
         JoinsOnce = "joins-once",
-        /// Restart after minutes: nodes ignore a heartbeat with a lower number than the last one,
-        /// and a restarted node begins at 0.
+        /// Restart after several minutes: heartbeat sequence numbers start over at 0, and are ignored
+        /// until they catch up.
         IgnoresLowerNumbers = "ignores-lower-numbers",
-        /// Pause, or a node that cannot send: a node that others declare dead stops, and does not refute it.
+        /// Pause or outbound partition: a node that is declared dead stops instead of refuting.
         StopsWhenAccused = "stops-when-accused",
-        /// Partition: a node that considers all others dead stops for ever.
+        /// Partition: a node that considers all others dead stops permanently.
         StopsAlone = "stops-alone",
         /// Join: only the seed nodes add a new member.
         IgnoresNewcomers = "ignores-newcomers",
         /// Crash: a node also declares the next member dead.
         BlamesNeighbor = "blames-neighbour",
-        /// Partition: nodes pass on missing writes only for 10 s.
+        /// Partition: anti-entropy skips writes that are more than 10 s old.
         ExpiresWrites = "expires-writes",
-        /// Partition or loss: a node takes the version of a missing write, but keeps its old value of the key.
+        /// Partition or loss: anti-entropy updates a key's version but keeps its old value.
         KeepsOldValue = "keeps-old-value",
-        /// Restart, then a write of this node: the others ignore the writes of a restarted writer.
+        /// Restart, then a write: other nodes ignore the restarted node's writes.
         IgnoresRestartedWriter = "ignores-restarted-writer",
-        /// Restart, then a write of this node: the write erases all earlier keys of its writer.
+        /// Restart, then a write: the write erases all of its writer's earlier keys.
         ErasesEarlierKeys = "erases-earlier-keys",
     }
 }
 
 choices! {
-    /// A harmless change, for tests that must raise no alarm.
+    /// A harmless change that must not be reported as a regression.
     pub enum CodeChange {
-        /// The protocol of most tests.
+        /// No change.
         None = "none",
-        /// Each node sends its heartbeats at another time of the second.
+        /// Nodes send heartbeats at different offsets within the interval.
         OtherPhases = "other-phases",
         /// Nodes send heartbeats in the opposite order.
         SendsBackwards = "sends-backwards",
-        /// Nodes ask each other for missing writes in the opposite order.
+        /// Nodes cycle through their anti-entropy peers in the opposite order.
         AsksBackwards = "asks-backwards",
-        /// An answer has half as many missing writes.
+        /// Anti-entropy responses hold half as many writes.
         ShorterAnswers = "shorter-answers",
     }
 }
 
 settings! {
-    /// Settings of the protocol.
+    /// Settings for the `heartbeats` protocol.
     pub struct HeartbeatSettings {
-        /// Time between two heartbeats.
+        /// Interval between heartbeats.
         heartbeat_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// The planted bug.
         bug: Bug = Bug::None, Bug::RANGE;
@@ -88,8 +88,8 @@ settings! {
 }
 
 impl Settings for HeartbeatSettings {
-    fn traits(&self) -> ProtocolTraits {
+    fn capabilities(&self) -> ProtocolCapabilities {
         let period = self.heartbeat_interval;
-        ProtocolTraits { period, gossip_interval: period, ..ProtocolTraits::default() }
+        ProtocolCapabilities { period, gossip_interval: period, ..ProtocolCapabilities::default() }
     }
 }

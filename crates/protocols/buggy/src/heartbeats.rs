@@ -1,5 +1,7 @@
-//! The protocol. Each node sends a heartbeat to all others, and suspects silent members. Writes spread along a tree. Each node
-//! regularly asks another one for writes that it lacks.
+//! The `heartbeats` protocol.
+//!
+//! Every node sends heartbeats to all others and suspects members that fall silent. Writes spread along
+//! a binary tree, and periodic anti-entropy repairs any gaps.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -7,8 +9,8 @@ use std::{
 };
 
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, Dot, Entry, Event, LinkEvent, NodeId, Output, Protocol, ProtocolSpec,
-    RejectReason, Start, Status, StoredContent, Tag, Time, Transport, View,
+    Channel, ClusterShape, Command, ConnectionEvent, Dot, Entry, Event, NodeId, Output, Protocol,
+    ProtocolSpec, RejectReason, StartParams, Status, StoredState, Time, Transport, View, WriteMetadata,
 };
 
 use crate::{
@@ -16,10 +18,10 @@ use crate::{
     message::{HeartbeatMessage, HeartbeatWrite},
 };
 
-/// The maximum number of writes in an answer.
-const ANSWER_MAX: usize = 20;
+/// Maximum number of writes in an anti-entropy response.
+const RESPONSE_WRITES_MAX: usize = 20;
 
-/// With the bug `expires-writes`, a node passes on a missing write for this long.
+/// With the `expires-writes` bug, anti-entropy skips writes older than this.
 const EXPIRY: Duration = Duration::from_secs(10);
 /// The number of heartbeat intervals of silence after which a member is suspected.
 const SUSPECT_AFTER_PERIODS: u32 = 3;
@@ -28,20 +30,19 @@ const DEAD_AFTER_PERIODS: u32 = 6;
 /// The lower bits of a write's counter. The bits above them hold the writer's generation.
 const COUNTER_BITS: u32 = 32;
 
-/// A node.
 pub(crate) struct Heartbeats {
-    start: Start,
+    start: StartParams,
     settings: HeartbeatSettings,
     /// The time of the next heartbeat. `None` before the start and after a leave.
     next: Option<Time>,
-    /// The number of the last heartbeat.
+    /// Sequence number of the last heartbeat.
     number: u32,
-    /// Seed nodes that have not answered yet.
+    /// Seed nodes that have not responded yet.
     seeds: Vec<NodeId>,
     members: BTreeMap<NodeId, Member>,
-    /// All writes of this node's store, with their arrival times. The writes of one generation of a writer have no gaps.
+    /// Stored writes and their arrival times. Counters are contiguous within each generation of a writer.
     writes: BTreeMap<Dot, (Time, HeartbeatWrite)>,
-    /// The last member that this node asked for writes.
+    /// The last anti-entropy peer.
     last_peer: NodeId,
     outputs: VecDeque<Output<HeartbeatMessage>>,
 }
@@ -49,7 +50,7 @@ pub(crate) struct Heartbeats {
 struct Member {
     status: Status,
     generation: u32,
-    /// The number of the last heartbeat, and its time.
+    /// Sequence number of the last heartbeat.
     number: u32,
     heard_at: Time,
 }
@@ -67,9 +68,9 @@ impl Protocol for Heartbeats {
     type Config = HeartbeatSettings;
     type Message = HeartbeatMessage;
 
-    const TRANSPORT: Transport = Transport::Sockets;
+    const TRANSPORT: Transport = Transport::UdpAndTcp;
 
-    fn new(settings: &HeartbeatSettings, start: &Start, _: Time) -> Self {
+    fn new(settings: &HeartbeatSettings, start: &StartParams, _: Time) -> Self {
         Self {
             start: *start,
             settings: settings.clone(),
@@ -85,8 +86,8 @@ impl Protocol for Heartbeats {
 
     fn handle_command(&mut self, now: Time, command: Command) {
         match command {
-            Command::Warm(warm) => {
-                for contact in &warm.roster {
+            Command::WarmBoot(warm) => {
+                for contact in &warm.members {
                     let member = Member { status: Status::Alive, generation: 0, number: 0, heard_at: now };
                     self.members.insert(contact.id, member);
                 }
@@ -111,7 +112,7 @@ impl Protocol for Heartbeats {
                 let dot = Dot { writer, counter: self.version(writer).max(generation << COUNTER_BITS) + 1 };
                 self.outputs.push_back(Output::Event(Event::Wrote { number, dot }));
                 self.store(now, (dot, key.clone(), value.clone()));
-                self.pass_on(&(dot, key, value));
+                self.forward(&(dot, key, value));
             }
             Command::Delete { number, .. } => {
                 let rejection = RejectReason::Unsupported;
@@ -121,12 +122,13 @@ impl Protocol for Heartbeats {
         }
     }
 
-    fn handle_link(&mut self, _: Time, _: NodeId, _: LinkEvent) {}
+    fn handle_connection_event(&mut self, _: Time, _: NodeId, _: ConnectionEvent) {}
 
     fn handle_message(&mut self, now: Time, from: NodeId, message: HeartbeatMessage) {
         if self.next.is_none() && self.settings.bug != Bug::LosesTimer {
             return;
         }
+
         match message {
             HeartbeatMessage::Alive(generation, number) => {
                 let is_new = !self.members.contains_key(&from);
@@ -134,7 +136,7 @@ impl Protocol for Heartbeats {
                     self.handle_heartbeat(now, from, generation, number);
                 }
             }
-            HeartbeatMessage::Ask => self.send(from, self.heartbeat()),
+            HeartbeatMessage::Ping => self.send(from, self.heartbeat()),
             HeartbeatMessage::Accuse(member) => self.handle_accusation(member),
             HeartbeatMessage::Leave(generation) => {
                 if self.generation_of(from) <= generation {
@@ -152,22 +154,22 @@ impl Protocol for Heartbeats {
                         self.handle_heartbeat(now, member, generation, 0);
                     }
                 }
-                self.ask(from);
+                self.request_writes(from);
             }
             HeartbeatMessage::Write(write) => {
                 if self.try_store(now, &write) {
-                    self.pass_on(&write);
+                    self.forward(&write);
                 }
             }
-            HeartbeatMessage::Have(versions) => self.answer(now, from, &versions),
+            HeartbeatMessage::Digest(versions) => self.send_missing(now, from, &versions),
             HeartbeatMessage::Missing(mut writes) => {
                 if self.settings.bug == Bug::KeepsOldValue {
                     self.put_old_values_into(&mut writes);
                 }
-                let taken = writes.iter().filter(|write| self.try_store(now, write)).count();
-                if taken > 0 {
-                    // An answer has a limited length, so the peer may have more writes.
-                    self.ask(from);
+                let stored = writes.iter().filter(|write| self.try_store(now, write)).count();
+                if stored > 0 {
+                    // The response may have been truncated, so request more.
+                    self.request_writes(from);
                 }
             }
         }
@@ -181,20 +183,22 @@ impl Protocol for Heartbeats {
             self.next = None;
             return;
         }
+
         self.next = Some(if was_paused { now } else { due } + period);
         if was_paused {
-            // This node was paused and has missed heartbeats. Restart all timeouts, so that it suspects nobody wrongly.
+            // We missed heartbeats while paused, so restart all timeouts to avoid false suspicions.
             for member in self.members.values_mut() {
                 member.heard_at = now;
             }
         }
+
         self.detect_failures(now);
         self.number += 1;
         self.send_to_others(&self.heartbeat());
         if self.settings.bug != Bug::JoinsOnce {
             self.join();
         }
-        self.ask_next();
+        self.sync_with_next_peer();
     }
 
     fn poll_output(&mut self) -> Option<Output<HeartbeatMessage>> {
@@ -213,7 +217,7 @@ impl Protocol for Heartbeats {
 /// Membership.
 impl Heartbeats {
     fn begin(&mut self, now: Time) {
-        // Nodes that start together must not send together.
+        // Stagger nodes that start at the same time.
         let mut phase = self.start.seed as f64 / u64::MAX as f64;
         if self.settings.change == CodeChange::OtherPhases {
             phase = 1.0 - phase;
@@ -228,7 +232,7 @@ impl Heartbeats {
         HeartbeatMessage::Alive(self.start.generation, self.number)
     }
 
-    /// Asks all seed nodes that have not answered.
+    /// Sends a join request to every seed that hasn't responded yet.
     fn join(&mut self) {
         for seed in self.seeds.clone() {
             self.send(seed, HeartbeatMessage::Join(self.start.generation));
@@ -269,11 +273,12 @@ impl Heartbeats {
                         member.heard_at = now;
                     }
                     self.set_status(id, Status::Suspect);
-                    self.send(id, HeartbeatMessage::Ask);
+                    self.send(id, HeartbeatMessage::Ping);
                 }
                 _ => {}
             }
         }
+
         let others = self.other_members();
         let is_alone = others.iter().all(|other| self.status(*other) == Status::Dead);
         if is_alone && !others.is_empty() && self.settings.bug == Bug::StopsAlone {
@@ -281,7 +286,6 @@ impl Heartbeats {
         }
     }
 
-    /// A member is alive in this generation, and has sent the heartbeat with this number.
     fn handle_heartbeat(&mut self, now: Time, id: NodeId, mut generation: u32, number: u32) {
         let known = self.members.get(&id).map(|member| (member.status, member.generation));
         if let Some((status, known)) = known {
@@ -300,20 +304,21 @@ impl Heartbeats {
                 generation = known;
             }
         }
+
         self.members.insert(id, Member { status: Status::Alive, generation, number, heard_at: now });
         if known != Some((Status::Alive, generation)) {
             self.outputs.push_back(Output::Event(Event::Alive(id)));
         }
     }
 
-    /// Another node has declared a member dead. This node only believes it if it suspects the member as well.
+    /// Accepts another node's claim that `member` is dead, but only if we already suspect it.
     fn handle_accusation(&mut self, member: NodeId) {
         if member == self.start.me && self.settings.bug == Bug::StopsWhenAccused {
             self.next = None;
         }
         let status = self.status(member);
-        let believes = self.settings.bug == Bug::BelievesAccuser && status == Status::Alive;
-        if member != self.start.me && (status == Status::Suspect || believes) {
+        let trusts_accuser = self.settings.bug == Bug::BelievesAccuser && status == Status::Alive;
+        if member != self.start.me && (status == Status::Suspect || trusts_accuser) {
             self.set_status(member, Status::Dead);
         }
     }
@@ -329,7 +334,7 @@ impl Heartbeats {
         }));
     }
 
-    /// All other members that have not left. Dead ones are among them, because a partition can end.
+    /// All other members that haven't left. This includes dead ones, because a partition may heal.
     fn other_members(&self) -> Vec<NodeId> {
         let mut others = Vec::new();
         for (id, member) in &self.members {
@@ -352,15 +357,15 @@ impl Heartbeats {
 
     fn send(&mut self, to: NodeId, message: HeartbeatMessage) {
         if to != self.start.me {
-            let cause = message.cause();
-            self.outputs.push_back(Output::Send { to, channel: Channel::Datagram, cause, message });
+            let category = message.category();
+            self.outputs.push_back(Output::Send { to, channel: Channel::Datagram, category, message });
         }
     }
 }
 
 /// Writes.
 impl Heartbeats {
-    /// Stores a received write, if it is the next one of its writer's generation. Returns whether it is.
+    /// Stores a received write if it is next in its writer's sequence. Returns whether it was stored.
     fn try_store(&mut self, now: Time, write: &HeartbeatWrite) -> bool {
         let dot = write.0;
         let follows = dot.counter as u32 == 1
@@ -370,6 +375,7 @@ impl Heartbeats {
             Bug::ErasesEarlierKeys => dot.counter < self.version(dot.writer),
             _ => false,
         };
+
         let is_next = follows && !is_ignored && !self.writes.contains_key(&dot);
         if is_next {
             self.store(now, write.clone());
@@ -386,7 +392,7 @@ impl Heartbeats {
         self.writes.insert(dot, (now, write));
     }
 
-    /// Replaces the values of received writes by those that this node has for their keys.
+    /// Overwrites the values in `writes` with our current ones, for the `keeps-old-value` bug.
     fn put_old_values_into(&self, writes: &mut [HeartbeatWrite]) {
         for (dot, key, value) in writes {
             let mut earlier =
@@ -397,12 +403,13 @@ impl Heartbeats {
         }
     }
 
-    /// Passes a write on to two children in the binary tree of its writer. The children of a dead node take its place.
-    fn pass_on(&mut self, write: &HeartbeatWrite) {
+    /// Forwards a write down the binary tree rooted at its writer, routing around dead nodes.
+    fn forward(&mut self, write: &HeartbeatWrite) {
         let nodes = self.members.len();
         let me = self.start.me;
         let root = write.0.writer.index() % nodes;
         let rank = (me.index() + nodes - root) % nodes;
+
         let mut children = vec![2 * rank + 1, 2 * rank + 2];
         while let Some(child) = children.pop() {
             let skips = self.settings.bug == Bug::SkipsChild && me == NodeId(1) && child % 2 == 0;
@@ -418,8 +425,8 @@ impl Heartbeats {
         }
     }
 
-    /// Asks the next live member for missing writes.
-    fn ask_next(&mut self) {
+    /// Requests missing writes from the next live member, round-robin.
+    fn sync_with_next_peer(&mut self) {
         let is_live = |id: &NodeId| *id != self.start.me && self.status(*id) == Status::Alive;
         let live: Vec<NodeId> = self.members.keys().copied().filter(is_live).collect();
         let next = if self.settings.change == CodeChange::AsksBackwards {
@@ -427,28 +434,33 @@ impl Heartbeats {
         } else {
             live.iter().find(|id| **id > self.last_peer).or(live.first())
         };
+
         if let Some(&next) = next {
             self.last_peer = next;
-            self.ask(next);
+            self.request_writes(next);
         }
     }
 
-    fn ask(&mut self, member: NodeId) {
+    fn request_writes(&mut self, member: NodeId) {
         if self.settings.bug != Bug::SkipsChild {
             let mut versions: Vec<Dot> = self.writes.keys().rev().copied().collect();
             versions.dedup_by_key(|dot| generation_start(*dot));
-            self.send(member, HeartbeatMessage::Have(versions));
+            self.send(member, HeartbeatMessage::Digest(versions));
         }
     }
 
-    /// Sends writes that the asking node lacks.
-    fn answer(&mut self, now: Time, asking: NodeId, versions: &[Dot]) {
+    /// Sends the writes that the requester's digest doesn't cover.
+    fn send_missing(&mut self, now: Time, requester: NodeId, versions: &[Dot]) {
         let versions: BTreeMap<Dot, u64> =
             versions.iter().map(|dot| (generation_start(*dot), dot.counter)).collect();
         let bug = self.settings.bug;
-        let searched = if bug == Bug::SearchesFirstWrites { ANSWER_MAX } else { usize::MAX };
-        let writes_max =
-            if self.settings.change == CodeChange::ShorterAnswers { ANSWER_MAX / 2 } else { ANSWER_MAX };
+        let searched = if bug == Bug::SearchesFirstWrites { RESPONSE_WRITES_MAX } else { usize::MAX };
+        let writes_max = if self.settings.change == CodeChange::ShorterAnswers {
+            RESPONSE_WRITES_MAX / 2
+        } else {
+            RESPONSE_WRITES_MAX
+        };
+
         let mut missing = Vec::new();
         for (dot, (since, write)) in self.writes.iter().take(searched) {
             let has = versions.get(&generation_start(*dot)).is_some_and(|last| dot.counter <= *last);
@@ -461,14 +473,15 @@ impl Heartbeats {
                 missing.push(write.clone());
             }
         }
+
         if let Some((first, ..)) = missing.first() {
-            let to = if bug == Bug::AnswersWrongNode { first.writer } else { asking };
+            let to = if bug == Bug::AnswersWrongNode { first.writer } else { requester };
             self.send(to, HeartbeatMessage::Missing(missing));
         }
     }
 }
 
-/// The ID before the first write of the same generation. A counter has the generation of its writer in its upper half.
+/// The dot just before the first write of `dot`'s generation.
 const fn generation_start(dot: Dot) -> Dot {
     Dot { counter: dot.counter >> COUNTER_BITS << COUNTER_BITS, ..dot }
 }
@@ -487,14 +500,19 @@ impl View for Heartbeats {
         self.members.values().filter(is_up).count()
     }
 
-    fn content(&self) -> Option<StoredContent<'_>> {
+    fn stored_state(&self) -> Option<StoredState<'_>> {
         let mut by_writer = BTreeMap::<NodeId, BTreeMap<_, _>>::new();
         for (_, (dot, key, value)) in self.writes.values() {
-            let entry = Entry { dot: *dot, key: key.clone(), value: value.clone(), tag: Tag::default() };
+            let entry = Entry {
+                dot: *dot,
+                key: key.clone(),
+                value: value.clone(),
+                metadata: WriteMetadata::default(),
+            };
             by_writer.entry(dot.writer).or_default().insert(key, entry);
         }
         let logs = by_writer.into_iter().map(|(writer, log)| (writer, log.into_values().collect()));
-        Some(StoredContent { boot: None, logs: logs.collect() })
+        Some(StoredState { boot: None, logs: logs.collect() })
     }
 
     fn version(&self, writer: NodeId) -> u64 {

@@ -1,7 +1,7 @@
 //! A small gossip protocol with planted bugs, for tests.
 //!
-//! The correct protocol notices all crashes, and recovers from each fault. Each [`Bug`] is a mistake that authors of
-//! gossip libraries make. The setting `node.bug` plants one.
+//! Without a bug, the protocol detects every crash and recovers from every fault. Setting `node.bug`
+//! plants a [`Bug`], each of which is a typical mistake in gossip libraries.
 
 mod bug;
 mod heartbeats;
@@ -13,7 +13,7 @@ pub use bug::{Bug, CodeChange};
 use heartbeats::Heartbeats;
 use rumormill_protocol::{AnySpec, spec};
 
-/// Lists the protocols of this crate: only `heartbeats`.
+/// Returns this crate's only protocol, `heartbeats`.
 pub fn all() -> Vec<Arc<dyn AnySpec>> {
     vec![spec::<Heartbeats>()]
 }

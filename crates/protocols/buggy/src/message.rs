@@ -1,30 +1,29 @@
-//! The messages of the protocol.
+//! Wire messages.
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{Cause, Dot, Key, NodeId, SerdeMessage, Value};
+use rumormill_protocol::{Dot, Key, MessageCategory, NodeId, SerdeMessage, Value};
 use serde::{Deserialize, Serialize};
 
-/// A message to another node. The first `u32` is the generation of a node.
+/// A protocol message. The first `u32` in each variant is a generation.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum HeartbeatMessage {
-    /// A heartbeat with its number.
+    /// A heartbeat and its sequence number.
     Alive(u32, u32),
     /// Asks a silent member for a heartbeat.
-    Ask,
+    Ping,
     /// The sender has declared this member dead.
     Accuse(NodeId),
-    /// The sender leaves.
+    /// A graceful leave.
     Leave(u32),
-    /// The sender wants to join.
     Join(u32),
-    /// The answer to a new node: all members.
+    /// The member list, in response to `Join`.
     Members(BTreeMap<NodeId, u32>),
-    /// A write on its way down the tree of its writer.
+    /// A write being forwarded down its writer's tree.
     Write(HeartbeatWrite),
-    /// Asks for missing writes. It names the last write that the sender has of each generation of each writer.
-    Have(Vec<Dot>),
-    /// The answer: some of the missing writes.
+    /// Requests missing writes by listing the sender's latest dot for each writer and generation.
+    Digest(Vec<Dot>),
+    /// The response to `Digest`, possibly truncated.
     Missing(Vec<HeartbeatWrite>),
 }
 
@@ -34,16 +33,16 @@ pub(crate) type HeartbeatWrite = (Dot, Key, Value);
 impl SerdeMessage for HeartbeatMessage {}
 
 impl HeartbeatMessage {
-    pub(crate) const fn cause(&self) -> Cause {
+    pub(crate) const fn category(&self) -> MessageCategory {
         match self {
-            Self::Alive(..) => Cause::Heartbeat,
-            Self::Ask => Cause::Probe,
-            Self::Accuse(_) => Cause::Updates,
-            Self::Leave(_) => Cause::Leave,
-            Self::Join(_) | Self::Members(_) => Cause::Members,
-            Self::Write(_) => Cause::Delta,
-            Self::Have(_) => Cause::Digest,
-            Self::Missing(_) => Cause::Pull,
+            Self::Alive(..) => MessageCategory::Heartbeat,
+            Self::Ping => MessageCategory::Probe,
+            Self::Accuse(_) => MessageCategory::Updates,
+            Self::Leave(_) => MessageCategory::Leave,
+            Self::Join(_) | Self::Members(_) => MessageCategory::Members,
+            Self::Write(_) => MessageCategory::Delta,
+            Self::Digest(_) => MessageCategory::Digest,
+            Self::Missing(_) => MessageCategory::Pull,
         }
     }
 }

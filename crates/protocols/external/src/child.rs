@@ -1,4 +1,4 @@
-//! The child process of a library: its pipes, its limits, and its end.
+//! Spawning, pipe I/O and termination of the child process that runs a third-party gossip library.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -27,80 +27,78 @@ use tracing::{debug, info};
 
 use crate::InterruptCheck;
 
-/// The longest time in which the process reads its inputs and answers.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the process gets to read its input and respond.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Maximum length of an answer in bytes.
-const ANSWER_BYTES_MAX: usize = 256 << 20;
+const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
-/// The interval between two checks for an interruption by the user, while the process does not answer.
+/// How often to check for a user interrupt while waiting for a response.
 const INTERRUPT_CHECK_INTERVAL_MS: u8 = 100;
 
-/// The number of bytes on stderr that are kept. The older ones are dropped.
-const ERRORS_BYTES_MAX: usize = 64 << 10;
+/// How much of the end of stderr is retained.
+const STDERR_BYTES_MAX: usize = 64 << 10;
 
-/// The longest wait for the end of stderr and of the process.
+/// How long to wait for the process to close stderr and exit.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The number of lines on stderr that an error repeats.
+/// Number of stderr lines to quote in an error.
 const LAST_LINES: usize = 5;
 
-/// Maximum length of a line that an error repeats, in characters.
+/// Maximum length of a quoted line, in characters.
 pub(crate) const QUOTED_CHARS_MAX: usize = 200;
 
-/// The process groups of all libraries that run.
+/// The process groups of all running libraries.
 static GROUPS: Mutex<BTreeSet<i32>> = Mutex::new(BTreeSet::new());
 
 fn lock_groups() -> MutexGuard<'static, BTreeSet<i32>> {
     GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Ends all libraries, for a caller that is about to end without destructors.
-pub fn end_all() {
+/// Kills all library processes. Call this before exiting without running destructors.
+pub fn kill_all() {
     for group in lock_groups().iter() {
         kill(*group);
     }
 }
 
-/// Ends all processes of a group. Those that have ended already are no error.
+/// Kills a process group, if it still exists.
 fn kill(group: i32) {
     let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
 }
 
-/// A process that answers with lines. It has a process group of its own, so Ctrl-C does not reach it.
+/// A child process with line-based I/O. It runs in its own process group, so Ctrl-C doesn't reach it.
 pub(crate) struct ChildProcess {
     child: Child,
-    /// `None` after its end.
+    /// `None` once stdin has been closed.
     input: Option<ChildStdin>,
     output: BufReader<ChildStdout>,
-    /// Inputs that the process has not read.
+    /// Input that hasn't been written to the pipe yet.
     unsent: VecDeque<u8>,
-    /// The duration and the length of the present answer.
+    /// Time spent waiting for the current response.
     waited: Duration,
-    answer_bytes: usize,
-    pub(crate) answer_timeout: Duration,
+    response_bytes: usize,
+    pub(crate) response_timeout: Duration,
     interrupted: InterruptCheck,
-    /// The last bytes on stderr.
-    errors: Arc<Mutex<Vec<u8>>>,
-    /// Disconnected as soon as stderr has ended.
-    errors_end: Receiver<()>,
+    stderr_tail: Arc<Mutex<Vec<u8>>>,
+    /// Disconnects when stderr reaches EOF.
+    stderr_closed: Receiver<()>,
 }
 
-/// Why a process gives no more lines.
+/// Why no more lines can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stopped {
-    Ended,
-    TooSlow(Duration),
+pub(crate) enum ReadError {
+    Exited,
+    TimedOut(Duration),
     TooLong,
     Interrupted,
 }
 
-impl fmt::Display for Stopped {
+impl fmt::Display for ReadError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Ended => out.write_str("has ended"),
-            Self::TooSlow(limit) => write!(out, "did not answer within {} s", limit.as_secs()),
-            Self::TooLong => write!(out, "gave an answer of more than {} MiB", ANSWER_BYTES_MAX >> 20),
+            Self::Exited => out.write_str("exited unexpectedly"),
+            Self::TimedOut(limit) => write!(out, "did not respond within {} s", limit.as_secs()),
+            Self::TooLong => write!(out, "sent a response larger than {} MiB", RESPONSE_BYTES_MAX >> 20),
             Self::Interrupted => out.write_str("was interrupted"),
         }
     }
@@ -114,61 +112,65 @@ impl ChildProcess {
         let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         info!(pid = child.id(), "started the library {command}");
         lock_groups().insert(child.id().cast_signed());
+
         let input = child.stdin.take();
         let output = child.stdout.take();
-        let stderr = child.stderr.take().expect("it is piped");
-        let errors = Arc::<Mutex<Vec<u8>>>::default();
-        let (ends, errors_end) = channel();
-        let kept = Arc::clone(&errors);
+        let stderr = child.stderr.take().expect("the child was spawned with pipes");
+        let stderr_tail = Arc::<Mutex<Vec<u8>>>::default();
+        let (closed_sender, stderr_closed) = channel();
+        let tail = Arc::clone(&stderr_tail);
         thread::spawn(move || {
-            keep_last(stderr, &kept);
-            drop(ends);
+            capture_tail(stderr, &tail);
+            drop(closed_sender);
         });
+
         Ok(Self {
             child,
             input,
-            output: BufReader::new(output.expect("it is piped")),
+            output: BufReader::new(output.expect("the child was spawned with pipes")),
             unsent: VecDeque::new(),
             waited: Duration::ZERO,
-            answer_bytes: 0,
-            answer_timeout: ANSWER_TIMEOUT,
+            response_bytes: 0,
+            response_timeout: RESPONSE_TIMEOUT,
             interrupted,
-            errors,
-            errors_end,
+            stderr_tail,
+            stderr_closed,
         })
     }
 
-    /// Adds a line to the inputs. The process gets them when [`Self::read_line`] waits for its answer.
+    /// Queues a line of input, to be written while [`Self::read_line`] waits for a response.
     pub(crate) fn queue_line(&mut self, line: Arguments<'_>) {
         // Writing to memory cannot fail.
         let _ = writeln!(self.unsent, "{line}");
     }
 
-    /// Adds the last line before an answer.
-    pub(crate) fn ask(&mut self, line: Arguments<'_>) {
+    /// Queues a line that expects a response, and resets the time and size budgets.
+    pub(crate) fn request(&mut self, line: Arguments<'_>) {
         self.queue_line(line);
         self.waited = Duration::ZERO;
-        self.answer_bytes = 0;
+        self.response_bytes = 0;
     }
 
-    /// The next line of the answer, without its end.
-    pub(crate) fn read_line(&mut self) -> Result<String, Stopped> {
+    /// Reads the next response line, without its newline.
+    pub(crate) fn read_line(&mut self) -> Result<String, ReadError> {
         let mut line = Vec::new();
         loop {
             if self.output.buffer().is_empty() {
                 self.wait()?;
             }
-            let buffered = self.output.fill_buf().map_err(|_| Stopped::Ended)?;
+            let buffered = self.output.fill_buf().map_err(|_| ReadError::Exited)?;
             if buffered.is_empty() {
-                return Err(Stopped::Ended);
+                return Err(ReadError::Exited);
             }
+
             let end = buffered.iter().position(|byte| *byte == b'\n');
             line.extend_from_slice(&buffered[..end.unwrap_or(buffered.len())]);
             let taken = end.map_or(buffered.len(), |end| end + 1);
             self.output.consume(taken);
-            self.answer_bytes += taken;
-            if self.answer_bytes > ANSWER_BYTES_MAX {
-                return Err(Stopped::TooLong);
+
+            self.response_bytes += taken;
+            if self.response_bytes > RESPONSE_BYTES_MAX {
+                return Err(ReadError::TooLong);
             }
             if end.is_some() {
                 return Ok(String::from_utf8_lossy(&line).into_owned());
@@ -176,39 +178,43 @@ impl ChildProcess {
         }
     }
 
-    /// Writes the inputs until the process has written something.
-    fn wait(&mut self) -> Result<(), Stopped> {
+    /// Blocks until stdout is readable, writing queued input in the meantime.
+    fn wait(&mut self) -> Result<(), ReadError> {
         loop {
             if (self.interrupted)() {
-                return Err(Stopped::Interrupted);
+                return Err(ReadError::Interrupted);
             }
-            let Some(input) = &self.input else { return Err(Stopped::Ended) };
-            let begun = Instant::now();
+
+            let Some(input) = &self.input else { return Err(ReadError::Exited) };
+            let started_at = Instant::now();
             let mut pipes = [
                 PollFd::new(self.output.get_ref().as_fd(), PollFlags::POLLIN),
                 PollFd::new(input.as_fd(), PollFlags::POLLOUT),
             ];
-            // A pipe with room is always ready, so it would end the wait at once.
+            // Only poll stdin if there is something to write, or `poll` would return immediately.
             let used = if self.unsent.is_empty() { 1 } else { 2 };
-            // After a signal, no pipe is ready.
+            // Ignore `EINTR`, which just leaves both pipes not ready.
             let _ = poll(&mut pipes[..used], INTERRUPT_CHECK_INTERVAL_MS);
             let has_output = pipes[0].any() != Some(false);
-            let has_room = pipes[1].any() != Some(false);
-            // If this process was stopped for a while, that time does not count.
-            self.waited += begun.elapsed().min(Duration::from_millis(INTERRUPT_CHECK_INTERVAL_MS.into()));
-            if self.waited > self.answer_timeout {
-                return Err(Stopped::TooSlow(self.answer_timeout));
+            let is_writable = pipes[1].any() != Some(false);
+
+            // Cap each wait so that time during which we were suspended doesn't count.
+            self.waited +=
+                started_at.elapsed().min(Duration::from_millis(INTERRUPT_CHECK_INTERVAL_MS.into()));
+            if self.waited > self.response_timeout {
+                return Err(ReadError::TimedOut(self.response_timeout));
             }
+
             if has_output {
                 return Ok(());
             }
-            if has_room {
-                self.send().map_err(|_| Stopped::Ended)?;
+            if is_writable {
+                self.send().map_err(|_| ReadError::Exited)?;
             }
         }
     }
 
-    /// Writes as much as a pipe with room takes without blocking.
+    /// Writes up to `PIPE_BUF` bytes, which can't block on a writable pipe.
     fn send(&mut self) -> io::Result<()> {
         let (first, _) = self.unsent.as_slices();
         let Some(input) = &mut self.input else { return Ok(()) };
@@ -220,22 +226,23 @@ impl ChildProcess {
         Ok(())
     }
 
-    /// Ends the process, and returns what it has left.
+    /// Shuts the process down, and reports its exit status and last stderr lines.
     pub(crate) fn finish(mut self) -> ExitReport {
         self.input = None;
         // Give the process time to write its last errors before it is killed.
         let until = Instant::now() + EXIT_TIMEOUT;
-        let _ = self.errors_end.recv_timeout(EXIT_TIMEOUT);
+        let _ = self.stderr_closed.recv_timeout(EXIT_TIMEOUT);
         let status = self.wait_until(until).and_then(describe_failure);
-        self.end();
-        let errors = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
-        let errors = String::from_utf8_lossy(&errors);
+        self.terminate();
+
+        let stderr_tail = self.stderr_tail.lock().unwrap_or_else(PoisonError::into_inner);
+        let stderr_tail = String::from_utf8_lossy(&stderr_tail);
         let lines: Vec<_> =
-            errors.lines().map(|line| line.chars().take(QUOTED_CHARS_MAX).collect()).collect();
+            stderr_tail.lines().map(|line| line.chars().take(QUOTED_CHARS_MAX).collect()).collect();
         ExitReport { status, last_lines: lines[lines.len().saturating_sub(LAST_LINES)..].to_vec() }
     }
 
-    /// The status of the process, if it ends by itself until this time. A process can close its pipes a moment before its end.
+    /// Waits for the process to exit on its own, which may happen shortly after it closes its pipes.
     fn wait_until(&mut self, until: Instant) -> Option<ExitStatus> {
         loop {
             let status = self.child.try_wait().ok()?;
@@ -246,11 +253,11 @@ impl ChildProcess {
         }
     }
 
-    /// Ends the process, and all processes that it has started.
-    fn end(&mut self) {
+    /// Kills the whole process group.
+    fn terminate(&mut self) {
         let group = self.child.id().cast_signed();
         if lock_groups().remove(&group) {
-            debug!(pid = group, "ending a library");
+            debug!(pid = group, "killing library process");
             kill(group);
             let _ = self.child.wait();
         }
@@ -260,13 +267,12 @@ impl ChildProcess {
 /// The exit status and the last error output of a process.
 #[derive(Default)]
 pub(crate) struct ExitReport {
-    /// Its signal or exit code, unless it has reported success.
+    /// The signal or exit code, if the process failed.
     pub(crate) status: Option<String>,
-    /// Its last lines on stderr.
     pub(crate) last_lines: Vec<String>,
 }
 
-/// The signal or the exit code of a process, such as `SIGFPE`. `None` after a success.
+/// Describes a signal (such as `SIGFPE`) or a nonzero exit code.
 fn describe_failure(status: ExitStatus) -> Option<String> {
     match status.signal() {
         Some(number) => Some(
@@ -278,21 +284,21 @@ fn describe_failure(status: ExitStatus) -> Option<String> {
 
 impl Drop for ChildProcess {
     fn drop(&mut self) {
-        self.end();
+        self.terminate();
     }
 }
 
-/// Keeps the last bytes of a stream until it ends.
-fn keep_last(mut stream: impl Read, kept: &Mutex<Vec<u8>>) {
-    let mut part = [0; 4_096];
+/// Reads `stream` to EOF, retaining its last [`STDERR_BYTES_MAX`] bytes.
+fn capture_tail(mut stream: impl Read, tail: &Mutex<Vec<u8>>) {
+    let mut chunk = [0; 4_096];
     loop {
-        match stream.read(&mut part) {
+        match stream.read(&mut chunk) {
             Ok(0) => return,
             Ok(length) => {
-                let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
-                kept.extend_from_slice(&part[..length]);
-                let excess = kept.len().saturating_sub(ERRORS_BYTES_MAX);
-                kept.drain(..excess);
+                let mut tail = tail.lock().unwrap_or_else(PoisonError::into_inner);
+                tail.extend_from_slice(&chunk[..length]);
+                let excess = tail.len().saturating_sub(STDERR_BYTES_MAX);
+                tail.drain(..excess);
             }
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(_) => return,

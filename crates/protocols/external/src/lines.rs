@@ -1,31 +1,45 @@
-//! The output lines of a library.
+//! Parser for the lines that a third-party gossip library prints (see `docs/guide/library.md`).
 
 use std::{str::SplitAsciiWhitespace, sync::Arc};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use rumormill_protocol::{Cause, NodeId, Time, Unreported};
+use rumormill_protocol::{MessageCategory, NodeId, Time, UnreportedData};
 
-/// Something that a node of the library does.
+/// An output from one of the library's nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NodeOutput {
-    /// It sends bytes.
-    Send { to: NodeId, carrier: LineTransport, cause: Cause, bytes: Arc<[u8]> },
-    /// It reports a new status of a member.
-    MemberStatus { member: NodeId, reported: ReportedStatus },
-    /// It has a write. With `is_ordered`, it also has all earlier ones of this writer.
-    Has { writer: NodeId, count: u64, is_ordered: bool },
-    /// It does not have a write any more.
-    Lost { writer: NodeId, count: u64 },
+    Send {
+        to: NodeId,
+        transport: LineTransport,
+        category: MessageCategory,
+        bytes: Arc<[u8]>,
+    },
+    /// A member's status changed.
+    MemberStatus {
+        member: NodeId,
+        reported: ReportedStatus,
+    },
+    /// The node received a write. If `is_ordered`, it also has all of the writer's earlier ones.
+    Received {
+        writer: NodeId,
+        count: u64,
+        is_ordered: bool,
+    },
+    /// The node no longer has a write.
+    WriteLost {
+        writer: NodeId,
+        count: u64,
+    },
 }
 
-/// The carrier of bytes. The library numbers its connections.
+/// How a message is carried. Connection IDs are chosen by the library.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LineTransport {
     Datagram,
     /// Opens a connection.
     Request(u64),
-    /// Ends a connection.
-    Answer(u64),
+    /// Closes the connection that a request opened.
+    Response(u64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,43 +51,45 @@ pub(crate) enum ReportedStatus {
     Left,
 }
 
-/// A line of the library.
+/// A parsed output line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LibraryLine {
-    /// The end of an answer.
-    At(Time),
-    /// The nodes never report this.
-    Lacks(Unreported),
+    /// Ends a response with the library's current time.
+    CurrentTime(Time),
+    /// The library never reports this kind of data.
+    NotReported(UnreportedData),
     /// The nodes report writes that disappear.
-    ReportsLosses,
-    /// The process can run the next cluster too.
+    ReportsLostWrites,
+    /// The process can be reused for another cluster.
     Reusable,
     Node(NodeId, NodeOutput),
 }
 
-/// Reads a line. `None` if it is no valid one for a cluster of `nodes` nodes.
-pub(crate) fn read(line: &str, nodes: usize) -> Option<LibraryLine> {
+/// Parses a line, or returns `None` if it is invalid for a cluster of `nodes` nodes.
+pub(crate) fn parse(line: &str, nodes: usize) -> Option<LibraryLine> {
     let mut words = line.split_ascii_whitespace();
     let kind = words.next()?;
+
     if kind == "at" {
-        return Some(LibraryLine::At(Time(number(&mut words)?)));
+        return Some(LibraryLine::CurrentTime(Time(number(&mut words)?)));
     }
     if kind == "reusable" {
         return Some(LibraryLine::Reusable);
     }
     if kind == "reports" {
-        return (words.next()? == "lost").then_some(LibraryLine::ReportsLosses);
+        return (words.next()? == "lost").then_some(LibraryLine::ReportsLostWrites);
     }
     if kind == "lacks" {
         let unreported = match words.next()? {
-            "suspected" => Unreported::Suspicions,
-            "dead" => Unreported::Deaths,
-            "received" => Unreported::Writes,
-            "repeatability" => Unreported::Hashes,
+            "suspected" => UnreportedData::Suspicions,
+            "dead" => UnreportedData::Deaths,
+            "received" => UnreportedData::Writes,
+            "repeatability" => UnreportedData::Hashes,
             _ => return None,
         };
-        return Some(LibraryLine::Lacks(unreported));
+        return Some(LibraryLine::NotReported(unreported));
     }
+
     let me = node(&mut words, nodes)?;
     let other = node(&mut words, nodes)?;
     let member_status = |reported| NodeOutput::MemberStatus { member: other, reported };
@@ -85,7 +101,7 @@ pub(crate) fn read(line: &str, nodes: usize) -> Option<LibraryLine> {
         }
         "answer" => {
             let connection = number(&mut words)?;
-            send(other, LineTransport::Answer(connection), &mut words)?
+            send(other, LineTransport::Response(connection), &mut words)?
         }
         "alive" => {
             member_status(ReportedStatus::Alive(number(&mut words).unwrap_or_default().try_into().ok()?))
@@ -94,11 +110,12 @@ pub(crate) fn read(line: &str, nodes: usize) -> Option<LibraryLine> {
         "dead" => member_status(ReportedStatus::Dead),
         "left" => member_status(ReportedStatus::Left),
         "applied" | "received" => {
-            NodeOutput::Has { writer: other, count: number(&mut words)?, is_ordered: kind == "applied" }
+            NodeOutput::Received { writer: other, count: number(&mut words)?, is_ordered: kind == "applied" }
         }
-        "lost" => NodeOutput::Lost { writer: other, count: number(&mut words)? },
+        "lost" => NodeOutput::WriteLost { writer: other, count: number(&mut words)? },
         _ => return None,
     };
+
     let sends_to_itself = matches!(output, NodeOutput::Send { to, .. } if to == me);
     (!sends_to_itself && words.next().is_none()).then_some(LibraryLine::Node(me, output))
 }
@@ -112,16 +129,19 @@ fn node(words: &mut SplitAsciiWhitespace<'_>, nodes: usize) -> Option<NodeId> {
     (id.index() < nodes).then_some(id)
 }
 
-fn send(to: NodeId, carrier: LineTransport, words: &mut SplitAsciiWhitespace<'_>) -> Option<NodeOutput> {
+fn send(to: NodeId, transport: LineTransport, words: &mut SplitAsciiWhitespace<'_>) -> Option<NodeOutput> {
     let name = match words.next()? {
-        // Existing adapters still use the former names of these causes.
-        "news" => Cause::Updates.name(),
-        "meet" => Cause::Hello.name(),
+        // Existing adapters still use the former names of these categories.
+        "news" => MessageCategory::Updates.name(),
+        "meet" => MessageCategory::Hello.name(),
         name => name,
     };
-    let cause = Cause::ALL.into_iter().find(|cause| cause.name() == name).unwrap_or(Cause::Other);
+    let category = MessageCategory::ALL
+        .into_iter()
+        .find(|category| category.name() == name)
+        .unwrap_or(MessageCategory::Other);
     let bytes = BASE64_STANDARD.decode(words.next().unwrap_or_default()).ok()?.into();
-    Some(NodeOutput::Send { to, carrier, cause, bytes })
+    Some(NodeOutput::Send { to, transport, category, bytes })
 }
 
 #[cfg(test)]
@@ -129,19 +149,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_of_the_documentation_are_read() {
+    fn documented_examples_parse() {
         let bytes = Arc::from(*b"hello");
-        let output =
-            NodeOutput::Send { to: NodeId(17), carrier: LineTransport::Datagram, cause: Cause::Probe, bytes };
-        assert_eq!(read("packet 1 17 probe aGVsbG8=", 20), Some(LibraryLine::Node(NodeId(1), output)));
+        let output = NodeOutput::Send {
+            to: NodeId(17),
+            transport: LineTransport::Datagram,
+            category: MessageCategory::Probe,
+            bytes,
+        };
+        assert_eq!(parse("packet 1 17 probe aGVsbG8=", 20), Some(LibraryLine::Node(NodeId(1), output)));
         let output = NodeOutput::MemberStatus { member: NodeId(2), reported: ReportedStatus::Alive(1) };
-        assert_eq!(read("alive 3 2 1", 20), Some(LibraryLine::Node(NodeId(3), output)));
-        assert_eq!(read("at 120344000", 20), Some(LibraryLine::At(Time(120_344_000))));
-        assert_eq!(read("lacks suspected", 20), Some(LibraryLine::Lacks(Unreported::Suspicions)));
+        assert_eq!(parse("alive 3 2 1", 20), Some(LibraryLine::Node(NodeId(3), output)));
+        assert_eq!(parse("at 120344000", 20), Some(LibraryLine::CurrentTime(Time(120_344_000))));
+        assert_eq!(parse("lacks suspected", 20), Some(LibraryLine::NotReported(UnreportedData::Suspicions)));
     }
 
     #[test]
-    fn nonsense_is_refused() {
+    fn invalid_lines_are_rejected() {
         for line in [
             "",
             "at",
@@ -156,7 +180,7 @@ mod tests {
             "dead 1 2 3",
             "dead 1",
         ] {
-            assert_eq!(read(line, 20), None, "{line}");
+            assert_eq!(parse(line, 20), None, "{line}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! One node of the library, as rumormill sees it.
+//! A [`Protocol`] proxy for a node that lives in the child process of a third-party gossip library.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -7,17 +7,19 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rumormill_protocol::{
-    Channel, Command, DecodeError, Dot, DriverFailure, Event, ExternalDriver, LinkEvent, NodeId, Output,
-    Protocol, RejectReason, Sizes, Start, Status, Time, Transport, Unreported, View, Wire,
+    Channel, Command, ConnectionEvent, DecodeError, Dot, Event, ExternalRuntime, MessageSizes, NodeId,
+    Output, Protocol, RejectReason, RuntimeFailure, StartParams, Status, Time, Transport, UnreportedData,
+    View, Wire,
 };
 
 use crate::{
     InterruptCheck,
     lines::{LineTransport, NodeOutput, ReportedStatus},
-    process::{Idle, LibraryProcess},
+    process::{LibraryProcess, ProcessPool},
 };
 
-/// A restarted writer has forgotten its counters, so each generation has its own.
+/// Width of the per-generation write counter. The bits above it hold the generation, which keeps dots
+/// unique across restarts.
 const COUNTER_BITS: u32 = 32;
 
 /// How to start the library. All nodes of a cluster share its process.
@@ -26,24 +28,24 @@ pub(crate) struct LibraryConfig {
     command: Arc<str>,
     nodes: usize,
     settings: Vec<(String, String)>,
-    /// Whether the user interrupts the run while the library does not answer.
+    /// Polled while waiting for the library to respond.
     interrupted: InterruptCheck,
-    idle: Idle,
+    pool: ProcessPool,
     process: Arc<OnceLock<Mutex<LibraryProcess>>>,
 }
 
 impl LibraryConfig {
     pub(crate) fn new(
         command: &Arc<str>,
-        idle: &Idle,
+        pool: &ProcessPool,
         nodes: usize,
         settings: Vec<(String, String)>,
         interrupted: &InterruptCheck,
     ) -> Self {
         let command = Arc::clone(command);
-        let idle = Arc::clone(idle);
+        let pool = Arc::clone(pool);
         let interrupted = Arc::clone(interrupted);
-        Self { command, nodes, settings, interrupted, idle, process: Arc::default() }
+        Self { command, nodes, settings, interrupted, pool, process: Arc::default() }
     }
 
     fn process(&self) -> MutexGuard<'_, LibraryProcess> {
@@ -51,7 +53,7 @@ impl LibraryConfig {
             let interrupted = Arc::clone(&self.interrupted);
             Mutex::new(LibraryProcess::start(
                 &self.command,
-                &self.idle,
+                &self.pool,
                 self.nodes,
                 &self.settings,
                 interrupted,
@@ -61,26 +63,26 @@ impl LibraryConfig {
     }
 }
 
-impl ExternalDriver for LibraryConfig {
-    fn run_until(&self, end: Time, woken: &mut Vec<NodeId>) -> Time {
+impl ExternalRuntime for LibraryConfig {
+    fn run_until(&self, end: Time, ready_nodes: &mut Vec<NodeId>) -> Time {
         let mut process = self.process();
-        while process.woken.is_empty() && end > process.now {
+        while process.ready_nodes.is_empty() && end > process.now {
             process.run(end);
         }
-        woken.append(&mut process.woken);
+        ready_nodes.append(&mut process.ready_nodes);
         process.now
     }
 
-    fn failure(&self) -> Option<DriverFailure> {
+    fn failure(&self) -> Option<RuntimeFailure> {
         self.process().failure.clone()
     }
 
-    fn unreported(&self) -> Vec<Unreported> {
-        self.process().declared.unreported.clone()
+    fn unreported(&self) -> Vec<UnreportedData> {
+        self.process().capabilities.unreported.clone()
     }
 
-    fn reports_losses(&self) -> bool {
-        self.process().declared.reports_losses
+    fn reports_lost_writes(&self) -> bool {
+        self.process().capabilities.reports_lost_writes
     }
 }
 
@@ -92,12 +94,13 @@ struct MemberView {
 }
 
 pub(crate) struct LibraryNode {
-    start: Start,
+    start: StartParams,
     config: LibraryConfig,
     now: Time,
-    /// Whether the process must answer before time goes on. So its events belong to the message that caused them.
-    is_asked: bool,
-    /// Requests without an answer.
+    /// Whether to run the library before time advances, so that events are attributed to the message
+    /// that caused them.
+    needs_run: bool,
+    /// Outstanding requests, as peer and connection ID.
     requests: Vec<(NodeId, u64)>,
     members: Vec<MemberView>,
     applied: BTreeMap<NodeId, u64>,
@@ -109,20 +112,20 @@ impl Protocol for LibraryNode {
     type Config = LibraryConfig;
     type Message = LibraryMessage;
 
-    const TRANSPORT: Transport = Transport::Sockets;
+    const TRANSPORT: Transport = Transport::UdpAndTcp;
 
-    fn driver(config: &LibraryConfig) -> Option<Arc<dyn ExternalDriver>> {
+    fn external_runtime(config: &LibraryConfig) -> Option<Arc<dyn ExternalRuntime>> {
         Some(Arc::new(config.clone()))
     }
 
-    fn new(config: &LibraryConfig, start: &Start, now: Time) -> Self {
+    fn new(config: &LibraryConfig, start: &StartParams, now: Time) -> Self {
         let mut members = vec![MemberView { status: Status::Unknown, generation: 0 }; config.nodes];
         members[start.me.index()] = MemberView { status: Status::Alive, generation: start.generation };
         Self {
             start: *start,
             config: config.clone(),
             now,
-            is_asked: false,
+            needs_run: false,
             requests: Vec::new(),
             members,
             applied: BTreeMap::new(),
@@ -133,16 +136,17 @@ impl Protocol for LibraryNode {
 
     fn handle_command(&mut self, now: Time, command: Command) {
         self.now = now;
-        let Start { me, generation, seed, .. } = self.start;
+        let StartParams { me, generation, seed, .. } = self.start;
         let mut process = self.config.process();
+
         match command {
-            Command::Warm(warm) => {
-                self.members[..warm.roster.len()].fill(MemberView { status: Status::Alive, generation: 0 });
+            Command::WarmBoot(warm) => {
+                self.members[..warm.members.len()].fill(MemberView { status: Status::Alive, generation: 0 });
                 process.outputs[me.index()].clear();
                 process.send_line(format_args!(
                     "start {} {generation} {seed} warm {}",
                     me.0,
-                    warm.roster.len()
+                    warm.members.len()
                 ));
             }
             Command::Join { seeds } => {
@@ -154,7 +158,9 @@ impl Protocol for LibraryNode {
                 process.send_line(format_args!("start {} {generation} {seed} join{seeds}", me.0));
             }
             Command::Leave => process.send_line(format_args!("leave {}", me.0)),
-            Command::Put { number, .. } if process.declared.unreported.contains(&Unreported::Writes) => {
+            Command::Put { number, .. }
+                if process.capabilities.unreported.contains(&UnreportedData::Writes) =>
+            {
                 self.events.push_back(Event::Rejected { number, rejection: RejectReason::Unsupported });
             }
             Command::Put { number, key, value } => {
@@ -171,25 +177,31 @@ impl Protocol for LibraryNode {
         }
     }
 
-    fn handle_message(&mut self, now: Time, from: NodeId, LibraryMessage { carrier, bytes }: LibraryMessage) {
+    fn handle_message(
+        &mut self,
+        now: Time,
+        from: NodeId,
+        LibraryMessage { transport, bytes }: LibraryMessage,
+    ) {
         self.now = now;
-        self.is_asked = true;
+        self.needs_run = true;
         let me = self.start.me.0;
         let mut process = self.config.process();
         let data = BASE64_STANDARD.encode(bytes);
-        match carrier {
+
+        match transport {
             LineTransport::Datagram => process.send_line(format_args!("packet {me} {} {data}", from.0)),
             LineTransport::Request(number) => {
                 process.send_line(format_args!("request {me} {} {number} {data}", from.0));
             }
-            LineTransport::Answer(number) => {
+            LineTransport::Response(number) => {
                 self.requests.retain(|request| *request != (from, number));
                 process.send_line(format_args!("answer {me} {} {number} {data}", from.0));
             }
         }
     }
 
-    fn handle_link(&mut self, now: Time, peer: NodeId, _: LinkEvent) {
+    fn handle_connection_event(&mut self, now: Time, peer: NodeId, _: ConnectionEvent) {
         self.now = now;
         if let Some(index) = self.requests.iter().position(|(to, _)| *to == peer) {
             let (_, number) = self.requests.remove(index);
@@ -213,26 +225,30 @@ impl Protocol for LibraryNode {
         if let Some(event) = self.events.pop_front() {
             return Some(Output::Event(event));
         }
+
         let mut process = self.config.process();
-        if std::mem::take(&mut self.is_asked) {
+        if std::mem::take(&mut self.needs_run) {
             process.run(self.now);
         }
         let output = process.outputs[self.start.me.index()].pop_front()?;
         drop(process);
+
         Some(match output {
-            NodeOutput::Send { to, carrier, cause, bytes } => {
-                if let LineTransport::Request(number) = carrier {
+            NodeOutput::Send { to, transport, category, bytes } => {
+                if let LineTransport::Request(number) = transport {
                     self.requests.push((to, number));
                 }
                 let channel =
-                    if carrier == LineTransport::Datagram { Channel::Datagram } else { Channel::Stream };
-                Output::Send { to, channel, cause, message: LibraryMessage { carrier, bytes } }
+                    if transport == LineTransport::Datagram { Channel::Datagram } else { Channel::Stream };
+                Output::Send { to, channel, category, message: LibraryMessage { transport, bytes } }
             }
             NodeOutput::MemberStatus { member, reported } => {
                 Output::Event(self.apply_status(member, reported))
             }
-            NodeOutput::Lost { writer, count } => Output::Event(Event::Lost(Dot { writer, counter: count })),
-            NodeOutput::Has { writer, count, is_ordered } => {
+            NodeOutput::WriteLost { writer, count } => {
+                Output::Event(Event::WriteLost(Dot { writer, counter: count }))
+            }
+            NodeOutput::Received { writer, count, is_ordered } => {
                 let dot = Dot { writer, counter: count };
                 if is_ordered {
                     self.applied.insert(writer, count);
@@ -263,6 +279,7 @@ impl LibraryNode {
             ReportedStatus::Dead => (Status::Dead, Event::DeclaredDead(member)),
             ReportedStatus::Left => (Status::Left, Event::Left(member)),
         };
+
         known.status = status;
         event
     }
@@ -296,20 +313,20 @@ impl View for LibraryNode {
     }
 }
 
-/// Bytes on their way between two nodes.
+/// An opaque message between two library nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct LibraryMessage {
-    carrier: LineTransport,
+    transport: LineTransport,
     bytes: Arc<[u8]>,
 }
 
 impl Wire for LibraryMessage {
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         out.extend_from_slice(&self.bytes);
-        Sizes { payload: self.bytes.len(), compressed: self.bytes.len() }
+        MessageSizes { payload: self.bytes.len(), compressed: self.bytes.len() }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        Ok(Self { carrier: LineTransport::Datagram, bytes: bytes.into() })
+        Ok(Self { transport: LineTransport::Datagram, bytes: bytes.into() })
     }
 }

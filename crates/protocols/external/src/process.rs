@@ -1,4 +1,6 @@
-//! The process that runs all nodes of a library.
+//! Drives the child process that runs all nodes of a third-party gossip library in virtual time.
+//!
+//! See the [crate docs](crate) for the line protocol between it and the simulator.
 
 use std::{
     collections::VecDeque,
@@ -7,101 +9,104 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use rumormill_protocol::{DriverFailure, DriverFailureKind, NodeId, Time, Unreported};
+use rumormill_protocol::{NodeId, RuntimeFailure, RuntimeFailureKind, Time, UnreportedData};
 use tracing::debug;
 
 use crate::{
     InterruptCheck,
-    child::{ChildProcess, ExitReport, QUOTED_CHARS_MAX, Stopped},
-    lines::{LibraryLine, NodeOutput, read},
+    child::{ChildProcess, ExitReport, QUOTED_CHARS_MAX, ReadError},
+    lines::{LibraryLine, NodeOutput, parse},
 };
 
 /// The version of the line protocol.
 const VERSION: u32 = 1;
 
-/// The limit for consecutive answers at one virtual time, without an input between them.
-const REPEATS_MAX: usize = 10_000;
-/// Each node raises that limit by this number, because a library can answer once for each node that acts.
-const REPEATS_PER_NODE: usize = 100;
+/// The library is considered hung after this many responses with no new input and no progress in time.
+const STALLED_RESPONSES_MAX: usize = 10_000;
+/// Extra allowance per node, because a library may respond once for each node that acts.
+const STALLED_RESPONSES_PER_NODE: usize = 100;
 
-/// The declarations of a library before its first answer.
+/// Capabilities that a library declares at startup.
 #[derive(Clone)]
-pub(crate) struct LibraryTraits {
+pub(crate) struct LibraryCapabilities {
     /// The kinds of data that the nodes never report.
-    pub(crate) unreported: Vec<Unreported>,
+    pub(crate) unreported: Vec<UnreportedData>,
     /// Whether the nodes report writes that disappear.
-    pub(crate) reports_losses: bool,
-    /// Whether the process can run the next cluster too.
+    pub(crate) reports_lost_writes: bool,
+    /// Whether the process can be reused for another cluster.
     is_reusable: bool,
 }
 
-/// Processes whose cluster has ended, and that can run another one.
-pub(crate) type Idle = Arc<Mutex<Vec<(ChildProcess, LibraryTraits)>>>;
+/// A pool of reusable processes whose runs have finished.
+pub(crate) type ProcessPool = Arc<Mutex<Vec<(ChildProcess, LibraryCapabilities)>>>;
 
 pub(crate) struct LibraryProcess {
     command: Arc<str>,
-    idle: Idle,
-    /// `None` if it did not start, or has ended.
+    pool: ProcessPool,
+    /// `None` if the process failed to start or has been stopped.
     child: Option<ChildProcess>,
     nodes: usize,
     pub(crate) now: Time,
-    /// Whether the nodes got an input after their last answer.
+    /// Whether any input has been sent since the last response.
     has_input: bool,
-    /// The number of answers since time went on, or since an input.
-    repeats: usize,
+    /// Number of consecutive responses with no new input and no progress in time.
+    stalled_responses: usize,
     /// For each node, the outputs that the simulator has not fetched.
     pub(crate) outputs: Vec<VecDeque<NodeOutput>>,
-    /// Nodes with new outputs since the last call of the simulator.
-    pub(crate) woken: Vec<NodeId>,
-    pub(crate) declared: LibraryTraits,
-    pub(crate) failure: Option<DriverFailure>,
+    /// Nodes that have produced output since the simulator last checked.
+    pub(crate) ready_nodes: Vec<NodeId>,
+    pub(crate) capabilities: LibraryCapabilities,
+    pub(crate) failure: Option<RuntimeFailure>,
 }
 
 impl LibraryProcess {
-    /// Starts the command, or takes an idle process. Tells it the size of the cluster and its settings.
+    /// Spawns the command or reuses an idle process, then sends it the cluster size and settings.
     pub(crate) fn start(
         command: &Arc<str>,
-        idle: &Idle,
+        pool: &ProcessPool,
         nodes: usize,
         settings: &[(String, String)],
         interrupted: InterruptCheck,
     ) -> Self {
-        let mut declared = LibraryTraits {
-            unreported: vec![Unreported::MessageDetails],
-            reports_losses: false,
+        let mut capabilities = LibraryCapabilities {
+            unreported: vec![UnreportedData::MessageDetails],
+            reports_lost_writes: false,
             is_reusable: false,
         };
         let mut failure = None;
-        let used = idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
-        let child = match used {
-            Some((child, known)) => {
-                debug!(nodes, "an idle library runs the next cluster");
-                declared = known;
+
+        let pooled = pool.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let child = match pooled {
+            Some((child, declared)) => {
+                debug!(nodes, "reusing idle library process");
+                capabilities = declared;
                 Some(child)
             }
             None => match ChildProcess::start(command, interrupted) {
                 Ok(child) => Some(child),
                 Err(error) => {
-                    let message = format!("the library \"{command}\" cannot start: {error}");
+                    let message = format!("failed to start library `{command}`: {error}");
                     failure =
-                        Some(DriverFailure { kind: DriverFailureKind::Unusable, at: Time::ZERO, message });
+                        Some(RuntimeFailure { kind: RuntimeFailureKind::Unusable, at: Time::ZERO, message });
                     None
                 }
             },
         };
+
         let mut process = Self {
             command: Arc::clone(command),
-            idle: Arc::clone(idle),
+            pool: Arc::clone(pool),
             child,
             nodes,
             now: Time::ZERO,
             has_input: false,
-            repeats: 0,
+            stalled_responses: 0,
             outputs: vec![VecDeque::new(); nodes],
-            woken: Vec::new(),
-            declared,
+            ready_nodes: Vec::new(),
+            capabilities,
             failure,
         };
+
         process.send_line(format_args!("version {VERSION}"));
         process.send_line(format_args!("nodes {nodes}"));
         for (name, value) in settings {
@@ -110,7 +115,6 @@ impl LibraryProcess {
         process
     }
 
-    /// Sends a line to the process.
     pub(crate) fn send_line(&mut self, line: Arguments<'_>) {
         self.has_input = true;
         if let Some(child) = &mut self.child {
@@ -118,90 +122,101 @@ impl LibraryProcess {
         }
     }
 
-    /// Lets the nodes run until `end`, or until one of them says something. After an interruption or a failure, they are silent.
+    /// Runs the nodes until `end`, or until one produces output. After an interrupt or a failure, this
+    /// only advances the clock.
     pub(crate) fn run(&mut self, end: Time) {
-        let begun = self.now;
+        let started_at = self.now;
         let had_input = mem::take(&mut self.has_input);
         let Some(child) = &mut self.child else {
             self.now = end;
             return;
         };
-        child.ask(format_args!("run {}", end.nanos()));
+
+        child.request(format_args!("run {}", end.nanos()));
         loop {
             let line = match child.read_line() {
                 Ok(line) => line,
-                // The run ends soon, because the harness notices the interruption too.
-                Err(Stopped::Interrupted) => return self.child = None,
-                Err(why @ Stopped::Ended) => {
-                    return self.fail(DriverFailureKind::Crash(None), &why.to_string());
+                // The harness sees the interrupt too, and will stop the run.
+                Err(ReadError::Interrupted) => return self.child = None,
+                Err(why @ ReadError::Exited) => {
+                    return self.fail(RuntimeFailureKind::Crash(None), &why.to_string());
                 }
-                Err(why @ Stopped::TooSlow(_)) => {
-                    return self.fail(DriverFailureKind::Hang, &why.to_string());
+                Err(why @ ReadError::TimedOut(_)) => {
+                    return self.fail(RuntimeFailureKind::Hang, &why.to_string());
                 }
-                Err(why @ Stopped::TooLong) => {
-                    return self.fail(DriverFailureKind::Unusable, &why.to_string());
+                Err(why @ ReadError::TooLong) => {
+                    return self.fail(RuntimeFailureKind::Unusable, &why.to_string());
                 }
             };
-            match read(&line, self.nodes) {
-                Some(LibraryLine::Lacks(unreported)) => self.declared.unreported.push(unreported),
-                Some(LibraryLine::ReportsLosses) => self.declared.reports_losses = true,
-                Some(LibraryLine::Reusable) => self.declared.is_reusable = true,
+
+            match parse(&line, self.nodes) {
+                Some(LibraryLine::NotReported(unreported)) => self.capabilities.unreported.push(unreported),
+                Some(LibraryLine::ReportsLostWrites) => self.capabilities.reports_lost_writes = true,
+                Some(LibraryLine::Reusable) => self.capabilities.is_reusable = true,
                 Some(LibraryLine::Node(me, output)) => {
                     self.outputs[me.index()].push_back(output);
-                    if self.woken.last() != Some(&me) {
-                        self.woken.push(me);
+                    if self.ready_nodes.last() != Some(&me) {
+                        self.ready_nodes.push(me);
                     }
                 }
-                Some(LibraryLine::At(at)) if (self.now..=end).contains(&at) => {
+                Some(LibraryLine::CurrentTime(at)) if (self.now..=end).contains(&at) => {
                     self.now = at;
                     break;
                 }
-                Some(LibraryLine::At(at)) => {
+                Some(LibraryLine::CurrentTime(at)) => {
                     let now = self.now.nanos();
                     let end = end.nanos();
-                    let why = format!("said the time {}, not one from {now} to {end}", at.nanos());
-                    return self.fail(DriverFailureKind::Unusable, &why);
+                    let why = format!("reported time {}, outside the range {now} to {end}", at.nanos());
+                    return self.fail(RuntimeFailureKind::Unusable, &why);
                 }
                 None => {
                     let shown: String = line.chars().take(QUOTED_CHARS_MAX).collect();
-                    let why = format!("said a line that has no meaning: {}", shown.escape_debug());
-                    return self.fail(DriverFailureKind::Unusable, &why);
+                    let why = format!("printed an invalid line: `{}`", shown.escape_debug());
+                    return self.fail(RuntimeFailureKind::Unusable, &why);
                 }
             }
         }
-        self.repeats = if had_input || self.now > begun { 0 } else { self.repeats + 1 };
-        if self.repeats > REPEATS_MAX + REPEATS_PER_NODE * self.nodes {
-            let times = self.repeats;
+
+        self.stalled_responses =
+            if had_input || self.now > started_at { 0 } else { self.stalled_responses + 1 };
+        if self.stalled_responses > STALLED_RESPONSES_MAX + STALLED_RESPONSES_PER_NODE * self.nodes {
+            let times = self.stalled_responses;
             let now = self.now.nanos();
-            let why = format!("does not let time pass: it answered {times} times at the time {now}");
-            self.fail(DriverFailureKind::Hang, &why);
+            let why = format!("is stuck: it responded {times} times without advancing past time {now}");
+            self.fail(RuntimeFailureKind::Hang, &why);
         }
     }
 
-    /// Ends the process, and keeps the reason with its last lines. A crash gets the status of the process.
-    fn fail(&mut self, mut kind: DriverFailureKind, why: &str) {
+    /// Stops the process and records the failure, along with its stderr tail and, for a crash, its
+    /// status.
+    fn fail(&mut self, mut kind: RuntimeFailureKind, why: &str) {
         debug!(at = ?self.now, "the library {why}");
         let ExitReport { status, last_lines } =
             self.child.take().map(ChildProcess::finish).unwrap_or_default();
-        let mut message = format!("the library \"{}\" {why}", self.command);
-        if let (DriverFailureKind::Crash(known), Some(status)) = (&mut kind, status) {
+
+        let mut message = format!("library `{}` {why}", self.command);
+        if let (RuntimeFailureKind::Crash(exit_status), Some(status)) = (&mut kind, status) {
             message += &format!(" ({status})");
-            *known = Some(status);
+            *exit_status = Some(status);
         }
         if !last_lines.is_empty() {
-            message += &format!("; its last lines: {}", last_lines.join(" / "));
+            message += &format!("; stderr: {}", last_lines.join(" / "));
         }
-        self.failure.get_or_insert(DriverFailure { kind, at: self.now, message });
+        if kind == RuntimeFailureKind::Unusable {
+            message += "\nhint: see docs/guide/library.md for the line protocol, and send logs to stderr";
+        }
+
+        self.failure.get_or_insert(RuntimeFailure { kind, at: self.now, message });
     }
 }
 
 impl Drop for LibraryProcess {
     fn drop(&mut self) {
         if let Some(child) = self.child.take()
-            && self.declared.is_reusable
+            && self.capabilities.is_reusable
         {
-            let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-            idle.push((child, self.declared.clone()));
+            let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
+            pool.push((child, self.capabilities.clone()));
         }
     }
 }
@@ -212,25 +227,27 @@ mod tests {
 
     use super::*;
 
-    /// A pipe holds 64 KiB, and the inputs are longer.
+    /// The input is larger than the 64 KiB pipe buffer.
     #[test]
-    fn a_process_that_reads_nothing_is_ended() {
+    fn a_process_that_never_reads_times_out() {
         let mut process =
-            LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| false));
-        process.child.as_mut().expect("it started").answer_timeout = Duration::from_millis(200);
+            LibraryProcess::start(&"sleep 1000".into(), &ProcessPool::default(), 1, &[], Arc::new(|| false));
+        process.child.as_mut().expect("the process started").response_timeout = Duration::from_millis(200);
         process.send_line(format_args!("{}", "x".repeat(1 << 20)));
         process.run(Time(1));
+
         let failure = process.failure.clone().expect("a failure");
-        assert_eq!(failure.kind, DriverFailureKind::Hang);
-        assert_eq!(failure.message, "the library \"sleep 1000\" did not answer within 0 s");
+        assert_eq!(failure.kind, RuntimeFailureKind::Hang);
+        expect_test::expect!["library `sleep 1000` did not respond within 0 s"].assert_eq(&failure.message);
     }
 
     #[test]
     fn an_interruption_ends_the_wait_without_a_failure() {
         let mut process =
-            LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| true));
+            LibraryProcess::start(&"sleep 1000".into(), &ProcessPool::default(), 1, &[], Arc::new(|| true));
         process.run(Time(1));
-        assert!(process.child.is_none() && process.failure.is_none());
+        assert!(process.child.is_none());
+        assert!(process.failure.is_none());
         process.run(Time(2));
         assert_eq!(process.now, Time(2));
     }

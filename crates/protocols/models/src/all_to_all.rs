@@ -1,63 +1,63 @@
+//! The `all-to-all` baseline: a full mesh in which every node pings every other.
+
 use std::{net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{
-    Cause, Channel, ClusterShape, Command, Footprint, Identity, LinkConfig, LinkEvent, NodeId, NodeSet,
-    Output, Protocol, ProtocolSpec, Start, Status, Time, Unsupported, View, WarmBoot,
+    Channel, ClusterShape, Command, ConnectionEvent, Footprint, Identity, MessageCategory, NodeId, NodeSet,
+    Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time, Unsupported, View, WarmBoot,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
     codec::{self, KeyWrite, chunks},
-    core::{Core, Stage},
-    roster::RosterEntry,
+    core::{NodeCore, Stage},
+    member_table::MemberEntry,
     timing::BaselineTiming,
 };
 
 /// Maximum number of members in a message.
 const MEMBERS_PER_MESSAGE: usize = 16_384;
 
-/// All-to-all heartbeats: each of N nodes has a connection to every other node, and pings all others in each
-/// protocol period. It trusts only its own observations.
+/// All-to-all heartbeating: each of the N nodes connects to all others, pings them every protocol
+/// period, and trusts only its own observations.
 ///
-/// # Checks
-/// Each node's protocol periods start at a random offset, which spreads the traffic over the period. N nodes
-/// send N·(N−1) pings per period. Dead members are pinged as well, so that their return is detected. Members
-/// that left are not pinged.
+/// # Probing
+/// The cluster sends N·(N−1) pings per period, spread out by a random offset per node. Dead members are
+/// still pinged so that their return is detected, but members that left are not.
 ///
 /// # Detection
-/// A member that does not answer within the probe timeout is suspected. It is declared dead if it has still
-/// not answered after [`BaselineTiming::suspicion_timeout`]. Each observer decides alone, and nodes do not tell each
-/// other.
+/// A member that doesn't ack within the probe timeout is suspected, and is declared dead if it stays
+/// silent for [`BaselineTiming::suspicion_timeout`]. Neither is gossiped.
 ///
-/// T' is the protocol period, t the probe timeout, S the suspicion timeout and l the one-way delay. An observer
-/// suspects a crashed member after t − l to t − l + T', uniformly distributed. It declares the member dead S
-/// later. One lost ping or answer causes one false suspicion. Any answer ends the suspicion.
+/// With protocol period T', probe timeout t, suspicion timeout S and one-way delay l, an observer
+/// suspects a crashed member after a time uniform in t − l to t − l + T', and declares it dead S later.
+/// Each lost ping or ack causes a false suspicion, which the next ack clears.
 ///
 /// # Joining
-/// A node joins through seeds. A seed sends it all members, and the node dials them. A ping contains the
-/// number of nodes that its sender has ever known. A receiver that knows fewer nodes asks for the members.
+/// A joining node gets the member list from a seed and dials everyone on it. Pings carry the number of
+/// nodes that the sender has ever known, and a receiver that knows fewer requests the list.
 ///
 /// # State
-/// A writer sends each write to all other nodes. On a new connection, both nodes report the version up to
-/// which they have each other's writes, and get the rest.
+/// A writer sends each write directly to every other node. On a new connection, both sides report the
+/// latest version they have from the other and receive the rest.
 ///
-/// A seed also sends writes that a joining node cannot get from their writers. These are the writes that this node made
-/// before its restart, and the writes of members that the seed does not consider alive. If a member goes before it has
-/// sent any writes to the new node, that node asks another member for them. Nothing else is
-/// forwarded. So if a writer dies before it has sent a write to a node, that node does not get it.
+/// Seeds also send a joining node the writes that it can't get from their writers: its own from before
+/// a restart, and those of members that aren't alive. If a member goes down before sending the new node
+/// its writes, the node requests them from another peer. Nothing else is forwarded, so a node never
+/// receives a write if the writer dies before sending it.
 #[derive(Debug)]
 pub struct AllToAll {
-    core: Core<AllToAllMessage>,
+    core: NodeCore<AllToAllMessage>,
     /// The start of the next protocol period.
     next_period: Time,
-    /// Members that have sent Hello on the present connection. Only they get writes.
-    greeted: NodeSet,
-    /// New members without a connection so far. They are not suspected until the first dial succeeds or fails.
+    /// Members that have sent `Hello` on the current connection. Only they are sent writes.
+    established: NodeSet,
+    /// New members that are exempt from suspicion until the first dial succeeds or fails.
     awaiting_connection: NodeSet,
-    /// Members that another node has reported as alive, and that have sent no writes so far.
+    /// Members that a peer reported as alive, but that haven't sent their writes yet.
     awaiting_writes: NodeSet,
-    /// Whether this node has asked for the members in this period.
-    asked_members: bool,
+    /// Whether we have already requested the member list in this period.
+    requested_members: bool,
 }
 
 /// A message between nodes of [`AllToAll`].
@@ -65,40 +65,40 @@ pub type AllToAllMessage = codec::BaselineMessage<AllToAllBody>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AllToAllBody {
-    /// Asks whether the receiver is alive, and says how many nodes the sender has ever known.
+    /// A probe, with the number of nodes that the sender has ever known.
     Ping { known: u32 },
-    /// The answer to a ping.
+    /// Acknowledges a ping.
     Ack,
     /// The first message on a new connection.
     Hello {
         /// Whether the sender needs the members, and the writes that it cannot get from their writers.
         joining: bool,
-        /// The version up to which the sender has the receiver's writes.
+        /// The latest of the receiver's writes that the sender has.
         has: u64,
         /// The sender's address.
         address: SocketAddr,
     },
-    /// A request for the members.
+    /// Requests the member list.
     MembersRequest,
     /// All nodes that the sender has ever known.
-    Members(Vec<(Identity, RosterEntry)>),
+    Members(Vec<(Identity, MemberEntry)>),
     /// Writes of the sender, or of a writer that cannot send them itself.
     Writes { writer: Option<Identity>, writes: Vec<KeyWrite> },
-    /// The sender leaves.
+    /// A graceful leave.
     Leave,
     /// A request for the writes of a member that is dead or has left.
     WritesRequest(Identity),
 }
 
-/// The maximum number of real nodes in a full mesh. More need too much memory and too many handshakes.
+/// Maximum number of real nodes in a full mesh, limited by memory and handshake cost.
 const REAL_NODES_MAX: usize = 250;
 
 /// The maximum number of simulated nodes in a full mesh.
 const SIMULATED_NODES_MAX: usize = 2_000;
 
-/// Fixed memory of a simulated node.
+/// Estimated fixed memory per simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
-/// Additional memory of a simulated node for each member of the cluster.
+/// Estimated additional memory per simulated node for each cluster member.
 const BYTES_PER_MEMBER: f64 = 2_800.0;
 
 impl ProtocolSpec for AllToAll {
@@ -109,16 +109,17 @@ impl ProtocolSpec for AllToAll {
         timing.clone()
     }
 
-    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
         let nodes_max = if cluster.has_virtual_time { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
         if cluster.total_nodes > nodes_max {
             return Err(Unsupported(format!(
-                "{}, but all-to-all connects all pairs of nodes, so at most {nodes_max} nodes fit in the backend {}",
+                "{}, but the full mesh of all-to-all is limited to {nodes_max} nodes on backend `{}`\n\
+                 hint: lower `cluster.nodes`",
                 cluster.describe_size(),
                 cluster.backend
             )));
         }
-        Ok(LinkConfig::to_all(cluster.total_nodes, timing.protocol_period))
+        Ok(PoolConfig::full_mesh(cluster.total_nodes, timing.protocol_period))
     }
 
     fn footprint(_: &BaselineTiming, cluster: &ClusterShape) -> Footprint {
@@ -132,14 +133,14 @@ impl Protocol for AllToAll {
     type Config = BaselineTiming;
     type Message = AllToAllMessage;
 
-    fn new(config: &BaselineTiming, start: &Start, _now: Time) -> Self {
+    fn new(config: &BaselineTiming, start: &StartParams, _now: Time) -> Self {
         Self {
-            core: Core::new(*start, config.clone()),
+            core: NodeCore::new(*start, config.clone()),
             next_period: Time::ZERO,
-            greeted: NodeSet::default(),
+            established: NodeSet::default(),
             awaiting_connection: NodeSet::default(),
             awaiting_writes: NodeSet::default(),
-            asked_members: false,
+            requested_members: false,
         }
     }
 
@@ -148,20 +149,28 @@ impl Protocol for AllToAll {
         if !self.core.is_started() || from == self.core.start.me || self.core.is_outdated(from, generation) {
             return;
         }
-        if let Some(known) = self.core.roster.member(from).filter(|known| known.generation < generation) {
-            self.learn(from, RosterEntry { generation, status: Status::Alive, ..known });
+
+        if let Some(known) = self.core.member_table.member(from).filter(|known| known.generation < generation)
+        {
+            self.update_member(from, MemberEntry { generation, status: Status::Alive, ..known });
         }
+
         match body {
             AllToAllBody::Ping { known } => {
-                self.core.send(from, Channel::Datagram, Cause::Ack, AllToAllBody::Ack);
-                if known as usize > self.core.roster.known_count() && !self.asked_members {
-                    self.asked_members = true;
-                    self.core.send(from, Channel::Stream, Cause::Members, AllToAllBody::MembersRequest);
+                self.core.send(from, Channel::Datagram, MessageCategory::Ack, AllToAllBody::Ack);
+                if known as usize > self.core.member_table.known_count() && !self.requested_members {
+                    self.requested_members = true;
+                    self.core.send(
+                        from,
+                        Channel::Stream,
+                        MessageCategory::Members,
+                        AllToAllBody::MembersRequest,
+                    );
                 }
             }
             AllToAllBody::Ack => self.mark_alive(from),
             AllToAllBody::Hello { joining, has, address } => {
-                self.send_hello(from, RosterEntry { generation, status: Status::Alive, address });
+                self.handle_hello(from, MemberEntry { generation, status: Status::Alive, address });
                 if self.core.stage == Stage::Running {
                     self.send_writes(from, self.core.start.me, has);
                 }
@@ -177,35 +186,36 @@ impl Protocol for AllToAll {
                 let writer = writer.map_or(from, |Identity(writer)| writer);
                 self.awaiting_writes.remove(writer);
                 for write in writes {
-                    self.core.apply(&write.by(writer));
+                    self.core.apply(&write.into_entry(writer));
                 }
             }
             AllToAllBody::Leave => {
-                if let Some(known) = self.core.roster.member(from) {
-                    self.learn(from, RosterEntry { generation, status: Status::Left, ..known });
+                if let Some(known) = self.core.member_table.member(from) {
+                    self.update_member(from, MemberEntry { generation, status: Status::Left, ..known });
                 }
-                self.greeted.remove(from);
-                self.core.out.disconnect(from);
+                self.established.remove(from);
+                self.core.out.unpin(from);
             }
         }
     }
 
-    fn handle_link(&mut self, _now: Time, peer: NodeId, link: LinkEvent) {
+    fn handle_connection_event(&mut self, _now: Time, peer: NodeId, link: ConnectionEvent) {
         self.awaiting_connection.remove(peer);
-        // A failed dial needs no reaction, because pings detect a dead member.
-        if !self.core.is_started() || peer == self.core.start.me || link == LinkEvent::DialFailed {
+        // Ignore failed dials, since failure detection relies on pings.
+        if !self.core.is_started() || peer == self.core.start.me || link == ConnectionEvent::DialFailed {
             return;
         }
-        self.greeted.remove(peer);
-        if link == LinkEvent::Up {
-            // The peer took part in a handshake. Earlier pings may not have reached it.
+
+        self.established.remove(peer);
+        if link == ConnectionEvent::Up {
+            // The handshake proves that the peer is alive, even if earlier pings never reached it.
             self.mark_alive(peer);
             let hello = AllToAllBody::Hello {
                 joining: self.core.stage == Stage::Joining,
                 has: self.core.writes.version(peer),
                 address: self.core.start.address,
             };
-            self.core.send(peer, Channel::Stream, Cause::Hello, hello);
+            self.core.send(peer, Channel::Stream, MessageCategory::Hello, hello);
         }
     }
 
@@ -220,12 +230,12 @@ impl Protocol for AllToAll {
 
     fn handle_command(&mut self, now: Time, command: Command) {
         match (command, self.core.stage) {
-            (Command::Warm(warm), Stage::Idle) => {
+            (Command::WarmBoot(warm), Stage::Idle) => {
                 self.begin(now, Some(&warm));
-                // In each pair of nodes, only the one with the lower number dials.
-                for contact in &warm.roster {
+                // Of each pair, only the node with the lower ID dials.
+                for contact in &warm.members {
                     if contact.id > self.core.start.me {
-                        self.core.out.connect(contact.id);
+                        self.core.out.pin(contact.id);
                     }
                 }
             }
@@ -236,26 +246,26 @@ impl Protocol for AllToAll {
                     self.core.stage = Stage::Running;
                 }
                 for seed in seeds.into_iter().filter(|seed| seed.id != me) {
-                    self.core.out.introduce(seed.id, seed.address);
-                    self.core.out.connect(seed.id);
+                    self.core.out.set_address(seed.id, seed.address);
+                    self.core.out.pin(seed.id);
                 }
             }
-            (_, Stage::Idle | Stage::Gone)
-            | (Command::Warm(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
+            (_, Stage::Idle | Stage::Left)
+            | (Command::WarmBoot(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
-                for peer in self.greeted_peers() {
-                    self.core.send(peer, Channel::Stream, Cause::Leave, AllToAllBody::Leave);
+                for peer in self.established_peers() {
+                    self.core.send(peer, Channel::Stream, MessageCategory::Leave, AllToAllBody::Leave);
                 }
-                self.core.stage = Stage::Gone;
+                self.core.stage = Stage::Left;
             }
             (Command::Put { number, key, value }, stage) => {
                 let Some(entry) = self.core.put(number, key, value) else { return };
-                // A joining node first gets back its earlier writes.
+                // A joining node holds new writes back until it has recovered its earlier ones.
                 if stage == Stage::Running {
-                    for peer in self.greeted_peers() {
+                    for peer in self.established_peers() {
                         let body =
                             AllToAllBody::Writes { writer: None, writes: vec![KeyWrite::from_entry(&entry)] };
-                        self.core.send(peer, Channel::Stream, Cause::Delta, body);
+                        self.core.send(peer, Channel::Stream, MessageCategory::Delta, body);
                     }
                 }
             }
@@ -285,15 +295,16 @@ impl AllToAll {
         self.next_period = now + self.core.phase();
     }
 
-    /// Pings all others. Those that are alive have to answer within the probe timeout.
+    /// Pings all other members and sets ack deadlines for the live ones.
     fn begin_period(&mut self, now: Time) {
         self.next_period = self.core.timing.next_period(self.next_period, now);
-        self.asked_members = false;
-        let due = now + self.core.timing.answer_timeout();
-        let known = self.core.roster.known_count() as u32;
+        self.requested_members = false;
+
+        let due = now + self.core.timing.ack_timeout();
+        let known = self.core.member_table.known_count() as u32;
         for (id, member) in self.core.other_members() {
             if member.status != Status::Left {
-                self.core.send(id, Channel::Datagram, Cause::Probe, AllToAllBody::Ping { known });
+                self.core.send(id, Channel::Datagram, MessageCategory::Probe, AllToAllBody::Ping { known });
             }
             if member.status == Status::Alive && !self.awaiting_connection.contains(id) {
                 self.core.deadlines.set(id, due);
@@ -304,69 +315,77 @@ impl AllToAll {
         }
     }
 
-    /// Asks the first live peer for the writes of a member that has gone.
+    /// Requests a departed member's writes from the first live peer.
     fn request_writes(&mut self, writer: NodeId) {
-        let live = self.greeted_peers().into_iter().find(|&peer| self.core.status(peer) == Status::Alive);
+        let live = self.established_peers().into_iter().find(|&peer| self.core.status(peer) == Status::Alive);
         if let Some(peer) = live {
             self.awaiting_writes.remove(writer);
-            self.core.send(peer, Channel::Stream, Cause::Pull, AllToAllBody::WritesRequest(Identity(writer)));
+            self.core.send(
+                peer,
+                Channel::Stream,
+                MessageCategory::Pull,
+                AllToAllBody::WritesRequest(Identity(writer)),
+            );
         }
     }
 
     fn mark_alive(&mut self, peer: NodeId) {
-        if let Some(known) = self.core.roster.member(peer).filter(|known| known.status != Status::Left) {
-            self.learn(peer, known.with(Status::Alive));
+        if let Some(known) = self.core.member_table.member(peer).filter(|known| known.status != Status::Left)
+        {
+            self.update_member(peer, known.with(Status::Alive));
         }
     }
 
-    /// Stores the state of a member. The member then has time until the next ping.
-    fn learn(&mut self, id: NodeId, member: RosterEntry) {
+    /// Stores a member's state and clears its deadline.
+    fn update_member(&mut self, id: NodeId, member: MemberEntry) {
         self.core.deadlines.clear(id);
         self.core.set_member(id, member);
     }
 
-    /// Handles the first message on a connection.
-    fn send_hello(&mut self, peer: NodeId, member: RosterEntry) {
-        if self.core.roster.member(peer).is_none_or(|known| known.address != member.address) {
-            self.core.out.introduce(peer, member.address);
+    fn handle_hello(&mut self, peer: NodeId, member: MemberEntry) {
+        if self.core.member_table.member(peer).is_none_or(|known| known.address != member.address) {
+            self.core.out.set_address(peer, member.address);
         }
-        self.learn(peer, member);
-        self.core.out.connect(peer);
-        if self.core.roster.member(peer).is_some() {
-            self.greeted.insert(peer);
+        self.update_member(peer, member);
+        self.core.out.pin(peer);
+        if self.core.member_table.member(peer).is_some() {
+            self.established.insert(peer);
         }
     }
 
-    /// Learns new members and departures. Nodes do not trust each other's reports of deaths.
-    fn handle_members(&mut self, members: Vec<(Identity, RosterEntry)>) {
+    /// Merges new members and graceful leaves. A peer's failure reports are not trusted.
+    fn handle_members(&mut self, members: Vec<(Identity, MemberEntry)>) {
         for (Identity(id), reported) in members {
             let left = reported.status == Status::Left;
-            let is_new_update = self.core.roster.member(id).is_none_or(|known| {
+            let is_new = self.core.member_table.member(id).is_none_or(|known| {
                 reported.generation > known.generation
                     || (reported.generation == known.generation && left && known.status != Status::Left)
             });
-            if id == self.core.start.me || !is_new_update {
+            if id == self.core.start.me || !is_new {
                 continue;
             }
+
             if left {
-                self.learn(id, reported);
-                self.core.out.disconnect(id);
+                self.update_member(id, reported);
+                self.core.out.unpin(id);
                 continue;
             }
-            self.learn(id, reported.with(Status::Alive));
-            self.core.out.introduce(id, reported.address);
-            self.core.out.connect(id);
-            if self.core.roster.member(id).is_some() {
+
+            self.update_member(id, reported.with(Status::Alive));
+            self.core.out.set_address(id, reported.address);
+            self.core.out.pin(id);
+            if self.core.member_table.member(id).is_some() {
                 self.awaiting_connection.insert(id);
                 if reported.status == Status::Alive {
                     self.awaiting_writes.insert(id);
                 }
             }
         }
+
         if self.core.stage == Stage::Joining {
-            // A seed has sent this node's writes of earlier generations before the members.
+            // Seeds send our earlier generations' writes before the member list, so we have them by now.
             self.core.stage = Stage::Running;
-            for peer in self.greeted_peers() {
+            for peer in self.established_peers() {
                 self.send_writes(peer, self.core.start.me, 0);
             }
         }
@@ -376,7 +395,12 @@ impl AllToAll {
     fn send_writes(&mut self, to: NodeId, writer: NodeId, version: u64) {
         let named = (writer != self.core.start.me).then_some(Identity(writer));
         for writes in chunks(self.core.writes.writes_after(writer, version)) {
-            self.core.send(to, Channel::Stream, Cause::Delta, AllToAllBody::Writes { writer: named, writes });
+            self.core.send(
+                to,
+                Channel::Stream,
+                MessageCategory::Delta,
+                AllToAllBody::Writes { writer: named, writes },
+            );
         }
     }
 
@@ -389,19 +413,24 @@ impl AllToAll {
         }
     }
 
-    /// Sends all members. Dead ones are last in the list, because the receiver dials in this order, and dialling
-    /// a dead member takes long.
+    /// Sends the member list with dead members last, because the receiver dials in order and dialing a
+    /// dead member is slow.
     fn send_members(&mut self, to: NodeId) {
         let mut members: Vec<_> =
-            self.core.roster.iter().map(|(id, member)| (Identity(id), member)).collect();
+            self.core.member_table.iter().map(|(id, member)| (Identity(id), member)).collect();
         members.sort_by_key(|(_, member)| member.status == Status::Dead);
         for part in members.chunks(MEMBERS_PER_MESSAGE) {
-            self.core.send(to, Channel::Stream, Cause::Members, AllToAllBody::Members(part.to_vec()));
+            self.core.send(
+                to,
+                Channel::Stream,
+                MessageCategory::Members,
+                AllToAllBody::Members(part.to_vec()),
+            );
         }
     }
 
-    fn greeted_peers(&self) -> Vec<NodeId> {
+    fn established_peers(&self) -> Vec<NodeId> {
         let others = self.core.other_members().into_iter().map(|(id, _)| id);
-        others.filter(|id| self.greeted.contains(*id)).collect()
+        others.filter(|id| self.established.contains(*id)).collect()
     }
 }

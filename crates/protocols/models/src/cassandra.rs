@@ -1,13 +1,15 @@
+//! A model of Apache Cassandra's gossip and phi accrual failure detector.
+
 use std::{collections::BTreeMap, time::Duration};
 
 use rand::{RngExt, seq::IndexedRandom};
 use rumormill_protocol::{
-    ClusterShape, Command, Counter, Event, Footprint, Key, LinkConfig, LinkEvent, NodeId, Output, Protocol,
-    ProtocolSpec, Random, RejectReason, Start, Status, StoredContent, Time, Transport, Unsupported, Value,
-    View, WarmBoot, generator,
+    ClusterShape, Command, ConnectionEvent, Counter, Event, Footprint, Key, NodeId, Output, PoolConfig,
+    Protocol, ProtocolSpec, Random, RejectReason, StartParams, Status, StoredState, Time, Transport,
+    Unsupported, Value, View, WarmBoot, seeded_rng,
 };
 
-use crate::writes::Writes;
+use crate::writes::WriteStore;
 
 mod arrivals;
 mod config;
@@ -21,65 +23,68 @@ mod past_gossip;
 pub use config::{CassandraConfig, CassandraSettings};
 pub use message::CassandraMessage;
 
-use arrivals::Arrivals;
-use links::Links;
+use arrivals::ArrivalWindow;
+use links::ConnectionPool;
 use member::{Liveness, Member, Version};
 use message::Verb;
 
-/// Time between the end of a round of gossip and the next one (`Gossiper.intervalInMillis`).
+/// Delay between gossip rounds (`Gossiper.intervalInMillis`).
 const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The longest duration of a round. Two rounds thus take more than 2 s, which exceeds the default `fd_max_interval`.
+/// Maximum processing time of a round. It matters because it pushes two rounds just past the default
+/// `fd_max_interval` of 2 s.
 const ROUND_TIME_MAX: Duration = Duration::from_millis(2);
 
-/// The maximum number of nodes. Each message lists all members, so a run of twice as many nodes takes 4 times as long.
+/// Maximum cluster size. Every SYN lists all members, so simulation time grows quadratically.
 const NODES_MAX: usize = 4_000;
 
-/// Fixed memory of a simulated node.
+/// Estimated fixed memory per simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
-/// Additional memory of a simulated node for each member of the cluster.
+/// Estimated additional memory per simulated node for each cluster member.
 const BYTES_PER_MEMBER: f64 = 100.0;
 
-/// Simulates the gossip of Apache Cassandra 5.0 (the package `org.apache.cassandra.gms`).
+/// A model of gossip in Apache Cassandra 5.0 (`org.apache.cassandra.gms`).
 ///
 /// # Protocol
-/// Once per second, a node increases its heartbeat, and sends a SYN with the versions of all members to one random
-/// live member. Sometimes it also sends the SYN to an unreachable member and to a seed node.
-/// The ACK has the states that the node lacks, and asks for those that the receiver lacks. The ACK2 has these states.
-/// Each node sends its own state whole, with all its tokens.
+/// Once per second, a node increments its heartbeat and sends a SYN with a digest of all members to a
+/// random live peer, and sometimes also to an unreachable peer and a seed. The ACK carries the states
+/// that the initiator is missing and requests those that the peer is missing, which follow in the ACK2.
+/// A node always sends its own state in full, including its tokens.
 ///
-/// A node learns the mean interval between a member's heartbeats. It declares the member dead after
-/// 2.3 × `phi_convict_threshold` such intervals. Each node decides this alone, and there are no suspicions.
-/// A new or dead member is up when it has answered an echo. After a warm boot, a node has the 1,000 intervals
-/// of each member that a long time without faults would give.
+/// Each node tracks the mean interval between a member's heartbeats, and independently convicts it
+/// after 2.3 × `phi_convict_threshold` intervals of silence. There is no suspect state. A new or dead
+/// member is marked up once it responds to an echo. A warm boot prefills each 1,000-sample arrival
+/// window as if the cluster had been running for a long time.
 ///
 /// # Writes
-/// A write sets an application state of its node, such as the version of its schema. A restart replaces all states of a node.
+/// A write sets an application state, such as the schema version. A restart replaces all of a node's
+/// states.
 ///
-/// # Differences
-/// A node starts without a shadow round, and streams no data. A leaving node only announces its shutdown,
-/// so members are never removed. The state `LOAD` does not change. A connection ends only if its member
-/// is declared dead or restarts, and has no handshake besides that of TCP.
+/// # Differences from Cassandra
+/// There is no shadow round or streaming, and `LOAD` never changes. A leaving node only announces its
+/// shutdown, so members are never removed. Connections have no handshake beyond TCP's, and only close
+/// when the peer is convicted or restarts.
 pub struct Cassandra {
-    start: Start,
+    start: StartParams,
     config: CassandraConfig,
     random: Random,
-    links: Links,
+    links: ConnectionPool,
     /// The next round of gossip. `None` before the node starts, and after it has left.
     next_round: Option<Time>,
-    /// The seed nodes, without this one.
+    /// The seed nodes, excluding this one.
     seeds: Vec<NodeId>,
-    /// All nodes by number, this one included. Empty before the node starts.
+    /// All nodes by ID, this one included. Empty before the node starts.
     members: Vec<Member>,
     /// Number of live nodes, this one included.
     alive: usize,
-    /// The echoes on their way, with the times at which they expire.
+    /// Expiry times of outstanding echo requests.
     echoes: BTreeMap<NodeId, Time>,
-    /// The last check of all members, and the end of the wait after a pause of this node.
+    /// When the last status check ran.
     checked_at: Option<Time>,
+    /// The end of the grace period after a local pause.
     convicts_from: Time,
     /// The writes of each member's latest generation.
-    writes: Writes,
+    writes: WriteStore,
     writes_received: u64,
 }
 
@@ -91,22 +96,24 @@ impl ProtocolSpec for Cassandra {
         CassandraConfig {
             settings: settings.clone(),
             seeds: cluster.seed_nodes.clone(),
-            first_nodes: cluster.nodes,
+            initial_nodes: cluster.nodes,
             nodes: cluster.total_nodes,
         }
     }
 
-    fn limits(_: &CassandraSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+    fn limits(_: &CassandraSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
         if let Err(problem) = cluster.require_virtual_time(Self::NAME) {
-            return Err(Unsupported(format!("{problem}; --program cassandra runs real nodes")));
+            return Err(Unsupported(format!("{problem}, or `--program cassandra` for real nodes")));
         }
+
         if cluster.total_nodes > NODES_MAX {
             let size = cluster.describe_size();
             return Err(Unsupported(format!(
-                "{size}, but each message of Cassandra lists all nodes, so at most {NODES_MAX} fit"
+                "{size}, but the cassandra model supports at most {NODES_MAX} nodes\n\
+                 hint: lower `cluster.nodes`"
             )));
         }
-        Ok(LinkConfig::default())
+        Ok(PoolConfig::default())
     }
 
     fn footprint(_: &CassandraSettings, _: &ClusterShape) -> Footprint {
@@ -120,12 +127,12 @@ impl Protocol for Cassandra {
 
     const TRANSPORT: Transport = Transport::Tcp;
 
-    fn new(config: &CassandraConfig, start: &Start, _now: Time) -> Self {
+    fn new(config: &CassandraConfig, start: &StartParams, _now: Time) -> Self {
         Self {
             start: *start,
             config: config.clone(),
-            random: generator(start.seed),
-            links: Links::new(start.address.is_ipv6()),
+            random: seeded_rng(start.seed),
+            links: ConnectionPool::new(start.address.is_ipv6()),
             next_round: None,
             seeds: Vec::new(),
             members: Vec::new(),
@@ -133,7 +140,7 @@ impl Protocol for Cassandra {
             echoes: BTreeMap::new(),
             checked_at: None,
             convicts_from: Time::ZERO,
-            writes: Writes::default(),
+            writes: WriteStore::default(),
             writes_received: 0,
         }
     }
@@ -142,6 +149,7 @@ impl Protocol for Cassandra {
         if self.next_round.is_none() || from.index() >= self.members.len() {
             return;
         }
+
         match message.0.verb {
             Verb::Syn(digests) => self.handle_syn(now, from, &digests),
             Verb::Ack(wanted, newer) => self.handle_ack(now, from, &wanted, newer),
@@ -157,7 +165,7 @@ impl Protocol for Cassandra {
         }
     }
 
-    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
+    fn handle_connection_event(&mut self, now: Time, peer: NodeId, link: ConnectionEvent) {
         self.links.handle(now, peer, link);
     }
 
@@ -174,7 +182,7 @@ impl Protocol for Cassandra {
     fn handle_command(&mut self, now: Time, command: Command) {
         let is_running = self.next_round.is_some();
         match command {
-            Command::Warm(warm) if !is_running => self.begin_warm(now, &warm),
+            Command::WarmBoot(warm) if !is_running => self.begin_warm(now, &warm),
             Command::Join { seeds } if !is_running => {
                 self.join(now, seeds.iter().map(|seed| seed.id).collect());
             }
@@ -183,7 +191,7 @@ impl Protocol for Cassandra {
             Command::Delete { number, .. } if is_running => {
                 self.links.out.emit(Event::Rejected { number, rejection: RejectReason::Unsupported });
             }
-            Command::Warm(_)
+            Command::WarmBoot(_)
             | Command::Join { .. }
             | Command::Leave
             | Command::Put { .. }
@@ -212,7 +220,7 @@ impl Cassandra {
         self.seeds = seeds;
         self.members.resize_with(self.config.nodes, Member::default);
         self.members[self.start.me.index()] = self.live_member(now, self.start.generation);
-        // Nodes that start together gossip at different times.
+        // Stagger nodes that start at the same time.
         self.next_round = Some(now + GOSSIP_INTERVAL.mul_f64(self.random.random()));
     }
 
@@ -221,7 +229,7 @@ impl Cassandra {
             version: Version { generation: restarts + 1, ..Version::default() },
             tokens: self.config.settings.num_tokens as u16,
             liveness: Liveness::Up,
-            arrivals: Arrivals::begin(now, GOSSIP_INTERVAL),
+            arrivals: ArrivalWindow::new(now, GOSSIP_INTERVAL),
         }
     }
 
@@ -229,29 +237,30 @@ impl Cassandra {
         self.begin(now, self.config.seeds.clone());
         let mut member = self.live_member(now, 0);
         if warm.is_long_running {
-            member.arrivals = self.past_arrivals(now, warm.roster.len());
+            member.arrivals = self.steady_state_arrivals(now, warm.members.len());
         }
-        for contact in &warm.roster {
+
+        for contact in &warm.members {
             self.members[contact.id.index()] = member;
             self.links.add_open(contact.id);
         }
-        self.alive = warm.roster.len();
+        self.alive = warm.members.len();
     }
 
     fn join(&mut self, now: Time, seeds: Vec<NodeId>) {
         self.begin(now, seeds);
         if self.start.generation > 0 {
-            let saved = self.members.iter_mut().take(self.config.first_nodes);
+            let saved = self.members.iter_mut().take(self.config.initial_nodes);
             for member in saved.filter(|member| member.liveness == Liveness::Unknown) {
                 member.liveness = Liveness::Saved;
             }
         }
     }
 
-    /// The other members whose liveness passes the test `fits`.
-    fn others(&self, fits: impl Fn(Liveness) -> bool) -> Vec<NodeId> {
-        let fitting = (0..).zip(&self.members).filter(|(_, member)| fits(member.liveness));
-        fitting.map(|(node, _)| NodeId(node)).filter(|node| *node != self.start.me).collect()
+    /// The other members whose liveness matches `predicate`.
+    fn others(&self, predicate: impl Fn(Liveness) -> bool) -> Vec<NodeId> {
+        let matching = (0..).zip(&self.members).filter(|(_, member)| predicate(member.liveness));
+        matching.map(|(node, _)| NodeId(node)).filter(|node| *node != self.start.me).collect()
     }
 
     fn own_version(&mut self) -> &mut Version {
@@ -266,21 +275,24 @@ impl Cassandra {
         }
     }
 
-    /// Draws one live member, and sometimes also an unreachable member and a seed node (`GossipTask`).
+    /// Picks one live member, and sometimes also an unreachable member and a seed node (`GossipTask`).
     fn choose_targets(&mut self) -> Vec<NodeId> {
         let live = self.others(Liveness::is_live);
         let unreachable = self.others(Liveness::is_unreachable);
         let mut targets = Vec::from_iter(live.choose(&mut self.random).copied());
         let has_seed = targets.iter().any(|target| self.seeds.contains(target));
+
         if self.random.random::<f64>() < unreachable.len() as f64 / (live.len() + 1) as f64 {
             targets.extend(unreachable.choose(&mut self.random));
         }
+
         if !has_seed || live.len() < self.seeds.len() {
             let fraction = self.seeds.len() as f64 / (live.len() + unreachable.len()) as f64;
             if live.is_empty() || self.random.random::<f64>() <= fraction {
                 targets.extend(self.seeds.choose(&mut self.random));
             }
         }
+
         targets
     }
 
@@ -303,6 +315,7 @@ impl Cassandra {
                 .write(self.start.me, self.start.generation, key, value)
                 .ok_or(RejectReason::TooManyKeys),
         };
+
         let event = match written {
             Ok(entry) => {
                 self.own_version().writes += 1;
@@ -335,8 +348,8 @@ impl View for Cassandra {
         self.writes.version(writer)
     }
 
-    fn content(&self) -> Option<StoredContent<'_>> {
-        Some(self.writes.content())
+    fn stored_state(&self) -> Option<StoredState<'_>> {
+        Some(self.writes.stored_state())
     }
 
     fn counter(&self, counter: Counter) -> u64 {

@@ -1,74 +1,75 @@
+//! The `central` baseline: a star around a single coordinator.
+
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{
-    Cause, Channel, ClusterShape, Command, Contact, Entry, Footprint, Identity, Key, LinkConfig, LinkEvent,
-    NodeId, Output, Protocol, ProtocolSpec, Start, Status, Time, Unsupported, View, WarmBoot,
+    Channel, ClusterShape, Command, ConnectionEvent, Contact, Entry, Footprint, Identity, Key,
+    MessageCategory, NodeId, Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time,
+    Unsupported, View, WarmBoot,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
     codec::{self, CHUNK_BYTES, KeyWrite, chunks},
-    core::{Core, Stage},
-    roster::RosterEntry,
+    core::{NodeCore, Stage},
+    member_table::MemberEntry,
     timing::BaselineTiming,
-    writes::written_before,
+    writes::generation_base_counter,
 };
 
-/// All members report to one coordinator. It monitors all members, and they get all information from it.
+/// Centralized membership: one coordinator monitors all members and relays all state.
 ///
-/// # Checks
-/// Each of the N−1 members sends a report once in a protocol period, at a random offset. The report contains
-/// the member's position in the coordinator's record of changes. The answer contains the changes after this
-/// position: deaths, returns, joins, leaves and writes. This makes 2·(N−1) messages per period. All
-/// connections are with the coordinator.
+/// # Heartbeats
+/// Each of the N−1 members reports to the coordinator once per protocol period, at a random offset. A
+/// report carries the member's position in the coordinator's change log, and the response carries all
+/// later failures, recoveries, joins, leaves and writes. That makes 2·(N−1) messages per period.
 ///
 /// # Detection
-/// The coordinator suspects a member if its last report is older than a protocol period and a probe timeout.
-/// It declares the member dead after [`BaselineTiming::suspicion_timeout`]. Any report ends the suspicion.
+/// The coordinator suspects a member whose last report is older than a protocol period plus a probe
+/// timeout, and declares it dead after [`BaselineTiming::suspicion_timeout`]. Any report clears the
+/// suspicion.
 ///
-/// With a protocol period T', a probe timeout t, a suspicion timeout S and a one-way delay l, a crashed
-/// member is suspected after t + l to t + l + T', uniformly distributed. The coordinator declares it dead S
-/// later. The other members learn this with the answer to their next report, up to T' + 2·l later. They do
-/// not learn of suspicions.
+/// With protocol period T', probe timeout t, suspicion timeout S and one-way delay l, a crashed member
+/// is suspected after a time uniform in t + l to t + l + T', and declared dead S later. Other members
+/// find out from their next response, up to T' + 2·l later. They never see suspicions.
 ///
-/// A member suspects the coordinator if a report is not answered within the probe timeout, and declares it
-/// dead later. Each member decides this alone.
+/// Each member independently suspects the coordinator if a report isn't acknowledged within the probe
+/// timeout, and later declares it dead.
 ///
-/// # Death of the coordinator
-/// Without a coordinator, no other failure is detected, and no write reaches other members. A restarted
-/// coordinator starts with an empty record. Members send it their own writes, and the coordinator's earlier ones.
-/// The coordinator never gets back the earlier writes of members that have died or restarted by then.
+/// # Coordinator failure
+/// While the coordinator is down, no other failures are detected and no writes spread. It restarts with
+/// an empty log, which members refill with their own writes and its earlier ones. It never recovers the
+/// earlier writes of members that have died or restarted by then.
 ///
 /// # Joining
-/// A node needs only the coordinator's address. Seeds that are not the coordinator answer with this address.
-/// The node then reads the record from the first position, in parts of about 64 KiB.
+/// A node only needs the coordinator's address, which any seed can supply. It then reads the log from
+/// the beginning, in chunks of about 64 KiB.
 ///
 /// # State
-/// A writer sends its writes to the coordinator, which adds them to its record and sends them to the others
-/// in its answers. On a new connection, the coordinator reports the version up to which it has the member's
-/// writes, and gets the rest.
+/// Writers send their writes to the coordinator, which appends them to the log. On a new connection, it
+/// reports the latest version it has from that member and receives the rest.
 #[derive(Debug)]
 pub struct Central {
-    core: Core<CentralMessage>,
+    core: NodeCore<CentralMessage>,
     coordinator: NodeId,
     /// The coordinator's address, if known.
     address: Option<SocketAddr>,
     /// The seeds that this node can ask for the address.
     seeds: Vec<NodeId>,
-    /// The time of the next report. The coordinator makes none.
+    /// When the next report is due. `None` on the coordinator.
     next_report: Option<Time>,
-    /// Whether the coordinator has sent Welcome on the present connection. Only then it gets new writes.
-    is_welcome: bool,
-    /// The number of changes that this node has. A restarted coordinator begins a new record.
+    /// Whether the coordinator has sent `Welcome` on the current connection. New writes wait until then.
+    is_established: bool,
+    /// Our position in the change log. It resets when the coordinator restarts.
     position: u64,
-    /// The coordinator's record of changes. Members have none.
-    record: MemberRecord,
+    /// Empty except on the coordinator.
+    log: ChangeLog,
 }
 
-/// Settings of [`Central`]. They are the same for all nodes of a variant.
+/// Configuration for [`Central`], shared by all nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CentralConfig {
-    /// The times of checks and suspicions.
+    /// Heartbeat and suspicion timing.
     pub timing: BaselineTiming,
     /// The node to which all others report.
     pub coordinator: NodeId,
@@ -86,13 +87,13 @@ pub type CentralMessage = codec::BaselineMessage<CentralBody>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CentralBody {
-    /// A member is alive, and asks for the changes after this position.
+    /// A heartbeat that also requests the changes after `position`.
     Report { position: u64 },
-    /// The answer if there are no changes.
+    /// The response to a report if nothing has changed.
     Ack,
-    /// The answer if there are changes.
+    /// The response to a report if there are changes.
     Changes {
-        /// The position before these changes, from the report that they answer.
+        /// The position given in the report.
         from: u64,
         changes: Vec<CentralUpdate>,
         /// The position after these changes.
@@ -102,24 +103,24 @@ pub enum CentralBody {
     },
     /// The first message on a new connection to the coordinator. It contains the member's address.
     Hello { address: SocketAddr },
-    /// The coordinator's answer to Hello, with the version up to which it has the member's writes.
+    /// The response to `Hello`, with the latest version that the coordinator has from the member.
     Welcome { has: u64 },
-    /// Writes of the sender.
+    /// The sender's own writes.
     Writes(Vec<KeyWrite>),
     /// Asks for the coordinator's address.
-    WhereIs,
+    CoordinatorRequest,
     /// The coordinator's address.
     Coordinator { address: SocketAddr },
-    /// The sender leaves.
+    /// A graceful leave.
     Leave,
-    /// Writes that the coordinator made before its restart.
-    Returned(Vec<KeyWrite>),
+    /// The coordinator's own writes from before its restart.
+    RecoveredWrites(Vec<KeyWrite>),
 }
 
-/// A change that all members must know.
+/// An entry in the change log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CentralUpdate {
-    Member(Identity, RosterEntry),
+    Member(Identity, MemberEntry),
     Write(Identity, KeyWrite),
 }
 
@@ -129,15 +130,15 @@ impl CentralUpdate {
     }
 }
 
-/// The latest change of each member and of each key of a writer, by position.
+/// A compacted log that retains only the latest change per member and per (writer, key).
 #[derive(Debug, Default)]
-struct MemberRecord {
+struct ChangeLog {
     changes: BTreeMap<u64, CentralUpdate>,
     positions: BTreeMap<(NodeId, Option<Key>), u64>,
 }
 
-impl MemberRecord {
-    /// Adds a change at a position after all others. An earlier one of the same member or key is outdated.
+impl ChangeLog {
+    /// Appends a change and removes the one that it supersedes.
     fn add(&mut self, position: u64, change: CentralUpdate) {
         let subject = match &change {
             CentralUpdate::Member(Identity(id), _) => (*id, None),
@@ -150,9 +151,9 @@ impl MemberRecord {
     }
 }
 
-/// Fixed memory of a simulated node.
+/// Estimated fixed memory per simulated node.
 const BYTES_PER_NODE: f64 = 16e3;
-/// Additional memory of a simulated node for each member of the cluster.
+/// Estimated additional memory per simulated node for each cluster member.
 const BYTES_PER_MEMBER: f64 = 0.0;
 
 impl ProtocolSpec for Central {
@@ -163,8 +164,8 @@ impl ProtocolSpec for Central {
         CentralConfig { timing: timing.clone(), coordinator: NodeId(0) }
     }
 
-    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
-        Ok(LinkConfig::to_all(cluster.total_nodes, timing.protocol_period))
+    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
+        Ok(PoolConfig::full_mesh(cluster.total_nodes, timing.protocol_period))
     }
 
     /// Each member has one connection, and the coordinator has its other end.
@@ -179,16 +180,16 @@ impl Protocol for Central {
 
     const FIRST_NODE_ROLE: Option<&'static str> = Some("the server");
 
-    fn new(config: &CentralConfig, start: &Start, _now: Time) -> Self {
+    fn new(config: &CentralConfig, start: &StartParams, _now: Time) -> Self {
         Self {
-            core: Core::new(*start, config.timing.clone()),
+            core: NodeCore::new(*start, config.timing.clone()),
             coordinator: config.coordinator,
             address: (start.me == config.coordinator).then_some(start.address),
             seeds: Vec::new(),
             next_report: None,
-            is_welcome: false,
+            is_established: false,
             position: 0,
-            record: MemberRecord::default(),
+            log: ChangeLog::default(),
         }
     }
 
@@ -197,10 +198,16 @@ impl Protocol for Central {
         if !self.core.is_started() || from == self.core.start.me || self.core.is_outdated(from, generation) {
             return;
         }
+
         match body {
-            CentralBody::WhereIs => {
+            CentralBody::CoordinatorRequest => {
                 if let Some(address) = self.address {
-                    self.core.send(from, Channel::Stream, Cause::Hello, CentralBody::Coordinator { address });
+                    self.core.send(
+                        from,
+                        Channel::Stream,
+                        MessageCategory::Hello,
+                        CentralBody::Coordinator { address },
+                    );
                 }
             }
             body if self.is_coordinator() => self.handle_member_message(now, from, generation, body),
@@ -210,15 +217,16 @@ impl Protocol for Central {
         }
     }
 
-    fn handle_link(&mut self, _now: Time, peer: NodeId, link: LinkEvent) {
-        // A failed dial needs no reaction, because reports without answers detect a dead coordinator.
-        if !self.core.is_started() || peer != self.coordinator || link == LinkEvent::DialFailed {
+    fn handle_connection_event(&mut self, _now: Time, peer: NodeId, link: ConnectionEvent) {
+        // Ignore failed dials, since failure detection relies on unacknowledged reports.
+        if !self.core.is_started() || peer != self.coordinator || link == ConnectionEvent::DialFailed {
             return;
         }
-        self.is_welcome = false;
-        if link == LinkEvent::Up {
+
+        self.is_established = false;
+        if link == ConnectionEvent::Up {
             let address = self.core.start.address;
-            self.core.send(peer, Channel::Stream, Cause::Hello, CentralBody::Hello { address });
+            self.core.send(peer, Channel::Stream, MessageCategory::Hello, CentralBody::Hello { address });
         }
     }
 
@@ -226,12 +234,14 @@ impl Protocol for Central {
         if !self.core.is_started() {
             return;
         }
+
         for member in self.core.expire_deadlines(now) {
             if self.is_coordinator() {
                 self.record_member(member);
-                self.core.out.disconnect(member);
+                self.core.out.unpin(member);
             }
         }
+
         if let Some(due) = self.next_report.filter(|due| *due <= now) {
             self.next_report = Some(self.core.timing.next_period(due, now));
             self.begin_period(now);
@@ -240,27 +250,27 @@ impl Protocol for Central {
 
     fn handle_command(&mut self, now: Time, command: Command) {
         match (command, self.core.stage) {
-            (Command::Warm(warm), Stage::Idle) => self.begin_warm(now, &warm),
+            (Command::WarmBoot(warm), Stage::Idle) => self.begin_warm(now, &warm),
             (Command::Join { seeds }, Stage::Idle) => self.join(now, &seeds),
-            (_, Stage::Idle | Stage::Gone)
-            | (Command::Warm(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
+            (_, Stage::Idle | Stage::Left)
+            | (Command::WarmBoot(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
                 let others = self.core.other_members().into_iter();
                 let members = others.filter(|(id, member)| {
                     *id == self.coordinator || self.is_coordinator() && member.is_up()
                 });
                 for (id, _) in members.collect::<Vec<_>>() {
-                    self.core.send(id, Channel::Stream, Cause::Leave, CentralBody::Leave);
+                    self.core.send(id, Channel::Stream, MessageCategory::Leave, CentralBody::Leave);
                 }
-                self.core.stage = Stage::Gone;
+                self.core.stage = Stage::Left;
             }
             (Command::Put { number, key, value }, _) => {
                 let Some(entry) = self.core.put(number, key, value) else { return };
                 if self.is_coordinator() {
                     self.record_change(CentralUpdate::write(&entry));
-                } else if self.is_welcome {
+                } else if self.is_established {
                     let writes = CentralBody::Writes(vec![KeyWrite::from_entry(&entry)]);
-                    self.core.send(self.coordinator, Channel::Stream, Cause::Delta, writes);
+                    self.core.send(self.coordinator, Channel::Stream, MessageCategory::Delta, writes);
                 }
             }
             (Command::Delete { number, .. }, _) => self.core.delete(number),
@@ -288,19 +298,20 @@ impl Central {
         self.core.start.me == self.coordinator
     }
 
-    /// Starts with the common data of all nodes. They are the first changes of the record.
+    /// Starts from the warm-boot state, which forms the beginning of the log.
     fn begin_warm(&mut self, now: Time, warm: &Arc<WarmBoot>) {
         self.core.begin(Some(warm));
         if !self.is_coordinator() {
             self.next_report = Some(now + self.core.phase());
-            if let Some(known) = self.core.roster.member(self.coordinator) {
-                self.position = (warm.roster.len() + warm.entries.len()) as u64;
+            if let Some(known) = self.core.member_table.member(self.coordinator) {
+                self.position = (warm.members.len() + warm.entries.len()) as u64;
                 self.address = Some(known.address);
-                self.core.out.connect(self.coordinator);
+                self.core.out.pin(self.coordinator);
             }
             return;
         }
-        for contact in &warm.roster {
+
+        for contact in &warm.members {
             self.record_member(contact.id);
             if contact.id != self.coordinator {
                 self.expect_report(now, contact.id);
@@ -315,85 +326,92 @@ impl Central {
         self.core.begin(None);
         let me = self.core.start.me;
         for seed in seeds.iter().filter(|seed| seed.id != me) {
-            self.core.out.introduce(seed.id, seed.address);
+            self.core.out.set_address(seed.id, seed.address);
         }
+
         if self.is_coordinator() {
             let address = self.core.start.address;
             for seed in seeds.iter().filter(|seed| seed.id != me) {
-                self.core.send(seed.id, Channel::Stream, Cause::Hello, CentralBody::Coordinator { address });
+                self.core.send(
+                    seed.id,
+                    Channel::Stream,
+                    MessageCategory::Hello,
+                    CentralBody::Coordinator { address },
+                );
             }
             return;
         }
+
         self.next_report = Some(now + self.core.phase());
         self.seeds = seeds.iter().map(|seed| seed.id).filter(|seed| *seed != me).collect();
         match seeds.iter().find(|seed| seed.id == self.coordinator) {
             Some(contact) => self.connect_to_coordinator(contact.address),
-            None => self.ask_seed(),
+            None => self.query_seed(),
         }
     }
 }
 
-/// The coordinator.
+/// Coordinator role.
 impl Central {
     fn handle_member_message(&mut self, now: Time, from: NodeId, generation: u32, body: CentralBody) {
-        let known = self.core.roster.member(from);
+        let known = self.core.member_table.member(from);
         match body {
             CentralBody::Report { position } => {
-                // An unknown node gets an answer, but does not become a member.
+                // An unknown node gets a response, but does not become a member.
                 if let Some(known) = known {
-                    self.welcome(now, from, RosterEntry { generation, status: Status::Alive, ..known });
+                    self.mark_alive(now, from, MemberEntry { generation, status: Status::Alive, ..known });
                 }
-                self.answer_report(from, generation, position);
+                self.respond_to_report(from, generation, position);
             }
             CentralBody::Hello { address } => {
                 if known.is_none_or(|known| known.address != address) {
-                    self.core.out.introduce(from, address);
+                    self.core.out.set_address(from, address);
                 }
-                self.welcome(now, from, RosterEntry { generation, status: Status::Alive, address });
-                self.core.out.connect(from);
+                self.mark_alive(now, from, MemberEntry { generation, status: Status::Alive, address });
+                self.core.out.pin(from);
                 let has = self.core.writes.version(from);
-                self.core.send(from, Channel::Stream, Cause::Hello, CentralBody::Welcome { has });
+                self.core.send(from, Channel::Stream, MessageCategory::Hello, CentralBody::Welcome { has });
             }
             CentralBody::Writes(writes) => self.record_writes(from, writes),
-            CentralBody::Returned(writes) => self.record_writes(self.coordinator, writes),
+            CentralBody::RecoveredWrites(writes) => self.record_writes(self.coordinator, writes),
             CentralBody::Leave => {
                 self.core.deadlines.clear(from);
                 if let Some(known) = known {
-                    self.core.set_member(from, RosterEntry { generation, status: Status::Left, ..known });
+                    self.core.set_member(from, MemberEntry { generation, status: Status::Left, ..known });
                     self.record_member(from);
                 }
-                self.core.out.disconnect(from);
+                self.core.out.unpin(from);
             }
             _ => {}
         }
     }
 
-    /// Stores that a member is alive. It has to report again.
-    fn welcome(&mut self, now: Time, id: NodeId, member: RosterEntry) {
+    /// Marks a member as alive and sets the deadline for its next report.
+    fn mark_alive(&mut self, now: Time, id: NodeId, member: MemberEntry) {
         self.expect_report(now, id);
-        let known = self.core.roster.member(id);
+        let known = self.core.member_table.member(id);
         self.core.set_member(id, member);
-        // Other members do not learn of suspicions, so the end of one is no change for them.
+        // Suspicions aren't logged, so clearing one isn't either.
         if known.is_none_or(|known| !known.is_up() || known.with(Status::Alive) != member) {
             self.record_member(id);
-            self.core.out.connect(id);
+            self.core.out.pin(id);
         }
     }
 
     fn expect_report(&mut self, now: Time, id: NodeId) {
         let timing = &self.core.timing;
-        self.core.deadlines.set(id, now + timing.protocol_period + timing.answer_timeout());
+        self.core.deadlines.set(id, now + timing.protocol_period + timing.ack_timeout());
     }
 
-    /// Records the state of a member.
+    /// Appends a member's current state to the log.
     fn record_member(&mut self, id: NodeId) {
-        if let Some(member) = self.core.roster.member(id) {
+        if let Some(member) = self.core.member_table.member(id) {
             self.record_change(CentralUpdate::Member(Identity(id), member));
         }
     }
 
     fn record_writes(&mut self, writer: NodeId, writes: Vec<KeyWrite>) {
-        for entry in writes.into_iter().map(|write| write.by(writer)) {
+        for entry in writes.into_iter().map(|write| write.into_entry(writer)) {
             if self.core.apply(&entry) {
                 self.record_change(CentralUpdate::write(&entry));
             }
@@ -402,80 +420,88 @@ impl Central {
 
     fn record_change(&mut self, change: CentralUpdate) {
         self.position += 1;
-        self.record.add(self.position, change);
+        self.log.add(self.position, change);
     }
 
-    /// Answers a report with the changes after a position.
-    fn answer_report(&mut self, to: NodeId, generation: u32, member_position: u64) {
+    /// Sends the changes after `member_position`.
+    fn respond_to_report(&mut self, to: NodeId, generation: u32, member_position: u64) {
         let end = self.position;
         if member_position == end {
-            self.core.send(to, Channel::Datagram, Cause::Ack, CentralBody::Ack);
+            self.core.send(to, Channel::Datagram, MessageCategory::Ack, CentralBody::Ack);
             return;
         }
+
         let mut changes = Vec::new();
         let mut bytes = 0;
         let mut upto = end;
-        for (position, change) in self.record.changes.range(member_position.saturating_add(1)..) {
+        for (position, change) in self.log.changes.range(member_position.saturating_add(1)..) {
             if bytes >= CHUNK_BYTES {
                 upto = position - 1;
                 break;
             }
+
             // The member knows its own state, that of the coordinator, and its own writes of this generation.
             let is_known = match change {
                 CentralUpdate::Member(Identity(id), _) => *id == to || *id == self.coordinator,
                 CentralUpdate::Write(Identity(writer), write) => {
-                    *writer == to && write.counter > written_before(generation)
+                    *writer == to && write.counter > generation_base_counter(generation)
                 }
             };
             if !is_known {
                 bytes += match change {
-                    CentralUpdate::Member(..) => size_of::<RosterEntry>(),
+                    CentralUpdate::Member(..) => size_of::<MemberEntry>(),
                     CentralUpdate::Write(_, write) => write.bytes_max(),
                 };
                 changes.push(change.clone());
             }
         }
+
         let changes = CentralBody::Changes { from: member_position, changes, upto, more: upto < end };
-        self.core.send(to, Channel::Datagram, Cause::Delta, changes);
+        self.core.send(to, Channel::Datagram, MessageCategory::Delta, changes);
     }
 }
 
-/// A member.
+/// Member role.
 impl Central {
     fn handle_coordinator_message(&mut self, generation: u32, body: CentralBody) {
         let Some(address) = self.address else { return };
-        if self.core.roster.member(self.coordinator).is_some_and(|known| known.generation < generation) {
+
+        // A restarted coordinator has lost its log, including its own writes.
+        if self.core.member_table.member(self.coordinator).is_some_and(|known| known.generation < generation)
+        {
             self.position = 0;
             for writes in chunks(self.core.writes.writes_after(self.coordinator, 0)) {
                 self.core.send(
                     self.coordinator,
                     Channel::Stream,
-                    Cause::Delta,
-                    CentralBody::Returned(writes),
+                    MessageCategory::Delta,
+                    CentralBody::RecoveredWrites(writes),
                 );
             }
         }
+
         // Any message shows that the coordinator is alive.
         let status = if matches!(body, CentralBody::Leave) { Status::Left } else { Status::Alive };
         self.core.deadlines.clear(self.coordinator);
-        self.core.set_member(self.coordinator, RosterEntry { generation, status, address });
+        self.core.set_member(self.coordinator, MemberEntry { generation, status, address });
+
         match body {
-            CentralBody::Leave => self.core.out.disconnect(self.coordinator),
+            CentralBody::Leave => self.core.out.unpin(self.coordinator),
             CentralBody::Welcome { has } => {
-                self.is_welcome = true;
+                self.is_established = true;
                 for writes in chunks(self.core.writes.writes_after(self.core.start.me, has)) {
                     self.core.send(
                         self.coordinator,
                         Channel::Stream,
-                        Cause::Delta,
+                        MessageCategory::Delta,
                         CentralBody::Writes(writes),
                     );
                 }
                 if self.position == 0 {
-                    self.send_report(Cause::Pull);
+                    self.send_report(MessageCategory::Pull);
                 }
             }
-            // Changes that start at another position answer an outdated report, and are ignored.
+            // Any other starting position means that this is a response to a stale report.
             CentralBody::Changes { from: first_position, changes, upto, more }
                 if first_position == self.position =>
             {
@@ -484,7 +510,7 @@ impl Central {
                     self.apply(change);
                 }
                 if more {
-                    self.send_report(Cause::Pull);
+                    self.send_report(MessageCategory::Pull);
                 } else {
                     self.core.stage = Stage::Running;
                 }
@@ -495,51 +521,52 @@ impl Central {
 
     fn apply(&mut self, change: CentralUpdate) {
         match change {
-            // Each member decides itself whether the coordinator is alive.
+            // Each member decides for itself whether the coordinator is alive.
             CentralUpdate::Member(Identity(id), member) if id != self.coordinator => {
                 self.core.set_member(id, member);
             }
             CentralUpdate::Member(..) => {}
-            CentralUpdate::Write(Identity(writer), write) => drop(self.core.apply(&write.by(writer))),
+            CentralUpdate::Write(Identity(writer), write) => drop(self.core.apply(&write.into_entry(writer))),
         }
     }
 
     fn begin_period(&mut self, now: Time) {
         if self.address.is_none() {
-            return self.ask_seed();
+            return self.query_seed();
         }
-        let known = self.core.roster.member(self.coordinator).map(|known| known.status);
+
+        let known = self.core.member_table.member(self.coordinator).map(|known| known.status);
         if known == Some(Status::Alive) {
-            self.core.deadlines.set(self.coordinator, now + self.core.timing.answer_timeout());
+            self.core.deadlines.set(self.coordinator, now + self.core.timing.ack_timeout());
         }
         if known != Some(Status::Left) {
-            self.send_report(Cause::Probe);
+            self.send_report(MessageCategory::Probe);
         }
     }
 
-    fn send_report(&mut self, cause: Cause) {
+    fn send_report(&mut self, category: MessageCategory) {
         self.core.send(
             self.coordinator,
             Channel::Datagram,
-            cause,
+            category,
             CentralBody::Report { position: self.position },
         );
     }
 
-    /// Stores the coordinator's address, and requests a permanent connection to it.
+    /// Stores the coordinator's address, and requests a persistent connection to it.
     fn connect_to_coordinator(&mut self, address: SocketAddr) {
         if self.address != Some(address) {
             self.address = Some(address);
-            self.core.out.introduce(self.coordinator, address);
+            self.core.out.set_address(self.coordinator, address);
         }
-        self.core.out.connect(self.coordinator);
+        self.core.out.pin(self.coordinator);
     }
 
     /// Asks the next seed for the coordinator's address. This happens once per period.
-    fn ask_seed(&mut self) {
+    fn query_seed(&mut self) {
         if let Some(&seed) = self.seeds.first() {
             self.seeds.rotate_left(1);
-            self.core.send(seed, Channel::Stream, Cause::Hello, CentralBody::WhereIs);
+            self.core.send(seed, Channel::Stream, MessageCategory::Hello, CentralBody::CoordinatorRequest);
         }
     }
 }

@@ -1,18 +1,17 @@
-//! The messages of the baselines.
+//! Message encoding shared by the `all-to-all` and `central` baselines.
 
 use std::{mem, sync::Arc};
 
-use rumormill_protocol::{Dot, Entry, Key, NodeId, SerdeMessage, Tag, Value};
+use rumormill_protocol::{Dot, Entry, Key, NodeId, SerdeMessage, Value, WriteMetadata};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// The number of encoded bytes after which a message with writes or changes is complete. The last write or
-/// change can exceed it.
+/// Target size of a batch of writes or changes. The last item may overshoot it.
 pub(crate) const CHUNK_BYTES: usize = 64 * 1024;
 
-/// The room for the counter of a write, and for the lengths of its key and value.
+/// Upper bound on the encoded size of a write's counter and length prefixes.
 const WRITE_OVERHEAD_BYTES_MAX: usize = 16;
 
-/// A message of a baseline.
+/// The envelope around a baseline's message body.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BaselineMessage<B> {
     /// The generation of the sender.
@@ -22,7 +21,7 @@ pub struct BaselineMessage<B> {
 
 impl<B: Serialize + DeserializeOwned> SerdeMessage for BaselineMessage<B> {}
 
-/// A write without its writer.
+/// A write whose writer is implied by context.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyWrite {
     pub(crate) counter: u64,
@@ -35,22 +34,23 @@ impl KeyWrite {
         Self { counter: entry.dot.counter, key: Arc::clone(&entry.key), value: Arc::clone(&entry.value) }
     }
 
-    pub(crate) fn by(self, writer: NodeId) -> Entry {
+    pub(crate) fn into_entry(self, writer: NodeId) -> Entry {
         let dot = Dot { writer, counter: self.counter };
-        Entry { dot, key: self.key, value: self.value, tag: Tag::default() }
+        Entry { dot, key: self.key, value: self.value, metadata: WriteMetadata::default() }
     }
 
-    /// The greatest length of this write in a message.
+    /// Upper bound on the encoded size.
     pub(crate) fn bytes_max(&self) -> usize {
         self.key.len() + self.value.len() + WRITE_OVERHEAD_BYTES_MAX
     }
 }
 
-/// Divides writes into messages of about [`CHUNK_BYTES`].
+/// Splits writes into messages of about [`CHUNK_BYTES`].
 pub(crate) fn chunks<'a>(writes: impl Iterator<Item = &'a Entry>) -> Vec<Vec<KeyWrite>> {
     let mut chunks = Vec::new();
     let mut chunk = Vec::new();
     let mut bytes = 0;
+
     for write in writes.map(KeyWrite::from_entry) {
         bytes += write.bytes_max();
         chunk.push(write);
@@ -59,6 +59,7 @@ pub(crate) fn chunks<'a>(writes: impl Iterator<Item = &'a Entry>) -> Vec<Vec<Key
             bytes = 0;
         }
     }
+
     if !chunk.is_empty() {
         chunks.push(chunk);
     }
@@ -72,18 +73,19 @@ mod tests {
 
     use crate::{AllToAllMessage, CentralMessage};
 
-    /// Whether a message that these bytes contain reads back, if they contain one.
-    fn reads_back<M: Wire + PartialEq>(bytes: &[u8]) -> bool {
+    /// Whether `bytes` either fails to decode or decodes to a message that round-trips.
+    fn round_trips<M: Wire + PartialEq>(bytes: &[u8]) -> bool {
         let Ok(message) = M::decode(bytes) else { return true };
-        let mut again = Vec::new();
-        message.encode(&mut again) == message.sizes() && M::decode(&again) == Ok(message)
+        let mut encoded = Vec::new();
+        message.encode(&mut encoded) == message.sizes() && M::decode(&encoded) == Ok(message)
     }
 
     proptest! {
         #[test]
-        fn no_bytes_make_the_decoder_panic(rest in proptest::collection::vec(any::<u8>(), 0..300), kind in 0u8..10) {
+        fn decoding_never_panics(rest in proptest::collection::vec(any::<u8>(), 0..300), kind in 0u8..10) {
             let bytes = [&[0, kind][..], &rest].concat();
-            prop_assert!(reads_back::<AllToAllMessage>(&bytes) && reads_back::<CentralMessage>(&bytes));
+            prop_assert!(round_trips::<AllToAllMessage>(&bytes));
+            prop_assert!(round_trips::<CentralMessage>(&bytes));
         }
     }
 }

@@ -1,58 +1,60 @@
+//! Node state shared by the `all-to-all` and `central` baselines and the adapters for gossip libraries.
+
 use std::{sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, Counter, Entry, Event, Key, NodeId, RejectReason, Start, Status, StoredContent, Time,
-    Value, View, WarmBoot, generator,
+    Channel, Counter, Entry, Event, Key, MessageCategory, NodeId, RejectReason, StartParams, Status,
+    StoredState, Time, Value, View, WarmBoot, seeded_rng,
 };
 
 use crate::{
     codec::BaselineMessage,
     deadlines::Deadlines,
+    member_table::{MAX_MEMBERS, MemberEntry, MemberTable},
     outbox::Outbox,
-    roster::{MAX_MEMBERS, Roster, RosterEntry},
     timing::BaselineTiming,
-    writes::Writes,
+    writes::WriteStore,
 };
 
-/// The common state of a baseline's node: its identity, the known members, the writes, and its outputs.
+/// A node's identity, member list, store and output queue.
 #[derive(Debug)]
-pub(crate) struct Core<M> {
-    pub(crate) start: Start,
+pub(crate) struct NodeCore<M> {
+    pub(crate) start: StartParams,
     pub(crate) timing: BaselineTiming,
     pub(crate) stage: Stage,
-    pub(crate) roster: Roster,
-    pub(crate) writes: Writes,
-    /// Whether `writes` has those of other nodes too.
+    pub(crate) member_table: MemberTable,
+    pub(crate) writes: WriteStore,
+    /// Whether `writes` also stores other nodes' writes.
     pub(crate) stores_all_writes: bool,
     pub(crate) out: Outbox<M>,
-    /// When other members must have answered, or have refuted a suspicion. Only the baselines use it.
+    /// Per-member ack and suspicion deadlines. Only used by the baselines.
     pub(crate) deadlines: Deadlines,
-    /// The number of received writes, including known ones.
+    /// Number of writes received, including duplicates.
     pub(crate) received: u64,
 }
 
-/// The state of a node's life cycle.
+/// A node's lifecycle stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Not started. Sends nothing.
     Idle,
-    /// Started, but without the list of members.
+    /// Started, but still waiting for the member list.
     Joining,
     /// Part of the cluster.
     Running,
     /// Has left. Sends nothing.
-    Gone,
+    Left,
 }
 
-impl<M> Core<M> {
-    pub(crate) fn new(start: Start, timing: BaselineTiming) -> Self {
+impl<M> NodeCore<M> {
+    pub(crate) fn new(start: StartParams, timing: BaselineTiming) -> Self {
         Self {
             start,
             timing,
             stage: Stage::Idle,
-            roster: Roster::default(),
-            writes: Writes::default(),
+            member_table: MemberTable::default(),
+            writes: WriteStore::default(),
             stores_all_writes: true,
             out: Outbox::new(),
             deadlines: Deadlines::default(),
@@ -60,17 +62,18 @@ impl<M> Core<M> {
         }
     }
 
-    /// Starts with the common data of a warm boot, or without any data.
+    /// Starts the node, either from warm-boot state or empty.
     pub(crate) fn begin(&mut self, warm: Option<&Arc<WarmBoot>>) {
         if let Some(warm) = warm {
-            self.roster.load(warm);
+            self.member_table.load(warm);
             self.writes.load(warm);
         }
         self.stage = if warm.is_some() { Stage::Running } else { Stage::Joining };
-        let Start { me, address, generation, .. } = self.start;
-        let myself = RosterEntry { generation, status: Status::Alive, address };
-        if self.roster.member(me) != Some(myself) {
-            self.roster.set(me, myself);
+
+        let StartParams { me, address, generation, .. } = self.start;
+        let myself = MemberEntry { generation, status: Status::Alive, address };
+        if self.member_table.member(me) != Some(myself) {
+            self.member_table.set(me, myself);
         }
     }
 
@@ -78,30 +81,31 @@ impl<M> Core<M> {
         matches!(self.stage, Stage::Joining | Stage::Running)
     }
 
-    /// The random offset of this node's actions in the protocol period. Nodes that boot at the same time act
-    /// at different times.
+    /// This node's random offset within the protocol period, which staggers nodes that boot together.
     pub(crate) fn phase(&self) -> Duration {
-        self.timing.protocol_period.mul_f64(generator(self.start.seed).random_range(0.0..1.0))
+        self.timing.protocol_period.mul_f64(seeded_rng(self.start.seed).random_range(0.0..1.0))
     }
 
     /// Whether a message is outdated, because its sender has restarted or left since.
     pub(crate) fn is_outdated(&self, from: NodeId, generation: u32) -> bool {
-        self.roster.member(from).is_some_and(|known| {
+        self.member_table.member(from).is_some_and(|known| {
             generation < known.generation || (generation == known.generation && known.status == Status::Left)
         })
     }
 
-    /// Sets the state of another member, and reports a changed status.
-    pub(crate) fn set_member(&mut self, id: NodeId, member: RosterEntry) {
-        let before = self.roster.member(id);
+    /// Updates another member's state, emitting an event if its status or generation changed.
+    pub(crate) fn set_member(&mut self, id: NodeId, member: MemberEntry) {
+        let before = self.member_table.member(id);
         if id == self.start.me || id.index() >= MAX_MEMBERS || before == Some(member) {
             return;
         }
-        self.roster.set(id, member);
+
+        self.member_table.set(id, member);
         let same_generation = before.is_some_and(|before| before.generation == member.generation);
         if same_generation && before.is_some_and(|before| before.status == member.status) {
             return;
         }
+
         let event = match member.status {
             Status::Suspect => Event::Suspected(id),
             Status::Dead => Event::DeclaredDead(id),
@@ -111,18 +115,18 @@ impl<M> Core<M> {
         self.out.emit(event);
     }
 
-    /// Suspects each member whose answer is overdue, and declares it dead at the end of the suspicion. Returns the
-    /// members that died.
+    /// Moves overdue members from alive to suspect, or from suspect to dead. Returns the newly dead.
     pub(crate) fn expire_deadlines(&mut self, now: Time) -> Vec<NodeId> {
         let mut died = Vec::new();
         while let Some((due, id)) = self.deadlines.pop(now) {
-            let Some(member) = self.roster.member(id) else { continue };
-            let suspicion_ends = now + self.timing.suspicion_timeout(self.roster.alive_count());
-            // A node that was suspended itself has missed the answers.
-            let has_slept = now.since(due) >= self.timing.answer_timeout();
+            let Some(member) = self.member_table.member(id) else { continue };
+            let suspicion_ends = now + self.timing.suspicion_timeout(self.member_table.alive_count());
+            // If the timer fired this late, we were suspended and the member isn't to blame.
+            let was_suspended = now.since(due) >= self.timing.ack_timeout();
+
             match member.status {
-                Status::Alive if has_slept => self.expect(id, now),
-                Status::Suspect if has_slept => self.deadlines.set(id, suspicion_ends),
+                Status::Alive if was_suspended => self.expect_message(id, now),
+                Status::Suspect if was_suspended => self.deadlines.set(id, suspicion_ends),
                 Status::Alive => {
                     self.set_member(id, member.with(Status::Suspect));
                     self.deadlines.set(id, suspicion_ends);
@@ -134,25 +138,27 @@ impl<M> Core<M> {
                 Status::Unknown | Status::Dead | Status::Left => {}
             }
         }
+
         died
     }
 
-    /// Expects a message of this member in the next protocol period.
-    pub(crate) fn expect(&mut self, id: NodeId, now: Time) {
-        self.deadlines.set(id, now + self.timing.protocol_period + self.timing.answer_timeout());
+    /// Expects a message from this member in the next protocol period.
+    pub(crate) fn expect_message(&mut self, id: NodeId, now: Time) {
+        self.deadlines.set(id, now + self.timing.protocol_period + self.timing.ack_timeout());
     }
 
     /// All members except this node.
-    pub(crate) fn other_members(&self) -> Vec<(NodeId, RosterEntry)> {
-        self.roster.iter().filter(|(id, _)| *id != self.start.me).collect()
+    pub(crate) fn other_members(&self) -> Vec<(NodeId, MemberEntry)> {
+        self.member_table.iter().filter(|(id, _)| *id != self.start.me).collect()
     }
 
-    /// Makes a write. Refuses it if it is too long, or if there is no room for its key.
+    /// Issues a write, or rejects it if it is too large or there are too many keys.
     pub(crate) fn put(&mut self, number: u64, key: Key, value: Value) -> Option<Entry> {
         if let Some(rejection) = RejectReason::check(&key, &value) {
             self.out.emit(Event::Rejected { number, rejection });
             return None;
         }
+
         let entry = self.writes.write(self.start.me, self.start.generation, key, value);
         self.out.emit(match &entry {
             Some(entry) => Event::Wrote { number, dot: entry.dot },
@@ -161,7 +167,7 @@ impl<M> Core<M> {
         entry
     }
 
-    /// Refuses a delete, because this protocol does not support it.
+    /// Rejects a delete as unsupported.
     pub(crate) fn delete(&mut self, number: u64) {
         self.out.emit(Event::Rejected { number, rejection: RejectReason::Unsupported });
     }
@@ -172,10 +178,11 @@ impl<M> Core<M> {
         if RejectReason::check(&entry.key, &entry.value).is_some() {
             return false;
         }
+
         let new = if entry.dot.writer == self.start.me {
             self.writes.restore(entry, self.start.generation)
         } else {
-            self.writes.apply(entry) || self.writes.apply_earlier(entry)
+            self.writes.apply(entry) || self.writes.apply_from_earlier_generation(entry)
         };
         if new {
             self.out.emit(Event::Applied(entry.dot));
@@ -184,23 +191,23 @@ impl<M> Core<M> {
     }
 }
 
-impl<B> Core<BaselineMessage<B>> {
-    pub(crate) fn send(&mut self, to: NodeId, channel: Channel, cause: Cause, body: B) {
-        self.out.send(to, channel, cause, BaselineMessage { generation: self.start.generation, body });
+impl<B> NodeCore<BaselineMessage<B>> {
+    pub(crate) fn send(&mut self, to: NodeId, channel: Channel, category: MessageCategory, body: B) {
+        self.out.send(to, channel, category, BaselineMessage { generation: self.start.generation, body });
     }
 }
 
-impl<M> View for Core<M> {
+impl<M> View for NodeCore<M> {
     fn status(&self, member: NodeId) -> Status {
-        self.roster.member(member).map_or(Status::Unknown, |known| known.status)
+        self.member_table.member(member).map_or(Status::Unknown, |known| known.status)
     }
 
     fn generation_of(&self, member: NodeId) -> u32 {
-        self.roster.member(member).map_or(0, |known| known.generation)
+        self.member_table.member(member).map_or(0, |known| known.generation)
     }
 
     fn alive(&self) -> usize {
-        self.roster.alive_count()
+        self.member_table.alive_count()
     }
 
     fn version(&self, writer: NodeId) -> u64 {
@@ -211,8 +218,8 @@ impl<M> View for Core<M> {
         Some(self.writes.value_bytes(writer))
     }
 
-    fn content(&self) -> Option<StoredContent<'_>> {
-        self.stores_all_writes.then(|| self.writes.content())
+    fn stored_state(&self) -> Option<StoredState<'_>> {
+        self.stores_all_writes.then(|| self.writes.stored_state())
     }
 
     fn counter(&self, counter: Counter) -> u64 {

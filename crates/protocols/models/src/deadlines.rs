@@ -1,3 +1,5 @@
+//! A timer queue keyed by member.
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_protocol::{NodeId, Time};
@@ -10,7 +12,7 @@ pub(crate) struct Deadlines {
 }
 
 impl Deadlines {
-    /// Sets a member's deadline, and replaces an earlier one.
+    /// Sets or replaces a member's deadline.
     pub(crate) fn set(&mut self, member: NodeId, at: Time) {
         self.clear(member);
         self.by_member.insert(member, at);
@@ -23,7 +25,6 @@ impl Deadlines {
         }
     }
 
-    /// The next deadline.
     pub(crate) fn next(&self) -> Option<Time> {
         self.queue.first().map(|&(at, _)| at)
     }
@@ -41,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_has_one_deadline_and_they_come_in_order() {
+    fn deadlines_are_unique_per_member_and_pop_in_order() {
         let mut deadlines = Deadlines::default();
         for (member, at) in [(1, 50), (2, 30), (3, 40), (1, 20)] {
             deadlines.set(NodeId(member), Time(at));

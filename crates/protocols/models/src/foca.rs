@@ -1,3 +1,5 @@
+//! An adapter for the foca SWIM library.
+
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     net::SocketAddr,
@@ -10,14 +12,14 @@ use std::{
 
 use foca::{Codec, Member as Update, Notification, Runtime, State, Timer};
 use rumormill_protocol::{
-    Cause, Channel, ClusterShape, Command, Contact, Dot, Event, Footprint, LinkConfig, LinkEvent, NodeId,
-    NodeSet, Output, Protocol, ProtocolSpec, Random, RejectReason, Start, Status, Time, Transport,
-    Unsupported, Value, View, WarmBoot, generator, idle_connections,
+    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Event, Footprint, MessageCategory, NodeId,
+    NodeSet, Output, PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Status, Time,
+    Transport, Unsupported, Value, View, WarmBoot, idle_connections, seeded_rng,
 };
 
 use crate::{
-    core::{Core, Stage},
-    roster::RosterEntry,
+    core::{NodeCore, Stage},
+    member_table::MemberEntry,
 };
 
 mod broadcast;
@@ -41,70 +43,71 @@ use received_writes::{ReceivedWrites, encode_write};
 
 type Swim = foca::Foca<Peer, Format, Random, ReceivedWrites>;
 
-/// Runs [foca](https://docs.rs/foca), a widely used library for SWIM, without changes. This module contains
-/// only its runtime, its identities and its broadcasts.
+/// Runs the unmodified [foca](https://docs.rs/foca) SWIM library, supplying only its runtime,
+/// identities and broadcast handler.
 ///
 /// # Protocol
-/// A node probes one member per period, and asks others to probe a member that does not answer. Suspicions
-/// and deaths are part of its messages, and are gossiped as well. The settings are those of foca's `new_lan`,
-/// which follow memberlist. [`FocaConfig`] has the settings that a scenario can change. A live node that was
-/// declared dead rejoins automatically. Other nodes cannot distinguish a leaving node from a dead one.
+/// A node probes one member per period and falls back to indirect probes. Membership updates are both
+/// piggybacked and gossiped. The defaults are foca's `new_lan`, which follows memberlist; see
+/// [`FocaConfig`] to change them. A node that is wrongly declared dead rejoins automatically, and a
+/// graceful leave is indistinguishable from a failure.
 ///
 /// # Sizes
-/// A member is identified by its address, a number of 4 bytes and its generation. This makes 12 bytes with
-/// IPv4, and 9 to 11 bytes in foca's own example.
+/// An identity consists of an address, a 4-byte ID and a generation. That is 12 bytes with IPv4,
+/// compared to 9 to 11 in foca's own example.
 ///
-/// Simulated nodes send packets over UDP. Real nodes send them over QUIC, so a packet has at most 1,150 bytes
-/// instead of foca's usual 1,400. Most messages then need a new connection first.
+/// Simulated nodes use UDP, but real nodes use QUIC, where most messages need a new connection. QUIC is
+/// also why packets are limited to 1,150 bytes instead of foca's default of 1,400.
 ///
 /// # Writes
-/// Each write is a custom broadcast of foca. It is sent as often as an update about a member. A node that
-/// misses a write never gets it, and a new node gets no earlier writes. So each write counts separately
-/// ([`Event::Received`]). Nodes pass on values, but do not store them.
+/// Each write is a custom broadcast, retransmitted as often as a membership update. Nodes forward
+/// values without storing them, so there is no catching up on missed writes and each delivery is
+/// reported individually ([`Event::Received`]).
 ///
-/// With [`BroadcastMethod`], writes spread as in Fly.io's Corrosion instead, which uses foca for its members.
+/// [`BroadcastMethod`] can instead select the broadcast protocols of Fly.io's Corrosion, which uses
+/// foca only for membership.
 ///
-/// # Memory
-/// Each node stores all members, and searches all of them to find one. So the memory of a cluster grows with
-/// N², and the time of its boot with N³.
+/// # Scaling
+/// Every node stores all members and looks them up by linear search, so a cluster takes O(N²) memory
+/// and O(N³) time to boot.
 pub struct Foca {
-    core: Core<FocaPacket>,
+    core: NodeCore<FocaPacket>,
     config: FocaConfig,
     swim: Option<Swim>,
-    /// For a warm boot, the time at which this node starts to probe, and the data that it then knows.
+    /// During a warm boot, when to start probing and the initial state.
     pending_boot: Option<(Time, Arc<WarmBoot>)>,
-    /// The nodes through which this node joins, or joins again. It announces itself to the next one at `announce_at`.
+    /// Nodes to join or rejoin through. We announce ourselves to the next one at `announce_at`.
     seeds: VecDeque<Contact>,
     announce_at: Time,
     timers: BTreeMap<(Time, u64), Timer<Peer>>,
     timers_set: u64,
-    /// For each member that died, the timer after which foca forgets it.
+    /// The key of each dead member's `RemoveDown` timer.
     removals: BTreeMap<NodeId, (Time, u64)>,
-    /// Suspected members. foca does not report the end of a suspicion, so this node checks them.
+    /// Suspected members, which we poll because foca doesn't report refutations.
     suspects: BTreeSet<NodeId>,
-    /// Members that joined after the boot. This node has passed their addresses to its runtime (`Output::Introduce`).
+    /// Late joiners whose addresses we have already passed to the transport (`Output::SetAddress`).
     introduced: NodeSet,
     write_receiver: Option<Receiver<(Dot, bool)>>,
     /// `None` if foca spreads writes itself.
     broadcaster: Option<Broadcaster>,
-    /// Members whose status has changed since the last update of the spreader.
+    /// Members whose status change hasn't been reported to the broadcaster yet.
     changed: Vec<NodeId>,
 }
 
 /// Maximum length of a packet.
 pub(crate) const PACKET_BYTES: usize = 1_150;
 
-/// The room for a write in a packet with the longest header, which has IPv6 addresses.
+/// Space for a write in a packet with the largest (IPv6) header.
 const WRITE_BYTES_MAX: usize = PACKET_BYTES - 90;
-/// The room for the key of a write. The keys of a workload are shorter.
+/// Space reserved for a key. Generated keys are shorter than this.
 const KEY_BYTES: usize = 12;
 
-/// The maximum number of nodes. The time of their boot grows with the cube.
+/// Maximum cluster size, because boot time grows cubically.
 const NODES_MAX: usize = 2_000;
 
-/// Fixed memory of a simulated node.
+/// Estimated fixed memory per simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
-/// Additional memory of a simulated node for each member of the cluster.
+/// Estimated additional memory per simulated node for each cluster member.
 const BYTES_PER_MEMBER: f64 = 85.0;
 
 impl ProtocolSpec for Foca {
@@ -115,14 +118,15 @@ impl ProtocolSpec for Foca {
         FocaConfig { settings: settings.clone(), nodes: cluster.total_nodes }
     }
 
-    fn limits(_: &FocaSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+    fn limits(_: &FocaSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
         if cluster.total_nodes > NODES_MAX {
             let size = cluster.describe_size();
             return Err(Unsupported(format!(
-                "{size}, but foca searches all members for each message, so at most {NODES_MAX} nodes fit"
+                "{size}, but foca is limited to {NODES_MAX} nodes because it scans all members for every \
+                 message\nhint: lower `cluster.nodes`"
             )));
         }
-        Ok(LinkConfig::for_random_peers(cluster.total_nodes))
+        Ok(PoolConfig::for_random_peers(cluster.total_nodes))
     }
 
     fn footprint(_: &FocaSettings, cluster: &ClusterShape) -> Footprint {
@@ -136,11 +140,11 @@ impl Protocol for Foca {
     type Config = FocaConfig;
     type Message = FocaPacket;
 
-    const TRANSPORT: Transport = Transport::Sockets;
+    const TRANSPORT: Transport = Transport::UdpAndTcp;
 
-    fn new(config: &FocaConfig, start: &Start, _now: Time) -> Self {
+    fn new(config: &FocaConfig, start: &StartParams, _now: Time) -> Self {
         Self {
-            core: Core { stores_all_writes: false, ..Core::new(*start, config.timing()) },
+            core: NodeCore { stores_all_writes: false, ..NodeCore::new(*start, config.timing()) },
             config: config.clone(),
             swim: None,
             pending_boot: None,
@@ -161,9 +165,10 @@ impl Protocol for Foca {
         if !self.core.is_started() {
             return;
         }
+
         match message.0 {
             Content::Broadcast(message) => self.handle_broadcast(now, from, message),
-            // The sender in a packet must be the peer of the connection.
+            // Drop packets with a spoofed sender.
             Content::Swim(bytes)
                 if Format.decode_header(&bytes[..]).is_ok_and(|header| header.src.id == from) =>
             {
@@ -174,8 +179,8 @@ impl Protocol for Foca {
         }
     }
 
-    /// foca has no connections. An undelivered packet is a lost packet.
-    fn handle_link(&mut self, _now: Time, _peer: NodeId, _link: LinkEvent) {}
+    /// foca is connectionless, so link failures just look like packet loss.
+    fn handle_connection_event(&mut self, _now: Time, _peer: NodeId, _link: ConnectionEvent) {}
 
     fn handle_timeout(&mut self, now: Time) {
         if self.pending_boot.as_ref().is_some_and(|(at, _)| *at <= now) {
@@ -184,10 +189,12 @@ impl Protocol for Foca {
         if self.core.stage == Stage::Joining && self.announce_at <= now {
             self.announce(now);
         }
+
         while let Some(timer) = self.timers.first_entry().filter(|timer| timer.key().0 <= now) {
             let timer = timer.remove();
             self.call_swim(now, |swim, runtime| swim.handle_timer(timer, runtime));
         }
+
         if let Some(broadcaster) = &mut self.broadcaster {
             broadcaster.handle_timeout(now);
             self.send_broadcasts();
@@ -196,7 +203,7 @@ impl Protocol for Foca {
 
     fn handle_command(&mut self, now: Time, command: Command) {
         match (command, self.core.stage) {
-            (Command::Warm(warm), Stage::Idle) => {
+            (Command::WarmBoot(warm), Stage::Idle) => {
                 self.core.begin(Some(&warm));
                 self.start(Some(&warm));
                 self.pending_boot = Some((now + self.core.phase(), warm));
@@ -208,11 +215,11 @@ impl Protocol for Foca {
                 self.seeds = seeds.into_iter().filter(|seed| seed.id != me).collect();
                 self.announce(now);
             }
-            (_, Stage::Idle | Stage::Gone)
-            | (Command::Warm(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
+            (_, Stage::Idle | Stage::Left)
+            | (Command::WarmBoot(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
                 self.call_swim(now, |swim, runtime| swim.leave_cluster(runtime));
-                self.core.stage = Stage::Gone;
+                self.core.stage = Stage::Left;
             }
             (Command::Put { number, key, value }, _) => self.put(now, number, &key, value),
             (Command::Delete { number, .. }, _) => self.core.delete(number),
@@ -227,6 +234,7 @@ impl Protocol for Foca {
         if !self.core.is_started() {
             return None;
         }
+
         let boot_at = self.pending_boot.as_ref().map(|(at, _)| *at);
         let announce_at = (self.core.stage == Stage::Joining).then_some(self.announce_at);
         let timer = self.timers.first_key_value().map(|((at, _), _)| *at);
@@ -241,45 +249,47 @@ impl Protocol for Foca {
 
 impl Foca {
     fn start(&mut self, warm: Option<&Arc<WarmBoot>>) {
-        let Start { me, address, generation, seed } = self.core.start;
+        let StartParams { me, address, generation, seed } = self.core.start;
         let (write_sender, write_receiver) = channel();
         self.write_receiver = Some(write_receiver);
         self.swim = Some(foca::Foca::with_custom_broadcast(
             Peer::from_parts(me, address, generation),
             self.config.swim(),
-            generator(seed),
+            seeded_rng(seed),
             Format,
             ReceivedWrites::new(warm.cloned(), write_sender),
         ));
     }
 
-    /// Passes the members of the warm boot to foca. It then starts to probe.
+    /// Hands the warm-boot members to foca, which starts probing.
     fn begin(&mut self, now: Time) {
         let Some((_, warm)) = self.pending_boot.take() else { return };
         let me = self.core.start.me;
-        let others = warm.roster.iter().filter(|contact| contact.id != me);
+        let others = warm.members.iter().filter(|contact| contact.id != me);
         let known = others.map(|contact| Update::alive(Peer::from_parts(contact.id, contact.address, 0)));
         self.call_swim(now, |swim, runtime| swim.apply_many(known, false, runtime));
     }
 
-    /// This node considers all others dead. foca then ignores all its timers, so it stays alone until a message arrives.
+    /// Handles the loss of our last live peer. foca then ignores its timers, so it would stay isolated
+    /// until someone else made contact.
     fn handle_isolation(&mut self, now: Time) {
         if self.config.settings.announce_when_alone == AnnounceWhenAlone::Off {
             self.core.stage = Stage::Running;
             return;
         }
+
         let me = self.core.start.me;
-        let others = self.core.roster.iter().filter(|(id, _)| *id != me);
+        let others = self.core.member_table.iter().filter(|(id, _)| *id != me);
         self.seeds = others.map(|(id, member)| Contact { id, address: member.address }).collect();
         self.announce_at = now + self.core.timing.protocol_period;
     }
 
-    /// Asks the next seed to accept this node as a member.
+    /// Announces this node to the next seed.
     fn announce(&mut self, now: Time) {
         self.announce_at = now + self.core.timing.protocol_period;
         self.seeds.rotate_left(usize::from(!self.seeds.is_empty()));
         let Some(&Contact { id, address }) = self.seeds.back() else { return };
-        // The seed answers, even if the generation in the request is wrong.
+        // The seed responds even if we guess its generation wrong.
         self.call_swim(now, |swim, runtime| swim.announce(Peer::from_parts(id, address, 0), runtime));
     }
 
@@ -288,13 +298,15 @@ impl Foca {
             self.core.out.emit(Event::Rejected { number, rejection: RejectReason::ValueLength });
             return;
         }
+
         let Some(entry) = self.core.put(number, Arc::clone(key), value) else { return };
         if self.broadcaster.is_some() {
-            // The spreader needs the members.
+            // The broadcaster needs the member list.
             self.begin(now);
         }
+
         if let Some(broadcaster) = &mut self.broadcaster {
-            broadcaster.spread(now, &entry);
+            broadcaster.broadcast(now, &entry);
             self.send_broadcasts();
         } else {
             self.call_swim(now, |swim, _| swim.add_broadcast(&encode_write(&entry)).map(drop));
@@ -304,7 +316,7 @@ impl Foca {
     fn handle_broadcast(&mut self, now: Time, from: NodeId, message: BroadcastMessage) {
         self.begin(now);
         let Some(broadcaster) = &mut self.broadcaster else { return };
-        if message.cause() == Cause::Delta {
+        if message.category() == MessageCategory::Delta {
             self.core.received += 1;
         }
         if let Some(payload) = broadcaster.handle_message(now, from, message) {
@@ -313,12 +325,12 @@ impl Foca {
         self.send_broadcasts();
     }
 
-    /// Sends the messages of the spreader.
+    /// Flushes the broadcaster's outgoing messages.
     fn send_broadcasts(&mut self) {
         let Self { core, introduced, broadcaster, .. } = self;
         let Some(broadcaster) = broadcaster else { return };
         for (to, message) in broadcaster.sends.drain(..) {
-            if let Some(member) = core.roster.member(to) {
+            if let Some(member) = core.member_table.member(to) {
                 send(core, introduced, (to, member.address), FocaPacket(Content::Broadcast(message)));
             }
         }
@@ -335,9 +347,11 @@ impl Foca {
         let Self { core, timers, timers_set, removals, suspects, introduced, changed, .. } = self;
         let mut runtime =
             FocaRuntime { now, core, timers, timers_set, removals, suspects, introduced, changed };
-        // These errors need no reaction. foca reports invalid packets, which it drops, and probes that were
-        // interrupted because this node was paused.
+
+        // Errors are harmless here. They report invalid packets, which foca drops, and probes that were
+        // interrupted by a pause.
         let _ = call(swim, &mut runtime);
+
         if !suspects.is_empty() {
             let known = swim.iter_membership_state().filter(|member| suspects.contains(&member.id().id));
             for member in known.cloned().collect::<Vec<_>>() {
@@ -347,38 +361,41 @@ impl Foca {
                 match member.state() {
                     State::Suspect => member.id().set_status(core, Status::Suspect),
                     State::Alive => member.id().set_status(core, Status::Alive),
-                    // A notification of foca has already reported this death.
+                    // Already handled by `Notification::MemberDown`.
                     State::Down => {}
                 }
             }
         }
+
         for member in changed.drain(..) {
             if let Some(broadcaster) = &mut self.broadcaster {
-                let is_alive = core.roster.member(member).is_some_and(|member| member.is_up());
+                let is_alive = core.member_table.member(member).is_some_and(|member| member.is_up());
                 broadcaster.member_changed(now, member, is_alive);
             }
         }
+
         let me = self.core.start.me;
         if was_running && self.core.stage == Stage::Joining {
             self.handle_isolation(now);
         }
-        // foca also reports this node's own writes. The first such report is no received copy.
-        for (dot, is_new_update) in self.write_receiver.iter().flat_map(Receiver::try_iter) {
+
+        // foca also reports our own writes. The first report is the local write, not a received copy.
+        for (dot, is_new) in self.write_receiver.iter().flat_map(Receiver::try_iter) {
             let is_own = dot.writer == me;
-            if !is_own || !is_new_update {
+            if !is_own || !is_new {
                 self.core.received += 1;
             }
-            if is_new_update && !is_own {
+            if is_new && !is_own {
                 self.core.out.emit(Event::Received(dot));
             }
         }
     }
 }
 
-/// Translates foca's requests into outputs of [`Protocol`].
+/// Translates foca's callbacks into [`Protocol`] outputs.
 struct FocaRuntime<'a> {
     now: Time,
-    core: &'a mut Core<FocaPacket>,
+    core: &'a mut NodeCore<FocaPacket>,
     timers: &'a mut BTreeMap<(Time, u64), Timer<Peer>>,
     timers_set: &'a mut u64,
     removals: &'a mut BTreeMap<NodeId, (Time, u64)>,
@@ -392,8 +409,10 @@ impl Runtime<Peer> for FocaRuntime<'_> {
         match notification {
             Notification::MemberUp(peer) => self.set_status(peer, Status::Alive),
             Notification::MemberDown(peer) => self.set_status(peer, Status::Dead),
-            // For a member that was down, foca reports next that it is up.
-            Notification::Rename(_, peer) if self.core.roster.member(peer.id).is_some_and(|m| m.is_up()) => {
+            // If the member was down, a `MemberUp` follows instead.
+            Notification::Rename(_, peer)
+                if self.core.member_table.member(peer.id).is_some_and(|m| m.is_up()) =>
+            {
                 self.set_status(peer, Status::Alive);
             }
             Notification::Active if self.core.stage == Stage::Joining => self.core.stage = Stage::Running,
@@ -403,7 +422,7 @@ impl Runtime<Peer> for FocaRuntime<'_> {
     }
 
     fn send_to(&mut self, to: Peer, data: &[u8]) {
-        // A peer can name this node with another generation. foca then takes it for another member.
+        // If a peer mentions us with a different generation, foca mistakes us for another member.
         if to.id == self.core.start.me {
             return;
         }
@@ -414,9 +433,10 @@ impl Runtime<Peer> for FocaRuntime<'_> {
         if let Timer::ChangeSuspectToDown { member_id, .. } = &timer {
             self.suspects.insert(member_id.id);
         }
+
         *self.timers_set += 1;
         let key = (self.now + after, *self.timers_set);
-        // foca stores only the latest identity of a member. So the timers of earlier ones have no effect.
+        // foca only stores a member's latest identity, so timers for earlier ones are redundant.
         if let Timer::RemoveDown(peer) = &timer
             && let Some(earlier) = self.removals.insert(peer.id, key)
         {
@@ -433,22 +453,27 @@ impl FocaRuntime<'_> {
     }
 }
 
-/// Sends a packet to a member. The runtime first gets the address of a member that was not part of the boot.
-fn send(core: &mut Core<FocaPacket>, introduced: &mut NodeSet, to: (NodeId, SocketAddr), packet: FocaPacket) {
+/// Sends a packet, first introducing the receiver's address if it joined after boot.
+fn send(
+    core: &mut NodeCore<FocaPacket>,
+    introduced: &mut NodeSet,
+    to: (NodeId, SocketAddr),
+    packet: FocaPacket,
+) {
     let (to, address) = to;
-    if !core.roster.has_booted(to) && !introduced.contains(to) {
+    if !core.member_table.is_initial_member(to) && !introduced.contains(to) {
         introduced.insert(to);
-        core.out.introduce(to, address);
+        core.out.set_address(to, address);
     }
-    let cause = packet.cause();
-    core.out.send(to, Channel::Datagram, cause, packet);
+    let category = packet.category();
+    core.out.send(to, Channel::Datagram, category, packet);
 }
 
 impl Peer {
-    fn set_status(&self, core: &mut Core<FocaPacket>, status: Status) {
+    fn set_status(&self, core: &mut NodeCore<FocaPacket>, status: Status) {
         core.set_member(
             self.id,
-            RosterEntry { generation: self.generation(), status, address: self.address },
+            MemberEntry { generation: self.generation(), status, address: self.address },
         );
     }
 }
@@ -460,13 +485,13 @@ mod tests {
     #[test]
     fn a_member_that_dies_in_many_generations_has_one_timer() {
         let address = ([127, 0, 0, 1], 1).into();
-        let start = Start { me: NodeId(0), address, generation: 0, seed: 1 };
+        let start = StartParams { me: NodeId(0), address, generation: 0, seed: 1 };
         let config = FocaConfig { settings: FocaSettings::default(), nodes: 2 };
         let mut node = Foca::new(&config, &start, Time::ZERO);
         node.handle_command(Time::ZERO, Command::Join { seeds: Vec::new() });
-        let deaths =
+        let updates =
             (0..100).map(|generation| Update::down(Peer::from_parts(NodeId(1), address, generation)));
-        node.call_swim(Time::ZERO, |swim, runtime| swim.apply_many(deaths, true, runtime));
+        node.call_swim(Time::ZERO, |swim, runtime| swim.apply_many(updates, true, runtime));
         assert_eq!(node.timers.len(), 1);
     }
 }

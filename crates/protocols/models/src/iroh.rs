@@ -1,4 +1,4 @@
-//! The protocol `iroh`: the published library iroh-gossip, which builds on HyParView and Plumtree.
+//! An adapter for iroh-gossip, which implements HyParView and Plumtree.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -12,38 +12,38 @@ use iroh_gossip::proto::{
 };
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, ClusterShape, Command, DecodeError, Dot, Event, LinkEvent, MAX_KEY_BYTES,
-    MAX_VALUE_BYTES, NodeId, Output, Protocol, ProtocolSpec, ProtocolTraits, Random, Range, Reader,
-    RejectReason, Settings, Sizes, Start, Status, Time, View, WarmBoot, Wire, generator, put_address,
-    put_bytes, put_varint, settings,
+    Channel, ClusterShape, Command, ConnectionEvent, DecodeError, Dot, Event, MAX_KEY_BYTES, MAX_VALUE_BYTES,
+    MessageCategory, MessageSizes, NodeId, Output, Protocol, ProtocolCapabilities, ProtocolSpec, Random,
+    Range, Reader, RejectReason, Settings, StartParams, Status, Time, View, WarmBoot, Wire, put_address,
+    put_bytes, put_varint, seeded_rng, settings,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use tokio::time::Instant;
 
 settings! {
-    /// The settings of iroh-gossip that a scenario may change, with the names and defaults of its `Config`.
+    /// iroh-gossip settings, with the names and defaults of its `Config`.
     pub struct IrohSettings {
-        /// Number of neighbours that a node keeps connections to.
+        /// Size of the active view: the neighbors that a node stays connected to.
         active_view_capacity: usize = 5, Range::integer(2, 64);
-        /// Number of other members that a node remembers, in case it loses a neighbour.
+        /// Size of the passive view: the candidates for replacing a lost neighbor.
         passive_view_capacity: usize = 30, Range::integer(1, 1_024);
-        /// Time between two exchanges of remembered members by one node.
+        /// Interval between shuffles of a node's passive view.
         shuffle_interval: Duration = Duration::from_secs(60), Range::INTERVAL;
-        /// Maximum size of a message in bytes. A value must be 112 bytes shorter.
+        /// Maximum message size in bytes. Values must be at least 112 bytes smaller.
         max_message_size: usize = 4_096, Range::integer(512, 65_536);
     }
 }
 
 impl Settings for IrohSettings {
-    fn traits(&self) -> ProtocolTraits {
-        ProtocolTraits {
+    fn capabilities(&self) -> ProtocolCapabilities {
+        ProtocolCapabilities {
             gossip_interval: Config::default().broadcast.dispatch_timeout,
             has_partial_view: true,
             sends_single_writes: true,
             writes_are_events: true,
             may_lose_writes: true,
             write_bytes_max: Some(self.max_message_size - WRITE_OVERHEAD_BYTES_MAX - KEY_BYTES),
-            ..ProtocolTraits::default()
+            ..ProtocolCapabilities::default()
         }
     }
 }
@@ -60,25 +60,25 @@ impl IrohSettings {
     }
 }
 
-/// Number of members through which a node joins if the cluster boots warm.
+/// Number of random seeds that each node joins through in a warm boot.
 const WARM_SEEDS: usize = 3;
-/// Nodes of a warm boot join at random times within this time.
+/// Warm-boot joins are spread randomly over this window.
 const WARM_JOINS_WITHIN: Duration = Duration::from_secs(1);
-/// Delay between the library's request to close a connection and this node's report that it is closed. In the simulator, the
-/// connection itself stays open for longer.
+/// Delay before a requested disconnect is confirmed to the library. The underlying connection lingers
+/// for longer.
 const CLOSE_DELAY: Duration = Duration::from_millis(20);
 /// Maximum size of a write message without its key and value.
 const WRITE_OVERHEAD_BYTES_MAX: usize = 100;
-/// The room for the key of a write. The keys of a workload are shorter.
+/// Space reserved for a key. Generated keys are shorter than this.
 const KEY_BYTES: usize = 12;
-/// The longest message that is decoded.
+/// Larger messages are rejected by the decoder.
 const MESSAGE_BYTES_MAX: usize = 65_536;
 /// Size of the length field before each message.
 const PREFIX_BYTES: usize = 4;
-/// Number of low bits of the write counter that count the writes. The higher bits are the generation of the node.
+/// Width of the per-generation write counter. The bits above it hold the generation.
 const COUNTER_BITS: u32 = 32;
 
-/// A member as the library names it on the wire: by 32 bytes, as many as a public key has.
+/// A peer ID, serialized as 32 bytes to match the size of iroh's public keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 struct Peer(NodeId);
 
@@ -96,41 +96,42 @@ impl<'a> Deserialize<'a> for Peer {
     }
 }
 
-/// A message of the library, its length, and why it is sent.
+/// An iroh-gossip message with its encoded size and category.
 #[derive(Clone, Debug)]
 pub struct IrohMessage {
     message: Message<Peer>,
     bytes: usize,
-    cause: Cause,
+    category: MessageCategory,
 }
 
 impl IrohMessage {
     fn new(message: Message<Peer>) -> Option<Self> {
         let encoded = postcard::to_stdvec(&message).ok()?;
-        // The library hides the types of its messages, but their numbers are on the wire.
-        let cause = match encoded[..] {
-            [0, 0 | 1 | 4, ..] => Cause::Hello,
-            [0, 2 | 3, ..] => Cause::Members,
-            [0, ..] => Cause::Leave,
-            [1, 0, ..] => Cause::Delta,
-            [1, 2, ..] => Cause::Pull,
-            [1, 3, ..] => Cause::Announce,
-            _ => Cause::Other,
+        // The message variants are private, so read their tags from the encoding.
+        let category = match encoded[..] {
+            [0, 0 | 1 | 4, ..] => MessageCategory::Hello,
+            [0, 2 | 3, ..] => MessageCategory::Members,
+            [0, ..] => MessageCategory::Leave,
+            [1, 0, ..] => MessageCategory::Delta,
+            [1, 2, ..] => MessageCategory::Pull,
+            [1, 3, ..] => MessageCategory::Announce,
+            _ => MessageCategory::Other,
         };
+
         let bytes = encoded.len() + PREFIX_BYTES;
-        Some(Self { message, bytes, cause })
+        Some(Self { message, bytes, category })
     }
 }
 
 impl Wire for IrohMessage {
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         out.extend_from_slice(&((self.bytes - PREFIX_BYTES) as u32).to_be_bytes());
-        out.extend(postcard::to_stdvec(&self.message).expect("it was encoded when it was made"));
+        out.extend(postcard::to_stdvec(&self.message).expect("`new` already encoded this message"));
         self.sizes()
     }
 
-    fn sizes(&self) -> Sizes {
-        Sizes { payload: self.bytes, compressed: self.bytes }
+    fn sizes(&self) -> MessageSizes {
+        MessageSizes { payload: self.bytes, compressed: self.bytes }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
@@ -143,34 +144,34 @@ impl Wire for IrohMessage {
     }
 }
 
-/// A node of iroh-gossip 0.101 with one topic.
+/// An iroh-gossip 0.101 node with a single topic.
 ///
 /// # Writes
-/// A write is a broadcast. Later writes do not replace earlier ones, and a node that joins later gets no earlier writes.
+/// Each write is an independent broadcast. It doesn't supersede earlier writes, and late joiners never
+/// receive it.
 ///
 /// # Membership
-/// A node knows its neighbours and remembers some other members. It does not detect failures: it replaces a neighbour that it
-/// cannot reach.
+/// A node has only a partial view and no failure detector. It simply replaces unreachable neighbors.
 pub struct Iroh {
-    start: Start,
+    start: StartParams,
     settings: IrohSettings,
     /// `None` before the node starts, and after it left.
     topic: Option<State<Peer, Random>>,
     random: Random,
-    /// When a node of a warm boot joins.
+    /// When to join during a warm boot.
     join_at: Option<Time>,
     warm: Option<Arc<WarmBoot>>,
     timers: BTreeMap<(Time, u64), Timer<Peer>>,
     timers_set: u64,
     neighbors: BTreeSet<NodeId>,
-    /// Connections that the library asked to close, with the time at which this node reports them as closed.
+    /// Requested disconnects, and when to confirm them to the library.
     closing: BTreeMap<NodeId, Time>,
     /// The counter of this node's last write.
     written: u64,
     outputs: VecDeque<Output<IrohMessage>>,
 }
 
-/// Converts a time for the library. The library only compares times, so any start is correct.
+/// Converts to an `Instant`. The library only compares times, so the epoch is arbitrary.
 fn instant(now: Time) -> Instant {
     static BEGINNING: OnceLock<Instant> = OnceLock::new();
     *BEGINNING.get_or_init(Instant::now) + Duration::from_nanos(now.nanos())
@@ -189,12 +190,12 @@ impl Protocol for Iroh {
     type Config = IrohSettings;
     type Message = IrohMessage;
 
-    fn new(settings: &IrohSettings, start: &Start, _now: Time) -> Self {
+    fn new(settings: &IrohSettings, start: &StartParams, _now: Time) -> Self {
         Self {
             start: *start,
             settings: settings.clone(),
             topic: None,
-            random: generator(start.seed),
+            random: seeded_rng(start.seed),
             join_at: None,
             warm: None,
             timers: BTreeMap::new(),
@@ -211,26 +212,28 @@ impl Protocol for Iroh {
         self.handle(now, InEvent::RecvMessage(Peer(from), message.message));
     }
 
-    /// Reports a neighbour as disconnected only if dialling it fails. The backend dials a lost connection again.
-    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
-        if link == LinkEvent::DialFailed {
+    /// Only reports a disconnect once a dial fails, because the backend redials lost connections.
+    fn handle_connection_event(&mut self, now: Time, peer: NodeId, link: ConnectionEvent) {
+        if link == ConnectionEvent::DialFailed {
             self.handle(now, InEvent::PeerDisconnected(Peer(peer)));
         }
     }
 
     fn handle_timeout(&mut self, now: Time) {
         if self.join_at.take_if(|at| *at <= now).is_some() {
-            let members = self.warm.as_ref().map_or(0, |warm| warm.roster.len() as u32);
+            let members = self.warm.as_ref().map_or(0, |warm| warm.members.len() as u32);
             let seeds = (0..WARM_SEEDS).map(|_| NodeId(self.random.random_range(0..members.max(1))));
             let seeds: BTreeSet<_> = seeds.filter(|seed| *seed != self.start.me).map(Peer).collect();
             self.handle(now, InEvent::Command(TopicCommand::Join(seeds.into_iter().collect())));
         }
+
         let closed: Vec<_> =
             self.closing.iter().filter(|(_, at)| **at <= now).map(|(peer, _)| *peer).collect();
         for peer in closed {
             self.closing.remove(&peer);
             self.handle(now, InEvent::PeerDisconnected(Peer(peer)));
         }
+
         while let Some(timer) = self.timers.first_entry().filter(|timer| timer.key().0 <= now) {
             let timer = timer.remove();
             self.handle(now, InEvent::TimerExpired(timer));
@@ -239,7 +242,7 @@ impl Protocol for Iroh {
 
     fn handle_command(&mut self, now: Time, command: Command) {
         match command {
-            Command::Warm(warm) if self.topic.is_none() => {
+            Command::WarmBoot(warm) if self.topic.is_none() => {
                 self.open();
                 self.written = warm.log(self.start.me).last().map_or(self.written, |entry| entry.dot.counter);
                 self.join_at = Some(now + WARM_JOINS_WITHIN.mul_f64(self.random.random()));
@@ -265,7 +268,7 @@ impl Protocol for Iroh {
                     rejection: RejectReason::Unsupported,
                 }));
             }
-            Command::Warm(_)
+            Command::WarmBoot(_)
             | Command::Join { .. }
             | Command::Put { .. }
             | Command::Delete { .. }
@@ -294,7 +297,7 @@ impl Iroh {
         let me = Peer(self.start.me);
         let data = PeerData::new(address);
         let seed = self.random.random();
-        self.topic = Some(State::with_rng(me, Some(data), self.settings.config(), generator(seed)));
+        self.topic = Some(State::with_rng(me, Some(data), self.settings.config(), seeded_rng(seed)));
     }
 
     fn put(&mut self, now: Time, number: u64, key: &str, value: &[u8]) {
@@ -304,6 +307,7 @@ impl Iroh {
                 .push_back(Output::Event(Event::Rejected { number, rejection: RejectReason::ValueLength }));
             return;
         }
+
         self.written += 1;
         let dot = Dot { writer: self.start.me, counter: self.written };
         self.outputs.push_back(Output::Event(Event::Wrote { number, dot }));
@@ -322,26 +326,26 @@ impl Iroh {
                     let Some(message) = IrohMessage::new(message) else { continue };
                     self.closing.remove(&to);
                     let channel = Channel::Stream;
-                    let cause = message.cause;
-                    self.outputs.push_back(Output::Send { to, channel, cause, message });
+                    let category = message.category;
+                    self.outputs.push_back(Output::Send { to, channel, category, message });
                 }
                 OutEvent::ScheduleTimer(after, timer) => {
                     self.timers_set += 1;
                     self.timers.insert((now + after, self.timers_set), timer);
                 }
                 OutEvent::DisconnectPeer(Peer(peer)) => {
-                    self.outputs.push_back(Output::Disconnect(peer));
+                    self.outputs.push_back(Output::Unpin(peer));
                     self.closing.insert(peer, now + CLOSE_DELAY);
                 }
                 OutEvent::PeerData(Peer(id), data) => {
-                    let is_known = self.warm.as_ref().is_some_and(|warm| id.index() < warm.roster.len());
+                    let is_known = self.warm.as_ref().is_some_and(|warm| id.index() < warm.members.len());
                     if !is_known && let Ok(address) = Reader::new(data.as_bytes()).address() {
-                        self.outputs.push_back(Output::Introduce { id, address });
+                        self.outputs.push_back(Output::SetAddress { id, address });
                     }
                 }
                 OutEvent::EmitEvent(TopicEvent::NeighborUp(Peer(peer))) => {
                     self.neighbors.insert(peer);
-                    self.outputs.push_back(Output::Connect(peer));
+                    self.outputs.push_back(Output::Pin(peer));
                 }
                 OutEvent::EmitEvent(TopicEvent::NeighborDown(Peer(peer))) => {
                     self.neighbors.remove(&peer);
@@ -388,7 +392,7 @@ impl View for Iroh {
         1 + self.neighbors.len()
     }
 
-    /// For other writers, the version at the boot. Later writes arrive in any order, so they have no version.
+    /// For other writers this stays at the boot version, because later writes arrive out of order.
     fn version(&self, writer: NodeId) -> u64 {
         if writer == self.start.me {
             return self.written;

@@ -1,9 +1,11 @@
-//! Protocols for comparison: two baselines without gossip, models of memberlist (with or without Serf) and
-//! Cassandra, and the libraries foca and iroh-gossip. They implement the same trait as our own node.
+//! Reference protocols to compare against, all implementing the same trait as rumormill's own node.
 //!
-//! [`all`] lists them. Read [`AllToAll`] and [`Central`] first. Their documentation explains how each works, how fast it detects
-//! failures, and what it cannot do. Both are as simple as possible. They compress nothing, because their
-//! messages are short or contain single writes. They identify members by 16 bytes in all messages.
+//! - Two baselines without gossip: [`AllToAll`] and [`Central`].
+//! - Models of [`Memberlist`], with or without Serf, and of [`Cassandra`].
+//! - Adapters for the unmodified [`Foca`] and iroh-gossip libraries.
+//!
+//! The baselines are deliberately simple and the best place to start reading. They use 16-byte member
+//! IDs and no compression, since their messages are short or carry a single write.
 
 use std::sync::Arc;
 
@@ -18,9 +20,9 @@ mod deadlines;
 mod foca;
 #[cfg(feature = "iroh")]
 mod iroh;
+mod member_table;
 mod memberlist;
 mod outbox;
-mod roster;
 mod timing;
 mod writer_version;
 mod writes;
@@ -37,7 +39,7 @@ pub use memberlist::{
 };
 pub use timing::BaselineTiming;
 
-/// Lists the protocols of this crate, in the order of the help. All commands know each protocol in this list.
+/// Returns this crate's protocols, in the order that the help lists them.
 pub fn all() -> Vec<Arc<dyn AnySpec>> {
     vec![
         spec::<AllToAll>(),

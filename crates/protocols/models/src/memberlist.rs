@@ -1,13 +1,15 @@
+//! A model of HashiCorp's memberlist and Serf.
+
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, ClusterShape, Command, Contact, Dot, Event, Footprint, LinkConfig, LinkEvent, NodeId,
-    Output, Protocol, ProtocolSpec, Random, RejectReason, Start, Time, Transport, Unsupported, Value, View,
-    WarmBoot, generator,
+    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Event, Footprint, MessageCategory, NodeId,
+    Output, PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Time, Transport,
+    Unsupported, Value, View, WarmBoot, seeded_rng,
 };
 
-use crate::{deadlines::Deadlines, outbox::Outbox, writes::written_before};
+use crate::{deadlines::Deadlines, outbox::Outbox, writes::generation_base_counter};
 
 mod address;
 mod config;
@@ -52,37 +54,38 @@ use suspicion::Suspicion;
 use table::MemberlistTable;
 use user_message::UserMessages;
 
-/// Simulates HashiCorp's memberlist 0.2.2, alone or with Serf 0.9.4.
+/// A model of HashiCorp's memberlist 0.2.2, optionally with Serf 0.9.4.
 ///
 /// # Protocol
-/// Each node probes one member per `probe_interval`, in random order. It asks others to probe a member that
-/// does not answer. A member that still does not answer is suspected. The more nodes confirm the suspicion,
-/// the earlier it ends with a declaration of death.
+/// memberlist is SWIM with the Lifeguard extensions. Each node probes one member per `probe_interval`
+/// in random order, falls back to indirect probes, and suspects the member if those fail too.
+/// Confirmations from other nodes shorten the suspicion timeout.
 ///
-/// News about members is added to probes and acks, and is gossiped as well. From time to time, two nodes
-/// exchange their complete tables over TCP. Serf adds user events, announcements of joins and leaves
-/// (intents), and attempts to reconnect to failed members. Without Serf, a member leaves with a dead message about itself.
+/// Membership updates are gossiped and piggybacked on pings and acks, and nodes periodically exchange
+/// their full state over TCP (push/pull). Serf adds user events, join and leave intents, and reconnects
+/// to failed members. Without Serf, a node leaves by broadcasting a `Dead` message about itself.
 ///
 /// # Wire format
-/// Messages are equal to those of memberlist, byte for byte. In a Serf agent, a member can have any name,
-/// address and tags. Here they are derived from its number, and a restarted member has an additional tag.
-/// `name` is the pattern of the names. [`Tags`] selects the tags of a Serf or of a Consul agent.
+/// Messages match memberlist's byte for byte. Names, addresses and tags are derived from the node ID,
+/// according to the `name` pattern and [`Tags`]. A restarted member has an extra tag for its
+/// generation.
 ///
 /// # Writes
-/// With Serf, a write is a user event of up to 512 bytes. Otherwise it is a user message, which must fit into
-/// a packet. A node that misses a write may get it with the next push/pull, in any order
-/// ([`Event::Received`]). There are no deletes.
+/// With Serf, a write is a user event of up to 512 bytes. Otherwise it is a user message, which must
+/// fit in a packet. Missed writes may be recovered by a push/pull, so they arrive in any order
+/// ([`Event::Received`]). Deletes are not supported.
 ///
-/// # Differences
-/// Messages are processed when they arrive. The queues between the goroutines of an agent are not simulated.
-/// Failed members are never removed, while Serf removes them after 24 h. Queries are missing.
-/// Members that left are forgotten as early as dead ones, as in memberlist 0.3.1 and later. A Serf agent
-/// that returns at a new address asks the others who owns its name, and can stop.
-/// Here it goes on, as in Consul and Nomad.
+/// # Differences from the Go libraries
+/// - Messages are handled on arrival, without the queues between goroutines.
+/// - Failed members are never removed from Serf's list, which really happens after 24 hours.
+/// - There are no Serf queries.
+/// - Members that left are reaped as early as dead ones, as in memberlist 0.3.1 and later.
+/// - Name conflict resolution is off, as in Consul and Nomad, so an agent that returns at a new address
+///   never shuts itself down.
 pub struct Memberlist {
-    start: Start,
+    start: StartParams,
     config: MemberlistSettings,
-    /// The seeds for a node that is a member from the start and joins again later.
+    /// The seeds through which a warm-booted node rejoins.
     seeds: Vec<NodeId>,
     random: Random,
     out: Outbox<MemberlistPacket>,
@@ -90,34 +93,34 @@ pub struct Memberlist {
     warm: Option<Arc<WarmBoot>>,
     /// The counter of this node's last write.
     written: u64,
-    /// The number of received user events, including known ones.
+    /// Number of writes received, including duplicates.
     writes_received: u64,
     table: MemberlistTable,
     suspicions: BTreeMap<NodeId, Suspicion>,
-    suspicions_end: Deadlines,
-    /// The time of the last ack from any member, or of the start.
+    suspicion_deadlines: Deadlines,
+    /// When we last received an ack from any member, initially the start time.
     last_ack: Time,
-    /// Lifeguard's health score. 0 means that this node has no problems.
+    /// Lifeguard's local health score, where 0 is healthy.
     health: u32,
-    /// News about members.
+    /// Queued membership updates.
     broadcasts: Queue,
     serf: Serf,
     user_messages: UserMessages,
     queue_checks: QueueChecks,
-    /// The latest addresses in [`Output::Introduce`]. Other members have their first address.
+    /// The last address passed to [`Output::SetAddress`] for each member that has moved.
     introduced: BTreeMap<NodeId, Address>,
     prober: Prober,
     exchanges: Exchanges,
-    /// The time of the next round of gossip. `None` if there is nothing to send.
+    /// When the next gossip round is due, or `None` if there is nothing to send.
     next_gossip: Option<Time>,
     /// The offset of this node's gossip within a `gossip_interval`.
     gossip_phase: Duration,
     coordinate: Option<Coordinate>,
-    /// Whether this node is blocked when it sends. Each of its activities then stops at its next send.
+    /// Whether sends block, which suspends each of the node's tasks at its next send.
     is_blocked: bool,
 }
 
-/// The state of a node's life cycle.
+/// A node's lifecycle stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// Not started. Sends nothing.
@@ -125,12 +128,12 @@ enum Stage {
     Running,
     Leaving(Leaving),
     /// Has left. Sends nothing.
-    Gone,
+    Left,
 }
 
-/// Fixed memory of a simulated node.
+/// Estimated fixed memory per simulated node.
 const BYTES_PER_NODE: f64 = 15e3;
-/// Additional memory of a simulated node for each member of the cluster.
+/// Estimated additional memory per simulated node for each cluster member.
 const BYTES_PER_MEMBER: f64 = 13.0;
 
 impl ProtocolSpec for Memberlist {
@@ -142,12 +145,12 @@ impl ProtocolSpec for Memberlist {
         MemberlistConfig { settings: settings.clone(), seeds }
     }
 
-    fn limits(_: &MemberlistSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
+    fn limits(_: &MemberlistSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
         cluster.require_virtual_time(Self::NAME)?;
-        Ok(LinkConfig::default())
+        Ok(PoolConfig::default())
     }
 
-    /// A node uses UDP and TCP with each fidelity.
+    /// memberlist doesn't use QUIC, so its footprint is the same at either fidelity.
     fn footprint(_: &MemberlistSettings, _: &ClusterShape) -> Footprint {
         let footprint = Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER);
         Footprint { quic_node_bytes: footprint.node_bytes, ..footprint }
@@ -158,15 +161,16 @@ impl Protocol for Memberlist {
     type Config = MemberlistConfig;
     type Message = MemberlistPacket;
 
-    const TRANSPORT: Transport = Transport::Sockets;
+    const TRANSPORT: Transport = Transport::UdpAndTcp;
 
-    fn new(config: &MemberlistConfig, start: &Start, _now: Time) -> Self {
-        let mut random = generator(start.seed);
+    fn new(config: &MemberlistConfig, start: &StartParams, _now: Time) -> Self {
+        let mut random = seeded_rng(start.seed);
         let MemberlistConfig { settings, seeds } = config;
         let coordinate = match settings.coordinates {
             Coordinates::On => Some(Coordinate::new(|| random.random())),
             Coordinates::Off => None,
         };
+
         Self {
             start: *start,
             config: settings.clone(),
@@ -174,11 +178,11 @@ impl Protocol for Memberlist {
             out: Outbox::new(),
             stage: Stage::Idle,
             warm: None,
-            written: written_before(start.generation),
+            written: generation_base_counter(start.generation),
             writes_received: 0,
             table: MemberlistTable::default(),
             suspicions: BTreeMap::new(),
-            suspicions_end: Deadlines::default(),
+            suspicion_deadlines: Deadlines::default(),
             last_ack: Time::ZERO,
             health: 0,
             broadcasts: Queue::default(),
@@ -200,6 +204,7 @@ impl Protocol for Memberlist {
         if !self.is_started() {
             return;
         }
+
         let is_on_stream = packet.is_on_stream();
         for message in packet.into_messages() {
             match message {
@@ -235,11 +240,12 @@ impl Protocol for Memberlist {
                 MemberlistMessage::PushPull(state) => self.handle_push_pull(now, from, &state),
             }
         }
+
         self.after_input(now);
     }
 
-    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
-        if link == LinkEvent::DialFailed && self.is_started() {
+    fn handle_connection_event(&mut self, now: Time, peer: NodeId, link: ConnectionEvent) {
+        if link == ConnectionEvent::DialFailed && self.is_started() {
             self.handle_failed_exchange(now, peer);
             self.after_input(now);
         }
@@ -249,9 +255,10 @@ impl Protocol for Memberlist {
         if !self.is_started() {
             return;
         }
-        while let Some((_, member)) = self.suspicions_end.pop(now) {
+        while let Some((_, member)) = self.suspicion_deadlines.pop(now) {
             self.handle_suspicion_timeout(now, member);
         }
+
         self.send_nacks(now);
         self.probe(now);
         self.exchange(now);
@@ -262,15 +269,14 @@ impl Protocol for Memberlist {
 
     fn handle_command(&mut self, now: Time, command: Command) {
         match (command, self.stage) {
-            (Command::Warm(warm), Stage::Idle) => {
-                self.table.load(warm.roster.len(), &mut self.random);
-                self.serf.load(warm.roster.len());
+            (Command::WarmBoot(warm), Stage::Idle) => {
+                self.table.load(warm.members.len(), &mut self.random);
+                self.serf.load(warm.members.len());
                 self.written = self.written.max(warm.version(self.start.me));
                 self.warm = Some(warm);
                 self.begin(now);
-                // The cluster is already running in a warm boot. So the next push/pull comes after a random
-                // part of the interval.
-                let interval = self.config.push_pull_every(self.table.listed());
+                // The cluster is already running, so start at a random point in the push/pull interval.
+                let interval = self.config.scaled_push_pull_interval(self.table.unreaped_count());
                 let push_pull_at = now + interval.mul_f64(self.random.random());
                 self.exchanges.begin(now, push_pull_at, &self.config, &mut self.random);
                 self.exchanges.set_joined_seeds(&std::mem::take(&mut self.seeds));
@@ -284,13 +290,15 @@ impl Protocol for Memberlist {
                 self.join(now, seeds);
             }
             (Command::Leave, Stage::Running) => self.leave(now),
-            (_, Stage::Idle | Stage::Gone)
-            | (Command::Warm(_) | Command::Join { .. } | Command::Leave | Command::Propose { .. }, _) => {}
+            (_, Stage::Idle | Stage::Left)
+            | (Command::WarmBoot(_) | Command::Join { .. } | Command::Leave | Command::Propose { .. }, _) => {
+            }
             (Command::Put { number, key, value }, _) => self.put(number, &key, value),
             (Command::Delete { number, .. }, _) => {
                 self.out.emit(Event::Rejected { number, rejection: RejectReason::Unsupported });
             }
         }
+
         self.after_input(now);
     }
 
@@ -309,13 +317,14 @@ impl Protocol for Memberlist {
         if !self.is_started() {
             return None;
         }
+
         let leaving = match self.stage {
             Stage::Leaving(leaving) => Some(leaving.until),
             _ => None,
         };
         let next_send = [self.exchanges.next(), self.next_gossip].into_iter().flatten().min();
         let others = [
-            self.suspicions_end.next(),
+            self.suspicion_deadlines.next(),
             self.prober.next(),
             self.prober.next_relay_timeout(),
             leaving,
@@ -331,10 +340,10 @@ impl Protocol for Memberlist {
 }
 
 impl Memberlist {
-    /// Makes a write, or refuses it.
+    /// Issues or rejects a write.
     fn put(&mut self, number: u64, key: &str, value: Value) {
         let dot = Dot { writer: self.start.me, counter: self.written + 1 };
-        // The length of the value depends on the settings.
+        // Only check the key here, since the limit on values depends on the settings.
         let rejection = RejectReason::check(key, &[]).or_else(|| {
             let is_sent = if self.config.serf {
                 self.send_event(dot, key, value)
@@ -343,6 +352,7 @@ impl Memberlist {
             };
             (!is_sent).then_some(RejectReason::ValueLength)
         });
+
         if rejection.is_none() {
             self.written += 1;
         }
@@ -361,11 +371,11 @@ impl Memberlist {
         Encoding { ipv6: self.start.address.is_ipv6(), tags, serf, names }
     }
 
-    /// Continues a leave, and schedules gossip and the check of the queues if there is news. Any input can make this necessary.
+    /// Advances a leave and arms the gossip and queue-check timers, as any input may require.
     fn after_input(&mut self, now: Time) {
         self.continue_leaving(now);
-        self.plan_gossip(now);
-        self.plan_queue_check(now);
+        self.schedule_gossip(now);
+        self.schedule_queue_check(now);
     }
 
     fn begin(&mut self, now: Time) {
@@ -384,37 +394,38 @@ impl Memberlist {
         self.table.set(now, id, member, &mut self.random);
     }
 
-    /// Sends these messages without additional news.
+    /// Sends `messages` without piggybacking any broadcasts.
     fn send(
         &mut self,
         to: Address,
-        carrier: PacketTransport,
-        cause: Cause,
+        transport: PacketTransport,
+        category: MessageCategory,
         messages: Vec<MemberlistMessage>,
     ) {
         if to.id() == self.start.me {
             return;
         }
-        self.introduce(to);
+        self.set_address(to);
+
         let MemberlistSettings { compress, encrypt, .. } = self.config;
-        let format = PacketFormat { encoding: self.encoding(), compress, is_sealed: encrypt, carrier };
-        let channel = match carrier {
+        let format = PacketFormat { encoding: self.encoding(), compress, is_encrypted: encrypt, transport };
+        let channel = match transport {
             PacketTransport::Stream => Channel::Stream,
             PacketTransport::Datagram | PacketTransport::CheckedDatagram => Channel::Datagram,
         };
-        self.out.send(to.id(), channel, cause, MemberlistPacket::new(messages, format));
+        self.out.send(to.id(), channel, category, MemberlistPacket::new(messages, format));
     }
 
-    /// Tells the backend to which address of a member the next messages go.
-    fn introduce(&mut self, to: Address) {
+    /// Notifies the transport if the member's address has changed.
+    fn set_address(&mut self, to: Address) {
         let id = to.id();
         if self.introduced.get(&id).copied().unwrap_or(Address::first(id)) != to {
             self.introduced.insert(id, to);
-            self.out.introduce(id, to.socket(self.start.address.is_ipv6()));
+            self.out.set_address(id, to.socket(self.start.address.is_ipv6()));
         }
     }
 
-    /// The given nodes without this one.
+    /// The addresses of `contacts`, excluding our own.
     fn without_self(&self, contacts: Vec<Contact>) -> impl Iterator<Item = Address> + use<> {
         let me = self.start.me;
         let others = contacts.into_iter().filter(move |contact| contact.id != me);

@@ -1,22 +1,26 @@
+//! Failure detector settings for the `all-to-all` and `central` baselines.
+
 use std::time::Duration;
 
-use rumormill_protocol::{ProtocolTraits, Range, SettingConflict, SettingValue, Settings, Time, settings};
+use rumormill_protocol::{
+    ProtocolCapabilities, Range, SettingConflict, SettingValue, Settings, Time, settings,
+};
 
 settings! {
-    /// The times of checks, suspicions and declarations of death. The defaults are those of rumormill's own
-    /// node.
+    /// Probe and suspicion timing. The defaults match rumormill's own node.
     pub struct BaselineTiming {
-        /// Time between two checks of a member.
+        /// Interval between probes of each member.
         protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long a check waits for its answer.
+        /// How long to wait for an ack.
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
-        /// Length of a suspicion: suspicion_mult × log10(nodes) × protocol_period, with log10(nodes) at least 1.
+        /// Scales the suspicion timeout, which is `suspicion_mult` × max(1, log10(nodes)) ×
+        /// `protocol_period`.
         suspicion_mult: f64 = 4.0, Range::number(1.0, 100.0);
     }
 }
 
 impl Settings for BaselineTiming {
-    fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
+    fn adjust_defaults(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("probe_timeout") && self.probe_timeout >= self.protocol_period {
             self.probe_timeout = self.protocol_period / 2;
         }
@@ -27,37 +31,41 @@ impl Settings for BaselineTiming {
             return Ok(());
         }
         let problem = format!(
-            "is {:?}, not below node.protocol_period of {:?}",
+            "is {:?}, but must be less than `node.protocol_period` ({:?})",
             self.probe_timeout, self.protocol_period
         );
-        Err(SettingConflict { setting: "probe_timeout", problem, fix: "lower it, or lengthen the period" })
+        Err(SettingConflict {
+            setting: "probe_timeout",
+            problem,
+            fix: "lower `node.probe_timeout` or raise `node.protocol_period`",
+        })
     }
 
-    fn traits(&self) -> ProtocolTraits {
-        ProtocolTraits {
+    fn capabilities(&self) -> ProtocolCapabilities {
+        ProtocolCapabilities {
             period: self.protocol_period,
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.protocol_period,
-            ..ProtocolTraits::default()
+            ..ProtocolCapabilities::default()
         }
     }
 }
 
 impl BaselineTiming {
-    /// The duration of a suspicion in a cluster of `members` nodes.
+    /// The suspicion timeout for a cluster of `members` nodes.
     pub fn suspicion_timeout(&self, members: usize) -> Duration {
         let scale = (members.max(1) as f64).log10().max(1.0);
         self.protocol_period.mul_f64(self.suspicion_mult * scale)
     }
 
-    /// The start of the period after the one that began at `started`. A node that was suspended skips the periods that it missed.
+    /// When the period after `started` begins, skipping any that were missed while suspended.
     pub(crate) fn next_period(&self, started: Time, now: Time) -> Time {
         let next = started + self.protocol_period;
         if next > now { next } else { now + self.protocol_period }
     }
 
-    /// How long a node waits for an answer. The wait ends before the next period starts.
-    pub(crate) fn answer_timeout(&self) -> Duration {
+    /// The probe timeout, capped at one protocol period.
+    pub(crate) fn ack_timeout(&self) -> Duration {
         self.probe_timeout.min(self.protocol_period)
     }
 }
@@ -72,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn suspicions_last_as_long_as_those_of_the_gossip_node() {
+    fn the_suspicion_timeout_grows_logarithmically() {
         let timing = BaselineTiming::default();
         assert_eq!(timing.suspicion_timeout(3), Duration::from_secs(4));
         assert_eq!(timing.suspicion_timeout(100), Duration::from_secs(8));

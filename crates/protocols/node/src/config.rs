@@ -1,4 +1,4 @@
-//! The configuration of a node. [`NodeSettings`](crate::NodeSettings) contains the same settings as scenarios name them.
+//! Node configuration. [`NodeSettings`](crate::NodeSettings) is its counterpart in scenario files.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,119 +6,125 @@ use rumormill_protocol::{NodeId, choices};
 
 use crate::shared_cache::SharedCache;
 
-/// Replaces log10 n in the length of a suspicion that partners have confirmed.
-/// With the defaults, a node then survives a pause of 7 s.
+/// Replaces log10 n in the suspicion timeout once neighbors have confirmed the suspicion. With the default
+/// settings, a node survives a 7 s pause.
 const CONFIRMED_SCALE: f64 = 1.55;
 
-/// The configuration of a node. All nodes of a variant have the same.
+/// Parameters for a [`Node`](crate::Node).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
-    /// The time between two probes (SWIM's T'). While all partners answer, a node with partners probes in every second period.
+    /// Probe interval (SWIM's T'). With sticky peers, a node only probes every other period as long as none
+    /// of its neighbors is suspected.
     pub protocol_period: Duration,
-    /// The time without an ack after which a node asks helpers. It is shorter than `protocol_period`.
+    /// How long to wait for an ack before probing indirectly. Must be shorter than `protocol_period`.
     pub probe_timeout: Duration,
-    /// The number of helpers, which ping a silent member for this node (SWIM's k).
+    /// Number of members asked to probe an unresponsive target on our behalf (SWIM's k).
     pub indirect_probes: usize,
-    /// SWIM's suspicion lasts `suspicion_mult` · max(1, log10 n) · `protocol_period`.
-    /// A suspicion that the partners of a member have confirmed lasts `suspicion_mult` · 1.55 · `protocol_period`.
+    /// Scales the suspicion timeout, which is `suspicion_mult` · max(1, log10 n) · `protocol_period`.
+    ///
+    /// Once the suspect's neighbors have confirmed the suspicion, 1.55 replaces the logarithmic term.
     pub suspicion_mult: f64,
-    /// The parts of Lifeguard that are in use.
+    /// Which Lifeguard extensions are enabled.
     pub lifeguard: Lifeguard,
-    /// A suspicion without confirmations lasts longer by this factor (Lifeguard's β, memberlist's maximum multiplier).
+    /// Timeout multiplier for unconfirmed suspicions (Lifeguard's β, memberlist's `SuspicionMaxTimeoutMult`).
     pub suspicion_max_mult: f64,
-    /// One node sends an update at most `retransmit_mult` · ⌈log10(n + 1)⌉ times (SWIM's λ log n).
+    /// Limits each node to `retransmit_mult` · ⌈log10(n + 1)⌉ transmissions per update (SWIM's λ log n).
     pub retransmit_mult: usize,
-    /// The time between two gossip rounds, while there is anything to send.
+    /// Interval between gossip rounds, which only run while there is something to send.
     pub gossip_interval: Duration,
-    /// The number of peers in one gossip round.
+    /// Number of peers per gossip round.
     pub gossip_fanout: usize,
-    /// The number of partners: two for each ring, so it is even.
+    /// Number of overlay neighbors. Must be even, because each ring contributes two.
     pub neighbors: usize,
-    /// A node dials one new partner in this time, on average.
+    /// Average interval at which a node dials a new neighbor.
     pub rotate_every: Duration,
-    /// The number of children that a node takes in the tree of writes. The root takes one more, because it has no parent.
+    /// Maximum number of children in the broadcast tree. The root has no parent, so it accepts one more.
     pub children: usize,
-    /// After a short burst, writes leave over a link of the tree at most once in this time.
+    /// Minimum interval between write batches on a tree link, after a short initial burst.
     pub batch_interval: Duration,
-    /// The time from the goodbye of a member until all nodes drop its name and its keys.
+    /// How long nodes retain a member and its keys after it leaves gracefully.
     pub expire_after: Duration,
-    /// The choice of peers. It must be one that `sync` supports.
+    /// Peer selection policy, which `sync` must support.
     pub peers: Peers,
-    /// How writes spread.
+    /// How writes are disseminated.
     pub sync: SyncStrategy,
-    /// The time between two rounds of a periodic strategy.
+    /// Interval between anti-entropy rounds, for the periodic strategies.
     pub sync_interval: Duration,
-    /// The number of peers in each of those rounds.
+    /// Number of peers per anti-entropy round.
     pub fanout: usize,
     /// Whether messages are compressed.
     pub compression: Compression,
     /// Whether the nodes elect a leader.
     pub election: ElectionMode,
-    /// The zone of each member, by number, if a node prefers partners in its own.
+    /// Each member's zone, indexed by node ID. If set, nodes prefer neighbors in their own zone.
     pub zones: Option<Arc<[u8]>>,
-    /// The seed nodes of the cluster. A node never stops trying to reach them, nor those through which it has joined.
+    /// The cluster's seed nodes. A node never gives up reconnecting to these, or to those it joined through.
     pub seed_nodes: Vec<NodeId>,
-    /// Data that the nodes of one process share, to save memory and time. Nothing else depends on it.
-    /// Without a pool, each node has its own copy, as a real one does.
-    pub pool: Option<Arc<SharedCache>>,
-    /// Whether one message may stand for several pages of full state. Only a simulation that never encodes them can set it.
+    /// Lets nodes in the same process share data, which saves memory and CPU time without affecting their
+    /// behavior. If `None`, each node keeps its own copy, as it would in production.
+    pub shared_cache: Option<Arc<SharedCache>>,
+    /// Whether a single message may represent several pages of full state. Only valid in simulations that
+    /// never encode their messages.
     pub bundles_pages: bool,
 }
 
 impl Config {
-    /// The length of a suspicion in SWIM, among `members`. The suspicion and its refutation cross the cluster in this time.
+    /// Returns SWIM's suspicion timeout for a cluster of `members` nodes, which is long enough for a
+    /// suspicion and its refutation to cross the cluster.
     pub fn suspicion_timeout(&self, members: usize) -> Duration {
         let scale = (members.max(1) as f64).log10().max(1.0);
         self.protocol_period.mul_f64(self.suspicion_mult * scale)
     }
 
-    /// The shortest time from a suspicion to a death among `members`. If the partners of a member decide, this time
-    /// does not grow with the cluster: each partner has a connection over which the member can refute.
-    pub fn shortest_suspicion(&self, members: usize) -> Duration {
-        if self.neighbors_decide() {
+    /// Returns the minimum time from suspecting a member to declaring it dead.
+    ///
+    /// With sticky peers and LHA-Suspicion this is independent of the cluster size, because the suspect can
+    /// refute over its direct connection to each neighbor.
+    pub fn min_suspicion_timeout(&self, members: usize) -> Duration {
+        if self.only_neighbors_confirm() {
             self.protocol_period.mul_f64(self.suspicion_mult * CONFIRMED_SCALE)
         } else {
             self.suspicion_timeout(members)
         }
     }
 
-    /// Whether only the partners of a member can confirm a suspicion of it.
-    pub(crate) fn neighbors_decide(&self) -> bool {
-        self.is_sticky() && self.lifeguard.suspicion
+    /// Whether a suspicion can only be confirmed by the suspect's neighbors.
+    pub(crate) fn only_neighbors_confirm(&self) -> bool {
+        self.has_persistent_neighbors() && self.lifeguard.suspicion
     }
 
-    /// The number of times that one node sends an update, in a cluster of `members` nodes.
+    /// Returns how many times a node transmits each update in a cluster of `members` nodes.
     pub fn retransmissions(&self, members: usize) -> usize {
         // The number of decimal digits of n is ⌈log10(n + 1)⌉.
         self.retransmit_mult * (members.max(1).ilog10() as usize + 1)
     }
 
-    /// The exchanges that a node begins per round in a healthy cluster of this size.
+    /// Number of exchanges each node initiates per round in a healthy cluster of this size.
     pub(crate) fn exchanges_per_round(&self, nodes: usize) -> usize {
-        let peers = if self.is_sticky() { self.neighbors } else { usize::MAX };
+        let peers = if self.has_persistent_neighbors() { self.neighbors } else { usize::MAX };
         self.fanout.min(peers).min(nodes.saturating_sub(1)).max(1)
     }
 
-    pub(crate) fn is_sticky(&self) -> bool {
+    pub(crate) fn has_persistent_neighbors(&self) -> bool {
         self.peers == Peers::Sticky
     }
 }
 
-/// The members with which a node exchanges probes and updates.
+/// How a node selects the peers it probes and gossips with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Peers {
-    /// A few partners that stay the same for a long time, over open connections.
+    /// A small, slowly rotating set of neighbors with persistent connections.
     Sticky,
-    /// Random members. Connections open when needed, and stay open while there is room.
+    /// Uniformly random members. Connections are opened on demand and cached, up to a limit.
     Uniform,
 }
 
 choices! {
     /// Compression of large messages.
     pub enum Compression {
-        /// zstd.
+        /// Compress with zstd.
         Zstd = "zstd",
-        /// None.
+        /// Don't compress.
         None = "none",
     }
 }
@@ -127,22 +133,22 @@ choices! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SyncStrategy(pub(crate) &'static str);
 
-/// The parts of Lifeguard that are in use. Without any of them, the detector is plain SWIM.
+/// Switches for the Lifeguard extensions. With all of them off, the failure detector is plain SWIM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lifeguard {
-    /// LHA-Probe: in poor local health a node probes less often and waits longer.
-    /// Helpers report missing acks, and a node that slept ignores the silence of that time.
+    /// LHA-Probe: a node with poor local health probes less often and uses longer timeouts. Also enables
+    /// nacks for indirect probes, and makes a node discount any time it spent suspended.
     pub probe: bool,
-    /// LHA-Suspicion: a suspicion lasts longer until others confirm it.
+    /// LHA-Suspicion: the suspicion timeout starts high and shrinks with each independent confirmation.
     pub suspicion: bool,
-    /// Buddy system: each message to a suspect tells it about the suspicion.
+    /// Buddy system: probes and gossip sent to a suspect always carry the suspicion, so it can refute sooner.
     pub buddy: bool,
 }
 
 impl Lifeguard {
-    /// All parts.
+    /// Enables every extension.
     pub const ALL: Self = Self { probe: true, suspicion: true, buddy: true };
-    /// No part.
+    /// Plain SWIM.
     pub const OFF: Self = Self { probe: false, suspicion: false, buddy: false };
 }
 
@@ -151,10 +157,10 @@ impl Lifeguard {
 pub enum ElectionMode {
     /// No elections.
     Off,
-    /// A leader has the votes of a majority of all members, including dead ones.
+    /// A leader needs votes from a majority of all members, counting those declared dead.
     Majority {
-        /// The time for which a vote lasts. A leader renews its votes at each quarter of it.
-        /// Without a leader, the first node stands for election after an eighth of it.
+        /// How long a vote is valid. The leader renews its votes every quarter lease. If there is no leader,
+        /// the first candidate campaigns after an eighth of a lease.
         lease: Duration,
     },
 }

@@ -1,15 +1,25 @@
-//! rumormill's own gossip node: membership, failure detection, replicated state and elections, without I/O.
+//! rumormill's gossip node: a sans-I/O implementation of membership, failure detection, state replication and
+//! leader election.
 //!
-//! Read [`Node`] first, then [`Config`]. A node consists of three parts, which do not know each other:
+//! Start with [`Node`] and [`Config`]. A node has three independent subsystems:
 //!
-//! - `membership` decides who belongs to the cluster: the table of members, the choice of partners, and the failure detector.
-//! - `replication` holds the writes of all nodes, and one of the strategies in `sync` decides how they spread.
-//! - `quorum` elects a leader and agrees on values.
+//! - `membership` maintains the member table, selects overlay neighbors and runs the SWIM failure detector.
+//! - `replication` stores every node's writes and disseminates them using one of the strategies in `sync`.
+//! - `quorum` implements leader election and consensus.
 //!
-//! `node` passes each input to the part that handles it. All parts share one `Context` with the time, the member
-//! table, the connections and the queue of outputs. `wire` defines the messages. `node::spec` has the limits
-//! and the estimates of resources. `pool` holds data that the nodes of one process share,
-//! so that thousands of them fit into memory.
+//! The `node` module dispatches inputs to the subsystems, which share a `Context` holding the current time,
+//! member table, connections and output queue. `wire` defines the messages and their encoding, and
+//! `shared_cache` deduplicates data so that thousands of nodes fit in one process.
+//!
+//! # Terminology
+//!
+//! - A node's *generation* counts its restarts.
+//! - A *warm boot* starts a cluster with membership and state already converged. Its nodes are the
+//!   *initial members*.
+//! - Each writer numbers its writes with a *counter*. Its *version* is the highest counter that a node has.
+//! - A *link* is an open connection to a peer, together with the state that we keep for it.
+//! - *Sticky* peers are long-lived overlay neighbors, while *uniform* peers are picked at random. See
+//!   [`Peers`].
 
 use std::sync::Arc;
 
@@ -33,9 +43,9 @@ pub use quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Pro
 pub use replication::store::{StatePage, VersionList};
 pub use settings::{Election, LifeguardMode, NodeSettings, PeersMode};
 pub use shared_cache::SharedCache;
-pub use wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update, Wave};
+pub use wire::{Body, Digest, Hello, IdEncoding, Message, StateChecksum, Update, Wave};
 
-/// Lists the protocols of this crate: only [`Node`].
+/// Returns the protocols this crate implements, which is just [`Node`].
 pub fn all() -> Vec<Arc<dyn AnySpec>> {
     vec![rumormill_protocol::spec::<Node>()]
 }

@@ -1,4 +1,4 @@
-//! The node: it passes each input to the part that handles it, and is the only module that uses more than one part.
+//! The top-level state machine, which dispatches inputs to the subsystems and coordinates between them.
 
 mod comparison;
 mod context;
@@ -6,7 +6,7 @@ mod divergence;
 mod gossip;
 mod hello;
 mod links;
-mod naming;
+mod member_index;
 mod spec;
 mod stall;
 #[cfg(test)]
@@ -16,12 +16,12 @@ mod timers;
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Cause, Channel, Command, Counter, Dot, LinkEvent, NodeId, Output, Protocol, Start, Status, StoredContent,
-    Time, View,
+    Channel, Command, ConnectionEvent, Counter, Dot, MessageCategory, NodeId, Output, Protocol, StartParams,
+    Status, StoredState, Time, View,
 };
 
 pub(crate) use self::{
-    context::{Context, NodePart, Stage},
+    context::{Context, Stage, Subsystem},
     divergence::Divergence,
     links::{LinkSet, Liveness, PeerLinks},
     stall::StallDetector,
@@ -30,25 +30,25 @@ use crate::{
     config::Config,
     membership::Membership,
     quorum::Quorum,
-    replication::{LinkChange, LocalWrite, Replication, send_flow_ack, store::BootState},
+    replication::{LinkChange, LocalWrite, Replication, send_flow_ack, store::WarmBootState},
     sync,
     wire::{Body, Message},
 };
 
-/// The time that a new member waits before it releases its seeds. Its last messages reach them in this time.
+/// How long to keep seed connections after joining, so that our last messages are delivered.
 const SEED_GRACE: Duration = Duration::from_millis(100);
 
-/// A gossip node. It is a state machine without I/O. [`Protocol`] describes how to drive it.
+/// A gossip node, implemented as a sans-I/O state machine. See [`Protocol`] for how to drive it.
 #[derive(Debug)]
 pub struct Node {
     cx: Context,
     membership: Membership,
     replication: Replication,
     quorum: Quorum,
-    /// The members through which this node joins, and the time to dial all of them or to release them.
+    /// The members we join through. At `seeds_due` we dial them all, or release them if we have joined.
     seeds: Vec<NodeId>,
     seeds_due: Option<Time>,
-    /// The time at which this node wants to be woken, as of the last input.
+    /// The next timer deadline, as of the last input.
     wake_at: Option<Time>,
 }
 
@@ -56,7 +56,7 @@ impl Protocol for Node {
     type Config = Arc<Config>;
     type Message = Message;
 
-    fn new(config: &Arc<Config>, start: &Start, now: Time) -> Self {
+    fn new(config: &Arc<Config>, start: &StartParams, now: Time) -> Self {
         Self {
             cx: Context::new(config, start, now),
             membership: Membership::default(),
@@ -73,13 +73,15 @@ impl Protocol for Node {
         if !self.cx.is_started() || from == self.cx.start.me {
             return;
         }
+
         let cx = &mut self.cx;
         self.membership.compensate_late_wake(cx, self.wake_at);
         self.membership.record_message(cx, from, &message.body);
+
         match message.body {
-            Body::Ping { seq, again, checksum, updates } => {
+            Body::Ping { seq, is_retry, checksum, updates } => {
                 self.membership.apply_updates(cx, from, &updates);
-                self.ack_ping(from, seq, again);
+                self.ack_ping(from, seq, is_retry);
                 self.compare(from, seq, checksum);
             }
             Body::Ack { seq, updates } => {
@@ -103,44 +105,52 @@ impl Protocol for Node {
                     self.finish_members(from);
                 }
             }
-            Body::Names { known, ranked, answer } => self.handle_names(from, known, ranked, answer),
+            Body::MemberIndex { member_set_hash, indexed_count, is_reply } => {
+                self.handle_member_index(from, member_set_hash, indexed_count, is_reply)
+            }
             Body::DigestRequest => self.replication.replica.handle_digest_request(cx, from),
             Body::Digest(digest) => self.replication.replica.handle_digest(cx, from, &digest),
             Body::Versions(digest) => self.replication.handle_versions(cx, from, &digest),
             Body::IWant { eager, after } => self.replication.handle_iwant(cx, from, eager, &after),
-            // This is the rest of a transfer whose start was lost with the previous connection. It would leave a gap.
+            // The start of this transfer was lost with the previous connection, so it would leave a gap.
             Body::Delta { .. } if cx.links.awaits_first_hello(from) => {}
             Body::Delta { complete, entries } => self.replication.handle_delta(cx, from, complete, &entries),
             Body::Rumors(entries) => self.replication.handle_rumors(cx, from, &entries),
-            Body::Run { after, entries } => self.replication.handle_run(cx, from, after, &entries),
+            Body::SparseWrites { after, entries } => {
+                self.replication.handle_sparse_writes(cx, from, after, &entries)
+            }
             Body::FlowAckRequest => send_flow_ack(cx, from),
             Body::FlowAck { arrived_at_us } => {
                 self.replication.replica.handle_flow_ack(cx, from, arrived_at_us);
             }
-            Body::IHave(dots) | Body::Changes(dots) => self.replication.handle_ihave(cx, from, &dots),
-            Body::PastWritesHash { hash } => self.replication.replica.handle_past_writes_hash(cx, from, hash),
-            Body::Inventory { answer, dots } => {
-                self.replication.replica.handle_inventory(cx, from, answer, dots);
+            Body::IHave(dots) | Body::ChangedVersions(dots) => self.replication.handle_ihave(cx, from, &dots),
+            Body::EndedGenerationsHash { hash } => {
+                self.replication.replica.handle_ended_generations_hash(cx, from, hash)
             }
-            ref body @ (Body::Exchange | Body::Graft | Body::Prune | Body::Wave(_)) => {
+            Body::Inventory { is_reply, dots } => {
+                self.replication.replica.handle_inventory(cx, from, is_reply, dots);
+            }
+            ref body @ (Body::SyncRequest | Body::Graft | Body::Prune | Body::Wave(_)) => {
                 self.replication.strategy.handle_message(&mut self.replication.replica, cx, from, body);
             }
             Body::FullState(page) => self.replication.handle_full_state(cx, from, &page),
             Body::Election(election) => self.quorum.handle_election(cx, from, election),
             Body::Proposal(proposal) => self.quorum.handle_proposal(cx, from, proposal),
         }
+
         self.finish();
         self.wake_at = self.next_deadline();
     }
 
-    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
+    fn handle_connection_event(&mut self, now: Time, peer: NodeId, link: ConnectionEvent) {
         self.cx.now = now;
         if !self.cx.is_started() || peer == self.cx.start.me {
             return;
         }
+
         let cx = &mut self.cx;
         match link {
-            LinkEvent::Up => {
+            ConnectionEvent::Up => {
                 self.membership.record_contact(cx);
                 let replaced = cx.links.open(now, peer);
                 self.replication.replica.open_link(peer, replaced);
@@ -148,19 +158,20 @@ impl Protocol for Node {
                 cx.send_hello(peer, false);
                 self.replication.link_changed(cx, peer, LinkChange::Up);
             }
-            LinkEvent::Down => {
+            ConnectionEvent::Down => {
                 let bit = cx.links.close(peer);
                 self.replication.replica.close_link(peer, bit);
                 self.replication.link_changed(cx, peer, LinkChange::Down);
                 self.membership.close_link(cx, peer, bit);
                 self.replication.replica.request_next(cx);
             }
-            // A failed dial does not show that the peer is dead. The failure detector finds that out.
-            LinkEvent::DialFailed => {
+            // A failed dial doesn't prove that the peer is dead. That's up to the failure detector.
+            ConnectionEvent::DialFailed => {
                 self.replication.replica.clear_sync_pending(peer);
                 self.membership.handle_failed_dial(cx, peer);
             }
         }
+
         self.wake_at = self.next_deadline();
     }
 
@@ -180,33 +191,33 @@ impl Protocol for Node {
         } else {
             self.membership.resume_probe(&self.cx);
             if self.cx.stall.release() && self.cx.is_started() {
-                // Messages to this node waited too. So it is not isolated, although it received none.
+                // Incoming messages were blocked too, so the silence doesn't mean we were isolated.
                 self.membership.end_isolation(now);
                 // Send delayed messages before reading new messages, which could make them out of date.
                 self.run_timers();
             }
         }
+
         self.wake_at = self.next_deadline();
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
         self.cx.now = now;
         match (command, self.cx.stage) {
-            (Command::Warm(warm), Stage::Idle) => {
-                let boot = self
-                    .cx
-                    .config
-                    .pool
-                    .as_ref()
-                    .map_or_else(|| Arc::new(BootState::new(&warm)), |pool| pool.boot(&warm));
+            (Command::WarmBoot(warm), Stage::Idle) => {
+                let boot = self.cx.config.shared_cache.as_ref().map_or_else(
+                    || Arc::new(WarmBootState::new(&warm)),
+                    |shared_cache| shared_cache.boot(&warm),
+                );
                 self.cx.members.load(Arc::clone(&boot));
                 self.replication.replica.load(&mut self.cx, boot);
+
                 self.begin(Stage::Running);
-                self.cx.neighbors.hold(now);
+                self.cx.neighbors.defer_probing(now);
                 self.choose_neighbors();
             }
             (Command::Join { seeds }, Stage::Idle) => self.join(&seeds),
-            (_, Stage::Idle | Stage::Gone) | (Command::Warm(_) | Command::Join { .. }, _) => {}
+            (_, Stage::Idle | Stage::Left) | (Command::WarmBoot(_) | Command::Join { .. }, _) => {}
             (Command::Leave, _) => self.leave(),
             (Command::Put { number, key, value }, _) => {
                 self.replication.write(&mut self.cx, LocalWrite { number, key, value: Some(value) });
@@ -216,6 +227,7 @@ impl Protocol for Node {
             }
             (Command::Propose { slot, value }, _) => self.quorum.propose(&mut self.cx, slot, value),
         }
+
         self.wake_at = self.next_deadline();
     }
 
@@ -255,8 +267,8 @@ impl View for Node {
         Some(self.replication.replica.store().value_bytes(writer))
     }
 
-    fn content(&self) -> Option<StoredContent<'_>> {
-        Some(self.replication.replica.store().state().content())
+    fn stored_state(&self) -> Option<StoredState<'_>> {
+        Some(self.replication.replica.store().state().stored_state())
     }
 
     fn siblings(&self, key: &str) -> Vec<Dot> {
@@ -272,34 +284,38 @@ impl View for Node {
 }
 
 impl Node {
-    /// Whether a key has a value. A key without `@` belongs to one writer, and `writer` names it.
-    pub fn holds(&self, writer: NodeId, key: &str) -> bool {
+    /// Whether `key` has a value. A key without `@` is looked up in `writer`'s namespace.
+    pub fn contains_key(&self, writer: NodeId, key: &str) -> bool {
         self.replication.replica.store().has(writer, key)
     }
 
-    /// The number of a writer's writes that this node keeps. No later write has replaced them. Deletes count.
-    pub fn writes_held(&self, writer: NodeId) -> usize {
+    /// Returns how many of `writer`'s writes this node stores, including tombstones but not overwritten
+    /// values.
+    pub fn stored_write_count(&self, writer: NodeId) -> usize {
         self.replication.replica.store().state().view(writer).iter().count()
     }
 
-    /// Starts the timers, each at a random phase. Nodes that start together must not act together.
+    /// Starts the timers at random phases, so that nodes started together don't run in lockstep.
     fn begin(&mut self, stage: Stage) {
         let cx = &mut self.cx;
         cx.stage = stage;
         cx.members_divergence.record_match(cx.now);
         cx.state_divergence.record_match(cx.now);
+
         self.replication.begin(cx);
         self.membership.begin(cx);
-        cx.gossip_phase = cx.random_part_of(NodePart::Replication, cx.config.gossip_interval);
+        cx.gossip_phase = cx.random_fraction_of(Subsystem::Replication, cx.config.gossip_interval);
         self.replication.strategy.begin(cx);
         self.quorum.begin(cx);
     }
 
-    /// The last step of an input: elections learn which members left or restarted, and urgent updates are sent.
+    /// Finishes handling an input: reports departed members to the election and floods any updates that are
+    /// due.
     fn finish(&mut self) {
-        while let Some(member) = self.membership.pop_ended() {
-            self.quorum.lose_leader(&mut self.cx, member);
+        while let Some(member) = self.membership.pop_left_or_restarted() {
+            self.quorum.forget_leader(&mut self.cx, member);
         }
+
         if self.membership.next_flood(&self.cx).is_some_and(|at| at <= self.cx.now)
             && self.cx.stall.may_gossip()
         {
@@ -307,23 +323,30 @@ impl Node {
         }
     }
 
-    fn ack_ping(&mut self, from: NodeId, seq: u16, again: bool) {
-        let channel = if again { Channel::Stream } else { Channel::Datagram };
-        self.membership.acknowledge(&mut self.cx, from, channel, Cause::Ack, seq);
-        if self.cx.config.is_sticky() {
+    fn ack_ping(&mut self, from: NodeId, seq: u16, is_retry: bool) {
+        let channel = if is_retry { Channel::Stream } else { Channel::Datagram };
+        self.membership.acknowledge(&mut self.cx, from, channel, MessageCategory::Ack, seq);
+        if self.cx.config.has_persistent_neighbors() {
             self.send_pending(from);
         }
     }
 
-    /// Computes the partners again, and connects to the new ones.
+    /// Recomputes the neighbor set, and opens and closes connections to match.
     fn choose_neighbors(&mut self) {
         let cx = &mut self.cx;
         if !cx.has_neighbors() {
             return;
         }
-        let random = &mut cx.random[NodePart::Membership];
-        let changes =
-            cx.neighbors.recompute(cx.start.me, &cx.members, cx.config.pool.as_deref(), cx.now, random);
+
+        let random = &mut cx.random[Subsystem::Membership];
+        let changes = cx.neighbors.recompute(
+            cx.start.me,
+            &cx.members,
+            cx.config.shared_cache.as_deref(),
+            cx.now,
+            random,
+        );
+
         for peer in &changes.disconnect {
             self.membership.broadcast_suspicion(cx, *peer);
         }
@@ -332,21 +355,24 @@ impl Node {
                 self.replication.link_changed(cx, *peer, LinkChange::PeerGone);
             }
         }
+
         for peer in changes.connect {
-            cx.output(Output::Connect(peer));
+            cx.output(Output::Pin(peer));
         }
         for peer in changes.disconnect {
-            cx.output(Output::Disconnect(peer));
+            cx.output(Output::Unpin(peer));
         }
         for peer in cx.connected_neighbors() {
             if cx.neighbors.handle_link_up(peer, cx.now) {
-                cx.output(Output::Connect(peer));
+                cx.output(Output::Pin(peer));
             }
         }
-        // A connection that has outlasted a cut has no new Hello. Its ends have missed updates while they were no partners.
+
+        // A connection that survived a partition gets no new Hello exchange, but both ends missed updates
+        // while they weren't neighbors.
         for peer in changes.added {
             if self.cx.links.has_exchanged_hello(peer)
-                && self.membership.is_fresh(&self.cx, peer, self.cx.refutation_timeout())
+                && self.membership.recently_reconnected(&self.cx, peer, self.cx.refutation_timeout())
             {
                 self.send_members(peer);
             }

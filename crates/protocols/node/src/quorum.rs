@@ -1,4 +1,4 @@
-//! Decisions by a majority of all members: a leader, and agreed values.
+//! Majority-based leader election and consensus.
 
 mod echo;
 mod election;
@@ -16,14 +16,14 @@ pub use self::messages::{
 use self::{election::ElectionState, paxos::Consensus};
 use crate::{
     config::ElectionMode,
-    node::{Context, NodePart},
+    node::{Context, Subsystem},
 };
 
-/// The part of a node that takes part in decisions.
+/// A node's election and consensus subsystem.
 #[derive(Debug)]
 pub(crate) struct Quorum {
     election: Option<Box<ElectionState>>,
-    /// Exists after the first proposal.
+    /// Allocated on the first proposal.
     consensus: Option<Box<Consensus>>,
 }
 
@@ -64,10 +64,10 @@ impl Quorum {
         }
     }
 
-    /// A member left or restarted, so it does not lead.
-    pub(crate) fn lose_leader(&mut self, cx: &mut Context, member: NodeId) {
+    /// Stops treating `member` as the leader, because it left or restarted.
+    pub(crate) fn forget_leader(&mut self, cx: &mut Context, member: NodeId) {
         if let Some(election) = &mut self.election {
-            election.lose(cx, member);
+            election.release_vote_for(cx, member);
         }
     }
 
@@ -86,10 +86,10 @@ impl Quorum {
         self.consensus_mut(cx).propose(cx, slot, value);
     }
 
-    /// Sends all agreed values to a peer that may not know them.
-    pub(crate) fn send_chosen(&self, cx: &mut Context, peer: NodeId) {
+    /// Sends all decided values to a peer that may have missed some.
+    pub(crate) fn send_decisions(&self, cx: &mut Context, peer: NodeId) {
         if let Some(consensus) = &self.consensus {
-            consensus.send_chosen(cx, peer);
+            consensus.send_decisions(cx, peer);
         }
     }
 
@@ -98,23 +98,25 @@ impl Quorum {
     }
 }
 
-/// The receivers of a wave that came from `parent`, and whether the node waits for their answers.
-/// They are all connected peers. With uniform peers they are random members,
-/// so many that on average less than one node misses the wave.
+/// Returns the peers to forward a wave to, and whether to wait for each one's reply.
+///
+/// With sticky peers, this is every connected peer but `parent`. With uniform peers, it is a random sample
+/// large enough that, on average, fewer than one node misses the wave.
 fn receivers(cx: &mut Context, parent: Option<NodeId>) -> Vec<(NodeId, bool)> {
     let mut peers: Vec<NodeId> = cx.links.peers().collect();
-    if !cx.config.is_sticky() {
-        // Of n nodes that each inform k others, about n·e⁻ᵏ miss the wave.
+    if !cx.config.has_persistent_neighbors() {
+        // If n nodes each forward to k others, about n·e⁻ᵏ are missed.
         let count = (cx.members.count().max(1) as f64).ln().ceil() as usize + 2;
-        // A member that returns after a cut still counts as dead for a while.
+        // Members remain marked dead for a while after a partition heals, so include connected ones.
         peers.retain(|peer| cx.members.status(*peer) == Status::Dead);
-        peers = [cx.random_members(NodePart::Quorum, count), peers].concat();
+        peers = [cx.random_members(Subsystem::Quorum, count), peers].concat();
     }
+
     let others = peers.into_iter().filter(|peer| Some(*peer) != parent);
     others.map(|peer| (peer, cx.members.status(peer) == Status::Alive)).collect()
 }
 
-/// The number of members with a vote, as messages name it.
+/// Number of voting members, as sent on the wire.
 fn electorate(cx: &Context) -> u32 {
     u32::try_from(cx.members.electorate()).unwrap_or(u32::MAX)
 }

@@ -1,4 +1,8 @@
-//! The replicated state and the machinery that all sync strategies share: store, log, cursors, flow control and repair.
+//! Replicated state and the machinery that all sync strategies share: store, log, cursors, flow control and
+//! repair.
+//!
+//! Each write is identified by a [`Dot`]: its writer and a per-writer counter. A writer's *version* is the
+//! highest counter we have from it. `writer_entries` always holds one writer's writes in counter order.
 
 mod applied_log;
 mod batches;
@@ -22,15 +26,15 @@ use self::{
     catch_up::CatchUp,
     cursor::Cursor,
     local_writes::LocalWrites,
-    missing::Missing,
+    missing::MissingWrites,
     outbox::Outbox,
-    store::{BootState, NodeStore, StatePage, expires},
+    store::{NodeStore, StatePage, WarmBootState, expires},
 };
 pub(crate) use self::{
     batches::shared_digests,
     local_writes::LocalWrite,
     missing::RepairTimeouts,
-    outbox::{Reason, send_flow_ack},
+    outbox::{QueueReason, send_flow_ack},
     strategy::{HelloOutcome, LinkChange, PushOutcome, Strategy, SyncTimer},
 };
 use crate::{
@@ -40,19 +44,19 @@ use crate::{
     wire::Hello,
 };
 
-/// The number of mean round trips that a peer has to answer a request for writes.
+/// Timeout for a repair request, in smoothed RTTs.
 const REQUEST_TIMEOUT_ROUND_TRIPS: u32 = 8;
-/// The shortest time that a peer has to answer a request for writes.
+/// Lower bound on that timeout.
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
-/// A replica and the strategy that drives it. Incoming writes pass through here, so that the strategy hears of them.
+/// A replica and the strategy that drives it. Incoming writes pass through here to trigger strategy hooks.
 #[derive(Debug)]
 pub(crate) struct Replication {
     pub(crate) replica: Replica,
     pub(crate) strategy: Box<dyn Strategy>,
 }
 
-/// How a strategy finds out what a peer lacks, which determines the bookkeeping that a replica does for it.
+/// How a strategy finds out what a peer is missing, which determines the replica's bookkeeping.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Reconciliation {
     /// From a log of applied writes with a cursor for each peer. Probes then carry a hash of the state.
@@ -60,44 +64,44 @@ pub(crate) enum Reconciliation {
     Log,
     /// From the peer's versions alone.
     Versions,
-    /// It doesn't, and sends everything.
+    /// The strategy doesn't track what peers have, and always sends everything.
     FullState,
 }
 
-/// One node's copy of the state, and what it knows about the copies of its peers.
+/// One node's copy of the state, and what it knows about its peers' copies.
 ///
-/// A writer's writes arrive in the order of their counters, and only replaced ones are skipped. So one version per writer
-/// tells which writes a node needs. The module `gaps` repairs the logs of writers that have ended.
+/// Each writer's writes arrive in counter order, skipping only superseded ones, so a version vector describes
+/// what a node is missing. [`gaps`] handles the exception: writers that crashed, left or restarted.
 #[derive(Debug, Default)]
 pub(crate) struct Replica {
     reconciliation: Reconciliation,
-    /// Whether writes leave only in periodic exchanges.
+    /// Whether writes are only sent in periodic exchanges.
     is_periodic: bool,
     store: NodeStore,
     local: LocalWrites,
     log: AppliedLog,
     /// The position of each connected peer in the log.
     cursors: PeerMap<Cursor>,
-    /// The values that wait for connected peers, and the time of the next batch.
+    /// Per-peer send queues, which are next flushed at `next_batch`.
     outboxes: PeerMap<Box<Outbox>>,
     next_batch: Option<Time>,
-    /// Peers that receive writes after the next Hello.
+    /// Peers to sync with once the Hello exchange completes.
     peers_awaiting_writes: BTreeSet<NodeId>,
-    pub(crate) missing: Missing,
+    pub(crate) missing: MissingWrites,
     pub(crate) catch_up: CatchUp,
-    /// The earliest time for the next comparison of closed writes.
+    /// Rate limit for comparing writes from past generations.
     next_gap_check: Time,
-    /// The number of received writes, including known ones.
+    /// Number of writes received, including duplicates.
     received: u64,
 }
 
 impl Replica {
     pub(crate) fn new(
-        pool: Option<Arc<SharedCache>>,
+        shared_cache: Option<Arc<SharedCache>>,
         reconciliation: Reconciliation,
         is_periodic: bool,
     ) -> Self {
-        Self { reconciliation, is_periodic, store: NodeStore::new(pool), ..Self::default() }
+        Self { reconciliation, is_periodic, store: NodeStore::new(shared_cache), ..Self::default() }
     }
 
     pub(crate) const fn store(&self) -> &NodeStore {
@@ -112,30 +116,29 @@ impl Replica {
         self.reconciliation == Reconciliation::Log
     }
 
-    /// The writes received, including duplicates. 0 without a log, because equal parts of two states are then skipped.
+    /// Returns the number of writes received, including duplicates. Always 0 without a log, because identical
+    /// parts of the state are then skipped without being counted.
     pub(crate) fn received(&self) -> u64 {
         if self.keeps_log() { self.received } else { 0 }
     }
 
-    /// Takes over the state of a warm boot.
-    pub(crate) fn load(&mut self, cx: &mut Context, boot: Arc<BootState>) {
+    /// Loads the warm boot state.
+    pub(crate) fn load(&mut self, cx: &mut Context, boot: Arc<WarmBootState>) {
         self.store.load(boot);
         self.summarize(cx);
     }
 
-    /// Updates what the node compares with its peers.
+    /// Refreshes the summary that is compared with peers.
     fn summarize(&self, cx: &mut Context) {
         cx.summary.log_end = self.log.end();
         cx.summary.state = if self.keeps_log() { self.store.hash() } else { 0 };
     }
 
-    /// A connection came up.
     pub(crate) fn open_link(&mut self, peer: NodeId, replaced: LinkSet) {
         self.close_link(peer, replaced);
         self.cursors.insert(peer, Cursor::default());
     }
 
-    /// A connection ended.
     pub(crate) fn close_link(&mut self, peer: NodeId, link: LinkSet) {
         self.forget_link(link);
         self.catch_up.forget(peer);
@@ -150,14 +153,14 @@ impl Replica {
         self.log.forget(link);
     }
 
-    /// Drops the keys of a member whose goodbye has expired.
+    /// Drops the keys of a member that left and has expired.
     pub(crate) fn expire(&mut self, cx: &mut Context, writer: NodeId) {
         self.store.expire(writer, cx.members.state(writer).generation());
         cx.state_divergence.record_change(cx.now);
         self.summarize(cx);
     }
 
-    /// Reports a new write of the store, and its effects on shared keys.
+    /// Emits the events for a newly stored write, including any conflicts on shared keys.
     fn report_applied(&mut self, cx: &mut Context, dot: Dot) {
         let Some(outcome) = self.store.resolve_write(dot) else { return cx.emit(Event::Applied(dot)) };
         for dot in outcome.applied {
@@ -170,29 +173,33 @@ impl Replica {
 }
 
 impl Replication {
-    /// Applies writes, and returns whether any filled a gap.
-    /// After this node's last write of each writer, `entries` may omit only writes that have been replaced.
+    /// Applies writes and returns whether any filled a gap.
+    ///
+    /// `entries` must continue from our version of each writer, omitting only superseded writes.
     fn apply(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) -> bool {
         self.strategy.before_writes(&self.replica, cx);
         self.replica.received += entries.len() as u64;
+
         let mut has_filled = false;
-        for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
-            self.replica.unqueue(from, &[run[run.len() - 1].dot]);
-            let run = &*reject_expired(cx, from, run);
-            has_filled |= self.replica.fill_gaps(cx, run);
-            let applied = self.replica.store.apply(run);
+        for writer_entries in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
+            self.replica.dequeue(from, &[writer_entries[writer_entries.len() - 1].dot]);
+            let writer_entries = &*reject_expired(cx, from, writer_entries);
+            has_filled |= self.replica.fill_gaps(cx, writer_entries);
+
+            let applied = self.replica.store.apply(writer_entries);
             if let Some(newest) = applied.iter().rposition(|new| *new) {
-                self.replica.missing.record_arrival(cx.now, run[newest].dot);
+                self.replica.missing.record_arrival(cx.now, writer_entries[newest].dot);
             }
-            for (entry, new) in run.iter().zip(applied) {
+            for (entry, new) in writer_entries.iter().zip(applied) {
                 self.record_arrival(cx, from, entry.dot, new);
             }
         }
+
         self.replica.summarize(cx);
         has_filled
     }
 
-    /// A write arrived, which may be new.
+    /// Reports and logs a new write, or records that the sender has a duplicate.
     fn record_arrival(&mut self, cx: &mut Context, from: NodeId, dot: Dot, new: bool) {
         if new {
             self.replica.report_applied(cx, dot);
@@ -207,36 +214,40 @@ impl Replication {
         }
     }
 
-    /// A part of a peer's whole state arrived.
+    /// Merges one page of a peer's full state.
     pub(crate) fn handle_full_state(&mut self, cx: &mut Context, from: NodeId, page: &StatePage) {
-        // With deltas, even a known write shows that its sender has it. After an expiry, the logs of the warm boot matter too.
-        if !page.began_as(self.replica.store.state())
+        // We can't skip the logs we share with the sender if we track duplicates, or if we have expired some
+        // of the warm boot's writes.
+        if !page.shares_warm_boot_with(self.replica.store.state())
             || self.replica.keeps_log()
             || self.replica.store.has_expired_writes()
         {
-            for run in page.runs() {
-                self.apply(cx, from, run);
+            for writer_entries in page.by_writer() {
+                self.apply(cx, from, writer_entries);
             }
             if self.replica.store.version(cx.start.me) > 0 {
                 self.end_recovery(cx);
             }
             return;
         }
-        // Conflicts are checked log by log. Otherwise a write that is merged but not yet checked would already count as known.
-        for (log, run) in page.unshared_logs(self.replica.store.state()) {
-            let run = &*reject_expired(cx, from, run);
-            self.replica.fill_gaps(cx, run);
-            for dot in self.replica.store.merge(log, run) {
+
+        // Merge and check one log at a time. Otherwise conflict detection would treat writes that are merged
+        // but not yet checked as known.
+        for (log, writer_entries) in page.unshared_logs(self.replica.store.state()) {
+            let writer_entries = &*reject_expired(cx, from, writer_entries);
+            self.replica.fill_gaps(cx, writer_entries);
+            for dot in self.replica.store.merge(log, writer_entries) {
                 self.record_arrival(cx, from, dot, true);
             }
         }
     }
 
-    /// Ends the wait for this node's earlier writes if a peer holds the same state.
-    /// Two nodes that have just started know nothing of earlier writes.
+    /// Finishes restart recovery if the peer's state matches ours, unless that is only because we both just
+    /// started with nothing.
     pub(crate) fn end_recovery_if_equal(&mut self, cx: &mut Context, theirs: &Hello) {
-        let knows = theirs.generation == 0 && !theirs.joining || self.replica.store.logs().next().is_some();
-        if knows && self.replica.keeps_log() && theirs.state == cx.summary.state {
+        let is_conclusive =
+            theirs.generation == 0 && !theirs.joining || self.replica.store.logs().next().is_some();
+        if is_conclusive && self.replica.keeps_log() && theirs.state_hash == cx.summary.state {
             self.end_recovery(cx);
         }
     }
@@ -260,20 +271,22 @@ impl Replication {
     }
 }
 
-/// The writes of a run without the expired ones. A peer that still has those gets the goodbye of their writer.
-fn reject_expired<'a>(cx: &mut Context, from: NodeId, run: &'a [Entry]) -> Cow<'a, [Entry]> {
-    let Some(first) = run.first().filter(|first| cx.members.has_expired(first.dot.writer)) else {
-        return Cow::Borrowed(run);
+/// Filters expired writes out of `writer_entries`, and reminds the sender that their writer has left.
+fn reject_expired<'a>(cx: &mut Context, from: NodeId, writer_entries: &'a [Entry]) -> Cow<'a, [Entry]> {
+    let Some(first) = writer_entries.first().filter(|first| cx.members.has_expired(first.dot.writer)) else {
+        return Cow::Borrowed(writer_entries);
     };
+
     let generation = cx.members.state(first.dot.writer).generation();
-    let kept: Vec<Entry> = run.iter().filter(|entry| !expires(entry, generation)).cloned().collect();
-    if kept.len() < run.len() {
+    let kept: Vec<Entry> =
+        writer_entries.iter().filter(|entry| !expires(entry, generation)).cloned().collect();
+    if kept.len() < writer_entries.len() {
         cx.resend_leave(from, first.dot.writer);
     }
     Cow::Owned(kept)
 }
 
-/// The time that a peer has to answer a request for writes, and to send the next ones. After it, the node asks another peer.
+/// How long a peer may go without making progress on a repair request before we try another.
 pub(crate) fn request_timeout(cx: &Context) -> Duration {
     (REQUEST_TIMEOUT_ROUND_TRIPS * cx.round_trip).max(REQUEST_TIMEOUT_MIN)
 }

@@ -1,10 +1,10 @@
-//! The settings of the node as a scenario names them.
+//! The node's scenario settings and presets.
 
 use std::time::Duration;
 
 use rumormill_protocol::{
-    KeyExpiry, Preset, ProtocolTraits, Range, SettingConflict, SettingValue, Settings, SyncTraits, choices,
-    settings,
+    KeyExpiry, Preset, ProtocolCapabilities, Range, SettingConflict, SettingValue, Settings,
+    SyncStrategyInfo, choices, settings,
 };
 
 use crate::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy, sync::SyncSetting};
@@ -12,80 +12,89 @@ use crate::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy, s
 const MULTIPLIER: Range = Range::number(1.0, 100.0);
 
 settings! {
-    /// `[node]` of our own node. The defaults are memberlist's published LAN values, on partners that stay the same for long.
+    /// The `[node]` settings of rumormill's own node. Defaults follow memberlist's LAN configuration, but
+    /// with long-lived neighbors instead of random peers.
     pub struct NodeSettings {
-        /// The sync strategy: how writes spread. `--sync` sets it too.
+        /// Sync strategy, which determines how writes propagate. Also set by `--sync`.
         sync: SyncStrategy = SyncStrategy::DEFAULT, SyncStrategy::RANGE, Cluster;
-        /// Time between two rounds of a periodic strategy. An exchange that is still under way delays the next one.
+        /// Interval between anti-entropy rounds of a periodic strategy. An unfinished exchange delays the
+        /// next one.
         sync_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// Number of distinct peers per round of a periodic strategy. A node with fewer neighbors syncs with all of them.
+        /// Number of distinct peers per round of a periodic strategy. A node with fewer neighbors syncs with
+        /// all of them.
         fanout: usize = 1, Range::integer(1, 64);
-        /// Time between two probes by one node. While all partners answer, a node with partners probes in every second period.
+        /// Probe interval. With sticky peers, a node only probes every other period as long as none of its
+        /// neighbors is suspected.
         protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long a probe waits for its answer before other nodes are asked to probe too.
+        /// How long to wait for an ack before probing indirectly.
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
-        /// Number of other nodes that are asked to probe a node that does not answer.
+        /// Number of nodes asked to probe an unresponsive node indirectly.
         indirect_probes: usize = 3, Range::integer(0, 32);
-        /// Length of a suspicion: suspicion_mult × log10(nodes) × protocol_period, with log10(nodes) at least 1.
-        /// If partners confirm it, 1.55 replaces log10(nodes).
+        /// Suspicion timeout multiplier. The timeout is suspicion_mult × max(1, log10(nodes)) ×
+        /// protocol_period, with 1.55 in place of the logarithm once neighbors confirm the suspicion.
         suspicion_mult: f64 = 4.0, MULTIPLIER;
-        /// With Lifeguard's suspicion, a suspicion that no other node confirms lasts this many times as long.
+        /// Lifeguard's additional timeout multiplier for suspicions that no other node has confirmed.
         suspicion_max_mult: f64 = 6.0, MULTIPLIER;
-        /// Parts of Lifeguard (arXiv 1707.00788) in use.
+        /// Which Lifeguard extensions (arXiv 1707.00788) to enable.
         lifeguard: LifeguardMode = LifeguardMode::All, LifeguardMode::RANGE;
-        /// Time between two rounds of gossip, while there is news. Periodic strategies use `sync_interval` instead.
+        /// Interval between gossip rounds while updates are pending. Periodic strategies use `sync_interval`
+        /// instead.
         gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
-        /// Number of peers per gossip round. These rounds carry rumors, membership updates among uniform peers,
-        /// and the announcements of a busy tree.
+        /// Number of peers per gossip round. These rounds carry rumors, membership updates between uniform
+        /// peers, and the broadcast tree's announcements under load.
         gossip_fanout: usize = 3, Range::integer(1, 64);
-        /// Which members a node probes and syncs with. Only strategies that keep no state per link, such as full and
-        /// digest, work with both kinds.
+        /// How a node selects peers to probe and sync with. Only strategies without per-link state, such as
+        /// full and digest, support both sticky and uniform peers.
         peers: PeersMode = PeersMode::Auto, PeersMode::RANGE;
-        /// Number of partners of a node; an even number.
+        /// Number of overlay neighbors per node. Must be even.
         neighbors: usize = 8, Range::integer(2, 64);
-        /// Number of children of a node in the tree of writes. More children make the tree faster, and the busiest uplink fuller.
+        /// Number of children per node in the broadcast tree. Higher values reduce latency but put more load
+        /// on the busiest uplinks.
         children: usize = 3, Range::integer(2, 64);
-        /// Under load, the time between two batches of writes over a link of the tree.
-        /// The first writes after a quiet time do not wait.
+        /// Interval between write batches on a broadcast tree link under load. The first writes after an idle
+        /// period are sent immediately.
         batch_interval: Duration = Duration::from_millis(20), Range::Duration {
-            least: Duration::ZERO,
-            most: Duration::from_secs(1),
+            min: Duration::ZERO,
+            max: Duration::from_secs(1),
         };
-        /// Whether partners lie in the node's own zone, all but two. Each node knows the zone of each member.
+        /// Whether a node picks all but two of its neighbors from its own zone. Assumes that every member's
+        /// zone is known.
         zone_aware: bool = false, Range::Flag;
-        /// Average time after which a node dials one new partner, in place of an old one.
+        /// Average interval at which a node dials a new neighbor to replace an old one.
         rotate_every: Duration = Duration::from_secs(180), Range::INTERVAL;
-        /// Time from the goodbye of a node until the others drop its name and its keys. Crashed nodes and hot keys do not expire.
+        /// How long a node and its keys are retained after it leaves gracefully. Crashed nodes and hot keys
+        /// never expire.
         expire_after: Duration = Duration::from_secs(60), Range::Duration {
-            least: Duration::from_secs(1),
-            most: Duration::from_secs(86_400),
+            min: Duration::from_secs(1),
+            max: Duration::from_secs(86_400),
         }, Cluster;
         /// Compression of large messages.
         compression: Compression = Compression::Zstd, Compression::RANGE;
-        /// Number of times that one node sends a membership update: retransmit_mult × ⌈log10(nodes + 1)⌉.
+        /// Retransmission multiplier. Each node sends a membership update retransmit_mult × ⌈log10(nodes +
+        /// 1)⌉ times.
         retransmit_mult: usize = 4, Range::integer(1, 100);
         /// Whether nodes elect a leader.
         election: Election = Election::Off, Election::RANGE, Cluster;
-        /// How long a vote for the leader lasts.
+        /// Duration of the leader's lease.
         election_lease: Duration = Duration::from_secs(4), Range::Duration {
-            least: Duration::from_millis(100),
-            most: Duration::from_secs(3_600),
+            min: Duration::from_millis(100),
+            max: Duration::from_secs(3_600),
         }, Cluster;
     }
 }
 
 choices! {
-    /// Parts of Lifeguard in use.
+    /// Which Lifeguard extensions to enable.
     pub enum LifeguardMode {
-        /// All parts.
+        /// All extensions.
         All = "all",
-        /// None: plain SWIM.
+        /// Plain SWIM.
         Off = "off",
-        /// A node that misses answers waits longer for the next ones.
+        /// LHA-Probe only: a node that misses acks lengthens its own timeouts.
         Probe = "probe",
-        /// A suspicion ends sooner if other nodes confirm it.
+        /// LHA-Suspicion only: confirmations shorten the suspicion timeout.
         Suspicion = "suspicion",
-        /// The next probe tells a node that it is suspected.
+        /// Buddy system only: probes notify their target that it is suspected.
         Buddy = "buddy",
     }
 }
@@ -95,9 +104,9 @@ choices! {
     pub enum PeersMode {
         /// The sync strategy's default.
         Auto = "auto",
-        /// A few partners that stay the same for a long time, over open connections.
+        /// A small, slowly rotating set of neighbors with persistent connections.
         Sticky = "sticky",
-        /// Random members. Connections open when needed, and stay open while there is room.
+        /// Uniformly random members. Connections are opened on demand and cached, up to a limit.
         Uniform = "uniform",
     }
 }
@@ -105,16 +114,16 @@ choices! {
 choices! {
     /// Whether nodes elect a leader.
     pub enum Election {
-        /// They do not.
+        /// No elections.
         Off = "off",
-        /// By the votes of a majority of all members.
+        /// A leader needs votes from a majority of all members.
         Majority = "majority",
     }
 }
 
 impl NodeSettings {
-    /// The members that a node probes and gossips with.
-    pub fn kind_of_peers(&self) -> Peers {
+    /// Returns the peer selection policy, resolving `auto` to the sync strategy's default.
+    pub fn peer_selection(&self) -> Peers {
         match self.peers {
             PeersMode::Auto => self.sync.definition().peers[0],
             PeersMode::Sticky => Peers::Sticky,
@@ -127,7 +136,7 @@ impl From<&NodeSettings> for Config {
     fn from(node: &NodeSettings) -> Self {
         // A setting that nothing reads keeps its default, which is how a run can tell that it has no effect.
         let defaults = NodeSettings::default();
-        let is_sticky = node.kind_of_peers() == Peers::Sticky;
+        let is_sticky = node.peer_selection() == Peers::Sticky;
         let if_sticky = if is_sticky { node } else { &defaults };
         let if_read =
             |setting| if node.sync.definition().settings.contains(&setting) { node } else { &defaults };
@@ -154,7 +163,7 @@ impl From<&NodeSettings> for Config {
             expire_after: node.expire_after,
             children: if_read(SyncSetting::Children).children,
             batch_interval: if_read(SyncSetting::BatchInterval).batch_interval,
-            peers: node.kind_of_peers(),
+            peers: node.peer_selection(),
             sync: node.sync,
             sync_interval: if_read(SyncSetting::SyncInterval).sync_interval,
             fanout: if_read(SyncSetting::Fanout).fanout,
@@ -166,7 +175,7 @@ impl From<&NodeSettings> for Config {
             },
             zones: None,
             seed_nodes: Vec::new(),
-            pool: None,
+            shared_cache: None,
             bundles_pages: false,
         }
     }
@@ -188,59 +197,84 @@ impl Default for Config {
 impl Settings for NodeSettings {
     const PRESETS: &'static [Preset] = &[
         Preset { name: "lan", description: "The defaults.", values: &[] },
-        Preset { name: "wan", description: "For nodes that are far from each other.", values: WAN },
+        Preset {
+            name: "wan",
+            description: "Longer intervals and timeouts for wide-area networks.",
+            values: WAN,
+        },
         Preset {
             name: "memberlist-lan",
-            description: "Our node with the settings of memberlist's DefaultLANConfig (Consul, Serf).",
+            description: "rumormill's node configured like memberlist's DefaultLANConfig (Consul, Serf).",
             values: MEMBERLIST_LAN,
         },
         Preset {
             name: "memberlist-wan",
-            description: "Our node with the settings of memberlist's DefaultWANConfig.",
+            description: "rumormill's node configured like memberlist's DefaultWANConfig.",
             values: MEMBERLIST_WAN,
         },
     ];
 
-    /// Sets `probe_timeout` to half of `protocol_period`, unless the user has set it or it is shorter than the period.
-    fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
+    /// Lowers `probe_timeout` to half of `protocol_period` if it would be too long and wasn't set explicitly.
+    fn adjust_defaults(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("probe_timeout") && self.probe_timeout >= self.protocol_period {
             self.probe_timeout = self.protocol_period / 2;
         }
     }
 
     fn check(&self) -> Result<(), SettingConflict> {
-        let wrong = |setting, problem, fix| Err(SettingConflict { setting, problem, fix });
+        let conflict = |setting, problem, fix| Err(SettingConflict { setting, problem, fix });
         let period = self.protocol_period;
         if self.probe_timeout >= period {
-            let problem =
-                format!("is {:?}, not below node.protocol_period of {period:?}", self.probe_timeout);
-            return wrong("probe_timeout", problem, "lower it, or lengthen the period");
-        }
-        let is_sticky = self.kind_of_peers() == Peers::Sticky;
-        if is_sticky && self.rotate_every < period {
-            let problem = format!("is {:?}, below node.protocol_period of {period:?}", self.rotate_every);
-            return wrong("rotate_every", problem, "raise it: partners would leave before they are probed");
-        }
-        if !self.sync.definition().peers.contains(&self.kind_of_peers()) {
-            let problem =
-                format!("is \"{}\", which the sync strategy {} does not support", self.peers, self.sync);
-            return wrong(
-                "peers",
+            let problem = format!(
+                "is {:?}, but must be less than `node.protocol_period` ({period:?})",
+                self.probe_timeout
+            );
+            return conflict(
+                "probe_timeout",
                 problem,
-                "leave it out, or choose --sync full or digest, which support both kinds",
+                "lower `node.probe_timeout` or raise `node.protocol_period`",
             );
         }
-        if !self.neighbors.is_multiple_of(2) {
-            let problem = format!("is {}, an odd number", self.neighbors);
-            return wrong("neighbors", problem, "use an even number: each ring gives a node two partners");
+
+        let is_sticky = self.peer_selection() == Peers::Sticky;
+        if is_sticky && self.rotate_every < period {
+            let problem = format!(
+                "is {:?}, but must be at least `node.protocol_period` ({period:?})",
+                self.rotate_every
+            );
+            return conflict(
+                "rotate_every",
+                problem,
+                "raise `node.rotate_every` so that neighbors are probed before they are replaced",
+            );
         }
+
+        if !self.sync.definition().peers.contains(&self.peer_selection()) {
+            let problem =
+                format!("is \"{}\", which the `{}` sync strategy does not support", self.peers, self.sync);
+            return conflict(
+                "peers",
+                problem,
+                "remove `node.peers`, or use `--sync full` or `--sync digest`, which support either value",
+            );
+        }
+
+        if !self.neighbors.is_multiple_of(2) {
+            let problem = format!("is {}, but must be even", self.neighbors);
+            return conflict(
+                "neighbors",
+                problem,
+                "use a multiple of 2, because each overlay ring contributes two neighbors",
+            );
+        }
+
         Ok(())
     }
 
-    fn traits(&self) -> ProtocolTraits {
+    fn capabilities(&self) -> ProtocolCapabilities {
         let definition = self.sync.definition();
-        ProtocolTraits {
-            sync: Some(SyncTraits {
+        ProtocolCapabilities {
+            sync: Some(SyncStrategyInfo {
                 strategy: self.sync.name(),
                 description: definition.description,
                 interval: definition.is_periodic.then_some(self.sync_interval),
@@ -250,15 +284,15 @@ impl Settings for NodeSettings {
             gossip_interval: self.gossip_interval,
             election_lease: (self.election == Election::Majority).then_some(self.election_lease),
             has_consensus: true,
-            boots_with_history: true,
-            shares_stores: true,
-            // The clock of a node can run twice as fast, and the node rounds to whole seconds.
+            preloads_write_history: true,
+            shares_state_memory: true,
+            // A node's clock may run up to twice as fast, and expiry times are rounded to whole seconds.
             key_expiry: KeyExpiry {
                 after_leave: Some(self.expire_after.saturating_sub(Duration::from_secs(1)) / 2),
                 ..KeyExpiry::default()
             },
             uses_zstd: self.compression == Compression::Zstd,
-            ..ProtocolTraits::default()
+            ..ProtocolCapabilities::default()
         }
     }
 }
@@ -271,7 +305,7 @@ const fn millis(millis: u64) -> SettingValue {
     SettingValue::Duration(Duration::from_millis(millis))
 }
 
-/// The values of memberlist's `DefaultWANConfig`, for a node with partners.
+/// memberlist's `DefaultWANConfig` values, with sticky peers.
 const WAN: &[(&str, SettingValue)] = &[
     ("protocol_period", seconds(5)),
     ("probe_timeout", seconds(3)),
@@ -280,7 +314,7 @@ const WAN: &[(&str, SettingValue)] = &[
     ("gossip_fanout", SettingValue::Integer(4)),
 ];
 
-/// `DefaultLANConfig` in config.go of hashicorp/memberlist, on random members instead of partners.
+/// `DefaultLANConfig` from hashicorp/memberlist's config.go, with uniform peers.
 const MEMBERLIST_LAN: &[(&str, SettingValue)] = &[
     ("sync", SettingValue::Name("rumor")),
     ("protocol_period", seconds(1)),
@@ -293,7 +327,7 @@ const MEMBERLIST_LAN: &[(&str, SettingValue)] = &[
     ("retransmit_mult", SettingValue::Integer(4)),
 ];
 
-/// `DefaultWANConfig` in config.go of hashicorp/memberlist, on random members instead of partners.
+/// `DefaultWANConfig` from hashicorp/memberlist's config.go, with uniform peers.
 const MEMBERLIST_WAN: &[(&str, SettingValue)] = &[
     ("sync", SettingValue::Name("rumor")),
     ("protocol_period", seconds(5)),

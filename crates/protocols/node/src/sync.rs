@@ -1,8 +1,8 @@
 //! Sync strategies: when a node sends writes, to whom, and in what form.
 //!
-//! Each strategy is a module with one [`Definition`], registered in [`STRATEGIES`]. The command line, the
-//! reports, the tests and the fuzzer all read that list. A strategy that works in rounds only has to
-//! implement [`periodic::Offer`]; any other implements [`Strategy`].
+//! Each strategy is a module with one [`StrategyDefinition`], registered in [`STRATEGIES`]. The command line,
+//! the reports, the tests and the fuzzer all read that list. A strategy that works in rounds only has to
+//! implement [`periodic::SyncPayload`]; any other implements [`Strategy`].
 
 mod delta;
 mod delta_push;
@@ -22,8 +22,8 @@ use crate::{
     replication::{Reconciliation, Replica, Replication, Strategy},
 };
 
-/// Every strategy, in the order of the help and of a comparison's rows.
-const STRATEGIES: &[Definition] = &[
+/// Every strategy, in the order used by the help and by comparisons.
+const STRATEGIES: &[StrategyDefinition] = &[
     full::DEFINITION,
     digest::DEFINITION,
     delta::DEFINITION,
@@ -33,23 +33,24 @@ const STRATEGIES: &[Definition] = &[
 ];
 
 /// Everything the rest of the program knows about a strategy.
-pub(crate) struct Definition {
+pub(crate) struct StrategyDefinition {
     /// The value of `--sync` and `node.sync`.
     name: &'static str,
     /// One sentence for the help and the reports.
     pub(crate) description: &'static str,
-    /// The kinds of peers it works with, its default first.
+    /// The peer selection policies it supports, default first.
     pub(crate) peers: &'static [Peers],
-    /// Whether writes leave only in rounds, once per `node.sync_interval`.
+    /// Whether writes are only sent in rounds, once per `node.sync_interval`.
     pub(crate) is_periodic: bool,
     /// The optional settings that it reads. A scenario that changes any other gets a warning.
     pub(crate) settings: &'static [SyncSetting],
     /// `Log` supports every kind of offer, while the others save its bookkeeping.
     reconciliation: Reconciliation,
-    /// The time from the first write until traffic is steady, given the cluster size and the writes per second.
+    /// Time from the first write to steady-state traffic, given the cluster size and writes per second.
     warm_up: fn(&Config, usize, f64) -> Duration,
-    /// A strategy that sends full state or digests must report their average bytes per `node.sync_interval` here.
-    pub(crate) cost: fn(&Config, &ClusterShape) -> Cost,
+    /// A strategy that sends full state or digests must report their average bytes per `node.sync_interval`
+    /// here.
+    pub(crate) cost: fn(&Config, &ClusterShape) -> TrafficEstimate,
     /// Creates the state of one node.
     start: fn() -> Box<dyn Strategy>,
 }
@@ -68,7 +69,7 @@ pub(crate) enum SyncSetting {
 
 /// A rough estimate of a strategy's traffic, used only to decide whether a cluster fits on a machine.
 #[derive(Default)]
-pub(crate) struct Cost {
+pub(crate) struct TrafficEstimate {
     /// Packets that each node sends per write in the cluster.
     pub(crate) packets_per_write: f64,
     /// The packet rate per node at which writes start to share packets.
@@ -77,23 +78,23 @@ pub(crate) struct Cost {
     pub(crate) state_exchange: Option<StateExchange>,
 }
 
-impl Cost {
+impl TrafficEstimate {
     /// Without a tree, a write or its version crosses most of a node's connections.
     const PACKETS_PER_FLOODED_WRITE: f64 = 7.0;
 }
 
-impl Definition {
+impl StrategyDefinition {
     const fn id(&self) -> SyncStrategy {
         SyncStrategy(self.name)
     }
 }
 
 impl SyncStrategy {
-    /// The default of the command line, the tests and the benchmarks.
+    /// The strategy that the command line, tests and benchmarks use by default.
     pub const DEFAULT: Self = delta_tree::DEFINITION.id();
 
-    /// The rows of a default comparison. Each differs from the one before it in a single respect.
-    pub const COMPARED: [Self; 4] =
+    /// The strategies compared by default. Each differs from the previous one in a single respect.
+    pub const COMPARED_BY_DEFAULT: [Self; 4] =
         [full::DEFINITION.id(), digest::DEFINITION.id(), delta::DEFINITION.id(), delta_tree::DEFINITION.id()];
 
     pub(crate) const RANGE: Range = Range::OneOf(&{
@@ -106,9 +107,9 @@ impl SyncStrategy {
         choices
     });
 
-    /// Every strategy.
+    /// Iterates over every strategy.
     pub fn all() -> impl Iterator<Item = Self> {
-        STRATEGIES.iter().map(Definition::id)
+        STRATEGIES.iter().map(StrategyDefinition::id)
     }
 
     /// Looks up a strategy by its [`name`](Self::name).
@@ -116,17 +117,17 @@ impl SyncStrategy {
         Self::all().find(|strategy| strategy.name() == name)
     }
 
-    /// The value of `--sync` and `node.sync`.
+    /// Returns the name used with `--sync` and `node.sync`.
     pub const fn name(self) -> &'static str {
         self.0
     }
 
-    /// One sentence on what nodes send.
+    /// Returns a one-sentence description for help text and reports.
     pub fn description(self) -> &'static str {
         self.definition().description
     }
 
-    /// Whether writes leave only in rounds, once per `node.sync_interval`.
+    /// Whether writes are only sent in rounds, once per `node.sync_interval`.
     pub fn is_periodic(self) -> bool {
         self.definition().is_periodic
     }
@@ -136,7 +137,7 @@ impl SyncStrategy {
         self.definition().reconciliation == Reconciliation::FullState
     }
 
-    pub(crate) fn definition(self) -> &'static Definition {
+    pub(crate) fn definition(self) -> &'static StrategyDefinition {
         STRATEGIES.iter().find(|definition| definition.id() == self).expect("only a definition creates an ID")
     }
 }
@@ -158,8 +159,8 @@ impl SettingType for SyncStrategy {
 }
 
 impl Config {
-    /// The default configuration of every strategy, with each kind of peers that it supports.
-    pub fn of_every_strategy() -> Vec<Self> {
+    /// Returns a default configuration for every supported combination of strategy and peer selection.
+    pub fn for_all_strategies() -> Vec<Self> {
         let mut configs = Vec::new();
         for definition in STRATEGIES {
             for &peers in definition.peers {
@@ -169,7 +170,8 @@ impl Config {
         configs
     }
 
-    /// The time from the first write until traffic is steady. Needs at least two nodes and a positive write rate.
+    /// Returns the time from the first write until traffic reaches a steady state. Requires at least two
+    /// nodes and a positive write rate.
     pub fn warm_up(&self, nodes: usize, writes_per_second: f64) -> Duration {
         (self.sync.definition().warm_up)(self, nodes, writes_per_second)
     }
@@ -178,11 +180,12 @@ impl Config {
 /// Creates an empty replica driven by the configured strategy.
 pub(crate) fn start(config: &Config) -> Replication {
     let definition = config.sync.definition();
-    let replica = Replica::new(config.pool.clone(), definition.reconciliation, definition.is_periodic);
+    let replica =
+        Replica::new(config.shared_cache.clone(), definition.reconciliation, definition.is_periodic);
     Replication { replica, strategy: (definition.start)() }
 }
 
-/// The warm-up of a strategy that pushes writes as they happen: until the first write has spread.
+/// Warm-up for strategies that push writes immediately: long enough for the first write to propagate.
 fn first_write_warm_up(_: &Config, _nodes: usize, writes_per_second: f64) -> Duration {
     const SPREAD_TIME: Duration = Duration::from_secs(2);
     SPREAD_TIME.max(Duration::from_secs((writes_per_second.recip().ceil() as u32).into()))

@@ -1,4 +1,4 @@
-//! Small data structures, hashes and limits that all parts use.
+//! Small data structures, hashes and limits used throughout the crate.
 
 mod earliest;
 mod grow;

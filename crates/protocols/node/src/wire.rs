@@ -1,11 +1,11 @@
-//! The messages of a node, and their encoding.
+//! Message types and their wire encoding.
 
 mod codec;
+mod id_encoding;
 mod message;
-mod names;
 
-pub(crate) use self::names::{FULL_NAME_BYTES, key_field, name_bytes, writer_numbers};
+pub(crate) use self::id_encoding::{FULL_ID_BYTES, encode_writer_ranges, key_header, member_id_bytes};
 pub use self::{
+    id_encoding::IdEncoding,
     message::{Body, Digest, Hello, Message, StateChecksum, Update, Wave},
-    names::Names,
 };

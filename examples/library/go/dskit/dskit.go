@@ -1,5 +1,6 @@
-// Runs the ring of Loki's ingesters as nodes of rumormill. It is part of Grafana's dskit, whose key-value store uses memberlist. Each node is
-// an ingester and a distributor. It says "dead" when its distributor sends no more writes to the ingester of another node.
+// Runs Loki's ingester ring under rumormill. The ring is part of Grafana's dskit, whose key-value store uses
+// memberlist. Each node is both an ingester and a distributor, and reports a peer as dead once its
+// distributor stops routing writes to that peer's ingester.
 package main
 
 import (
@@ -31,7 +32,7 @@ type member struct {
 	store          *memberlist.KV
 	ring           *ring.Ring
 	services       []services.Service
-	// The generations of ingesters that get writes.
+	// The generation of each ingester that currently receives writes.
 	healthy map[int]int
 }
 
@@ -40,7 +41,8 @@ func start(node *Node) Member {
 	flags := flag.NewFlagSet("", flag.PanicOnError)
 	m.storeConfig.RegisterFlags(flags)
 	m.ingesterConfig.RegisterFlags(flags, log.NewNopLogger())
-	// -memberlist.gossip-interval is the key gossip_interval, and -ingester.heartbeat-period is ingester_heartbeat_period.
+	// Map flags to scenario keys: -memberlist.gossip-interval becomes gossip_interval, and
+	// -ingester.heartbeat-period becomes ingester_heartbeat_period.
 	flags.VisitAll(func(f *flag.Flag) {
 		value := f.Value.String()
 		Setting(strings.NewReplacer("-", "_", ".", "_").Replace(strings.TrimPrefix(f.Name, "memberlist.")), &value)
@@ -64,7 +66,8 @@ func start(node *Node) Member {
 	return m
 }
 
-// Starts the services in Loki's order. The store joins the seeds before the ingester writes its entry.
+// run starts the services in the same order as Loki, so the store joins the seeds before the ingester
+// registers.
 func (m *member) run(seeds []string) {
 	m.storeConfig.JoinMembers = seeds
 	m.store = memberlist.NewKV(m.storeConfig, log.NewNopLogger(), noDNS{}, nil)
@@ -93,7 +96,7 @@ func (m *member) Join(seeds []string) error {
 	return nil
 }
 
-// Booted also drops the news about the boot. The queues are private fields.
+// Booted also discards the broadcasts queued during the boot. The queues are unexported fields.
 func (m *member) Booted(nodes int) {
 	fields := reflect.ValueOf(m.store).Elem()
 	for _, queue := range []string{"localBroadcasts", "gossipBroadcasts"} {
@@ -115,7 +118,7 @@ func (m *member) Stop() {
 	}
 }
 
-// Reports changes of the ring. The distributor of a product looks at the ring for each request.
+// watch reports ring changes. A real distributor consults the ring on every request.
 func (m *member) watch() {
 	for ; !m.hasStopped(); time.Sleep(time.Duration(rand.Int63n(int64(2 * time.Second)))) {
 		ingesters, _ := m.ring.GetAllHealthy(ring.Write)
@@ -140,7 +143,7 @@ func (m *member) watch() {
 	}
 }
 
-// Put writes a key of its own, as the high-availability tracker of Mimir does.
+// Put stores each write under a separate key, like Mimir's high-availability tracker.
 func (m *member) Put(count uint64, key string, value []byte) {
 	m.store.CAS(context.Background(), fmt.Sprintf("writes/%d-%d", m.ID, count), ring.GetCodec(), func(any) (any, bool, error) {
 		entry := ring.NewDesc()
@@ -159,13 +162,13 @@ func (m *member) received(key string, _ any) bool {
 	return true
 }
 
-// Seeds are addresses, not names.
+// noDNS skips name resolution, because seeds are already IP addresses.
 type noDNS struct{}
 
 func (noDNS) Resolve(context.Context, []string) error { return nil }
 func (noDNS) Addresses() []string                     { return nil }
 
-// The purpose of bytes on a connection. dskit's transport puts a header before packets (1) and streams (2).
+// purposeOfConnection classifies TCP traffic. dskit prefixes packets (1) and streams (2) with a header.
 func purposeOfConnection(data []byte, _ bool) string {
 	switch data[0] {
 	case 1:

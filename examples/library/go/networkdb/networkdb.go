@@ -1,5 +1,5 @@
-// Runs Docker Swarm's NetworkDB as nodes of rumormill, without changes. Each node owns one entry, as a service owns its DNS name.
-// A node that sees the entry of another node says "alive", and "dead" when it disappears.
+// Runs Docker Swarm's unmodified NetworkDB under rumormill. Each node owns one entry, much as a service owns
+// its DNS name. A node reports a peer as alive when its entry appears, and as dead when it disappears.
 package main
 
 import (
@@ -27,10 +27,10 @@ func start(node *Node) Member {
 	log.SetLevel("fatal")
 	m := &member{transport: newTransport(node)}
 	c := networkdb.DefaultConfig()
-	// A restarted daemon has a new id at the old address.
+	// A restarted daemon has a new ID at the old address.
 	c.NodeID, c.BindAddr, c.BindPort = fmt.Sprintf("n%d-%d", node.ID, node.Generation), Address(node.ID).IP.String(), Address(node.ID).Port
 	c.AdvertiseAddr = c.BindAddr
-	// The transport is a private field, which only the tests of NetworkDB set.
+	// The transport is an unexported field that only NetworkDB's own tests set.
 	field := reflect.ValueOf(c).Elem().FieldByName("transport")
 	reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(m.transport))
 	var err error
@@ -44,7 +44,7 @@ func start(node *Node) Member {
 	return m
 }
 
-// A node that has left stops later, and must not leave again.
+// Leave closes the database only once, because Stop is still called after a graceful leave.
 func (m *member) Leave() { m.close.Do(m.db.Close) }
 func (m *member) Stop()  { m.close.Do(m.db.Close) }
 func (m *member) Join(seeds []string) error {
@@ -55,7 +55,7 @@ func (m *member) Join(seeds []string) error {
 	return nil
 }
 
-// Booted publishes the entry of this node.
+// Booted publishes this node's entry.
 func (m *member) Booted(int) {
 	key := fmt.Sprint(m.ID, "-", m.Generation)
 	if m.db.CreateEntry("names", "net", key, []byte("up")) != nil {
@@ -67,7 +67,7 @@ func (m *member) Put(count uint64, key string, value []byte) {
 	m.db.CreateEntry("writes", "net", fmt.Sprint(m.ID, "-", count), value)
 }
 
-// Reports the entries of others that appear and disappear.
+// watch reports other nodes' entries as they appear and disappear.
 func (m *member) watch() {
 	events, _ := m.db.Watch("", "net")
 	generations := map[int]int{}

@@ -5,12 +5,12 @@ import (
 	_ "unsafe"
 )
 
-// The main package sets this state to the seed of rumormill.
+// The generator's state, which the main package initializes from rumormill's seed.
 //
 //go:linkname runtimeRandom
 var runtimeRandom uint64 = 1
 
-// nodesRand returns the random numbers of nodes, with the formula of cheaprand.
+// nodesRand generates the nodes' random numbers, using the same algorithm as cheaprand.
 //
 //go:nosplit
 func nodesRand() uint64 {

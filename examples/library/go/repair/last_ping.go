@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// answersLastPing pings a suspect once more before this node declares it dead. If the suspect answers, the suspicion ends.
+// answersLastPing pings a suspect one last time before declaring it dead, and clears the suspicion if it
+// responds.
 //
-// A node that was cut off suspects healthy members. They never received these suspicions, so they could not refute them.
+// A partitioned node suspects healthy members, which never hear of these suspicions and so can't refute them.
 func (m *Memberlist) answersLastPing(suspect *nodeState, suspectedAt time.Time) bool {
 	m.nodeLock.RLock()
 	name, addr := suspect.Name, &net.UDPAddr{IP: suspect.Addr, Port: int(suspect.Port)}
@@ -17,7 +18,7 @@ func (m *Memberlist) answersLastPing(suspect *nodeState, suspectedAt time.Time) 
 	}
 	m.nodeLock.Lock()
 	defer m.nodeLock.Unlock()
-	// The state can have changed during the ping.
+	// The state may have changed during the ping.
 	if suspect.State == StateSuspect && suspect.StateChange.Equal(suspectedAt) {
 		suspect.State, suspect.StateChange = StateAlive, time.Now()
 		delete(m.nodeTimers, name)

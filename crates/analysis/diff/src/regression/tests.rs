@@ -1,9 +1,11 @@
+//! Tests of the regression rule on synthetic runs.
+
 use rand::RngExt;
 use rumormill_metrics::{
     Environment, FaultReport, METHOD_VERSION, RunResult, SCHEMA_VERSION, Threshold, VariantResult, Verdict,
     VerdictStatus, bandwidth::WIRE,
 };
-use rumormill_protocol::generator;
+use rumormill_protocol::seeded_rng;
 use rumormill_scenario::{BackendKind, Protocols};
 
 use super::*;
@@ -35,10 +37,10 @@ fn runs(first_seed: u64, bandwidths: &[f64]) -> Vec<RunResult> {
 }
 
 fn bandwidth_finding(old: Vec<RunResult>, new: Vec<RunResult>) -> Finding {
-    find(&evaluate(&Sides { old, new }.map(compared_point), &Criteria::default()), &WIRE.path()).finding
+    find(&evaluate(&Sides { old, new }.map(single_point), &Criteria::default()), &WIRE.path()).finding
 }
 
-fn compared_point(runs: Vec<RunResult>) -> Vec<ComparedPoint> {
+fn single_point(runs: Vec<RunResult>) -> Vec<ComparedPoint> {
     vec![ComparedPoint { runs, ..ComparedPoint::default() }]
 }
 
@@ -52,8 +54,8 @@ fn compare(
         .map(|comparison| comparison.diff)
 }
 
-fn done(old: Vec<RunResult>, new: Vec<RunResult>, min_effect: Option<f64>) -> Diff {
-    compare(compared_point(old), compared_point(new), min_effect).expect("the results are comparable")
+fn diff_runs(old: Vec<RunResult>, new: Vec<RunResult>, min_effect: Option<f64>) -> Diff {
+    compare(single_point(old), single_point(new), min_effect).expect("the results are comparable")
 }
 
 fn find<'a>(diff: &'a Diff, metric: &str) -> &'a ComparedMetric {
@@ -64,7 +66,7 @@ fn find<'a>(diff: &'a Diff, metric: &str) -> &'a ComparedMetric {
 }
 
 #[test]
-fn different_experiments_and_invalid_results_are_not_judged() {
+fn different_experiments_and_invalid_results_are_not_evaluated() {
     let old = run(1, 600.0);
     let mut new = run(2, 600.0);
     new.method_version += 1;
@@ -76,21 +78,29 @@ fn different_experiments_and_invalid_results_are_not_judged() {
         assert_eq!(compared.conclusion, Conclusion::NotComparable);
         compared.settings.experiment_settings
     };
-    let lines = reasons(compared_point(vec![old.clone()]), compared_point(vec![new.clone()]));
+
+    let lines = reasons(single_point(vec![old.clone()]), single_point(vec![new.clone()]));
     assert_eq!(lines.len(), 2, "{lines:?}");
-    assert!(
-        lines[0].starts_with("method_version is ")
-            && lines[1].contains("nodes of \"delta\" is 10 in OLD and 20")
-    );
+    assert!(lines[0].contains("method_version"), "{lines:?}");
+    let numbers: Vec<u32> = lines[1].split(' ').filter_map(|word| word.parse().ok()).collect();
+    assert_eq!(numbers, [10, 20], "{lines:?}");
+
     let named = |name: &str| {
         vec![ComparedPoint { name: name.into(), runs: vec![old.clone()], ..ComparedPoint::default() }]
     };
     let lines =
         reasons([named("cluster.nodes=10"), named("cluster.nodes=20")].concat(), named("cluster.nodes=20"));
-    assert_eq!(lines, ["only OLD has the cell cluster.nodes=10"]);
+    assert_eq!(lines.len(), 1, "{lines:?}");
+    for name in ["OLD", "cluster.nodes=10"] {
+        assert!(lines[0].contains(name), "{name} in {lines:?}");
+    }
+
     new.variants[0].verdict.status = VerdictStatus::Saturated;
-    let compared = compare(compared_point(vec![old]), compared_point(vec![new]), None);
-    assert!(matches!(compared, Err(InvalidResults(lines)) if lines[0].starts_with("NEW delta is saturated")));
+    let compared = compare(single_point(vec![old]), single_point(vec![new]), None);
+    let InvalidResults(lines) = compared.expect_err("the new run is saturated");
+    for name in ["NEW", "delta", "saturated"] {
+        assert!(lines[0].contains(name), "{name} in {lines:?}");
+    }
 }
 
 #[test]
@@ -104,13 +114,14 @@ fn a_fault_that_does_not_heal_is_a_regression() {
         result
     };
     let side = |from: u64, healed_us| (from..from + 8).map(|seed| measured_run(seed, healed_us)).collect();
-    let diff = done(side(0, Some(5_000_000)), side(10, None), None);
+
+    let diff = diff_runs(side(0, Some(5_000_000)), side(10, None), None);
     let row = find(&diff, "detection.no_false_positive_us");
     assert_eq!((row.finding, row.new, row.new_is_bound), (Finding::Worse, 60e6, true));
     assert!(!row.old_is_bound);
 
     // "More than 60 s" is no improvement over 90 s.
-    let diff = done(side(0, Some(90_000_000)), side(10, None), None);
+    let diff = diff_runs(side(0, Some(90_000_000)), side(10, None), None);
     assert_eq!(find(&diff, "detection.no_false_positive_us").finding, Finding::NotEvaluated);
 }
 
@@ -125,7 +136,7 @@ fn a_regression_is_both_large_and_significant() {
 }
 
 #[test]
-fn matching_seeds_cancel_their_own_effect() {
+fn pairing_by_seed_removes_variance_between_seeds() {
     let old = || runs(1, &[100.0, 300.0, 900.0]);
 
     assert_eq!(bandwidth_finding(old(), runs(1, &[120.0, 361.0, 1_079.0])), Finding::Worse);
@@ -134,8 +145,8 @@ fn matching_seeds_cancel_their_own_effect() {
 }
 
 #[test]
-fn noise_of_any_size_fails_fewer_than_one_comparison_in_twenty() {
-    let mut random = generator(1);
+fn false_regression_rate_is_below_5_percent() {
+    let mut random = seeded_rng(1);
     for (noise, first_seed) in [(0.05, 11), (0.9, 11), (0.9, 1)] {
         let mut draw =
             |first_seed| runs(first_seed, &[(); 3].map(|()| 1.0 + random.random_range(-noise..noise)));
@@ -154,7 +165,8 @@ fn failures_in_every_run_are_a_regression_however_much_they_vary() {
         }
         side
     };
-    let finding = |old, new| find(&done(side(old), side(new), None), "detection.false_positives").finding;
+    let finding =
+        |old, new| find(&diff_runs(side(old), side(new), None), "detection.false_positives").finding;
 
     assert_eq!(finding([0; 3], [1, 3, 900]), Finding::Worse);
     assert_eq!(finding([1, 3, 900], [0; 3]), Finding::Better);
@@ -166,7 +178,7 @@ fn two_runs_pass_only_if_they_are_identical_or_meet_a_threshold() {
     let conclusion = |bandwidth, threshold: Option<&str>| {
         let thresholds = Vec::from_iter(threshold.map(|text| Threshold::parse(text, true).expect("valid")));
         let sides =
-            Sides { old: 100.0, new: bandwidth }.map(|bandwidth| compared_point(runs(1, &[bandwidth; 2])));
+            Sides { old: 100.0, new: bandwidth }.map(|bandwidth| single_point(runs(1, &[bandwidth; 2])));
         let criteria = Criteria { thresholds, ..Criteria::default() };
         Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion
     };
@@ -178,7 +190,7 @@ fn two_runs_pass_only_if_they_are_identical_or_meet_a_threshold() {
 }
 
 #[test]
-fn a_chosen_metric_that_the_new_side_lacks_fails() {
+fn a_selected_metric_missing_from_the_new_side_fails() {
     let conclusion = |converged_writes| {
         let sides = Sides { old: 10, new: converged_writes }.map(|count| {
             let mut side = runs(1, &[600.0; 3]);
@@ -186,9 +198,9 @@ fn a_chosen_metric_that_the_new_side_lacks_fails() {
                 run.variants[0].convergence.writes = 10;
                 run.variants[0].convergence.t100_us.count = count;
             }
-            compared_point(side)
+            single_point(side)
         });
-        let criteria = Criteria { only: vec![convergence::T100_MEAN.metric()], ..Criteria::default() };
+        let criteria = Criteria { only: vec![convergence::TIME_TO_ALL_MEAN.metric()], ..Criteria::default() };
         Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion
     };
 

@@ -2,8 +2,8 @@
 
 /// Adjusts p-values to control the false discovery rate (Benjamini and Hochberg 1995, JRSS B 57).
 ///
-/// If nothing has changed, a false alarm is no more likely than with a single test. Unlike Holm's method, it keeps
-/// its power when one regression shows up in many rows of a sweep.
+/// If nothing has changed, a false positive is no more likely than with a single test. Unlike Holm's method,
+/// it keeps its power when one regression shows up in many rows of a sweep.
 pub(crate) fn benjamini_hochberg(p_values: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..p_values.len()).collect();
     order.sort_by(|&a, &b| p_values[a].total_cmp(&p_values[b]));
@@ -23,7 +23,7 @@ mod tests {
 
     /// Section 4 of the paper rejects the four smallest of these at 5%, one more than Bonferroni's method.
     #[test]
-    fn the_example_of_the_paper_has_four_discoveries() {
+    fn matches_the_example_in_benjamini_hochberg_1995() {
         let p_values = [
             1.0, 0.759, 0.6528, 0.5719, 0.4262, 0.324, 0.0459, 0.0344, 0.0298, 0.0278, 0.0201, 0.0095,
             0.0019, 0.0004, 0.0001,
@@ -35,7 +35,7 @@ mod tests {
     }
 
     #[test]
-    fn tests_that_agree_need_no_correction() {
+    fn equal_p_values_are_not_adjusted() {
         assert_eq!(benjamini_hochberg(&[0.04; 32]), [0.04; 32]);
     }
 }

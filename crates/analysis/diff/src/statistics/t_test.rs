@@ -21,7 +21,7 @@ impl SampleMean {
     }
 }
 
-/// The p-value for values that belong together in pairs.
+/// The p-value for paired samples.
 pub(crate) fn paired_t_test(old: &[f64], new: &[f64]) -> f64 {
     let differences: Vec<f64> = old.iter().zip(new).map(|(old, new)| new - old).collect();
     let difference = SampleMean::new(&differences);

@@ -1,3 +1,3 @@
-//! The integration tests of `explain`. They are one program, because each program takes time to link.
+//! Integration tests for `explain`, built as one binary to save link time.
 
 mod bugs;

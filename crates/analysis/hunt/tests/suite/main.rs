@@ -1,3 +1,3 @@
-//! The integration tests of `hunt`. They are one program, because each program takes time to link.
+//! Integration tests for `hunt`, built as one binary to save link time.
 
 mod planted;

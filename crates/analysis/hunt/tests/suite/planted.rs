@@ -1,23 +1,25 @@
-//! The search finds planted bugs with small faults in small clusters.
+//! Checks that the search finds planted bugs and shrinks them to small faults in small clusters.
 
 use std::{sync::Arc, time::Duration};
 
+use expect_test::expect;
 use rumormill_buggy::Bug;
 use rumormill_harness::Registry;
-use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, kinds};
+use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, fault_kinds};
 use rumormill_scenario::{Fault, FaultKind};
 
-/// The smallest find with these settings.
+/// Returns the most important finding for these settings.
 fn hunt(settings: &[&str], nodes: Option<usize>) -> Finding {
-    // The time only ends a search that finds nothing.
-    let report = search(settings, nodes, kinds(), Duration::from_secs(600));
-    report.findings.into_iter().next().expect("a find")
+    // The budget only matters if the search finds nothing.
+    let report = search(settings, nodes, fault_kinds(), Duration::from_secs(600));
+    report.findings.into_iter().next().expect("a finding")
 }
 
 fn search(settings: &[&str], nodes: Option<usize>, kinds: Vec<FaultKind>, budget: Duration) -> HuntReport {
     let registry = Registry::new([rumormill_buggy::all(), rumormill_models::all()]);
     let mut conditions = registry.builder();
     settings.iter().for_each(|setting| conditions.set(setting).expect("a setting"));
+
     let hunt = Hunt {
         registry: &registry,
         conditions,
@@ -28,7 +30,8 @@ fn search(settings: &[&str], nodes: Option<usize>, kinds: Vec<FaultKind>, budget
         keep_going: false,
         interrupted: Arc::new(|| false),
     };
-    let report = hunt.run(&mut |_| {}).expect("it runs");
+
+    let report = hunt.run(&mut |_| {}).expect("run should succeed");
     println!("{settings:?}\n{report}");
     report
 }
@@ -43,46 +46,48 @@ fn faults(finding: &Finding) -> Vec<(FaultKind, u64)> {
 }
 
 #[test]
-fn a_correct_protocol_is_not_accused() {
+fn a_correct_protocol_has_no_findings() {
     let bug = format!("node.bug={}", Bug::None);
-    let report = search(&["protocol=heartbeats", &bug], None, kinds(), Duration::from_secs(5));
+    let report = search(&["protocol=heartbeats", &bug], None, fault_kinds(), Duration::from_secs(5));
     assert!(report.findings.is_empty(), "{report}");
 }
 
 #[test]
 fn a_bug_without_a_fault_is_found_first() {
     let finding = hunt_bug(Bug::AsksForEver);
-    assert_eq!(faults(&finding), [(FaultKind::Crash, 0)], "only the later crash that others overlook");
-    assert!(
-        finding.description.starts_with("Without any fault, other nodes overlook a later crash: 20 of 20")
-    );
+    assert_eq!(faults(&finding), [(FaultKind::Crash, 0)], "only the follow-up crash");
+    assert!(matches!(finding.invariant, Invariant::Crashes), "{:?}", finding.invariant);
+    expect!["Without any fault, other nodes fail to detect a later crash (20 of 20 seeds)."]
+        .assert_eq(&finding.description);
 }
 
 #[test]
 fn the_shortest_pause_that_stops_a_timer_is_found() {
     let finding = hunt_bug(Bug::LosesTimer);
-    // A heartbeat is due each second, so shorter pauses have no effect. The other nodes must overlook a crash.
+    // Heartbeats are due every second, so shorter pauses have no effect. The follow-up crash exposes the bug.
     assert_eq!(faults(&finding), [(FaultKind::Pause, 2), (FaultKind::Crash, 0)]);
     assert_eq!(finding.scenario.cluster.nodes, 3);
-    assert!(finding.durations.iter().all(|row| (row.hits > 0) == (row.duration >= Duration::from_secs(2))));
+    assert!(
+        finding.durations.iter().all(|row| (row.violations > 0) == (row.duration >= Duration::from_secs(2)))
+    );
 }
 
 #[test]
-fn a_find_has_no_write_and_no_crash_that_it_does_not_need() {
+fn a_finding_omits_unnecessary_writes_and_crashes() {
     let finding = hunt_bug(Bug::MissesQuickRestarts);
     assert_eq!(faults(&finding), [(FaultKind::Restart, 1)]);
     assert_eq!(finding.scenario.writes, []);
 }
 
 #[test]
-fn a_node_that_restarts_after_minutes_is_ignored_for_minutes() {
+fn finds_a_restart_bug_that_needs_long_uptime() {
     let finding = hunt_bug(Bug::IgnoresLowerNumbers);
     assert_eq!(faults(&finding), [(FaultKind::Restart, 1)]);
     assert!(finding.scenario.faults[0].at > Duration::from_secs(100), "{}", finding.description);
 }
 
 #[test]
-fn a_wrong_value_breaks_only_the_invariant_of_the_content() {
+fn a_wrong_value_violates_only_the_content_invariant() {
     let settings = ["protocol=heartbeats", &format!("node.bug={}", Bug::KeepsOldValue)];
     let report = search(&settings, Some(4), vec![FaultKind::Partition], Duration::from_secs(600));
     let violated: Vec<_> = report.findings.iter().map(|finding| finding.invariant.name()).collect();
@@ -90,7 +95,7 @@ fn a_wrong_value_breaks_only_the_invariant_of_the_content() {
 }
 
 #[test]
-fn the_bugs_of_restarted_writers_break_the_invariant_of_the_content() {
+fn writer_restart_bugs_violate_the_content_invariant() {
     for bug in [Bug::IgnoresRestartedWriter, Bug::ErasesEarlierKeys] {
         let settings = ["protocol=heartbeats", &format!("node.bug={bug}")];
         let report = search(&settings, Some(3), vec![FaultKind::Restart], Duration::from_secs(600));
@@ -102,11 +107,12 @@ fn the_bugs_of_restarted_writers_break_the_invariant_of_the_content() {
 }
 
 #[test]
-fn the_crash_of_the_server_is_found_before_those_of_others() {
+fn a_server_crash_is_tried_before_other_crashes() {
     let finding = hunt(&["protocol=central"], Some(6));
     assert_eq!(faults(&finding), [(FaultKind::Crash, 0), (FaultKind::Crash, 0)]);
-    let description = "If the server (node 0) crashes, other nodes overlook a later crash: 20 of 20 seeds.";
-    assert_eq!(finding.description, description);
+    assert!(matches!(finding.invariant, Invariant::Crashes), "{:?}", finding.invariant);
+    expect!["If the server (node 0) crashes, other nodes fail to detect a later crash (20 of 20 seeds)."]
+        .assert_eq(&finding.description);
 }
 
 /// Only the server detects failures, so the other two crashes are irrelevant.
@@ -119,16 +125,17 @@ fn a_given_fault_shrinks_to_the_nodes_that_matter() {
         .findings
         .iter()
         .find(|finding| matches!(finding.invariant, Invariant::Crashes))
-        .expect("a find");
+        .expect("a finding");
     assert_eq!(finding.scenario.faults[0].nodes.count(6), 1, "{report}");
 }
 
 #[test]
-fn a_search_without_time_is_undecided() {
-    let report = search(&["protocol=heartbeats"], None, kinds(), Duration::ZERO);
+fn an_exhausted_budget_gives_an_undecided_outcome() {
+    let report = search(&["protocol=heartbeats"], None, fault_kinds(), Duration::ZERO);
     assert_eq!(report.outcome(), Outcome::Undecided);
-    let untried = report.unfinished.expect("a rest of the plan").untried;
-    assert!(untried.contains(&"repeated restarts") && untried.contains(&"long outages"), "{untried:?}");
+    let untried = report.unfinished.expect("remaining work").untried;
+    assert!(untried.contains(&"repeated restarts"), "{untried:?}");
+    assert!(untried.contains(&"long outages"), "{untried:?}");
 }
 
 #[test]

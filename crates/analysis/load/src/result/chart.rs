@@ -1,28 +1,28 @@
-//! The charts of a load test: the sustained rate over a parameter, or latency and bandwidth over the rate of writes.
+//! Load test charts: sustained rate vs. a swept parameter, and latency and bandwidth vs. offered rate.
 
-use rumormill_metrics::{Statistic, Threshold, bandwidth::WIRE, convergence::T100};
+use rumormill_metrics::{Statistic, Threshold, bandwidth::WIRE, convergence::TIME_TO_ALL};
 use rumormill_protocol::Unit;
 use rumormill_report::{
-    chart::{Drawing, Line, LineChart, Mark},
+    chart::{DataPoint, Drawing, Line, LineChart},
     summary::{Parameter, Value},
 };
 
 use super::{LoadResult, LoadStep, VariantLoad};
 
 impl LoadResult {
-    /// The sustained rate of each variant over a parameter.
+    /// One line per variant, plotting the sustained rate against `axis`.
     fn lines(&self, axis: &Parameter) -> Vec<Line> {
         let others: Vec<_> = self.parameters().into_iter().filter(|other| other.key != axis.key).collect();
         Line::group(self.variants.iter().filter(|variant| variant.is_conclusive()).filter_map(|variant| {
             let rate = variant.sustained_writes_per_second;
             let value = Value { is_lower_bound: variant.is_lower_bound(), ..Value::exact(rate) };
-            let mut mark = Mark::new(axis.position(&variant.point)?, value);
+            let mut mark = DataPoint::new(axis.position(&variant.point)?, value);
             mark.range[1] = variant.breaking_point.map_or(rate, |[_, high]| high);
             Some((self.line_name(variant, &others), mark))
         }))
     }
 
-    /// The values of these parameters, after the variant's name if that is needed to tell lines apart.
+    /// Names a line by its parameter values, prefixed with the variant if that is needed to tell lines apart.
     fn line_name(&self, variant: &VariantLoad, parameters: &[Parameter]) -> String {
         let mut parts: Vec<_> = parameters.iter().map(|parameter| parameter.phrase(&variant.point)).collect();
         if parts.is_empty()
@@ -33,7 +33,7 @@ impl LoadResult {
         parts.join(", ")
     }
 
-    /// The curve of a list of numbers. Empty without one.
+    /// Charts the sustained rate against a numeric sweep parameter, if there is one.
     pub(super) fn curve_chart(&self) -> Vec<Drawing<'_>> {
         let parameters = self.parameters();
         let Some(axis) = Parameter::axis(&parameters) else { return Vec::new() };
@@ -41,33 +41,35 @@ impl LoadResult {
             LineChart::over(axis, "Sustained writes per second".to_owned(), Unit::Plain, self.lines(axis));
         vec![
             LineChart {
-                captions: vec!["A thin line reaches up to the rate that breaks the cluster.".to_owned()],
+                captions: vec!["Whiskers extend to the rate at which the cluster fails.".to_owned()],
                 ..chart
             }
             .drawing(),
         ]
     }
 
-    /// The chart of latency, and that of bandwidth.
+    /// Charts latency and bandwidth against the offered rate.
     pub(super) fn step_charts(&self) -> Vec<Drawing<'_>> {
-        let slow = self.step_lines(|step| Some((step.offered_per_second, step.convergence_p99?.us as f64)));
+        let p99 = self.step_lines(|step| Some((step.offered_per_second, step.convergence_p99?.us as f64)));
         let latency = LineChart {
             kind: "load-latency",
-            companions: self
+            secondary_lines: self
                 .step_lines(|step| Some((step.offered_per_second, step.convergence_p50?.us as f64))),
             ..LineChart::new(
                 "offered writes per second",
                 "Convergence: p99 (marks) and p50 (thin line)".to_owned(),
                 Unit::Micros,
-                slow,
+                p99,
             )
         };
+
         let sent = self.step_lines(|step| Some((step.offered_per_second, step.bandwidth_bytes_per_second)));
         let bandwidth = LineChart {
             kind: "load-bandwidth",
             ..LineChart::new("offered writes per second", WIRE.metric().label, Unit::Rate, sent)
         };
-        let charts = [(latency, T100.at(Statistic::P99)), (bandwidth, WIRE)].map(|(chart, metric)| {
+
+        let charts = [(latency, TIME_TO_ALL.at(Statistic::P99)), (bandwidth, WIRE)].map(|(chart, metric)| {
             let thresholds = self
                 .step_thresholds
                 .iter()
@@ -82,10 +84,10 @@ impl LoadResult {
     }
 
     /// A line through the steps of each variant.
-    fn step_lines(&self, place: fn(&LoadStep) -> Option<(f64, f64)>) -> Vec<Line> {
+    fn step_lines(&self, coordinates: fn(&LoadStep) -> Option<(f64, f64)>) -> Vec<Line> {
         let point = |step: &LoadStep| {
-            let (x, y) = place(step)?;
-            let mut point = Mark::new(x, Value::exact(y));
+            let (x, y) = coordinates(step)?;
+            let mut point = DataPoint::new(x, Value::exact(y));
             point.has_failed = !step.passed;
             Some(point)
         };

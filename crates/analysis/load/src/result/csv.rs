@@ -5,7 +5,7 @@ use rumormill_report::export::{
     tables::{self, Line},
 };
 
-use super::{LoadResult, StepTime};
+use super::{LatencyPercentile, LoadResult};
 
 /// The columns of `steps.csv` after the row's name, as paths in a step of `load.json`.
 const STEP_COLUMNS: [&str; 17] = [
@@ -29,7 +29,7 @@ const STEP_COLUMNS: [&str; 17] = [
 ];
 
 impl LoadResult {
-    /// Each row at its sustained rate. The figures of an unconfirmed rate are left out.
+    /// One line per row at its sustained rate. Values are left empty if the rate is unconfirmed.
     pub(super) fn summary_csv(&self) -> String {
         let mut lines = Vec::new();
         for variant in &self.variants {
@@ -59,7 +59,7 @@ impl LoadResult {
         let mut text = format!("variant,{}\n", STEP_COLUMNS.join(",").replace('/', "_"));
         for variant in &self.variants {
             for step in &variant.steps {
-                let json = serde_json::to_value(step).expect("a step is plain data");
+                let json = serde_json::to_value(step).expect("steps always serialize");
                 text += &field(&variant.label());
                 for column in STEP_COLUMNS {
                     let value = json.pointer(&format!("/{column}")).filter(|value| !value.is_null());
@@ -72,6 +72,6 @@ impl LoadResult {
     }
 }
 
-fn seconds(time: Option<StepTime>) -> Option<f64> {
+fn seconds(time: Option<LatencyPercentile>) -> Option<f64> {
     time.filter(|time| !time.is_lower_bound).map(|time| time.us as f64 / 1e6)
 }

@@ -8,10 +8,10 @@ use rumormill_report::{
 };
 
 use super::{LoadResult, LoadStep, VariantLoad, rate, writes_per_second};
-use crate::{Cause, ErrorCounts};
+use crate::{ErrorCounts, LimitCause};
 
 impl LoadResult {
-    /// The summary. It includes the steps only for a single row, and the HTML report has them for all.
+    /// Lays out the summary. Steps are listed only if there is a single row; the HTML report always has them.
     pub fn layout(&self) -> Layout {
         let clusters: Vec<_> =
             self.variants.iter().filter_map(|variant| variant.conditions.as_ref()).collect();
@@ -102,7 +102,7 @@ impl VariantLoad {
 }
 
 impl LoadStep {
-    /// The step as a line of progress.
+    /// Formats the step as a progress line.
     pub(crate) fn summary(&self) -> String {
         let p99 = self.convergence_p99.map(|p99| format!(", p99 {p99}")).unwrap_or_default();
         format!(
@@ -120,7 +120,7 @@ impl LoadStep {
 
 fn headline(variant: &VariantLoad) -> String {
     let bottleneck =
-        variant.cause.as_ref().map_or_else(|| "none up to --max-rate".to_owned(), Cause::to_string);
+        variant.cause.as_ref().map_or_else(|| "none up to --max-rate".to_owned(), LimitCause::to_string);
     format!("{} sustains {} writes/s; bottleneck: {bottleneck}", variant.name, variant.sustained())
 }
 
@@ -135,7 +135,7 @@ fn first_failure(variant: &VariantLoad) -> Option<Fact> {
     ))
 }
 
-/// `None` if the step has too few writes. A threshold's line then still shows the value that it judged.
+/// `None` if the step has too few writes for a p99. A threshold still shows the value it evaluated.
 fn p99(step: &LoadStep) -> Option<String> {
     if step.writes < P99_SAMPLES_MIN { None } else { Some(step.convergence_p99?.to_string()) }
 }

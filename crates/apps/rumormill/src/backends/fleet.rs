@@ -1,4 +1,4 @@
-//! The options of the backend `fleet`.
+//! Command-line options for multi-host runs (the `fleet` backend).
 
 use std::{
     fs, io,
@@ -19,23 +19,22 @@ use crate::{
     terminal::{log, output},
 };
 
-/// Name, version and commit of this program, as `--version` prints them. Agents must have the same.
+/// The `--version` string. The coordinator and its agents must agree on it.
 pub(crate) const VERSION: &str =
     concat!("rumormill ", env!("CARGO_PKG_VERSION"), " (commit ", env!("RUMORMILL_COMMIT"), ")");
 
-const FLEET_HEADING: &str = "Options of the backend fleet";
+const FLEET_HEADING: &str = "Multi-host";
 
 /// The maximum number of agents in a run.
 const AGENTS_MAX: usize = 1_024;
 
-/// Limit for the size of a file with host names or a pod.
+/// Maximum size of a hosts file or pod template.
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// The default of --wait.
 const DEFAULT_WAIT: Duration = Duration::from_secs(600);
-/// Limit for the scenario's part of a pod's name. The whole name must have at most 63 characters.
+/// Maximum length of the scenario name within a pod name, which Kubernetes limits to 63 characters.
 const LABEL_CHARS_MAX: usize = 30;
 
-/// The program that starts the agents.
+/// How agents are launched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Engine {
     /// OpenSSH, one agent on each of --hosts
@@ -49,17 +48,25 @@ pub(crate) enum Engine {
 /// Options that describe a fleet.
 #[derive(Debug, Default, Args)]
 pub(crate) struct FleetOptions {
-    /// Program that starts the agents [default: ssh]
+    /// How to launch the agents [default: ssh]
     #[arg(long, value_name = "ENGINE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) engine: Option<Engine>,
-    /// Runs the nodes on these hosts: a,b,user@c:2222, or @FILE with one host per line
-    #[arg(long, value_name = "HOSTS", help_heading = FLEET_HEADING, hide_short_help = true)]
+    /// Run on these hosts over SSH, such as a,b,user@c:2222
+    ///
+    /// Use @FILE to read the hosts from a file, one per line.
+    #[arg(long, value_name = "HOSTS")]
     pub(crate) hosts: Option<String>,
-    /// UDP ports of the nodes, such as 40000-50000, for the rule of a firewall [default: any]
-    #[arg(long, value_name = "FIRST-LAST", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = port_range)]
+    /// Restrict the nodes to a UDP port range, such as 40000-50000 [default: any]
+    #[arg(
+        long,
+        value_name = "FIRST-LAST",
+        help_heading = FLEET_HEADING,
+        hide_short_help = true,
+        value_parser = port_range
+    )]
     pub(crate) ports: Option<PortRange>,
-    /// Network of the nodes: an interface such as eth1, or a subnet such as 10.0.0.0/8
-    /// [default: that of the route to the coordinator]
+    /// Interface (eth1) or subnet (10.0.0.0/8) for gossip traffic [default: the interface that routes to the
+    /// coordinator]
     #[arg(long, value_name = "NAME|SUBNET", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) interface: Option<Interface>,
     /// Number of agents [default: one per host]
@@ -71,17 +78,25 @@ pub(crate) struct FleetOptions {
         value_parser = values::count_up_to(AGENTS_MAX)
     )]
     pub(crate) agents: Option<usize>,
-    /// Longest wait for the agents, such as 1h [default: 10m]
-    #[arg(long, value_name = "TIME", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = values::time)]
+    /// How long to wait for the agents to start [default: 10m]
+    #[arg(
+        long,
+        value_name = "TIME",
+        help_heading = FLEET_HEADING,
+        hide_short_help = true,
+        value_parser = values::time
+    )]
     pub(crate) wait: Option<Duration>,
-    /// Path of rumormill on the agents' hosts
-    /// [default: the one in their PATH. Over ssh, a host that lacks this very program gets a copy]
+    /// Path to rumormill on the remote hosts
+    ///
+    /// By default it is looked up in PATH. Over SSH, this binary is copied to hosts that don't have the same
+    /// build.
     #[arg(long, value_name = "PATH", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) agent_program: Option<String>,
-    /// Configuration file for ssh
+    /// SSH configuration file
     #[arg(long, value_name = "FILE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) ssh_config: Option<PathBuf>,
-    /// Additional option for srun; may be repeated
+    /// Extra option to pass to srun (repeatable)
     #[arg(
         long,
         value_name = "OPTION",
@@ -91,13 +106,14 @@ pub(crate) struct FleetOptions {
         allow_hyphen_values = true
     )]
     pub(crate) srun: Vec<String>,
-    /// Namespace of the pods [default: that of kubectl's context]
+    /// Kubernetes namespace [default: from the kubectl context]
     #[arg(long, value_name = "NAME", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) namespace: Option<String>,
-    /// Parts of a pod in YAML or JSON that each pod gets, such as tolerations, a node selector or a pull secret
+    /// Partial pod manifest (YAML or JSON) to merge into every pod, for example to add tolerations, a node
+    /// selector or a pull secret
     #[arg(long, value_name = "FILE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) pod_template: Option<PathBuf>,
-    /// Container image of the pods [default: rumormill:VERSION]
+    /// Container image [default: rumormill:VERSION]
     #[arg(long, value_name = "IMAGE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) image: Option<String>,
     /// CPU cores per pod [default: 2]
@@ -106,20 +122,20 @@ pub(crate) struct FleetOptions {
     /// Memory per pod [default: 2Gi]
     #[arg(long, value_name = "MEMORY", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) pod_memory: Option<String>,
-    /// Prints the commands that start the agents, and runs nothing
+    /// Print the commands that would launch the agents, and exit
     #[arg(long, help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) dry_run: bool,
 }
 
 impl FleetOptions {
-    /// Chooses the backend `fleet` if these options name hosts or an engine, and the user chose no backend.
+    /// Defaults the backend to `fleet` if `--hosts` or `--engine` was passed.
     pub(crate) fn imply_backend(&self, backend: &mut BackendOptions) {
         if self.hosts.is_some() || self.engine.is_some() {
             backend.on.get_or_insert_with(|| BackendKind::Fleet.to_string());
         }
     }
 
-    /// Checks that the options fit the scenario. Returns the text of --dry-run, if the user asked for it.
+    /// Validates the options against the scenario, and returns the `--dry-run` output if requested.
     pub(crate) fn check_and_preview(&self, scenario: &Scenario) -> Result<Option<String>, Error> {
         reject_fleet_options(scenario.run.on, self)?;
         if !self.dry_run || scenario.epidemic.is_some() {
@@ -128,7 +144,7 @@ impl FleetOptions {
         self.fleet(&scenario.name, false)?.dry_run().map(Some)
     }
 
-    /// The first given option that only affects fleets.
+    /// Returns the name of the first fleet option that was passed.
     pub(crate) const fn first_given(&self) -> Option<&'static str> {
         match self {
             Self { engine: Some(_), .. } => Some("--engine"),
@@ -151,7 +167,7 @@ impl FleetOptions {
     }
 
     /// Returns an error if an option belongs to another engine.
-    fn reject_stray(&self, engine: Engine) -> Result<(), Error> {
+    fn reject_other_engine_options(&self, engine: Engine) -> Result<(), Error> {
         for (given, option, owner, name) in [
             (self.hosts.is_some(), "--hosts", Engine::Ssh, "ssh"),
             (self.ssh_config.is_some(), "--ssh-config", Engine::Ssh, "ssh"),
@@ -163,16 +179,20 @@ impl FleetOptions {
             (self.pod_memory.is_some(), "--pod-memory", Engine::Kubernetes, "kubernetes"),
         ] {
             if given && owner != engine {
-                return Err(bad_input(format!("{option} is an option of --engine {name}")));
+                return Err(bad_input(format!(
+                    "`{option}` doesn't apply to this engine\n\
+                     hint: use `--engine {name}`, or remove `{option}`"
+                )));
             }
         }
         Ok(())
     }
 
-    /// Creates the fleet that the options describe. With `force`, agents ignore estimates of their limits.
+    /// Builds the fleet backend. With `force`, agents ignore their capacity estimates.
     pub(crate) fn fleet(&self, scenario: &str, force: bool) -> Result<Fleet, Error> {
         let engine = self.engine.unwrap_or(Engine::Ssh);
-        self.reject_stray(engine)?;
+        self.reject_other_engine_options(engine)?;
+
         let wait = self.wait.unwrap_or(DEFAULT_WAIT);
         let launcher = match engine {
             Engine::Ssh => Launcher::Ssh { hosts: self.ssh_hosts()?, config: self.ssh_config.clone() },
@@ -188,31 +208,42 @@ impl FleetOptions {
                 start_seconds: wait.as_secs(),
             }),
         };
+
         Ok(Fleet {
             launcher,
             program: self.agent_program.clone(),
             host: HostOptions { ports: self.ports, interface: self.interface.clone(), force },
             wait,
             version: VERSION,
-            log: output::print_error,
+            log: output::print_note,
             log_filter: log::active_filter(),
         })
     }
 
     fn agents(&self) -> Result<usize, Error> {
-        self.agents.ok_or_else(|| bad_input("--agents is missing: give the number of agents".into()))
+        self.agents.ok_or_else(|| {
+            bad_input(
+                "this engine requires `--agents`\n\
+                 hint: pass the number of agents to launch, such as `--agents 4`"
+                    .into(),
+            )
+        })
     }
 
     fn ssh_hosts(&self) -> Result<Vec<String>, Error> {
         let hosts = self.hosts.as_deref().map(hosts).transpose()?.unwrap_or_default();
         if hosts.is_empty() {
-            return Err(bad_input("--hosts is missing, which --engine ssh needs: add --hosts a,b,c".into()));
+            return Err(bad_input(
+                "no hosts to run on\nhint: pass `--hosts a,b,c`, or choose another `--engine`".into(),
+            ));
         }
+
         match self.agents.filter(|agents| *agents != hosts.len()) {
             Some(agents) => {
                 let count = hosts.len();
                 Err(bad_input(format!(
-                    "--agents is {agents}, but --engine ssh starts one on each of {count} hosts"
+                    "`--agents {agents}` doesn't match the number of hosts ({count})\n\
+                     hint: remove `--agents`, because SSH launches one agent per host"
                 )))
             }
             None => Ok(hosts),
@@ -221,7 +252,7 @@ impl FleetOptions {
 }
 
 fn port_range(text: &str) -> anyhow::Result<PortRange> {
-    const HINT: &str = "give the first and the last port, from 1 to 65535, such as 40000-50000";
+    const HINT: &str = "expected an ascending range of ports from 1 to 65535, such as `40000-50000`";
     let (first, last) = text.split_once(['-', ':']).context(HINT)?;
     let range = PortRange {
         first: first.trim().parse().ok().context(HINT)?,
@@ -232,32 +263,39 @@ fn port_range(text: &str) -> anyhow::Result<PortRange> {
 }
 
 fn pod_template(file: &Path) -> Result<PodTemplate, Error> {
-    let template = read(file).context("cannot read it").and_then(|text| text.parse());
+    let template = read(file).context("failed to read the file").and_then(|text| text.parse());
     template.map_err(|why| bad_input(format!("--pod-template {}: {why:#}", file.display())))
 }
 
-/// A scenario's name as part of a pod's name: lower-case letters, digits and dashes.
+/// Converts a scenario name to the lowercase letters, digits and dashes allowed in a pod name.
 fn label(name: &str) -> String {
     let name: String = name.to_ascii_lowercase().chars().take(LABEL_CHARS_MAX).collect();
     name.replace(|character: char| !character.is_ascii_alphanumeric(), "-").trim_matches('-').to_owned()
 }
 
-/// Reads host names from the option, or from the file that it names.
+/// Parses `--hosts`, which is a comma-separated list or `@FILE`.
 fn hosts(text: &str) -> Result<Vec<String>, Error> {
     let list = match text.strip_prefix('@') {
-        Some(file) => {
-            read(Path::new(file)).map_err(|why| bad_input(format!("--hosts: cannot read {file}: {why}")))?
-        }
+        Some(file) => read(Path::new(file)).map_err(|why| {
+            bad_input(format!(
+                "failed to read the hosts file `{file}`: {why}\n\
+                 hint: `--hosts @FILE` expects a file with one host per line"
+            ))
+        })?,
         None => text.replace(',', "\n"),
     };
     let lines = list.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let hosts: Vec<String> = lines.map(str::to_owned).collect();
+
+    // ssh would interpret a leading dash as an option.
     match hosts.iter().find(|host| host.starts_with('-') || host.contains(char::is_whitespace)) {
-        Some(host) => {
-            Err(bad_input(format!("--hosts names {}, which is not a host name", host.escape_debug())))
-        }
+        Some(host) => Err(bad_input(format!(
+            "invalid host `{}` in `--hosts`\n\
+             hint: expected a comma-separated list, such as `a,b,user@c:2222`",
+            host.escape_debug()
+        ))),
         None if hosts.len() > AGENTS_MAX => Err(bad_input(format!(
-            "--hosts names {} hosts, but at most {AGENTS_MAX} are allowed",
+            "too many hosts in `--hosts` ({})\nhint: the maximum is {AGENTS_MAX}",
             hosts.len()
         ))),
         None => Ok(hosts),
@@ -266,7 +304,7 @@ fn hosts(text: &str) -> Result<Vec<String>, Error> {
 
 fn read(file: &Path) -> io::Result<String> {
     if fs::metadata(file)?.len() > FILE_BYTES_MAX {
-        return Err(io::Error::other(format!("the file is longer than {FILE_BYTES_MAX} bytes")));
+        return Err(io::Error::other(format!("the file is larger than {FILE_BYTES_MAX} bytes")));
     }
     fs::read_to_string(file)
 }
@@ -282,9 +320,9 @@ mod tests {
     #[test]
     fn hosts_come_from_a_list_or_a_file() {
         assert_eq!(hosts("a, user@b,"), Ok(vec!["a".into(), "user@b".into()]));
-        let home = tempfile::tempdir().expect("a temporary directory");
-        let file = home.path().join("hosts");
-        fs::write(&file, "# ours\nc\n\n  d \n").expect("it can be written");
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let file = dir.path().join("hosts");
+        fs::write(&file, "# ours\nc\n\n  d \n").expect("writable");
         assert_eq!(hosts(&format!("@{}", file.display())), Ok(vec!["c".into(), "d".into()]));
         for wrong in ["a,-oProxyCommand=x", "a b", "@/nowhere/at/all"] {
             assert!(hosts(wrong).is_err(), "{wrong}");
@@ -301,7 +339,7 @@ mod tests {
         };
         assert_eq!(ssh_options(None, "a,b").fleet("x", false).map(|fleet| fleet.launcher.agents()), Ok(2));
         assert!(ssh_options(Some(3), "a,b").fleet("x", false).is_err());
-        assert!(FleetOptions::default().fleet("x", false).is_err(), "which hosts?");
+        assert!(FleetOptions::default().fleet("x", false).is_err(), "SSH requires hosts");
         assert_eq!(label("Crash under_loss!"), "crash-under-loss");
     }
 }

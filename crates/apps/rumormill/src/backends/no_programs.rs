@@ -1,4 +1,4 @@
-//! Refuses programs as nodes in a build without the crate `rumormill-programs`, for example on macOS.
+//! Stub of the `programs` backend for builds that don't include it, such as on macOS.
 
 use rumormill_harness::{Error, Variant};
 use rumormill_scenario::{BackendKind, Scenario};
@@ -21,7 +21,7 @@ pub(crate) fn check(_: &str, _: bool) -> Result<(), Error> {
     Err(rejection())
 }
 
-pub(crate) fn examine(_: &str, _: Option<u64>, _: bool) -> Result<(), Error> {
+pub(crate) fn estimate_capacity(_: &str, _: Option<u64>, _: bool) -> Result<(), Error> {
     Err(rejection())
 }
 
@@ -34,13 +34,13 @@ pub(crate) fn set_options(options: &mut RunOptions) {
     options.backend.on = Some(BackendKind::Programs.to_string());
 }
 
-/// The name of a recipe in a scenario. No protocol has such a name.
+/// The scenario's `protocol` value for a recipe. The extension keeps it distinct from protocol names.
 pub(crate) fn protocol(program: &str) -> String {
     format!("{program}.toml")
 }
 
 fn rejection() -> Error {
     Error::BadInput(
-        "this build cannot run programs as nodes: use a build for Linux with the feature programs".into(),
+        "this build cannot run programs as nodes\nhint: use a Linux build with the `programs` feature".into(),
     )
 }

@@ -1,4 +1,4 @@
-//! The command line of the backend `programs`.
+//! Command-line support for the `programs` backend, which runs unmodified programs as nodes.
 
 mod capacity;
 mod check;
@@ -9,13 +9,14 @@ use rumormill_scenario::BackendKind;
 
 use crate::options::RunOptions;
 
-pub(crate) use capacity::examine;
+pub(crate) use capacity::estimate_capacity;
 pub(crate) use check::check;
 pub(crate) use rumormill_programs::{protocol, serve_as_init, variant};
 
-/// Moves this process into a sandbox. In the outer process, returns the exit code of the sandboxed one.
+/// Re-executes this process in a sandbox. Returns the child's exit code in the parent, and `None` inside the
+/// sandbox.
 pub(crate) fn enter_sandbox() -> Result<Option<u8>, Error> {
-    rumormill_programs::enter().map_err(|error| match error {
+    rumormill_programs::enter_sandbox().map_err(|error| match error {
         ProgramError::Rejected { .. } | ProgramError::CongestionControl { .. } => {
             Error::BadInput(error.to_string())
         }
@@ -28,7 +29,7 @@ pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
     Recipe::built_in()
 }
 
-/// Sets the options of a run with programs as nodes.
+/// Selects the `programs` backend and applies its scenario defaults.
 pub(crate) fn set_options(options: &mut RunOptions) {
     options.backend.on = Some(BackendKind::Programs.to_string());
     // A program joins through one seed node, unless the user sets others.

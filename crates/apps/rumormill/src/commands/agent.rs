@@ -1,4 +1,4 @@
-//! The command `agent`: runs some of the nodes for a coordinator on another host.
+//! `rumormill agent`: hosts part of a cluster for a remote coordinator.
 
 use std::{
     fs::File,
@@ -8,39 +8,44 @@ use std::{
 };
 
 use clap::Args;
-use rumormill_fleet::{AgentOptions, LocalHosting};
+use rumormill_fleet::{AgentOptions, LocalNodeHost};
 use rumormill_harness::{Error, OUTAGE_MAX, Registry};
 use rumormill_sweep::files::failed;
 
-use crate::{backends::fleet::VERSION, exit_code::DONE, options::values};
+use crate::{backends::fleet::VERSION, exit_code::SUCCESS, options::values};
 
-/// Arguments of `agent`.
 #[derive(Debug, Args)]
 pub(crate) struct AgentArgs {
-    /// Offset of this host's clock, for tests
+    /// Advance this host's clock (for testing)
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = values::time)]
     pub(crate) clock_ahead: Duration,
-    /// Filter of the log, in the form of RUST_LOG. The coordinator passes its own
+    /// Log filter in RUST_LOG syntax, passed by the coordinator
     #[arg(long, value_name = "FILTER")]
     pub(crate) log: Option<String>,
 }
 
-/// Runs a share of the nodes until the run ends, and returns the exit code.
+/// Serves the coordinator over stdin and stdout until the run ends.
 pub(crate) fn run(args: &AgentArgs, registry: &Registry) -> Result<u8, Error> {
     if io::stdin().is_terminal() {
-        return Err(Error::BadInput("agents are started by rumormill run --hosts a,b,c".into()));
+        return Err(Error::BadInput(
+            "`agent` is an internal command that the coordinator launches\n\
+             hint: use `rumormill run --hosts a,b,c`"
+                .into(),
+        ));
     }
+
     let options =
-        AgentOptions { version: VERSION.to_owned(), silence_max: OUTAGE_MAX, clock_ahead: args.clock_ahead };
-    let (input, output) =
-        streams().map_err(|error| failed("cannot use standard input and output", &error))?;
-    match rumormill_fleet::serve(&options, &mut LocalHosting::new(registry), input, output) {
-        Ok(()) => Ok(DONE),
+        AgentOptions { version: VERSION.to_owned(), idle_timeout: OUTAGE_MAX, clock_ahead: args.clock_ahead };
+    let (input, output) = streams().map_err(|error| failed("failed to open stdin and stdout", &error))?;
+
+    match rumormill_fleet::serve(&options, &mut LocalNodeHost::new(registry), input, output) {
+        Ok(()) => Ok(SUCCESS),
         Err(error) => Err(Error::Failed(error.to_string())),
     }
 }
 
-/// Takes over standard input and output. Texts that this process prints go to standard error from now on.
+/// Reserves stdin and stdout for the control protocol. Any other output is redirected to stderr so that it
+/// can't corrupt the stream.
 fn streams() -> io::Result<(File, File)> {
     let input = io::stdin().as_fd().try_clone_to_owned()?;
     let output = io::stdout().as_fd().try_clone_to_owned()?;

@@ -1,4 +1,4 @@
-//! The command `compare`: runs sync strategies, protocols, programs or backends side by side.
+//! `rumormill compare`: runs sync strategies, protocols, programs or backends side by side.
 
 use clap::Args;
 use rumormill_harness::{Error, Experiment, Registry};
@@ -8,9 +8,9 @@ use rumormill_sweep::Plan;
 
 use crate::{
     backends::{Backends, fleet::FleetOptions},
-    clock::ClockRule,
+    clock::ClockPolicy,
     default_experiment,
-    exit_code::DONE,
+    exit_code::SUCCESS,
     options::{RunOptions, reject_epidemic},
     sweep,
     terminal::output,
@@ -19,42 +19,34 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  rumormill compare
   rumormill compare --sync full,delta
-  rumormill compare --on sim --nodes 100,1k,10k             a parameter sweep
-  rumormill compare --on sim --nodes 10,100 --rate 1,100,1k a sweep over two parameters
-  rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
-  rumormill compare --workload heartbeats
-  rumormill compare --nodes 100 --on sim --protocols rumormill,foca
+  rumormill compare --on sim --nodes 100,1k,10k
+  rumormill compare --on sim --protocols rumormill,foca";
 
---help lists all options.";
-
-pub(crate) const MORE_EXAMPLES: &str = "\
-Examples:
-  rumormill compare
-  rumormill compare --sync full,delta
+pub(crate) const DETAILS: &str = "\
+More examples:
   rumormill compare --nodes 300 --duration 1m --out compare-300
-  rumormill compare --on sim --nodes 100,1k,10k             a parameter sweep
-  rumormill compare --on sim --nodes 10,100 --rate 1,100,1k a sweep over two parameters
+  rumormill compare --on sim --nodes 10,100 --rate 1,100,1k
   rumormill compare --nodes 200 --hosts a,b,c
   rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill compare --workload heartbeats
   rumormill compare --values random --value-size 1kB --writers 10% --json > summary.json
   rumormill compare --set network.latency=20ms --set network.loss=0.01
-  rumormill compare --nodes 100 --on sim --protocols rumormill,all-to-all,central
 
-Without a scenario, the workload is services: each node has 8 JSON records of 128 B, and the cluster makes 10 writes per
-second. rumormill keys workload.name describes all workloads. The first phase has writes and no faults, and --duration
-sets its length. In the second phase, a tenth of the nodes crash, at most 30. Small clusters run with three seeds.
+The default scenario uses the `services` workload: eight 128 B JSON records per node and 10 writes/s
+across the cluster. After a fault-free phase of --duration, 10% of the nodes (at most 30) crash.
+Small clusters run with three seeds. Comma-separated values run a parameter sweep.
 
-Without --sync, the rows are full, digest, delta and delta-tree, plus the scenario's own strategy if it has another.
-The four share their neighbors, workload and crashes, and each differs from the one before it in a single respect.
+By default, `compare` runs full, digest, delta and delta-tree, plus the scenario's own strategy if
+it differs. All four get the same neighbors, workload and crashes, and each changes one thing about
+the previous one.
 
-Bandwidth is the bytes that a node sends per second. Convergence is the time until all nodes have a write. Detection is
-the time until all nodes know that a node is dead.
+Bandwidth is bytes sent per node per second. Convergence latency is the time for a write to reach
+every node, and detection latency is the time for every node to declare a crashed node dead.
 
-Real nodes have the stepped clock, so other programs do not change the answer. With --clock real, this machine may be too
-slow for the interval of one second. The first three variants then all get a longer one, unless you add --force.";
+Real nodes use the stepped clock, so background load doesn't distort the results. With --clock real,
+the periodic strategies get a longer sync interval if this machine can't keep up, unless you pass
+--force.";
 
 #[derive(Debug, Args)]
 pub(crate) struct CompareArgs {
@@ -66,15 +58,16 @@ pub(crate) struct CompareArgs {
     pub(crate) fleet: FleetOptions,
 }
 
-/// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
+/// Runs the command and returns its exit code. All input is validated before any side effects.
 pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Error> {
     let matrix = args.prepare_matrix(registry)?;
     if args.options.preview.print {
-        return output::print(&matrix.to_toml()).map(|()| DONE);
+        return output::print(&matrix.to_toml()).map(|()| SUCCESS);
     }
     if let Some(commands) = args.fleet.check_and_preview(&matrix.points[0].scenario)? {
-        return output::print(&commands).map(|()| DONE);
+        return output::print(&commands).map(|()| SUCCESS);
     }
+
     let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
         args.experiment(scenario, registry)
     })?;
@@ -82,11 +75,12 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
 }
 
 impl CompareArgs {
-    /// Fills in the defaults of the command, and reads the scenario.
+    /// Loads the scenario and applies the command's defaults.
     fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
         default_experiment::select("compare", &mut self.options, !self.variants.programs.is_empty());
         self.fleet.imply_backend(&mut self.options.backend);
-        let mut builder = self.variants.builder(&mut self.options, ClockRule::Stepped, registry)?;
+
+        let mut builder = self.variants.builder(&mut self.options, ClockPolicy::PreferStepped, registry)?;
         if self.variants.is_empty() && self.options.sync.len() <= 1 {
             self.variants.adopt_protocol_list(&mut builder)?;
         }
@@ -94,6 +88,7 @@ impl CompareArgs {
 
         let mut matrix = builder.into_matrix()?;
         reject_epidemic(&matrix.points[0].scenario, "compare")?;
+
         let has_chosen = !self.options.sync.is_empty() || self.options.scenario.sets("node.sync");
         if self.variants.is_empty() && !has_chosen {
             self.options.sync = default_strategies(&matrix);
@@ -110,9 +105,9 @@ impl CompareArgs {
     }
 }
 
-/// The usual strategies, followed by the scenario's own if it isn't among them.
+/// The default strategies, followed by the scenario's own if it isn't among them.
 fn default_strategies(matrix: &Matrix) -> Vec<SyncStrategy> {
-    let mut strategies = SyncStrategy::COMPARED.to_vec();
+    let mut strategies = SyncStrategy::COMPARED_BY_DEFAULT.to_vec();
     for point in &matrix.points {
         let own = point.scenario.node.read::<NodeSettings>().sync;
         if !strategies.contains(&own) {
@@ -151,10 +146,17 @@ mod tests {
         let experiment = experiment(&format!("compare --clock real {TOO_MUCH}"));
         let [full, digest, delta, tree] = experiment.variants.as_slice() else { panic!("four variants") };
         let used = Duration::from_micros(full.interval_adjustment.expect("it does not fit").used_interval_us);
-        assert!(used >= Duration::from_secs(1) && used.subsec_nanos() == 0, "{used:?}");
+
+        assert!(used >= Duration::from_secs(1), "{used:?}");
+        assert_eq!(used.subsec_nanos(), 0);
         assert_eq!([full, digest, delta].map(sync_interval), [used; 3]);
         assert_eq!(tree.interval_adjustment, None);
-        assert!(experiment.scenario_toml().contains("\"full\" was measured at a node.sync_interval of "));
+
+        let saved = experiment.scenario_toml();
+        assert!(
+            saved.lines().any(|line| line.starts_with('#') && line.contains("node.sync_interval")),
+            "{saved}"
+        );
     }
 
     #[test]

@@ -1,25 +1,27 @@
-//! The command `diff`: compares two results.
+//! `rumormill diff`: compares two saved results and detects regressions.
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rumormill_diff::{
     ComparedPoint, Comparison, Conclusion, Criteria, InvalidResults, LoadComparison, SettingDifferences,
-    Sides, split,
+    Sides, split_by_setting,
 };
 use rumormill_harness::{Error, Registry};
 use rumormill_load::{LoadResult, RateThreshold, files};
-use rumormill_protocol::parse_fraction;
+use rumormill_protocol::{parse_fraction, split_hints};
 use rumormill_report::{
     Export, Layout, Report, Status, Summary, export::markdown, histogram_files, summary::check_selector,
     summary_files,
 };
-use rumormill_sweep::files::{Existing, RunDirectory, result::load_record, save::save_files, summary};
+use rumormill_sweep::files::{
+    OverwritePolicy, RunDirectory, result::load_record, save::save_summary, summary,
+};
 use serde::Serialize;
 use serde_json::json;
 
 use crate::{
-    exit_code::{CHECK_FAILED, DONE, NOT_COMPARABLE, NOT_VALID},
+    exit_code::{CHECK_FAILED, NOT_COMPARABLE, NOT_VALID, SUCCESS},
     invocation,
     options::{metrics, thresholds},
     results::{self, SavedRuns},
@@ -33,55 +35,65 @@ Examples:
   rumormill diff before after --json > diff.json
   rumormill diff before after --min-effect 0.1
   rumormill diff before after --markdown > comment.md
-  rumormill diff runs/matrix --across node.sync=rumor,delta-tree
-  rumormill diff runs/compare --across variant=full,delta
+  rumormill diff runs/sweep --across node.sync=rumor,delta-tree
+  rumormill diff runs/compare --across variant=full,delta";
 
-diff judges bandwidth, convergence-mean, detection-mean and recovery, and the failure counts undelivered, undetected,
-false-positives, diverged and lost-keys. Other metrics are listed for information.
+pub(crate) const DETAILS: &str = "\
+`diff` checks bandwidth, convergence-mean, detection-mean and recovery, and the failure counts
+undelivered, undetected, false-positives, diverged and lost-keys. Other metrics are informational.
 
-A metric regresses if its mean is more than 5% worse and a t-test, paired by seed where the seeds match, gives p <= 0.05
-after the Benjamini-Hochberg correction. A failure count also regresses if it is zero in every old run and positive in
-every new one.
+A metric regresses if its mean is more than 5% worse and a t-test, paired by seed where the seeds
+match, gives p <= 0.05 after the Benjamini-Hochberg correction. A failure count also regresses if it
+is zero in every old run and positive in every new one.
 
-The test needs three runs per side. With fewer, diff passes identical results and checks --threshold, and otherwise exits
-with code 4.
+The test needs three runs per side. With fewer, `diff` passes identical results and checks
+--threshold, and otherwise exits with code 4.
 
-Two results of load are compared by their sustained rates. A drop of more than 15% is a regression, or of 25% with real nodes.
+Load tests are compared by their sustained rates. A drop of more than 15% (25% with real nodes) is
+a regression.
 
---across compares two settings within one result. The first value is the old one. It says what changed, and only --threshold
-and --only judge the changes.
-
-Exit codes: 0 no regression, 1 a regression, 2 bad input, 3 an invalid result, 4 too few runs, or a different
-cluster, network or workload.";
+Exit codes:
+  0  No regression
+  1  Regression or failed threshold
+  2  Invalid input
+  3  One of the results is invalid
+  4  Too few runs, or the cluster, network or workload differs";
 
 #[derive(Debug, Args)]
 pub(crate) struct DiffArgs {
-    /// Directory of the old result, or of one of its runs
+    /// Baseline result directory, or one of its runs
     #[arg(value_name = "OLD")]
     pub(crate) old: PathBuf,
-    /// Directory of the new result, or of one of its runs
+    /// New result directory, or one of its runs
     #[arg(value_name = "NEW", required_unless_present = "across")]
     pub(crate) new: Option<PathBuf>,
-    /// Compares two settings within OLD, such as node.fanout=3,4 or variant=full,delta
+    /// Compare two settings within OLD, such as variant=full,delta
+    ///
+    /// The first value is the baseline. Changes are only reported, and can't fail the command unless you pass
+    /// --threshold or --only.
     #[arg(long, value_name = "KEY=A,B", conflicts_with = "new")]
     pub(crate) across: Option<String>,
-    /// Tolerance: the relative change that is still accepted [default: 5%]
-    #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
+    /// Largest relative change to tolerate [default: 5%]
+    #[arg(long, value_name = "FRACTION", allow_negative_numbers = true)]
     pub(crate) min_effect: Option<String>,
-    /// Fails (exit code 1) unless the new result meets this threshold, such as 'bandwidth <= +10%' or 'detection-p99 <= 15s'. It replaces
-    /// the usual rule for its metric; may be repeated
+    /// Fail unless NEW meets this, such as 'bandwidth <= +10%'
+    ///
+    /// Absolute thresholds such as 'detection-p99 <= 15s' work too. A threshold replaces the default test for
+    /// its metric. May be repeated.
     #[arg(long, value_name = "THRESHOLD")]
     pub(crate) threshold: Vec<String>,
-    /// Judges only these metrics and those of --threshold, such as bandwidth,detection
+    /// Check only these metrics, plus those in --threshold
     #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
-    /// Directory for the page [default: a new one in runs/, or none with --json and --markdown]
+    /// Directory for the HTML report [default: a new one in runs/]
+    ///
+    /// With --json or --markdown, a report is saved only if you pass this option.
     #[arg(short, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// Prints only the result, as JSON
+    /// Print the comparison as JSON
     #[arg(long)]
     pub(crate) json: bool,
-    /// Prints the comparison as Markdown, for a comment on a pull request
+    /// Print the comparison as Markdown, for a pull request comment
     #[arg(long, conflicts_with = "json")]
     pub(crate) markdown: bool,
 }
@@ -104,6 +116,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         thresholds: thresholds(&args.threshold, true)?,
         only: metrics("--only", &args.only)?,
     };
+
     let mut saved = vec![read_runs("OLD", &args.old)?];
     saved.extend(args.new.as_deref().map(|path| read_runs("NEW", path)).transpose()?);
     if let Some((_, side)) = saved.iter().zip(["OLD", "NEW"]).find(|(runs, _)| !runs.is_complete) {
@@ -117,7 +130,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
 
     let old = points(&saved[0], &criteria);
     let compared = if let Some(settings) = &args.across {
-        let sides = split(&old, settings)
+        let sides = split_by_setting(&old, settings)
             .map_err(|problem| Error::BadInput(format!("--across {settings}: {problem}")))?;
         Comparison::of_settings(&sides, &criteria, registry.protocols())
     } else {
@@ -131,6 +144,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         Ok(comparison) => comparison,
         Err(rejection) => return reject(args, &rejection),
     };
+
     for threshold in &criteria.thresholds {
         let rows = comparison.sides.new.iter().flat_map(|compared_point| {
             compared_point.variant_names().map(|name| (&compared_point.point, name))
@@ -143,8 +157,9 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     let location = match &args.out {
         Some(_) => save(args, &report, &layout)?,
         None if args.json || args.markdown => String::new(),
-        // The comparison also works in a directory that cannot be written.
-        None => save(args, &report, &layout).unwrap_or_else(|error| format!("(no report: {error})")),
+        // Saving is optional here, so that `diff` also works in a read-only directory.
+        None => save(args, &report, &layout)
+            .unwrap_or_else(|error| format!("(no report: {})", split_hints(&error.to_string()).0)),
     };
 
     if args.json {
@@ -165,7 +180,10 @@ fn points(saved: &SavedRuns, criteria: &Criteria) -> Vec<ComparedPoint> {
     ComparedPoint::group(saved.runs.iter().map(|run| {
         let mut measurement = run.measurement.clone();
         if needs_histograms && let Err(error) = load_record(&mut measurement, &run.directory) {
-            output::print_error(&format!("ignoring the histograms in {}: {error}", run.directory.display()));
+            output::print_warning(&format!(
+                "ignoring the histograms in {}: {error}",
+                run.directory.display()
+            ));
         }
         (run.point.clone(), measurement)
     }))
@@ -173,17 +191,20 @@ fn points(saved: &SavedRuns, criteria: &Criteria) -> Vec<ComparedPoint> {
 
 /// Saves the report and returns its location. Only an earlier comparison is replaced.
 fn save(args: &DiffArgs, report: &Report, layout: &Layout) -> Result<String, Error> {
-    let home = RunDirectory::claim(args.out.as_deref(), Existing::Overwrite, "diff")?;
-    let is_diff = summary::read(home.path()).ok().flatten().is_some_and(|summary| summary.is_diff);
-    if !is_diff && home.path().read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
-        return Err(Error::BadInput(format!("--out {} is not empty: choose another", home.path().display())));
+    let out_dir = RunDirectory::claim(args.out.as_deref(), OverwritePolicy::Overwrite, "diff")?;
+    let is_diff = summary::read(out_dir.path()).ok().flatten().is_some_and(|summary| summary.is_diff);
+    if !is_diff && out_dir.path().read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        return Err(Error::BadInput(format!(
+            "output directory `{}` is not empty\nhint: choose another directory with `--out`",
+            out_dir.path().display()
+        )));
     }
 
     let mut files = vec![Export::new(Summary::FILE, report.summary.json())];
     files.extend(summary_files(report, layout));
     files.extend(histogram_files(&report.summary, report.histograms.iter().cloned()));
-    save_files(&home, files)?;
-    Ok(sweep::location(Some(home.path())))
+    save_summary(&out_dir, files)?;
+    Ok(sweep::location(Some(out_dir.path())))
 }
 
 fn print(args: &DiffArgs, layout: &Layout) -> Result<(), Error> {
@@ -199,11 +220,12 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
     let new_path = match &args.new {
         Some(path) if args.only.is_empty() && args.out.is_none() => path,
         _ => {
-            let problem = "diff compares the sustained rates of two load tests: \
-                give both directories, without --across, --only and --out";
+            let problem = "`--across`, `--only` and `--out` don't apply to load tests\n\
+                hint: use `rumormill diff OLD NEW` to compare their sustained rates";
             return Err(Error::BadInput(problem.to_owned()));
         }
     };
+
     let thresholds =
         args.threshold.iter().map(|text| RateThreshold::parse(text, true)).collect::<Result<Vec<_>, _>>()?;
     let old = read_load_test(&args.old)?;
@@ -233,7 +255,7 @@ const fn exit_code(conclusion: Conclusion) -> u8 {
     match conclusion {
         Conclusion::Regression => CHECK_FAILED,
         Conclusion::NotComparable | Conclusion::TooFewRuns => NOT_COMPARABLE,
-        Conclusion::NoRegression | Conclusion::NotEvaluated => DONE,
+        Conclusion::NoRegression | Conclusion::NotEvaluated => SUCCESS,
     }
 }
 
@@ -258,9 +280,13 @@ fn print_json(
 /// Prints why there is no comparison, and returns the exit code.
 fn reject(args: &DiffArgs, rejection: &InvalidResults) -> Result<u8, Error> {
     if args.json {
-        output::print_json(
-            &json!({"verdict": "invalid", "reasons": rejection.0, "status": Status::Invalid, "thresholds": [], "different_defaults": []}),
-        )?;
+        output::print_json(&json!({
+        "verdict": "invalid",
+        "reasons": rejection.0,
+        "status": Status::Invalid,
+        "thresholds": [],
+        "different_defaults": [],
+        }))?;
     } else {
         print(args, &rejection.layout())?;
     }
@@ -269,20 +295,24 @@ fn reject(args: &DiffArgs, rejection: &InvalidResults) -> Result<u8, Error> {
 
 fn parse_min_effect(text: &str) -> Result<f64, Error> {
     parse_fraction(text).ok().filter(|fraction| (0.0..=10.0).contains(fraction)).ok_or_else(|| {
-        let problem = format!("--min-effect {text}: give a share from 0 to 10, such as 0.05 or 5%");
+        let problem = format!(
+            "invalid value `{text}` for `--min-effect`\n\
+             hint: expected a fraction from 0 to 10, such as `0.05` or `5%`"
+        );
         Error::BadInput(problem)
     })
 }
 
 /// Reads one side of the comparison.
 fn read_runs(side: &str, path: &Path) -> Result<SavedRuns, Error> {
-    results::read_runs(path).map_err(|problem| Error::BadInput(format!("{side} {problem}")))
+    results::read_runs(path).map_err(|problem| Error::BadInput(format!("failed to load {side}: {problem}")))
 }
 
 fn read_load_test(path: &Path) -> Result<LoadResult, Error> {
     let file = files::find(path).ok_or_else(|| {
         Error::BadInput(format!(
-            "{} has no {}: compare a load test only with another one",
+            "`{}` is not a load test (no {} found)\n\
+             hint: a load test can only be compared with another load test",
             path.display(),
             LoadResult::NAME
         ))

@@ -1,43 +1,76 @@
-//! Lists the values of options in the help.
-//! They come from the registry and from the lists of the other crates, so none is forgotten.
+//! Post-processes the derived help: groups options under headings and lists their possible values.
+//!
+//! The values come from the registry and the crates that define them, so they can't go stale.
 
 use clap::{Arg, Command};
 use rumormill_harness::Registry;
 use rumormill_hunt::Invariant;
 use rumormill_node::SyncStrategy;
+use rumormill_protocol::text::paragraph_with_width;
 use rumormill_report::Distribution;
 use rumormill_scenario::{presets, topologies};
 
 use crate::backends::programs;
 
-/// Adds the possible values to the help of each option that takes names.
-pub(super) fn with_choices(parser: Command, registry: &Registry) -> Command {
+/// Width of option descriptions in `--help`, which clap indents by 10 columns.
+const DESCRIPTION_COLUMNS: usize = 90;
+
+/// Completes the help of every subcommand's options.
+pub(super) fn decorate(parser: Command, registry: &Registry) -> Command {
     // `mut_subcommand` and `mut_arg` would change the order of commands and arguments.
-    parser.mut_subcommands(|command| command.mut_args(|option| list_choices(option, registry)))
+    parser
+        .mut_subcommands(|command| command.mut_args(|option| with_long_help(with_heading(option), registry)))
 }
 
-fn list_choices(option: Arg, registry: &Registry) -> Arg {
-    let choices: Vec<&str> = match option.get_id().as_str() {
-        "protocol" | "protocols" => registry.names().collect(),
-        "program" | "programs" if option.get_long().is_some() => programs::built_in().collect(),
-        "preset" => presets().collect(),
-        "topology" => topologies().collect(),
-        "sync" => SyncStrategy::all().map(SyncStrategy::name).collect(),
-        "faults" => rumormill_hunt::kinds().iter().map(|kind| kind.name()).collect(),
-        "invariants" => Invariant::DEFAULTS.map(|(name, _)| name).to_vec(),
-        "chart" => Distribution::ALL.map(Distribution::name).to_vec(),
+/// Assigns headings by option ID, so that an option is in the same group in every command.
+fn with_heading(option: Arg) -> Arg {
+    let heading = match option.get_id().as_str() {
+        "protocol" | "protocols" | "program" | "programs" | "library" | "libraries" | "sync" => "Protocol",
+        "file" | "preset" | "nodes" | "duration" | "rate" | "max_rate" | "workload" | "values"
+        | "value_size" | "state_size" | "writers" | "topology" | "seed" | "set" | "price_per_gb" => {
+            "Scenario"
+        }
+        "on" | "backends" | "hosts" | "clock" | "processes" | "force" | "jobs" | "repetitions"
+        | "thresholds" => "Execution",
+        "faults" | "budget" | "invariants" | "threshold" | "min_effect" | "only" => "Checks",
+        "node" | "write" | "at" => "Subject",
+        "plot" | "title" | "chart" | "metric" | "x" | "y" => "Plotting",
+        "junit" | "out" | "json" | "markdown" | "schema" | "quiet" | "all_metrics" | "overwrite"
+        | "resume" | "print" | "watch" => "Output",
         _ => return option,
     };
-    let help = option.get_help().map(ToString::to_string).unwrap_or_default();
-    let list = format!("[possible values: {}]", choices.join(", "));
-    match option.get_id().as_str() {
-        _ if choices.is_empty() => option,
-        // Only --help has these lists, because -h has one line for each option.
-        "preset" | "topology" => option.long_help(format!("{help}\n\n{list}")),
-        "sync" => {
-            let lines = SyncStrategy::all().map(|sync| format!("\n- {sync}: {}", sync.description()));
-            option.help(format!("{help} {list}")).long_help(format!("{help}\n{}", lines.collect::<String>()))
+    option.help_heading(heading)
+}
+
+/// Appends the possible values to an option's `--help` text and wraps it. `-h` keeps one line per option.
+fn with_long_help(option: Arg, registry: &Registry) -> Arg {
+    let mut help = option.get_long_help().or(option.get_help()).map(ToString::to_string).unwrap_or_default();
+    let values = possible_values(&option, registry);
+    if !values.is_empty() {
+        help += &format!("\n\n[possible values: {}]", values.join(", "));
+    }
+
+    let mut wrapped: String =
+        help.lines().map(|line| paragraph_with_width(DESCRIPTION_COLUMNS, "", line)).collect();
+    if option.get_id() == "sync" {
+        wrapped += "\nPossible values:\n";
+        for sync in SyncStrategy::all() {
+            wrapped +=
+                &paragraph_with_width(DESCRIPTION_COLUMNS, "- ", &format!("{sync}: {}", sync.description()));
         }
-        _ => option.help(format!("{help} {list}")),
+    }
+    option.long_help(wrapped.trim_end().to_owned())
+}
+
+fn possible_values<'a>(option: &Arg, registry: &'a Registry) -> Vec<&'a str> {
+    match option.get_id().as_str() {
+        "protocol" | "protocols" => registry.names().collect(),
+        "program" | "programs" => programs::built_in().collect(),
+        "preset" => presets().collect(),
+        "topology" => topologies().collect(),
+        "faults" => rumormill_hunt::fault_kinds().iter().map(|kind| kind.name()).collect(),
+        "invariants" => Invariant::DEFAULTS.map(|(name, _)| name).to_vec(),
+        "chart" => Distribution::ALL.map(Distribution::name).to_vec(),
+        _ => Vec::new(),
     }
 }

@@ -1,22 +1,22 @@
-//! The command `hunt`: finds the smallest fault that breaks a cluster.
+//! `rumormill hunt`: searches for the smallest fault that breaks a cluster.
 
 use std::{path::Path, time::Duration};
 
 use clap::Args;
 use rumormill_harness::{Error, Progress, Registry};
-use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SavedFinding, SearchEvent, kinds};
-use rumormill_metrics::{ContentResult, Measurement, VariantResult};
+use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SavedFinding, SearchEvent, fault_kinds};
+use rumormill_metrics::{ConsistencyResult, Measurement, VariantResult};
 use rumormill_protocol::{LIBRARY, text::paragraph};
 use rumormill_report::{Detail, HTML, Layout, Report, html};
 use rumormill_scenario::{FaultKind, ScenarioBuilder};
 use rumormill_sweep::{
     SweepProgress,
-    files::{NewDirectory, save},
+    files::{StagedDirectory, save},
 };
 use serde_json::{Value, json};
 
 use crate::{
-    exit_code::{CHECK_FAILED, DONE, NOT_VALID},
+    exit_code::{CHECK_FAILED, NOT_VALID, SUCCESS},
     monitor::Monitor,
     options::{
         JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, new_builder, reject_epidemic,
@@ -25,55 +25,65 @@ use crate::{
     terminal::{interruption, output},
 };
 
-/// The name of the first find in the directory of --out.
+/// File stem of the most severe finding.
 const SMALLEST_NAME: &str = "smallest";
 
-/// The name of the broken run that an undecided search keeps.
+/// File stem of the failing run that an undecided search saves.
 const FAILING_NAME: &str = "failing";
 
-/// The default of --budget.
+/// The default `--budget`.
 const BUDGET: Duration = Duration::from_secs(60);
-/// The default of --budget for large clusters and libraries, which need seconds for each run.
+/// The default `--budget` for large clusters and libraries, where each run takes seconds.
 const LONG_BUDGET: Duration = Duration::from_secs(180);
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill hunt --protocol memberlist --set node.preset=consul --nodes 50 --out hunt
   rumormill hunt --nodes 100 --threshold 'convergence-99-max <= 4s' --faults partition,loss
-  rumormill hunt incident.toml --budget 10m
+  rumormill hunt incident.toml --budget 10m";
 
-The command simulates hundreds of clusters, and tries short faults of one node first. \
-It leaves out all that the cluster does not need to
-break, and repeats the rest with 20 new seeds. If the scenario has faults, the command tests these first, and makes them smaller.
-Without --nodes, it finds the smallest cluster that breaks. The worst find comes first. A library that crashes or hangs is a find.
-The plan of faults depends only on the command and its seed. A slow machine can make the answer undecided, but never clean.
-Exit codes: 0 clean: the plan is finished, and no run broke an invariant. 1 a fault breaks the cluster. 2 bad input.
-3 undecided: the budget ended first, broken runs have no proven cause, or the search was interrupted.";
+pub(crate) const DETAILS: &str = "\
+`hunt` simulates hundreds of clusters, starting with the scenario's own faults, if any, and then
+short single-node faults. When a run violates an invariant, it shrinks the scenario to a minimal
+one and confirms it with 20 new seeds. Without --nodes, it also minimizes the cluster size. Findings
+are sorted by severity, and include library crashes and hangs.
+
+The search plan depends only on the options and the seed, so a slow machine can leave a search
+undecided but can't make it pass.
+
+Exit codes:
+  0  Clean: the search completed without violating an invariant
+  1  A fault breaks the cluster
+  2  Invalid input
+  3  Undecided: the budget ran out, a failure has no confirmed cause, or the search was interrupted";
 
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
     #[command(flatten)]
     pub(crate) source: Source,
-    /// Protocol of the nodes [default: rumormill]
+    /// Protocol to test [default: rumormill]
     #[arg(long, value_name = "NAME")]
     protocol: Option<String>,
-    /// Command that starts your library as all nodes, such as "python3 gossip.py"
+    /// Test your own library, such as 'python3 gossip.py'
     #[arg(long, value_name = "COMMAND", conflicts_with = "protocol")]
     pub(crate) library: Option<String>,
     #[command(flatten)]
     scenario: ScenarioOptions,
-    /// Kinds of faults to try [default: all]
+    /// Fault kinds to inject [default: all]
     #[arg(long, value_name = "KIND,...", value_delimiter = ',')]
     faults: Vec<String>,
-    /// Searches for at most this long, and follows the whole plan also after a find
-    /// [default: 1m, or 3m with a library or more than 100 nodes]
+    /// Time limit for the search
+    ///
+    /// Defaults to 1m, or 3m with a library or more than 100 nodes. With an explicit budget, the search
+    /// continues after the first finding.
     #[arg(long, value_name = "TIME", value_parser = values::time)]
     budget: Option<Duration>,
-    /// Tests only these invariants [default: all that apply to the protocol]
+    /// Invariants to check [default: all that apply]
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     invariants: Vec<String>,
-    /// Adds an invariant, such as 'convergence-99-max <= 4s'.
-    /// Its metric counts only writes between nodes that no fault hits; may be repeated
+    /// Add an invariant, such as 'convergence-99-max <= 4s'
+    ///
+    /// Only writes between nodes that no fault affects are counted. May be repeated.
     #[arg(long, value_name = "THRESHOLD")]
     threshold: Vec<String>,
     #[command(flatten)]
@@ -84,47 +94,52 @@ pub(crate) struct HuntArgs {
     preview: PrintOption,
 }
 
-/// Searches, prints the smallest find, and returns the exit code.
+/// Runs the search, prints and saves its findings, and returns the exit code.
 pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let conditions = conditions(args, registry)?;
     let scenario = conditions.clone().finish()?;
     reject_epidemic(&scenario, "hunt")?;
     if args.preview.print {
-        // Defaults are left out, because the search chooses the keys that the user did not set.
-        return output::print(&conditions.to_toml()).map(|()| DONE);
+        // Omit defaults, because the search varies any key that the user didn't set.
+        return output::print(&conditions.to_toml()).map(|()| SUCCESS);
     }
+
     args.parallel.apply();
     let mut monitor = Monitor::open(args.output.quiet)?;
     let nodes = conditions.nodes();
     let is_slow = Hunt::is_slow(&scenario, nodes);
-    let limitations = scenario.node.traits.limitations;
+    let limitations = scenario.node.capabilities.limitations;
     let hunt = Hunt {
         registry,
         conditions,
         nodes,
-        kinds: fault_kinds(&args.faults)?,
+        kinds: parse_fault_kinds(&args.faults)?,
         invariants: invariants(args, &scenario.thresholds)?,
         budget: args.budget.unwrap_or(if is_slow { LONG_BUDGET } else { BUDGET }),
         keep_going: args.budget.is_some(),
         interrupted: monitor.interruption(),
     };
-    let directory = NewDirectory::claim(args.output.out.as_deref(), "hunt")?;
+
+    let directory = StagedDirectory::claim(args.output.out.as_deref(), "hunt")?;
     let report = hunt.run(&mut |event| match event {
         SearchEvent::Progress(fraction, elapsed) => monitor.set_progress(fraction, elapsed),
         SearchEvent::Found(description) => monitor.notify(description),
     });
     monitor.clear();
-    // A library can fail, but the interruption is the reason.
+
+    // An interrupt can make a library fail, so report the interrupt instead.
     let report = report.map_err(|failure| interruption::check().err().unwrap_or(failure))?;
     if report.findings.is_empty() {
         interruption::check()?;
     }
+
     if !args.output.json {
         output::print(&report.to_string())?;
         if let Some(description) = limitations {
             output::print(&paragraph("", description))?;
         }
     }
+
     let mut next = String::new();
     if let Some(first) = report.findings.first().or(report.failing_run.as_ref()) {
         let name = if report.findings.is_empty() { FAILING_NAME } else { SMALLEST_NAME };
@@ -132,15 +147,17 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
         for (index, finding) in report.findings.iter().enumerate().skip(1) {
             directory.staging.write(&file_name(index), finding.file.as_bytes())?;
         }
-        let kept = keep(first, name, &directory, registry, &mut monitor);
-        // The scenarios stay, even if the run of the first one fails.
+
+        let saved = save_finding(first, name, &directory, registry, &mut monitor);
+        // Commit the scenario files even if the replay failed.
         directory.finish()?;
-        next = next_steps(args, first, kept?.as_ref(), &directory.path().join(name));
+        next = next_steps(args, first, saved?.as_ref(), &directory.path().join(name));
     }
+
     let (verdict, code) = match report.outcome() {
         _ if interruption::is_requested() => ("interrupted", NOT_VALID),
         Outcome::Found => ("found", CHECK_FAILED),
-        Outcome::Clean => ("clean", DONE),
+        Outcome::Clean => ("clean", SUCCESS),
         Outcome::Undecided => ("undecided", NOT_VALID),
     };
     if args.output.json {
@@ -151,24 +168,25 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     Ok(code)
 }
 
-/// The name of the scenario file of a find. The worst find has the index 0.
+/// The scenario file name for a finding. Index 0 is the most severe.
 fn file_name(index: usize) -> String {
     if index == 0 { format!("{SMALLEST_NAME}.toml") } else { format!("other-{index}.toml") }
 }
 
-/// Tells what happened in the run that is kept at `path`, and names the commands that repeat and explain it.
-/// `result` is `None` after an interruption, and if the library fails.
+/// Summarizes the run saved at `path`, with the commands to rerun and explain it. `result` is `None` if the
+/// replay was interrupted or the library fails.
 fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&VariantResult>, path: &Path) -> String {
     let path = path.display();
     let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
-    let repeat = format!("\nRepeat: rumormill run {path}.toml{library}\n");
+    let repeat = format!("\nRerun:   rumormill run {path}.toml{library}\n");
+
     if let Some(failure) = &smallest.failure {
-        return paragraph("", &format!("In the kept scenario, {failure}.")) + &repeat;
+        return paragraph("", &format!("In the saved scenario, {failure}.")) + &repeat;
     }
     let Some(result) = result else { return repeat };
     if matches!(smallest.invariant, Invariant::Content) {
         // `explain` follows events, and no event shows a wrong value.
-        let ContentResult { diverged, lost_keys, .. } = result.content;
+        let ConsistencyResult { diverged, lost_keys, .. } = result.content;
         let [diverged, lost_keys] = [diverged, lost_keys].map(Option::unwrap_or_default);
         return format!("In the saved run: diverged nodes {diverged}, lost keys {lost_keys}.\n{repeat}");
     }
@@ -176,14 +194,19 @@ fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&VariantResult
     let anomaly = smallest
         .to_saved(result)
         .anomaly
-        .or_else(|| result.anomalies.iter().find(|anomaly| anomaly.is_bad()).cloned());
+        .or_else(|| result.anomalies.iter().find(|anomaly| anomaly.is_unexpected()).cloned());
     let text =
         anomaly.map(|anomaly| paragraph("", &format!("In the saved run: {anomaly}."))).unwrap_or_default();
-    text + &format!("{repeat}Why:    rumormill explain {path}{library}\n")
+    text + &format!("{repeat}Explain: rumormill explain {path}{library}\n")
 }
 
 /// The output of --json.
-fn to_json(report: &HuntReport, verdict: &str, limitations: Option<&str>, directory: &NewDirectory) -> Value {
+fn to_json(
+    report: &HuntReport,
+    verdict: &str,
+    limitations: Option<&str>,
+    directory: &StagedDirectory,
+) -> Value {
     let mut findings = Vec::new();
     for (index, finding) in report.findings.iter().enumerate() {
         findings.push(json!({
@@ -194,67 +217,78 @@ fn to_json(report: &HuntReport, verdict: &str, limitations: Option<&str>, direct
             "scenario": directory.path().join(file_name(index)).to_string_lossy(),
         }));
     }
+
     let rarely_violated = report
         .rarely_violated
         .iter()
         .map(|(invariant, runs)| json!({"invariant": invariant.name(), "runs": runs}));
+    let unfinished = report.unfinished.as_ref();
     let failing_path = directory.path().join(format!("{FAILING_NAME}.toml"));
+
     json!({
         "verdict": verdict,
         "limitations": limitations,
         "findings": findings,
-        "held_invariants": report.held.iter().map(Invariant::name).collect::<Value>(),
+        "held_invariants": report.held_invariants.iter().map(Invariant::name).collect::<Value>(),
         "rarely_violated": rarely_violated.collect::<Value>(),
         "failing_run": report.failing_run.as_ref().map(|_| failing_path.to_string_lossy().into_owned()),
-        "untried": report.unfinished.as_ref().map(|unfinished| &unfinished.untried),
-        "needed_seconds": report.unfinished.as_ref().map(|unfinished| unfinished.needs.as_secs_f64().ceil()),
+        "untried": unfinished.map(|unfinished| &unfinished.untried),
+        "needed_seconds": unfinished.map(|unfinished| unfinished.estimated_duration.as_secs_f64().ceil()),
         "tested": {"runs": report.tested.runs, "faults": report.tested.faults, "kinds": report.tested.kinds},
     })
 }
 
-/// Simulates a find again, and keeps its result under this name. Returns `None` after an interruption, and if the library fails.
-fn keep(
+/// Replays a finding and saves the result under `name`. Returns `None` if interrupted, or if the finding is a
+/// library failure.
+fn save_finding(
     finding: &Finding,
     name: &str,
-    directory: &NewDirectory,
+    directory: &StagedDirectory,
     registry: &Registry,
     monitor: &mut Monitor,
 ) -> Result<Option<VariantResult>, Error> {
     if interruption::is_requested() || finding.failure.is_some() {
         return Ok(None);
     }
-    let experiment = rumormill_sim::simulated(finding.scenario.clone(), registry)?;
+
+    let experiment = rumormill_sim::build_experiment(finding.scenario.clone(), registry)?;
     let outcome = experiment.measure(0, registry, monitor);
     monitor.clear();
     if interruption::is_requested() {
         return Ok(None);
     }
+
     let (result, record) = outcome?;
     let variant = result.variants[0].clone();
     let run = Measurement::Cluster(Box::new(result), record);
 
-    let home = directory.staging.within(name)?;
-    save::run_files(&home, &run)?;
-    home.write(SavedFinding::NAME, finding.to_saved(&variant).json().as_bytes())?;
+    let out_dir = directory.staging.create_subdir(name)?;
+    save::write_run_files(&out_dir, &run)?;
+    out_dir.write(SavedFinding::NAME, finding.to_saved(&variant).json().as_bytes())?;
     let report = Report::from(run);
-    home.write(HTML, html::report(&report, &Layout::new(&report, Detail::Summary)).as_bytes())?;
+    out_dir.write(HTML, html::report(&report, &Layout::new(&report, Detail::Summary)).as_bytes())?;
     Ok(Some(variant))
 }
 
-/// The invariants that the user named, or all, and the thresholds.
-fn invariants(args: &HuntArgs, of_scenario: &[String]) -> Result<Vec<Invariant>, Error> {
+/// The selected invariants (all by default), plus one for each threshold.
+fn invariants(args: &HuntArgs, scenario_thresholds: &[String]) -> Result<Vec<Invariant>, Error> {
     if let Some(name) =
         args.invariants.iter().find(|name| Invariant::DEFAULTS.iter().all(|(known, _)| known != name))
     {
         let known = Invariant::DEFAULTS.map(|(known, _)| known).join(", ");
-        return Err(Error::BadInput(format!("--invariants {name}: use some of {known}")));
+        return Err(Error::BadInput(format!(
+            "invalid value `{name}` for `--invariants`\nhint: possible values: {known}"
+        )));
     }
+
     let mut invariants = Invariant::defaults();
     invariants.retain(|invariant| args.invariants.is_empty() || args.invariants.contains(&invariant.name()));
-    for threshold in thresholds(&[of_scenario, &args.threshold].concat(), false)? {
+
+    for threshold in thresholds(&[scenario_thresholds, &args.threshold].concat(), false)? {
         if !threshold.selector().0.is_empty() {
             return Err(Error::BadInput(format!(
-                "the threshold \"{threshold}\" has a selector, but hunt has no rows to select: leave it out"
+                "`hunt` doesn't support the selector in threshold `{threshold}`\n\
+                 hint: remove the part in braces"
             )));
         }
         invariants.push(Invariant::Threshold(threshold));
@@ -262,31 +296,37 @@ fn invariants(args: &HuntArgs, of_scenario: &[String]) -> Result<Vec<Invariant>,
     Ok(invariants)
 }
 
-/// The kinds of faults that the user named, or all.
-fn fault_kinds(names: &[String]) -> Result<Vec<FaultKind>, Error> {
-    let all = kinds();
+/// Parses `--faults`, which defaults to all kinds.
+fn parse_fault_kinds(names: &[String]) -> Result<Vec<FaultKind>, Error> {
+    let all = fault_kinds();
     if names.is_empty() {
         return Ok(all);
     }
+
     let mut chosen = Vec::new();
     for name in names {
         let Some(kind) = all.iter().find(|kind| kind.name() == name) else {
             let known: Vec<_> = all.iter().map(|kind| kind.name()).collect();
-            return Err(Error::BadInput(format!("--faults {name}: use some of {}", known.join(", "))));
+            return Err(Error::BadInput(format!(
+                "invalid value `{name}` for `--faults`\nhint: possible values: {}",
+                known.join(", ")
+            )));
         };
         chosen.push(*kind);
     }
     Ok(chosen)
 }
 
-/// The conditions of the cluster.
+/// Builds the base scenario into which the search injects faults.
 fn conditions(args: &HuntArgs, registry: &Registry) -> Result<ScenarioBuilder, Error> {
-    let hint = "hunt chooses the length of each run: limit the whole search with --budget";
+    let hint = "`hunt` chooses each run's duration; use `--budget` to limit the whole search";
     reject_option("--duration", args.scenario.duration, hint)?;
+
     let mut builder = new_builder(registry);
     builder.set("name=smallest-fault")?;
     args.source.apply(&mut builder)?;
     builder.set("on=sim")?;
+
     if args.library.is_some() {
         builder.set(&format!("protocol={LIBRARY}"))?;
     }

@@ -1,4 +1,4 @@
-//! The command `keys`: explains all keys of a scenario, and lists the metrics of a result.
+//! `rumormill keys`: the reference for scenario keys and metrics.
 
 use clap::Args;
 use rumormill_harness::Error;
@@ -15,26 +15,26 @@ Examples:
   rumormill keys metrics
   rumormill keys --schema
 
-Set a key in a scenario file, or with --set KEY=VALUE. rumormill run --preset NAME --print shows a whole scenario.";
+Set keys in a scenario file or with `--set KEY=VALUE`. To see a complete scenario, use
+`rumormill run --preset NAME --print`.";
 
 #[derive(Debug, Args)]
 pub(crate) struct KeysArgs {
-    /// Lists only keys that contain this word, or that mean the same, such as `bandwidth` or `firewall`.
-    /// The word `metrics` lists the short names for --threshold
+    /// Search for keys by name or topic, or pass `metrics` to list the metrics
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
-    /// Prints the tables of docs/reference/scenario.md
+    /// Print the key reference as Markdown (docs/reference/scenario.md)
     #[arg(long, conflicts_with_all = ["word", "json"])]
     pub(crate) markdown: bool,
-    /// Prints the keys as JSON, for scripts
+    /// Print the keys as JSON
     #[arg(long)]
     pub(crate) json: bool,
-    /// Prints the JSON Schema of result.json
+    /// Print the JSON Schema of result.json
     #[arg(long, conflicts_with_all = ["word", "markdown"])]
     pub(crate) schema: bool,
 }
 
-/// The explanation of the requested keys.
+/// Renders the command's output.
 pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Error> {
     if args.schema {
         return Ok(RESULT_SCHEMA.to_owned());
@@ -45,24 +45,27 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
     if args.word.as_deref() == Some("metrics") {
         return Ok(if args.json { metrics_json() } else { metric_list() });
     }
+
     let found = search(args.word.as_deref().unwrap_or_default(), protocols)
         .map_err(|error| Error::BadInput(error.to_string()))?;
     if args.json {
         return Ok(serde_json::to_string_pretty(&found.keys).expect("keys are plain data") + "\n");
     }
+
     let note = found.note.map_or_else(String::new, |note| paragraph("", &note) + "\n");
     Ok(note + &found.keys.iter().map(lines).collect::<Vec<_>>().join("\n"))
 }
 
 const METRICS_HEAD: &str = "\
-Short names of metrics, as in --threshold 'convergence-p99 <= 1s'. Their paths in result.json work too.
+Use these names in thresholds, as in --threshold 'convergence-p99 <= 1s'. Paths into result.json
+also work.
 
-  bandwidth    bytes that a node sends per second
-  convergence  time until all nodes have a write
-  detection    time until all nodes know that a node is dead
+  bandwidth    bytes sent per node per second
+  convergence  time for a write to reach every node
+  detection    time for every node to declare a crashed node dead
 ";
 
-/// The short name and the meaning of each metric, by section.
+/// Lists each metric's name and label, grouped by section.
 fn metric_list() -> String {
     let width = metrics().iter().map(|metric| metric.name.len()).max().unwrap_or(0);
     let mut text = METRICS_HEAD.to_owned();
@@ -72,7 +75,7 @@ fn metric_list() -> String {
             text += &paragraph(&format!("  {name:width$}  "), label);
         }
     }
-    text + "\nbandwidth-for-CAUSE is the part of the bandwidth with one cause, such as bandwidth-for-delta.\n"
+    text + "\nbandwidth-for-CAUSE is the bandwidth of one message type, such as bandwidth-for-delta.\n"
 }
 
 fn metrics_json() -> String {
@@ -87,10 +90,11 @@ fn lines(key: &ScenarioKey) -> String {
         [] => String::new(),
         protocols => format!(" ({})", protocols.join(", ")),
     };
+
     let mut text = format!("{}{default}{protocols}\n", key.path);
     text += &paragraph("    ", &key.description);
     match key.values.as_slice() {
-        [] => text += &paragraph("    ", &format!("Takes {}.", key.takes)),
+        [] => text += &paragraph("    ", &format!("Type: {}.", key.takes)),
         values => {
             let width = values.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
             for (name, description) in values {
@@ -98,45 +102,43 @@ fn lines(key: &ScenarioKey) -> String {
             }
         }
     }
+
     if !key.kinds.is_empty() {
-        text += &paragraph("    ", &format!("For faults of kind {}.", kinds(key)));
+        text += &paragraph("    ", &format!("Fault kinds: {}.", kinds(key)));
     }
     text
 }
 
-/// The kinds of faults that accept a key.
+/// The fault kinds that accept `key`, with their defaults.
 fn kinds(key: &ScenarioKey) -> String {
     let mut kinds = Vec::new();
     for (kind, default) in &key.kinds {
-        let default = default.as_ref().map(|default| format!(" (by default \"{default}\")"));
+        let default = default.as_ref().map(|default| format!(" (default: \"{default}\")"));
         kinds.push((*kind).to_owned() + &default.unwrap_or_default());
     }
     kinds.join(", ")
 }
 
 const HEAD: &str = "\
-# Keys of a scenario
+# Scenario keys
 
-`rumormill keys --markdown` makes this page. \
-A key stands in a scenario file, in the table that its path begins with. `--set KEY=VALUE`
-sets it too, and `rumormill run --preset NAME --print` shows a whole file. \
-`repetitions = 5` runs any scenario five times, each with another
-seed.
+This page is generated by `rumormill keys --markdown`. Set a key in the corresponding table of a
+scenario file, or with `--set KEY=VALUE`. To see a complete file, use
+`rumormill run --preset NAME --print`. Add `repetitions = 5` to run any scenario with five seeds.
 
-Numbers can have the forms that rumormill prints: \
-`10,000`, `10k`, `1.5 kB`, `5%`, `2.4 kB/s`, `10 Mbit/s`, `250 µs` and `2 min 5 s`. A file needs
-quotation marks around them, as in `loss = \"5%\"`. \
-A comma separates thousands only before exactly three digits, so `100,200` is one number.
-In a list, each comma separates two items, so write `10k` there.
+Numbers can be written the way rumormill prints them: `10,000`, `10k`, `1.5 kB`, `5%`, `2.4 kB/s`,
+`10 Mbit/s`, `250 µs` or `2 min 5 s`. Quote them in TOML, as in `loss = \"5%\"`. A comma followed by
+exactly three digits is a thousands separator, so `100,200` is one number. In a list, every comma
+separates items, so write `10k` instead.
 
-[method.md](../design/method.md) explains faults, networks and writes. \
-[presets.md](presets.md) shows what the presets of `[node]` cost.
+See [method.md](../design/method.md) for how faults, networks and writes are modeled, and
+[presets.md](presets.md) for what the `[node]` presets cost.
 ";
 
 const GROUPS: &str = "
-## `[[group]]`, one for each group of nodes with other settings
+## `[[group]]`: per-group node settings
 
-Groups run different settings in one cluster, as in the middle of an upgrade. All other nodes have the settings of `[node]`.
+Groups mix different settings in one cluster, as in a rolling upgrade. Other nodes use `[node]`.
 ";
 
 /// The Markdown tables of docs/reference/scenario.md.
@@ -144,24 +146,25 @@ fn markdown(all: &[ScenarioKey]) -> String {
     let mut text = HEAD.to_owned();
     for keys in all.chunk_by(|key, next| table(key) == table(next) && key.protocols == next.protocols) {
         text += &match table(&keys[0]) {
-            "" if keys[0].path == "name" => "\n## The whole run\n".to_owned(),
-            "" => "\n## Epidemics\n\nThe key `spread` makes a scenario one of an epidemic.\n".to_owned(),
-            "fault" => "\n## `[[fault]]`, one for each fault\n".to_owned(),
-            "zones" => "\n## `[[zones]]`, one for each zone\n".to_owned(),
-            "stage" => "\n## `[[stage]]`, for a rate of writes that changes\n".to_owned(),
-            "write" => "\n## `[[write]]`, for writes at fixed times\n".to_owned(),
+            "" if keys[0].path == "name" => "\n## Top-level keys\n".to_owned(),
+            "" => "\n## Epidemics\n\nSetting `spread` turns a scenario into an epidemic.\n".to_owned(),
+            "fault" => "\n## `[[fault]]`: injected faults\n".to_owned(),
+            "zones" => "\n## `[[zones]]`: zones and regions\n".to_owned(),
+            "stage" => "\n## `[[stage]]`: varying write rates\n".to_owned(),
+            "write" => "\n## `[[write]]`: writes at fixed times\n".to_owned(),
             "group" => GROUPS.to_owned(),
-            "network.between" => "\n## `[[network.between]]`, one for each pair of zones\n".to_owned(),
+            "network.between" => "\n## `[[network.between]]`: links between zones\n".to_owned(),
             "node" => format!("\n## `[node]` with the protocol {}\n", keys[0].protocols.join(" or ")),
             name => format!("\n## `[{name}]`\n"),
         };
+
         text += "\n| key | default | values | meaning |\n|---|---|---|---|\n";
         text.extend(keys.iter().map(row));
     }
     text
 }
 
-/// The path of the table that has the key.
+/// The path of the table that contains `key`.
 fn table(key: &ScenarioKey) -> &str {
     key.path.rsplit_once('.').map_or("", |(table, _)| table)
 }
@@ -172,7 +175,7 @@ fn row(key: &ScenarioKey) -> String {
     let values: Vec<_> =
         key.values.iter().map(|(name, description)| format!("`\"{name}\"`: {description}")).collect();
     let takes = if values.is_empty() { key.takes.clone() } else { values.join("<br>") };
-    let kinds = if key.kinds.is_empty() { String::new() } else { format!(" For {}.", kinds(key)) };
+    let kinds = if key.kinds.is_empty() { String::new() } else { format!(" Fault kinds: {}.", kinds(key)) };
     format!("| `{name}` | {default} | {takes} | {}{kinds} |\n", key.description)
 }
 
@@ -185,7 +188,7 @@ mod tests {
         let documented = include_str!("../../../../../docs/reference/scenario.md");
         assert!(
             documented.replace('\r', "") == markdown(&keys(crate::standard_registry().protocols())),
-            "docs/reference/scenario.md is out of date; remake it with: rumormill keys --markdown > docs/reference/scenario.md"
+            "the key reference is out of date; run `rumormill keys --markdown > docs/reference/scenario.md`"
         );
     }
 
@@ -198,8 +201,10 @@ mod tests {
                 registry.protocols(),
             )
         };
-        let loss = search("loss").expect("there are some");
-        assert!(loss.contains("network.loss = 0.0\n") && loss.contains("fault.loss\n"), "{loss}");
+
+        let loss = search("loss").expect("some keys match");
+        assert!(loss.contains("network.loss = 0.0\n"), "{loss}");
+        assert!(loss.contains("fault.loss\n"), "{loss}");
         assert!(!loss.contains("phases."), "{loss}");
         assert!(search("xyzzy").is_err());
     }

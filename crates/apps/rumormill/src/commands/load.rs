@@ -1,4 +1,4 @@
-//! The command `load`: finds the highest rate of writes that a cluster sustains.
+//! `rumormill load`: finds the highest write rate that a cluster sustains.
 
 use clap::{Arg, Args};
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
@@ -7,12 +7,12 @@ use rumormill_node::NodeSettings;
 use rumormill_protocol::{ParseNumberError, parse_number};
 use rumormill_report::summary::Point;
 use rumormill_scenario::{MatrixPoint, Scenario, ScenarioBuilder};
-use rumormill_sweep::{SweepProgress, announcement};
+use rumormill_sweep::{SweepProgress, start_message};
 
 use crate::{
     backends::{Backends, fleet::FleetOptions, programs},
-    clock::ClockRule,
-    exit_code::{self, DONE},
+    clock::ClockPolicy,
+    exit_code::{self, SUCCESS},
     invocation,
     monitor::Monitor,
     options::{RunOptions, reject_epidemic},
@@ -23,56 +23,65 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  rumormill load                                                 100 real nodes on this machine
-  rumormill load --nodes 200 --on sim --set network.rate=20mbit  simulated nodes with these uplinks
-  rumormill load --threshold 'convergence-p99 <= 200ms' --threshold 'sustained >= 200'
-  rumormill load --on sim --protocols rumormill,memberlist --threshold 'convergence-p99 <= 5s'
-
-The test raises the write rate in steps until one fails, and confirms its answer with a long step. It writes a
-report with charts. rumormill help load lists all options.";
-
-pub(crate) const MORE_EXAMPLES: &str = "\
-Examples:
   rumormill load
   rumormill load --nodes 200 --on sim --set network.rate=20mbit
-  rumormill load --on sim --nodes 10,30,100       a list gives a curve
+  rumormill load --threshold 'convergence-p99 <= 200ms' --threshold 'sustained >= 200'";
+
+pub(crate) const DETAILS: &str = "\
+More examples:
   rumormill load --on sim --set cluster.cpu_per_packet=100us --value-size 256B
   rumormill load --on sim --values mine.jsonl --writers 1
-  rumormill load --threshold 'convergence-p99 <= 200ms' --threshold 'sustained >= 200'
   rumormill load --on sim --protocols rumormill,memberlist --threshold 'convergence-p99 <= 5s'
   rumormill load --on sim --sync digest,delta-tree --threshold 'convergence-p99 <= 10s'
-  rumormill load --hosts a,b,c                    real nodes on three hosts
-  rumormill load --preset crash --on sim          the faults of a scenario happen in the long step
-  rumormill diff runs/before runs/after           compares two load tests
+  rumormill load --on sim --nodes 10,30,100  Plot throughput vs. cluster size
+  rumormill load --hosts a,b,c               Run real nodes on three hosts
+  rumormill load --preset crash --on sim     Inject faults during the confirmation step
+  rumormill diff runs/before runs/after      Compare two load tests
 
-The test raises the write rate in steps until one fails, and narrows the limit to 10%. Long steps confirm a rate
-below this edge, with three seeds in virtual time. A step fails if it fails a threshold, or if its writes arrive more
-slowly than they are offered. A delivery is one value that arrives at one receiver.
-Without options, values are 1 kB of random bytes.
-Simulated nodes have network.rate=10mbit and cluster.cpu_per_packet=25us, unless you limit a link or the CPU yourself.
-The default protocol is rumormill, which is the gossip node of this program.
+`load` raises the write rate in steps until one fails, narrows the limit down to 10%, and confirms a
+rate just below it with a longer step (three seeds when simulated). A step fails if it misses a
+threshold or delivers writes more slowly than they are offered. A delivery is one value reaching
+one node.
 
-The answer names the bottleneck if the test can prove it: a link, a CPU, the protocol, your threshold, or the harness.
-The directory of the result has the charts in report.html and load.svg, and all steps in load.json and steps.csv.
+By default, 100 real nodes run rumormill's own protocol with 1 kB random values. Simulated nodes get
+network.rate=10mbit and cluster.cpu_per_packet=25us unless you set a link or CPU limit yourself.
 
-For a rate that you choose, such as a ramp, a spike or a soak test, give run a scenario with [[stage]] tables.
-rumormill keys stage explains them.
+Where possible, the result identifies the bottleneck: a link, a CPU, the protocol, your threshold or
+the harness. Charts are saved in report.html and load.svg, and the steps in load.json and steps.csv.
 
-Exit codes: 0 there is an answer, 1 no rate passes or 'sustained >= N' fails, 2 bad input, 3 interrupted,
-5 the test failed. Ctrl-C keeps the finished steps.";
+For a ramp, spike or soak test, use `run` with [[stage]] tables (see `rumormill keys stage`).
+
+Exit codes:
+  0  A sustainable rate was found
+  1  No rate passed, or a 'sustained >= N' threshold failed
+  2  Invalid input
+  3  Interrupted (completed steps are saved)
+  5  The test failed to run";
 
 #[derive(Debug, Args)]
 #[command(
-    mut_arg("rate", |arg| arg.help("First rate, in writes per second in the whole cluster, or such as 0.1/node [default: 10]")),
-    mut_arg("duration", |arg| arg.help("Least length of the long step that confirms the answer [default: 15s, simulated 30s]")),
-    mut_arg("thresholds", |arg| arg.long_help(None).help(
-        "Threshold that each step must meet, or a minimum rate such as 'sustained >= 200'; may be repeated \
-         [default: 'convergence-p99 <= 1s']"
-    )),
+    mut_arg(
+        "rate",
+        describe(
+            "Initial write rate, in writes/s [default: 10]",
+            "The rate is cluster-wide. For a per-writer rate, use a value such as 0.1/node.",
+        )
+    ),
+    mut_arg(
+        "duration",
+        describe("Minimum duration of the confirmation step", "[default: 15s, or 30s when simulated]")
+    ),
+    mut_arg(
+        "thresholds",
+        describe(
+            "Pass criterion for each step [default: 'convergence-p99 <= 1s']",
+            "Use 'sustained >= 200' to require a minimum rate. May be repeated.",
+        )
+    ),
     mut_args(hide_unsupported)
 )]
 pub(crate) struct LoadArgs {
-    /// Last rate, in writes per second [default: until a step fails]
+    /// Highest write rate to try [default: until a step fails]
     #[arg(long, value_name = "N", value_parser = writes_per_second, allow_negative_numbers = true)]
     max_rate: Option<f64>,
     #[command(flatten)]
@@ -83,26 +92,32 @@ pub(crate) struct LoadArgs {
     fleet: FleetOptions,
 }
 
-/// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
+/// Runs the command and returns its exit code. All input is validated before any side effects.
 pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> {
     args.reject_unsupported()?;
     args.options.junit.check()?;
+
     args.fleet.imply_backend(&mut args.options.backend);
-    let mut builder = args.variants.builder(&mut args.options, ClockRule::Real("load"), registry)?;
+    let mut builder =
+        args.variants.builder(&mut args.options, ClockPolicy::RequireWallClock("`load`"), registry)?;
     if !args.options.source.is_given() {
         builder.set("name=load")?;
     }
     let thresholds = LoadThresholds::parse(&builder.thresholds())?;
+
     let mut matrix = builder.clone().into_matrix()?;
     args.options.save_sync_list(&mut matrix);
     args.variants.save_protocol_list(&mut matrix);
     if matrix.repetitions > Some(1) {
-        let problem = "load tests each scenario once: remove repetitions, and repeat the command with --seed";
+        let problem = "`load` doesn't support `repetitions`\n\
+            hint: remove it, and rerun the test with a different `--seed` instead";
         return Err(Error::BadInput(problem.to_owned()));
     }
-    // The defaults depend on the cell, so the file of a test with lists has none.
-    let lists = matrix.lists_toml();
+
+    // Load-test defaults vary by sweep point, so a sweep's saved scenario omits them.
+    let lists = matrix.axes_toml();
     let matrix_toml = (!lists.is_empty()).then(|| builder.to_toml() + &lists);
+
     let mut tests = Vec::new();
     for (matrix_point, point) in matrix.points.iter().zip(Point::all(&matrix)) {
         let builder = args.with_defaults(builder.clone(), matrix_point)?;
@@ -110,11 +125,12 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
         let scenario =
             Scenario { has_fixed_warm_up: matrix_point.scenario.has_fixed_warm_up, ..builder.finish()? };
         if args.options.preview.print {
-            return output::print(&matrix_toml.unwrap_or(scenario.to_toml())).map(|()| DONE);
+            return output::print(&matrix_toml.unwrap_or(scenario.to_toml())).map(|()| SUCCESS);
         }
         if let Some(commands) = args.fleet.check_and_preview(&scenario)? {
-            return output::print(&commands).map(|()| DONE);
+            return output::print(&commands).map(|()| SUCCESS);
         }
+
         let backends = Backends { options: &args.options.backend, fleet: &args.fleet };
         let variants = args.variants.create(&args.options.sync, &scenario, backends, registry)?;
         let test = LoadTest {
@@ -131,21 +147,23 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
         .iter()
         .flat_map(|test| test.experiment.variants.iter().map(|variant| (&test.point, variant.name)));
     thresholds.check_selectors(&rows.collect::<Vec<_>>())?;
+
     if tests.iter().flat_map(|test| &test.experiment.variants).any(Variant::has_programs)
         && let Some(code) = programs::enter_sandbox()?
     {
         return Ok(code);
     }
+
     let scenario_toml = matrix_toml.unwrap_or_else(|| tests[0].scenario_toml());
     measure_and_print(&tests, &scenario_toml, &args.options, registry)
 }
 
-/// Runs the load test of each point. There is at least one.
+/// Runs the load test for each sweep point. `tests` must not be empty.
 fn measure(tests: &[LoadTest], registry: &Registry, monitor: &mut Monitor) -> LoadOutcome {
     let first = &tests[0];
     let mut outcome = LoadOutcome::new(first, invocation::current(), registry);
     let total_seconds = tests.iter().map(LoadTest::wall_seconds).sum();
-    monitor.notify(&announcement(
+    monitor.notify(&start_message(
         &outcome.result.scenario,
         tests.len() * first.experiment.variants.len(),
         "load test",
@@ -155,7 +173,7 @@ fn measure(tests: &[LoadTest], registry: &Registry, monitor: &mut Monitor) -> Lo
     let mut done_seconds = 0.0;
     for test in tests {
         done_seconds += test.wall_seconds();
-        monitor.plan_progress(done_seconds / total_seconds);
+        monitor.set_next_run_end(done_seconds / total_seconds);
         if tests.len() > 1 && !monitor.interrupted() {
             monitor.notify(&test.point.to_string());
         }
@@ -172,12 +190,15 @@ fn measure_and_print(
 ) -> Result<u8, Error> {
     let mut monitor = Monitor::open(options.output.quiet)?;
     let directory = LoadDirectory::claim(options.output.out.as_deref(), options.existing_policy())?;
-    monitor.log_into(directory.path());
+    monitor.set_log_directory(directory.path());
+
     let outcome = measure(tests, registry, &mut monitor);
     monitor.clear();
     if outcome.result.variants.iter().all(|variant| variant.steps.is_empty()) {
         return Err(outcome.failure.unwrap_or(Error::Interrupted));
     }
+
+    // Print the result even if saving fails, and report the error afterward.
     let saved = directory.save(scenario_toml, &outcome);
     let LoadOutcome { result, failure, .. } = outcome;
 
@@ -189,13 +210,14 @@ fn measure_and_print(
     } else {
         output::print_summary(&layout, Vec::new(), location)?;
     }
+
     options.junit.write(&layout)?;
     saved?;
     failure.map_or(Ok(exit_code::for_status(layout.status)), Err)
 }
 
 impl LoadArgs {
-    /// The scenario of a cell with the defaults of a load test.
+    /// Applies a sweep point's values and the load-test defaults.
     fn with_defaults(
         &self,
         mut builder: ScenarioBuilder,
@@ -205,30 +227,40 @@ impl LoadArgs {
         for (key, value) in &matrix_point.values {
             builder.set(&format!("{key}={value}"))?;
         }
+
         let own = matrix_point.scenario.node.read::<NodeSettings>().sync;
         let has_full_state = self.options.sync.iter().chain([&own]).any(|sync| sync.sends_full_state());
         add_defaults(&mut builder, has_full_state)?;
         Ok(builder)
     }
 
-    /// Refuses the shared options that a load test cannot use.
+    /// Rejects shared options that don't apply to load tests.
     fn reject_unsupported(&self) -> Result<(), Error> {
         let options = &self.options;
         let problem = if options.resume {
-            "--resume: a load test cannot be continued. Give its highest kept rate to --rate, with --overwrite"
+            "`load` doesn't support `--resume`\n\
+             hint: pass `--overwrite`, and set `--rate` to the highest rate that passed"
         } else if options.all_metrics {
-            "--all-metrics: for all metrics at one rate, use run with --rate and --all-metrics"
+            "`load` doesn't support `--all-metrics`\n\
+             hint: use `run --rate N --all-metrics` to inspect a single rate"
         } else if options.watch.watch.is_some() {
-            "--watch shows a single run: use run with --rate and --watch"
+            "`load` doesn't support `--watch`\nhint: use `run --rate N --watch` to watch a single rate"
         } else if options.backend.parallel.jobs.is_some() {
-            "--jobs: each step of a load test depends on the one before. For more threads, use --threads"
+            "`load` doesn't support `--jobs`, because its steps run sequentially\n\
+             hint: use `--threads` to speed up a simulation"
         } else if options.price_per_gb.is_some() {
-            "--price-per-gb: for the cost at one rate, use run with --rate and --price-per-gb"
+            "`load` doesn't support `--price-per-gb`\n\
+             hint: use `run --rate N --price-per-gb PRICE` for the cost at a single rate"
         } else {
             return Ok(());
         };
         Err(Error::BadInput(problem.to_owned()))
     }
+}
+
+/// Overrides the help of a shared option that has a different meaning in a load test.
+fn describe(summary: &'static str, details: &'static str) -> impl FnOnce(Arg) -> Arg {
+    move |arg| arg.help(summary).long_help(format!("{summary}\n\n{details}"))
 }
 
 fn hide_unsupported(arg: Arg) -> Arg {

@@ -1,3 +1,5 @@
+//! `run --list`: lists the built-in scenarios.
+
 use rumormill_scenario::{PRESETS, presets};
 
 /// Lists all presets by purpose, one per line.
@@ -24,9 +26,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_preset_has_a_sentence_that_fits_in_a_line() {
+    fn every_preset_has_a_description_that_fits_in_a_line() {
         for line in list().lines().filter(|line| line.starts_with("  ")) {
-            assert!(line.split_whitespace().count() > 4 && line.chars().count() <= 126, "{line}");
+            assert!(line.split_whitespace().count() > 4, "{line}");
+            assert!(line.chars().count() <= 126, "{line}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The command `run`: measures one scenario.
+//! `rumormill run`: measures one scenario.
 
 use clap::Args;
 use rumormill_harness::{Error, Experiment, Registry};
@@ -9,9 +9,9 @@ use rumormill_sweep::Plan;
 use super::presets;
 use crate::{
     backends::{BackendChoice, Backends, fleet::FleetOptions, programs},
-    clock::{self, ClockRule},
+    clock::{self, ClockPolicy},
     default_experiment,
-    exit_code::DONE,
+    exit_code::SUCCESS,
     options::RunOptions,
     sweep,
     terminal::output,
@@ -21,23 +21,14 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
+  rumormill run --preset crash --print > crash.toml
+  rumormill run crash.toml --on sim --set network.loss=1%";
+
+pub(crate) const DETAILS: &str = "\
+More examples:
   rumormill run --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill run --preset idle --on sim --nodes 100,1k,10k
-  rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --threshold 'detection <= 20s'
-  rumormill run --preset crash --print > crash.toml
-  rumormill run crash.toml --set network.loss=0.01
-  rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
-
-Without a scenario, run is compare with one strategy: the services workload, followed by a crash round.
---list shows the presets. --help lists all options.";
-
-pub(crate) const MORE_EXAMPLES: &str = "\
-Examples:
-  rumormill run --nodes 100 --duration 30s --rate 100
-  rumormill run --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
-  rumormill run --preset idle --on sim --nodes 100,1k,10k
-  rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --threshold 'detection <= 20s'
-  rumormill run --preset crash --print > crash.toml
+  rumormill run --preset crash --set node.protocol_period=1s,2s,4s --threshold 'detection <= 20s'
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
   rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
   rumormill run --preset join --nodes 300
@@ -45,7 +36,10 @@ Examples:
   rumormill run --preset epidemic --nodes 1000000 --set spread=push-pull --set repetitions=10
   rumormill run --preset writes --set network.latency=20ms --set network.loss=0.01
 
-Faults are lists in a scenario file. This example cuts off 5 nodes for 20 s, and restarts 1% of the nodes:
+Without a scenario, `run` is `compare` with a single strategy: the `services` workload, followed by
+a crash round. Comma-separated values run a parameter sweep.
+
+Declare faults in a scenario file. This one isolates 5 nodes for 20 s and restarts 1% of the nodes:
   [[fault]]
   at = \"5s\"
   kind = \"partition\"
@@ -57,21 +51,24 @@ Faults are lists in a scenario file. This example cuts off 5 nodes for 20 s, and
   nodes = \"1%\"
   for = \"2s\"
 
-rumormill keys fault.kind explains all kinds of faults.";
+See `rumormill keys fault.kind` for all fault kinds.";
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    /// Lists the presets and runs nothing
+    /// List the presets and exit
     #[arg(long, conflicts_with = "Source")]
     pub(crate) list: bool,
-    /// Protocol of the nodes [default: rumormill]
+    /// Protocol to run [default: rumormill]
     #[arg(long, value_name = "NAME")]
     pub(crate) protocol: Option<String>,
-    /// Program that runs as each node. Takes a recipe file, or a built-in recipe
+    /// Run an unmodified program, such as serf, as each node
+    ///
+    /// Accepts a recipe file or the name of a built-in recipe.
     #[arg(long, value_name = "NAME|FILE.toml", conflicts_with_all = ["protocol", "on", "processes"])]
     pub(crate) program: Option<String>,
-    /// Command that starts your library as all nodes in virtual time, such as "python3 gossip.py".
-    /// docs/guide/library.md explains it
+    /// Simulate your own library, such as 'python3 gossip.py'
+    ///
+    /// The command hosts all nodes in virtual time. See docs/guide/library.md.
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["protocol", "program", "processes"])]
     pub(crate) library: Option<String>,
     #[command(flatten)]
@@ -80,24 +77,27 @@ pub(crate) struct RunArgs {
     pub(crate) fleet: FleetOptions,
 }
 
-/// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
+/// Runs the command and returns its exit code. All input is validated before any side effects.
 pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if args.list {
-        return output::print(&presets::list()).map(|()| DONE);
+        return output::print(&presets::list()).map(|()| SUCCESS);
     }
+
     let matrix = args.prepare_matrix(registry)?;
     if args.options.preview.print {
-        return output::print(&matrix.to_toml()).map(|()| DONE);
+        return output::print(&matrix.to_toml()).map(|()| SUCCESS);
     }
     let first = &matrix.points[0].scenario;
     if let Some(commands) = args.fleet.check_and_preview(first)? {
-        return output::print(&commands).map(|()| DONE);
+        return output::print(&commands).map(|()| SUCCESS);
     }
+
     args.options.backend.force |=
         matrix.points.iter().all(|point| was_sustained(&args.options, &point.scenario));
     if first.epidemic.is_some() {
         reject_cluster_options(&args.options)?;
     }
+
     let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
         args.experiment(scenario, registry)
     })?;
@@ -105,7 +105,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
 }
 
 impl RunArgs {
-    /// Fills in the defaults of the command, and reads the scenario.
+    /// Loads the scenario and applies the command's defaults.
     fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
         if let Some(program) = &self.program {
             self.protocol = Some(programs::protocol(program));
@@ -118,10 +118,12 @@ impl RunArgs {
         }
         self.fleet.imply_backend(&mut self.options.backend);
         default_experiment::select("run", &mut self.options, self.program.is_some());
+
         let mut builder = self.options.builder(self.protocol.as_slice(), registry)?;
         self.options.adopt_sync_list(&mut builder)?;
-        clock::choose(ClockRule::Stepped, false, &mut builder, &self.options.backend)?;
+        clock::choose(ClockPolicy::PreferStepped, false, &mut builder, &self.options.backend)?;
         default_experiment::add_crash_round(&self.options, &mut builder)?;
+
         let mut matrix = builder.into_matrix()?;
         self.options.save_sync_list(&mut matrix);
         Ok(matrix)
@@ -136,25 +138,26 @@ impl RunArgs {
     }
 }
 
-/// Returns an error if an option only makes sense for clusters. An epidemic has none.
+/// Rejects options that don't apply to epidemic scenarios.
 fn reject_cluster_options(options: &RunOptions) -> Result<(), Error> {
     let problem = if let Some(backend) = options.backend.on.as_ref().filter(|backend| *backend != "sim") {
-        format!("--on {backend}: epidemic scenarios only run in the backend sim")
+        format!("epidemic scenarios can only be simulated\nhint: remove `--on {backend}`")
     } else if let Some(option) = options.backend.first_sim_option() {
-        format!("{option} is an option for clusters, and an epidemic has none")
+        format!("`{option}` doesn't apply to epidemic scenarios\nhint: remove `{option}`")
     } else if options.watch.watch.is_some() {
-        "--watch shows the nodes of a cluster, and an epidemic has none".to_owned()
+        "`--watch` doesn't apply to epidemic scenarios\nhint: remove `--watch`".to_owned()
     } else {
         return Ok(());
     };
     Err(Error::BadInput(problem))
 }
 
-/// Whether a load test in real time has already sustained the rate of this scenario.
-/// Such a measurement overrides the estimate of the CPU time.
+/// Whether the scenario was saved by a real-time load test that sustained its write rate. If so, that
+/// measurement overrides the CPU estimate.
 fn was_sustained(options: &RunOptions, scenario: &Scenario) -> bool {
     let file = options.source.file.as_deref().and_then(|file| rumormill_load::files::find(file.parent()?));
     let Some(Ok(test)) = file.as_deref().map(rumormill_load::files::read) else { return false };
+
     let rate = scenario.peak_writes_per_second();
     scenario.clock() == Some(Clock::Real)
         && options.scenario.nodes.is_none()
@@ -178,8 +181,8 @@ mod tests {
 
     #[test]
     fn too_much_state_for_real_time_needs_force() {
-        let much = "run --preset idle --nodes 10 --set cluster.keys_per_node=1024 --set cluster.value_bytes=65536 \
-                    --set node.sync_interval=1ms";
+        let much = "run --preset idle --nodes 10 --set cluster.keys_per_node=1024 \
+                    --set cluster.value_bytes=65536 --set node.sync_interval=1ms";
         let full = format!("{much} --set node.sync=full");
         assert_eq!(experiment(&full).expect("it fits").scenario.clock(), Some(Clock::Stepped));
         let rejected = experiment(&format!("{full} --clock real")).err();

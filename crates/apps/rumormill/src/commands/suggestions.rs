@@ -1,4 +1,4 @@
-//! Turns an error of the argument parser into one sentence with advice.
+//! Rewrites clap's errors as a one-line message with hints for common mistakes.
 
 use std::{ffi::OsString, path::Path};
 
@@ -11,7 +11,7 @@ use rumormill_node::SyncStrategy;
 use rumormill_protocol::text::list;
 use rumormill_scenario::{keys, presets};
 
-/// Words that users try as commands, and the arguments that do what they mean.
+/// Commands that users are likely to guess, and their equivalents.
 const COMMAND_SYNONYMS: [(&str, &str); 10] = [
     ("doctor", "check"),
     ("recipe", "check RECIPE.toml"),
@@ -25,8 +25,8 @@ const COMMAND_SYNONYMS: [(&str, &str); 10] = [
     ("version", "--version"),
 ];
 
-/// Options of other tools, and ours with the same meaning.
-const OPTION_SYNONYMS: [(&str, &str); 19] = [
+/// Options from other tools, such as k6 and hyperfine, and their equivalents.
+const OPTION_SYNONYMS: [(&str, &str); 20] = [
     ("variants", "sync"),
     ("strategy", "sync"),
     ("z", "duration"),
@@ -34,8 +34,9 @@ const OPTION_SYNONYMS: [(&str, &str); 19] = [
     ("vus", "nodes"),
     ("rps", "rate"),
     ("qps", "rate"),
-    ("export-json", "json"),
-    ("summary-export", "json"),
+    ("warmup", "set phases.warm_up=10s"),
+    ("export-json", "json > FILE"),
+    ("summary-export", "json > FILE"),
     ("export-csv", "out"),
     ("size", "nodes"),
     ("peers", "nodes"),
@@ -48,7 +49,7 @@ const OPTION_SYNONYMS: [(&str, &str); 19] = [
     ("iterations", "repetitions"),
 ];
 
-/// The sentence for an error in `line`, the arguments of the program.
+/// Formats a parse error in the command line `line` as a message followed by hints.
 pub(super) fn explain(
     error: &clap::Error,
     line: &[OsString],
@@ -56,20 +57,24 @@ pub(super) fn explain(
     registry: &Registry,
 ) -> String {
     let problem = problem(error);
-    let mut tips = similar_names(error);
+    let mut hints = similar_names(error);
     let command = line.iter().skip(1).find_map(|word| parser.find_subcommand(word));
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    let arguments = [ContextKind::InvalidArg, ContextKind::PriorArg].map(context);
+    let involves = |name| arguments.iter().any(|argument| argument.starts_with(name));
+
     match (error.kind(), command) {
         (ErrorKind::InvalidSubcommand, _) => {
             let word = context(ContextKind::InvalidSubcommand);
             if let Some(arguments) = suggest_command(&word) {
-                return format!("{word} is not a command: use rumormill {arguments}");
+                return format!("{problem}\nhint: use `rumormill {arguments}`");
             }
         }
         (ErrorKind::UnknownArgument, None) => {
             let option = context(ContextKind::InvalidArg);
             return format!(
-                "a command is missing before {option}, such as run or compare; rumormill help lists all"
+                "missing command before `{option}`\n\
+                 hint: start with a command such as `run` or `compare`; `rumormill --help` lists them all"
             );
         }
         (ErrorKind::UnknownArgument, Some(command)) => {
@@ -77,39 +82,60 @@ pub(super) fn explain(
             if let Some(hint) = suggest_variants(&word, line, registry)
                 .or_else(|| suggest_option(&word, command, parser, registry))
             {
-                // The parser also suggests options that only share a few letters, such as --hosts for --loss.
+                // Drop clap's suggestion if it only shares a few letters, such as `--hosts` for `--loss`.
                 let similar = context(ContextKind::SuggestedArg);
                 if !similar.starts_with(&word) && !word.starts_with(&similar) {
-                    tips.clear();
+                    hints.clear();
                 }
-                tips.insert(0, hint);
+                hints.insert(0, hint);
             }
         }
-        (ErrorKind::ArgumentConflict, _)
-            if [ContextKind::InvalidArg, ContextKind::PriorArg]
-                .map(context)
-                .contains(&"[SCENARIO.toml]".to_owned()) =>
-        {
-            tips.push(
-                "a word without an option is a scenario file: leave one out, or use --set KEY=VALUE"
+        (ErrorKind::ArgumentConflict, _) if involves("[SCENARIO.toml]") => {
+            hints.push(
+                "a positional argument is read as a scenario file; remove one of the two, or use `--set \
+                 KEY=VALUE` to set a key"
                     .to_owned(),
             );
         }
-        (ErrorKind::ArgumentConflict, _) => tips.push("leave one out".to_owned()),
-        // The problem says which values the option takes.
-        (ErrorKind::ValueValidation, _) => return problem,
+        (ErrorKind::ArgumentConflict, _) if involves("--on ") && involves("--program") => {
+            hints.push("remove `--on`; programs always run as real processes".to_owned());
+        }
+        (ErrorKind::ArgumentConflict, _) => hints.push("remove one of them".to_owned()),
+        // Our value parsers describe what they expect.
+        (ErrorKind::ValueValidation, _) => {
+            hints.extend(std::error::Error::source(error).map(ToString::to_string));
+        }
+        (ErrorKind::MissingRequiredArgument, _) => {
+            hints.extend(suggest_missing(&context(ContextKind::InvalidArg)).map(str::to_owned));
+        }
         _ => {}
     }
-    if tips.is_empty() {
-        tips.push(match command.map(Command::get_name).filter(|name| *name != "help") {
-            Some(name) => format!("rumormill help {name} shows all options, with examples"),
-            None => "rumormill help lists the commands".to_owned(),
+
+    let choices = context(ContextKind::ValidValue);
+    if !choices.is_empty() {
+        hints.push(format!("possible values: {choices}"));
+    }
+    if hints.is_empty() {
+        hints.push(match command.map(Command::get_name).filter(|name| *name != "help") {
+            Some(name) => format!("see `rumormill {name} --help` for options and examples"),
+            None => "see `rumormill --help` for a list of commands".to_owned(),
         });
     }
-    format!("{problem}; {}", tips.join("; "))
+
+    format!("{problem}\nhint: {}", hints.join("\nhint: "))
 }
 
-/// The arguments that do what an unknown command means.
+/// Explains what to pass for a missing argument.
+fn suggest_missing(argument: &str) -> Option<&'static str> {
+    match argument {
+        "<NEW>" => Some("pass a second result directory, or compare within one using `--across KEY=A,B`"),
+        "--plot <FILE>" => Some("name a file to save the chart to, as in `--plot chart.svg`"),
+        "--out <DIR>" => Some("name the directory of the earlier result, as in `--out runs/NAME`"),
+        _ => None,
+    }
+}
+
+/// Guesses the arguments that the user meant by an unknown command.
 fn suggest_command(word: &str) -> Option<String> {
     if let Some((_, arguments)) = COMMAND_SYNONYMS.iter().find(|(synonym, _)| *synonym == word) {
         Some((*arguments).to_owned())
@@ -120,133 +146,138 @@ fn suggest_command(word: &str) -> Option<String> {
     }
 }
 
-/// Advice for names of variants or protocols with spaces between them, as in `compare full delta`.
+/// Suggests a list for space-separated strategies or protocols, as in `compare full delta`.
 fn suggest_variants(word: &str, line: &[OsString], registry: &Registry) -> Option<String> {
     let option = |name: &str| match SyncStrategy::named(name) {
         Some(_) => Some("--sync"),
         None => (!name.contains('.') && registry.protocols().find(name).is_ok()).then_some("--protocols"),
     };
     let meant = option(word)?;
+
     let names: Vec<_> = line
         .iter()
         .skip(1)
         .filter_map(|name| name.to_str())
         .filter(|name| option(name) == Some(meant))
         .collect();
-    Some(format!("use compare {meant} {}", names.join(",")))
+    Some(format!("use `compare {meant} {}`", names.join(",")))
 }
 
-/// Advice for an argument that a command does not have.
+/// Suggests a replacement for an argument that `command` doesn't accept.
 fn suggest_option(word: &str, command: &Command, parser: &Command, registry: &Registry) -> Option<String> {
     if !word.starts_with('-') {
+        if command.get_name() == "compare" && Path::new(word).is_dir() {
+            return Some("to compare two saved results, use `rumormill diff OLD NEW`".to_owned());
+        }
         if !has_option(command, "set") {
             return None;
         }
         return Some(match word.contains('=') {
-            true => format!("use --set {word}"),
+            true => format!("use `--set {word}`"),
             false => format!(
-                "give each value after its option, and lists with commas: see rumormill help {}",
+                "put each value after its option and separate list items with commas; see `rumormill {} \
+                 --help`",
                 command.get_name()
             ),
         });
     }
+
     let name = word.trim_start_matches('-');
     if ["stage", "stages", "ramp"].contains(&name) {
-        let hint = "give run a scenario with [[stage]] tables (rumormill keys stage), \
-            or use load with --rate and --max-rate";
+        let hint = "use `run` with `[[stage]]` tables (see `rumormill keys stage`), or `load` with \
+            `--rate` and `--max-rate`";
         return Some(hint.to_owned());
     }
-    let synonym = OPTION_SYNONYMS.iter().find(|(synonym, own)| *synonym == name && has_option(command, own));
-    if let Some((_, own)) = synonym {
-        return Some(format!("use --{own}"));
+
+    if let Some((_, own)) = OPTION_SYNONYMS.iter().find(|(synonym, _)| *synonym == name)
+        && own.split(' ').next().is_some_and(|option| has_option(command, option))
+    {
+        return Some(format!("use `--{own}`"));
     }
     if ["scenario", "file"].contains(&name) && has_option(command, "preset") {
-        return Some("give a scenario file without an option, or use --preset NAME".to_owned());
+        return Some("pass the scenario file as a positional argument, or use `--preset NAME`".to_owned());
     }
     if ["sim", "local", "fleet"].contains(&name) && has_option(command, "on") {
-        return Some(format!("use --on {name}"));
+        return Some(format!("use `--on {name}`"));
     }
+
     let key = name.replace('-', "_");
     let mut paths = keys(registry.protocols()).into_iter().map(|key| key.path);
     let path = paths.find(|path| *path == key || path.ends_with(&format!(".{key}")));
-    // `loss` is a kind of fault too, but users more often mean the key of the network.
+    // `loss` is also a fault kind, but users usually mean `network.loss`.
     let is_network_key = path.as_ref().is_some_and(|path| path.starts_with("network."));
-    let is_fault = rumormill_hunt::kinds().iter().any(|kind| kind.name() == name);
+    let is_fault = rumormill_hunt::fault_kinds().iter().any(|kind| kind.name() == name);
     if is_fault && !is_network_key && has_option(command, "set") {
         return Some(format!(
-            "use --set 'fault=[{{at = \"5s\", kind = \"{name}\", nodes = 3}}]', and see rumormill keys fault"
+            "use `--set 'fault=[{{at = \"5s\", kind = \"{name}\", nodes = 3}}]'`\n\
+             hint: see `rumormill keys fault` for details"
         ));
     }
+
     let owners = parser.get_subcommands().filter(|other| !other.is_hide_set() && has_option(other, name));
-    let owners: Vec<_> = owners.map(|owner| owner.get_name().to_owned()).collect();
+    let owners: Vec<_> = owners.map(|owner| format!("`{}`", owner.get_name())).collect();
     if !owners.is_empty() {
-        return Some(format!("it is an option of {}, but not of {}", list(&owners), command.get_name()));
+        return Some(format!(
+            "`{word}` is supported by {}, but not by `{}`",
+            list(&owners),
+            command.get_name()
+        ));
     }
+
     if !has_option(command, "set") {
         return None;
     }
-    path.map(|path| format!("use --set {path}=VALUE"))
+    path.map(|path| format!("use `--set {path}=VALUE`"))
 }
 
-/// Whether a command shows an option that has this name or alias.
+/// Whether `command` has a visible option with this name or alias.
 pub(super) fn has_option(command: &Command, name: &str) -> bool {
     command.get_arguments().filter(|option| !option.is_hide_set()).any(|option| {
         option.get_long() == Some(name) || option.get_all_aliases().unwrap_or_default().contains(&name)
     })
 }
 
-/// What is wrong, on one line. The parser's own rendering has several, with a label and the usage.
+/// Describes the error in one line, without the label and usage text that clap would add.
 fn problem(error: &clap::Error) -> String {
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let [argument, value, other] =
         [ContextKind::InvalidArg, ContextKind::InvalidValue, ContextKind::PriorArg].map(context);
 
-    let mut problem = match error.kind() {
+    match error.kind() {
         ErrorKind::InvalidSubcommand => {
-            format!("unrecognized subcommand '{}'", context(ContextKind::InvalidSubcommand))
+            format!("unknown command `{}`", context(ContextKind::InvalidSubcommand))
         }
-        ErrorKind::UnknownArgument => format!("unexpected argument '{argument}' found"),
+        ErrorKind::UnknownArgument => format!("unexpected argument `{argument}`"),
         ErrorKind::InvalidValue if value.is_empty() => {
-            format!("a value is required for '{argument}' but none was supplied")
+            format!("missing value for `{argument}`")
         }
         ErrorKind::InvalidValue | ErrorKind::ValueValidation => {
-            format!("invalid value '{value}' for '{argument}'")
+            format!("invalid value `{value}` for `{argument}`")
         }
-        ErrorKind::TooManyValues => format!("unexpected value '{value}' for '{argument}'"),
+        ErrorKind::TooManyValues => format!("unexpected value `{value}` for `{argument}`"),
         ErrorKind::ArgumentConflict if argument == other => {
-            format!("the argument '{argument}' cannot be used multiple times")
+            format!("`{argument}` cannot be used more than once")
         }
-        ErrorKind::ArgumentConflict => format!("the argument '{argument}' cannot be used with '{other}'"),
+        ErrorKind::ArgumentConflict => format!("`{argument}` cannot be used with `{other}`"),
         ErrorKind::MissingRequiredArgument => {
-            format!("the following required arguments were not provided: {argument}")
+            format!("missing required argument `{argument}`")
         }
         kind if argument.is_empty() => kind.to_string(),
-        kind => format!("{kind}: '{argument}'"),
-    };
-
-    problem.extend(std::error::Error::source(error).map(|cause| format!(": {cause}")));
-    let choices = context(ContextKind::ValidValue);
-    if !choices.is_empty() {
-        problem += &format!(" [possible values: {choices}]");
+        kind => format!("{kind}: `{argument}`"),
     }
-    problem
 }
 
-/// The parser's suggestions for a typo.
+/// clap's suggestions for a typo.
 fn similar_names(error: &clap::Error) -> Vec<String> {
-    let kinds = [
-        (ContextKind::SuggestedSubcommand, "subcommand"),
-        (ContextKind::SuggestedArg, "argument"),
-        (ContextKind::SuggestedValue, "value"),
-    ];
-    let mut tips = Vec::new();
-    for (kind, noun) in kinds {
+    let kinds = [ContextKind::SuggestedSubcommand, ContextKind::SuggestedArg, ContextKind::SuggestedValue];
+    let mut hints = Vec::new();
+    for kind in kinds {
         let closest = match error.get(kind) {
             Some(ContextValue::String(name)) => Some(name),
             Some(ContextValue::Strings(names)) => names.last(),
             _ => None,
         };
-        tips.extend(closest.map(|name| format!("a similar {noun} exists: '{name}'")));
+        hints.extend(closest.map(|name| format!("did you mean `{name}`?")));
     }
-    tips
+    hints
 }

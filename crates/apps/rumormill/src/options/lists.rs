@@ -1,9 +1,9 @@
-//! A comma in the value of an option makes a list.
+//! Parses the comma-separated option values that define a parameter sweep.
 
 use rumormill_harness::Error;
 use rumormill_scenario::ScenarioBuilder;
 
-/// The items of a value. A comma inside brackets, braces or quotes separates none, and a text with several lines is one item.
+/// Splits a value at commas outside of brackets, braces and quotes. Multiline values are never split.
 pub(super) fn items(value: &str) -> Vec<&str> {
     let mut depth = 0_usize;
     let mut quote = None;
@@ -18,10 +18,11 @@ pub(super) fn items(value: &str) -> Vec<&str> {
         }
         is_one_line && letter == ',' && depth == 0 && quote.is_none()
     };
+
     value.split(separates).map(str::trim).collect()
 }
 
-/// Gives a key several values. An error begins with `option`, the words that the user typed.
+/// Sweeps `key` over `items`. Errors are prefixed with `option`, the argument as the user typed it.
 pub(super) fn set(
     builder: &mut ScenarioBuilder,
     option: &str,
@@ -30,19 +31,25 @@ pub(super) fn set(
 ) -> Result<(), Error> {
     let reject = |problem: String| Error::BadInput(format!("{option}: {problem}"));
     if let Some(meant) = suggest_number(items) {
-        return Err(reject(format!("a comma makes a list: write {meant}")));
+        return Err(reject(format!(
+            "a comma separates list items and can't be part of a number\nhint: did you mean `{meant}`?"
+        )));
     }
     if items.contains(&"") {
         return Err(reject(
-            "the list has an empty value: put one comma between two values, without a space".to_owned(),
+            "the list has an empty item\nhint: separate values with a single comma and no spaces".to_owned(),
         ));
     }
-    builder.set_list(key, items).map_err(|error| {
+
+    builder.set_axis(key, items).map_err(|error| {
         let problem = error.to_string();
         let has_thousands =
             items.concat().parse::<u64>().is_ok() && items[1..].iter().all(|group| group.len() == 3);
         reject(if has_thousands {
-            format!("{problem}; a comma makes a list, and one number is {}", items.concat())
+            format!(
+                "{problem}\nhint: a comma separates list items; for a single number, write `{}`",
+                items.concat()
+            )
         } else {
             problem
         })
@@ -58,6 +65,7 @@ fn suggest_number(items: &[&str]) -> Option<String> {
     if digits(items[start + 1]) != 3 || items[start] == "0" {
         return Some(items[start..start + 2].join("."));
     }
+
     let groups = items[start + 1..].iter().take_while(|item| continues(item)).count();
     let number = items[start..=start + groups].concat();
     let short = [("000000", "M"), ("000", "k")]
@@ -80,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_with_a_comma_gets_its_spelling() {
+    fn a_number_with_a_comma_gets_a_suggestion() {
         for (value, meant) in [
             ("10,000", "10k"),
             ("100,1,000,000", "1M"),

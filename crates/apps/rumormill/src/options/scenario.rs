@@ -1,4 +1,4 @@
-//! The options that describe a scenario: its source, and changes of single keys.
+//! Options that select a scenario and override its keys.
 
 use std::{
     path::{Path, PathBuf},
@@ -16,17 +16,17 @@ use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result:
 use super::{lists, value_file, values::time};
 use crate::terminal::output;
 
-/// The source of a scenario. Options then change single keys.
+/// The base scenario, before any overrides.
 #[derive(Debug, Default, Args)]
 #[group(multiple = false)]
 pub(crate) struct Source {
     /// Scenario file
-    #[arg(value_name = "SCENARIO.toml")]
+    #[arg(value_name = "SCENARIO.toml", display_order = 0)]
     pub(crate) file: Option<PathBuf>,
     /// Built-in scenario, such as idle, writes, crash or join
     #[arg(long, value_name = "NAME")]
     pub(crate) preset: Option<String>,
-    /// The text of the command's own scenario, which holds without a file and a preset.
+    /// The command's default scenario, used when there is neither a file nor a preset.
     #[arg(skip)]
     pub(crate) built_in: Option<String>,
 }
@@ -47,52 +47,84 @@ impl Source {
     }
 }
 
-/// Changes of single keys of a scenario. Numbers stay text, because the scenario validates them.
+/// Overrides for individual scenario keys. Numbers stay strings because the scenario builder parses them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ScenarioOptions {
-    /// Number of nodes, or a list such as 100,1k,10k (cluster.nodes)
+    /// Cluster size, or a list to sweep, such as 100,1k,10k
+    ///
+    /// Sets `cluster.nodes`.
     #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) nodes: Option<String>,
-    /// Length of the measured phase, such as 30s (phases.measure)
-    #[arg(short, long, alias = "seconds", value_name = "TIME", allow_negative_numbers = true, value_parser = time)]
+    /// Duration of the measured phase, such as 30s
+    ///
+    /// Sets `phases.measure`.
+    #[arg(
+        short,
+        long,
+        alias = "seconds",
+        value_name = "TIME",
+        allow_negative_numbers = true,
+        value_parser = time
+    )]
     pub(crate) duration: Option<Duration>,
-    /// Writes per second in the whole cluster, such as 10 or the list 1,10,100.
-    /// For each node that writes: 0.1/node or 1/min/node (workload.writes_per_second)
+    /// Cluster-wide writes per second, such as 10 or 1,10,100
+    ///
+    /// For a per-writer rate, use a value such as 0.1/node or 1/min/node. Sets `workload.writes_per_second`.
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) rate: Option<String>,
-    /// Data and writes of a real application: services, heartbeats, config or blocks.
-    /// Other options change it further (workload.name)
+    /// Workload: services, heartbeats, config or blocks
+    ///
+    /// Each one models the data and writes of a real application, and other options override its settings.
+    /// See `rumormill keys workload.name`.
     #[arg(long, value_name = "NAME")]
     pub(crate) workload: Option<String>,
-    /// Content of the values: json, random, a file with one value on each line,
-    /// or a directory with one in each file (workload.values)
+    /// Generate JSON or random values, or read your own
+    ///
+    /// Pass a file with one value per line, or a directory with one value per file. Sets `workload.values`.
     #[arg(long, value_name = "json|random|FILE")]
     pub(crate) values: Option<PathBuf>,
-    /// Size of each value, such as 1kB. The values of a file keep their own sizes (cluster.value_bytes, workload.write_bytes)
-    #[arg(long, alias = "payload", value_name = "SIZE", allow_negative_numbers = true)]
+    /// Size of each generated value, such as 1kB
+    ///
+    /// Sets `cluster.value_bytes` and `workload.write_bytes`.
+    #[arg(
+        long,
+        hide_short_help = true,
+        alias = "payload",
+        value_name = "SIZE",
+        allow_negative_numbers = true
+    )]
     pub(crate) value_size: Option<String>,
-    /// Size of all values that one node owns, such as 10kB. It sets the number of keys (cluster.state_bytes)
-    #[arg(long, value_name = "SIZE", allow_negative_numbers = true)]
+    /// Total size of the values that each node owns, such as 10kB
+    ///
+    /// Determines the number of keys per node. Sets `cluster.state_bytes`.
+    #[arg(long, hide_short_help = true, value_name = "SIZE", allow_negative_numbers = true)]
     pub(crate) state_size: Option<String>,
-    /// Nodes that write, such as 1 or 10% [default: all] (workload.writers)
-    #[arg(long, value_name = "N|PERCENT", allow_negative_numbers = true)]
+    /// Number or percentage of nodes that write, such as 1 or 10% [default: all]
+    ///
+    /// Sets `workload.writers`.
+    #[arg(long, hide_short_help = true, value_name = "N|PERCENT", allow_negative_numbers = true)]
     pub(crate) writers: Option<String>,
-    /// Built-in zones or regions and their latencies (topology)
+    /// Built-in zones or regions, such as three-zones or aws-6
+    ///
+    /// Includes the latencies between them. Sets `topology`.
     #[arg(long, value_name = "NAME")]
     pub(crate) topology: Option<String>,
-    /// Seed of the random numbers (seed)
-    #[arg(long, value_name = "S", allow_negative_numbers = true)]
+    /// Random seed
+    #[arg(long, hide_short_help = true, value_name = "S", allow_negative_numbers = true)]
     pub(crate) seed: Option<String>,
-    /// Sets any key of the scenario, such as network.loss=1%, or a list such as network.loss=0,1%,5%;
-    /// may be repeated. rumormill keys lists them
-    #[arg(long, value_name = "KEY=VALUE")]
+    /// Set any scenario key (see `rumormill keys`)
+    ///
+    /// For example, network.loss=1%. A list such as network.loss=0,1%,5% runs a parameter sweep. May be
+    /// repeated.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
     pub(crate) set: Vec<String>,
 }
 
 impl ScenarioOptions {
-    /// Like [`apply_with_lists`](Self::apply_with_lists), for a command that has only one scenario.
+    /// Like [`apply_with_lists`](Self::apply_with_lists), for commands that don't support sweeps.
     pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         self.apply_with_lists(builder)?;
+
         let named = self
             .named_options()
             .into_iter()
@@ -102,19 +134,22 @@ impl ScenarioOptions {
             .find(|option| lists::items(option).len() > 1)
         {
             Some(option) => Err(Error::BadInput(format!(
-                "{option}: only run, compare and load take a list: give one value"
+                "{option}: this command doesn't support parameter sweeps\n\
+                 hint: pass a single value, or use `run`, `compare` or `load`"
             ))),
             None => Ok(()),
         }
     }
 
-    /// Applies first the workload and the named options, then `--set` in the given order.
+    /// Applies the workload, then the dedicated options, and finally each `--set` in order.
     pub(crate) fn apply_with_lists(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
             return Err(Error::BadInput(format!(
-                "--rate {rate}: give writes per second, or limit the bandwidth with --set network.rate={rate}"
+                "invalid value `{rate}` for `--rate`\n\
+                 hint: expected writes per second; to limit bandwidth, use `--set network.rate={rate}`"
             )));
         }
+
         set_if_given(builder, "--workload", "workload.name", self.workload.as_deref())?;
         // A named workload replaces the earlier one, so it comes before everything that changes it.
         let (workloads, settings): (Vec<_>, Vec<_>) =
@@ -122,10 +157,11 @@ impl ScenarioOptions {
         for setting in workloads {
             set(builder, &format!("--set {setting}"), setting)?;
         }
+
         self.apply_values(builder)?;
         for NamedOption { option, key, value } in self.named_options() {
             match value {
-                // One list is enough, because writes then have the size of the other values.
+                // Sweep only `cluster.value_bytes`, which the write size defaults to.
                 Some(sizes) if key == "workload.write_bytes" && lists::items(&sizes).len() > 1 => {
                     builder.remove(key);
                 }
@@ -135,11 +171,13 @@ impl ScenarioOptions {
                 None => {}
             }
         }
+
         for setting in settings {
             set_value_or_list(builder, &format!("--set {setting}"), setting)?;
         }
+
         for warning in builder.warnings() {
-            output::print_notes(&format!("Warning: {warning}\n"));
+            output::print_warning(&warning);
         }
         Ok(())
     }
@@ -149,7 +187,7 @@ impl ScenarioOptions {
         self.set.iter().any(|setting| has_key(setting, key))
     }
 
-    /// The path of `--values`, unless the option names a kind of values.
+    /// The path passed to `--values`, unless it is `json` or `random`.
     fn values_path(&self) -> Option<&Path> {
         self.values.as_deref().filter(|path| !["json", "random"].map(Some).contains(&path.to_str()))
     }
@@ -160,15 +198,16 @@ impl ScenarioOptions {
             return set_if_given(builder, "--values", "workload.values", kind);
         };
         if self.value_size.is_some() {
-            let problem = "--value-size cannot be set, because the values of a file keep their own sizes: \
-                use --state-size for the data of a node";
+            let problem = "`--value-size` cannot be used with values from a file\n\
+                hint: remove it, or use `--state-size` to set the amount of data per node";
             return Err(Error::BadInput(problem.to_owned()));
         }
+
         let applied = builder.set_values(value_file::read(path)?);
         applied.map_err(|error| Error::BadInput(format!("--values {}: {error}", path.display())))
     }
 
-    /// Adds settings that `--set` can replace.
+    /// Adds settings that `--set` can override.
     pub(crate) fn set_defaults(&mut self, settings: &[&str]) {
         self.set.splice(0..0, settings.iter().map(|&setting| setting.to_owned()));
     }
@@ -206,6 +245,12 @@ impl ScenarioOptions {
     }
 }
 
+/// Catches `--set key value` before the value is mistaken for a scenario file.
+fn parse_setting(text: &str) -> Result<String, &'static str> {
+    let expected = "expected `key=value` with no spaces, as in `--set network.loss=1%`";
+    text.contains('=').then(|| text.to_owned()).ok_or(expected)
+}
+
 /// Whether a setting such as `seed=3` has this key.
 fn has_key(setting: &str, key: &str) -> bool {
     setting.split_once('=').is_some_and(|(name, _)| name.trim() == key)
@@ -218,47 +263,51 @@ struct NamedOption {
     value: Option<String>,
 }
 
-/// A builder whose options can name files in the current directory.
+/// Creates a builder that resolves file names relative to the working directory.
 pub(crate) fn new_builder(registry: &Registry) -> ScenarioBuilder {
     let mut builder = registry.builder();
-    builder.read_files(Path::new(""), |_, name| read_text(Path::new(name)));
+    builder.set_file_reader(Path::new(""), |_, name| read_text(Path::new(name)));
     builder
 }
 
-/// Applies a scenario file.
 fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
     let name = path.display();
     if let Some(hint) = hint_for_other_file(path) {
-        return Err(Error::BadInput(format!("{name} is not a scenario file, which is TOML: {hint}")));
+        return Err(Error::BadInput(format!("`{name}` is not a TOML scenario file\nhint: {hint}")));
     }
+
     let directory = path.parent().unwrap_or(Path::new(""));
     let text = read_scenario(path).map_err(|problem| {
-        Error::BadInput(format!("{name}: {problem}; {}", hint_for_unreadable_file(path, builder)))
+        Error::BadInput(format!("{name}: {problem}\nhint: {}", hint_for_unreadable_file(path, builder)))
     })?;
-    builder.read_files(directory, read_text_inside);
+
+    // The scenario may be untrusted, so it can only refer to files inside its own directory.
+    builder.set_file_reader(directory, read_text_inside);
     let applied = builder.overlay(&text).map_err(|error| Error::BadInput(format!("{name}: {error}")));
-    // Options name files in the current directory.
-    builder.read_files(Path::new(""), |_, name| read_text(Path::new(name)));
+    // Paths in options are relative to the working directory.
+    builder.set_file_reader(Path::new(""), |_, name| read_text(Path::new(name)));
     applied
 }
 
-/// The advice if the name of a file shows that it has no scenario.
+/// Returns a hint if the extension shows that the file isn't a scenario.
 fn hint_for_other_file(path: &Path) -> Option<String> {
     let scenario = path.with_file_name(SCENARIO);
     match path.extension()?.to_str()? {
-        "html" | "json" | "csv" | "md" if scenario.exists() => Some(format!("give {}", scenario.display())),
+        "html" | "json" | "csv" | "md" if scenario.exists() => {
+            Some(format!("did you mean `{}`?", scenario.display()))
+        }
         "html" | "csv" | "md" | "json" | "yaml" | "yml" | "js" | "py" | "lua" | "sh" => {
-            Some("rumormill run --print shows one".to_owned())
+            Some("use `rumormill run --print` to see an example".to_owned())
         }
         _ => None,
     }
 }
 
-/// The advice if a scenario file cannot be read. Its name is often the value of an option.
+/// Returns a hint for an unreadable scenario path, which is often a value whose option was forgotten.
 fn hint_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
     let word = path.to_string_lossy();
     let option = if path.join(SCENARIO).exists() {
-        return format!("give {}", path.join(SCENARIO).display());
+        return format!("did you mean `{}`?", path.join(SCENARIO).display());
     } else if presets().any(|preset| preset == word) {
         "--preset"
     } else if word.contains('=') {
@@ -272,12 +321,12 @@ fn hint_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
     } else if word.split(',').all(|name| !name.contains('.') && builder.protocols().find(name).is_ok()) {
         "compare --protocols"
     } else {
-        return "give a scenario file, or one of rumormill run --list with --preset".to_owned();
+        return "check the path, or choose a `--preset` from `rumormill run --list`".to_owned();
     };
-    format!("did you mean {option} {word}?")
+    format!("did you mean `{option} {word}`?")
 }
 
-/// Like [`set`], but commas make a list.
+/// Like [`set`], but a comma-separated value defines a sweep.
 fn set_value_or_list(builder: &mut ScenarioBuilder, option: &str, setting: &str) -> Result<(), Error> {
     let (key, value) = setting.split_once('=').unwrap_or_default();
     let items = lists::items(value);
@@ -286,25 +335,31 @@ fn set_value_or_list(builder: &mut ScenarioBuilder, option: &str, setting: &str)
     } else {
         set(builder, option, setting)
     };
+
     applied.map_err(|error| {
         let is_valid = |text: &str| builder.clone().set(&format!("{key}={text}")).is_ok();
+        if let Some((from, to)) = value.split_once("..").filter(|(from, to)| is_valid(from) && is_valid(to)) {
+            return Error::BadInput(format!("{error}\nhint: to sweep, list each value, as in `{from},{to}`"));
+        }
+
+        // If a bare number would be valid with a unit, suggest one.
         let numbers = items.iter().filter(|item| item.parse::<f64>().is_ok() && !is_valid(item));
         let mut with_units =
             numbers.flat_map(|number| ["ms", "s", "mbit"].map(|unit| format!("{number}{unit}")));
         match with_units.find(|text| is_valid(text)) {
-            Some(example) => Error::BadInput(format!("{error}; add a unit, as in {example}")),
+            Some(example) => Error::BadInput(format!("{error}\nhint: add a unit, as in `{example}`")),
             None => error,
         }
     })
 }
 
-/// Applies a setting such as `seed=3`. An error begins with `option`, the words that the user typed.
+/// Applies a setting such as `seed=3`. Errors are prefixed with `option`, the argument as the user typed it.
 pub(crate) fn set(builder: &mut ScenarioBuilder, option: &str, setting: &str) -> Result<(), Error> {
-    tracing::debug!(option, setting, "sets a key of the scenario");
+    tracing::debug!(option, setting, "setting a scenario key");
     builder.set(setting).map_err(|error| Error::BadInput(format!("{option}: {error}")))
 }
 
-/// Sets a key to the value of an option, if the user gave this option.
+/// Sets `key` to the option's value, if the option was passed.
 pub(crate) fn set_if_given(
     builder: &mut ScenarioBuilder,
     option: &str,

@@ -1,4 +1,4 @@
-//! Reads the file or the directory of `--values`.
+//! Loads the file or directory passed to `--values`.
 
 use std::{
     fs::{self, File},
@@ -11,28 +11,32 @@ use rumormill_harness::Error;
 use rumormill_protocol::{Value, units};
 use rumormill_scenario::ValueFile;
 
-/// The reason why a path gives no values.
 #[derive(Debug, thiserror::Error)]
 enum ValuesError {
     #[error(
-        "cannot read it: {0}; give json, random, a file with one value on each line, or a directory with one in each file"
+        "failed to read the values: {0}\n\
+         hint: expected `json`, `random`, a file with one value per line, or a directory with one value \
+         per file"
     )]
     Unreadable(#[from] io::Error),
-    #[error("it has no values: put one value on each line of a file, or in each file of a directory")]
+    #[error("no values found\nhint: expected one value per line, or one per file in a directory")]
     Empty,
-    #[error("it is larger than {} MiB: give a part of it", ValueFile::BYTES_MAX >> 20)]
+    #[error("the values exceed {} MiB\nhint: use a smaller sample", ValueFile::BYTES_MAX >> 20)]
     TooLarge,
-    #[error("it has more than {} values: give a part of it", units::count(ValueFile::COUNT_MAX as u64))]
+    #[error(
+        "there are more than {} values\nhint: use a smaller sample",
+        units::count(ValueFile::COUNT_MAX as u64)
+    )]
     TooMany,
     #[error(
-        "a value is larger than {} MiB: put each value on its own line, or in its own file",
+        "a value exceeds {} MiB\nhint: put each value on its own line or in its own file",
         ValueFile::VALUE_BYTES_MAX >> 20
     )]
     LongValue,
 }
 
 /// Reads one value from each line of a file, or from each file of a directory.
-/// Leaves out empty lines, empty files, hidden files and subdirectories.
+/// Skips empty lines, empty files, hidden files and subdirectories.
 ///
 /// # Errors
 /// If the path is unreadable, has no values, or exceeds the limits of [`ValueFile`].
@@ -41,7 +45,7 @@ pub(crate) fn read(path: &Path) -> Result<ValueFile, Error> {
     file.map_err(|error| Error::BadInput(format!("--values {}: {error}", path.display())))
 }
 
-/// The hash is that of `sha256sum`.
+/// Reads one value per line. The hash matches the output of `sha256sum`.
 fn read_lines(path: &Path) -> Result<ValueFile, ValuesError> {
     let bytes = read_up_to(path, ValueFile::BYTES_MAX)?;
     let mut hash = Context::new(&SHA256);
@@ -51,7 +55,7 @@ fn read_lines(path: &Path) -> Result<ValueFile, ValuesError> {
     finish(hash, values.collect())
 }
 
-/// The hash covers the lengths and the contents of the files in the order of their names, but not the names.
+/// Reads one value per file, sorted by name. The hash covers lengths and contents, but not names.
 fn read_directory(directory: &Path) -> Result<ValueFile, ValuesError> {
     let entries = fs::read_dir(directory)?.take(ValueFile::COUNT_MAX + 1);
     let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
@@ -60,13 +64,14 @@ fn read_directory(directory: &Path) -> Result<ValueFile, ValuesError> {
     }
     paths.retain(|path| path.is_file() && !is_hidden(path));
     paths.sort();
+
     let mut hash = Context::new(&SHA256);
     let mut values = Vec::new();
-    let mut room_bytes = ValueFile::BYTES_MAX;
+    let mut bytes_left = ValueFile::BYTES_MAX;
     for path in paths {
-        let value = read_up_to(&path, room_bytes)?;
+        let value = read_up_to(&path, bytes_left)?;
         if !value.is_empty() {
-            room_bytes -= value.len();
+            bytes_left -= value.len();
             hash.update(&(value.len() as u64).to_le_bytes());
             hash.update(&value);
             values.push(value.into());

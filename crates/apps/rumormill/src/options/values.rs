@@ -1,24 +1,24 @@
-//! Parsers for the values of options. They accept each form that rumormill prints.
+//! Parsers for option values, which accept every format that rumormill prints.
 
 use std::time::Duration;
 
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{parse_count, units};
 
-/// The value of an option has the wrong form. The message tells the right one.
+/// A malformed option value. The message is shown as a hint.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ValueError {
-    #[error("give a time such as 30s, 500ms or 2m")]
+    #[error("expected a duration such as `30s`, `500ms` or `2m`")]
     Time,
-    #[error("give a whole number from 1 to {}", units::count(*.0 as u64))]
+    #[error("expected an integer from 1 to {}", units::count(*.0 as u64))]
     Count(usize),
-    #[error("give a whole number such as 0, 12 or 1,000")]
+    #[error("expected a non-negative integer such as `0` or `12`")]
     Index,
-    #[error("give a port from 1 to 65535, or 0 for any free one")]
+    #[error("expected a port from 1 to 65535, or 0 for any free port")]
     Port,
 }
 
-/// Parses a time such as `30s` or `1m 30s`. A number without a unit means seconds.
+/// Parses a duration such as `30s` or `1m 30s`. A bare number is in seconds.
 pub(crate) fn time(text: &str) -> Result<Duration, ValueError> {
     match text.parse() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).map_err(|_| ValueError::Time),
@@ -26,38 +26,39 @@ pub(crate) fn time(text: &str) -> Result<Duration, ValueError> {
     }
 }
 
-/// Turns `1,200 s` into `1200 s`. Other texts stay as they are.
+/// Strips thousands separators, turning `1,200 s` into `1200 s`.
 fn without_separators(text: &str) -> String {
     let (number, unit) =
         text.split_at(text.find(|digit: char| !digit.is_ascii_digit() && digit != ',').unwrap_or(0));
     parse_count(number).map_or_else(|_| text.to_owned(), |number| format!("{number}{unit}"))
 }
 
-/// A parser of a number from 1 to `max`.
+/// Returns a parser for integers in `1..=max`.
 pub(crate) fn count_up_to(max: usize) -> impl Fn(&str) -> Result<usize, ValueError> + Clone {
     move |text| index(text).ok().filter(|count| (1..=max).contains(count)).ok_or(ValueError::Count(max))
 }
 
-/// Parses a whole number from 0, such as `1,000` or `10k`.
+/// Parses a non-negative integer, such as `1,000` or `10k`.
 pub(crate) fn index<T: TryFrom<u64>>(text: &str) -> Result<T, ValueError> {
     parse_count(text).ok().and_then(|number| number.try_into().ok()).ok_or(ValueError::Index)
 }
 
-/// Parses the number of a node. Results write node 12 as `n12`.
+/// Parses a node ID, with or without the `n` prefix used in results.
 pub(crate) fn node(text: &str) -> Result<u32, ValueError> {
     index(text.strip_prefix('n').unwrap_or(text))
 }
 
-/// Parses the port of a page.
 pub(crate) fn port(text: &str) -> Result<u16, ValueError> {
     text.parse().map_err(|_| ValueError::Port)
 }
 
-/// Parses the name of a sync strategy.
 pub(crate) fn sync_strategy(name: &str) -> anyhow::Result<SyncStrategy> {
     SyncStrategy::named(name).ok_or_else(|| {
         let names: Vec<_> = SyncStrategy::all().map(SyncStrategy::name).collect();
-        anyhow::anyhow!("the sync strategies are {}; --protocols compares protocols", names.join(", "))
+        anyhow::anyhow!(
+            "possible values: {}\nhint: to compare protocols, use `compare --protocols`",
+            names.join(", ")
+        )
     })
 }
 

@@ -1,4 +1,4 @@
-//! Signals that ask the process to end. All commands and threads share one answer.
+//! Graceful shutdown on SIGINT, SIGTERM and SIGHUP, through a process-wide flag.
 
 use std::{
     future, io, process,
@@ -19,36 +19,36 @@ use super::output;
 /// The exit code after a second Ctrl-C: 128 plus the number of SIGINT.
 const ENDED_BY_SIGNAL: i32 = 130;
 
-/// A second signal within this time after the first one has no effect. `timeout` sends SIGTERM to the process and
-/// to its group, so it arrives twice.
+/// Signals this close to the first count as one, because `timeout` sends SIGTERM to both the process and its
+/// group.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_secs(1);
 
 /// Whether the user asked this process to stop.
 static IS_REQUESTED: AtomicBool = AtomicBool::new(false);
 
-/// Starts to handle signals. The first Ctrl-C, SIGTERM or closed terminal stops the run.
-/// A second signal, at least 1 s later, ends the process immediately.
+/// Installs the signal handlers. The first signal stops the run gracefully, and another one at least 1 s
+/// later exits immediately.
 pub(crate) fn watch(quiet: bool) -> Result<(), Error> {
     let mut first_at = None;
     on_signal(move || handle(&mut first_at, quiet))
 }
 
-/// Ends the process and its libraries immediately.
-fn end() {
-    rumormill_external::end_all();
+/// Kills all library subprocesses and exits.
+fn exit_now() {
+    rumormill_external::kill_all();
     process::exit(ENDED_BY_SIGNAL);
 }
 
-/// Handles a signal.
 fn handle(first_at: &mut Option<Instant>, quiet: bool) {
     tracing::info!("received a signal to stop");
     let now = Instant::now();
     if ends_process(*first_at.get_or_insert(now), now) {
-        end();
+        exit_now();
     }
+
     let was_requested = IS_REQUESTED.swap(true, Ordering::Relaxed);
     if !was_requested && !quiet {
-        output::print_error("interrupted: the command ends soon; interrupt again to end it immediately");
+        output::print_note("interrupted, shutting down (press Ctrl-C again to exit immediately)");
     }
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn is_requested() -> bool {
     IS_REQUESTED.load(Ordering::Relaxed)
 }
 
-/// A function that tells whether the user asked this process to stop.
+/// Returns [`is_requested`] as a shareable callback.
 pub(crate) fn flag() -> Interrupted {
     Arc::new(is_requested)
 }
@@ -72,20 +72,21 @@ fn ends_process(first_at: Instant, now: Instant) -> bool {
     now.duration_since(first_at) >= SIGNAL_DEBOUNCE
 }
 
-/// Starts a thread that calls `handle` for each signal that asks the process to end.
+/// Spawns a thread that calls `handle` for each termination signal.
 fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<(), Error> {
     start(handle).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => ClusterError::NoThread(error).into(),
-        _ => Error::Failed(format!("cannot handle signals: {error}")),
+        _ => Error::Failed(format!("failed to install signal handlers: {error}")),
     })
 }
 
 fn start(mut handle: impl FnMut() + Send + 'static) -> io::Result<()> {
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
     let mut signals = {
-        let _within = runtime.enter();
+        let _guard = runtime.enter();
         signals()?
     };
+
     thread::Builder::new().name("signals".to_owned()).spawn(move || {
         runtime.block_on(async {
             loop {

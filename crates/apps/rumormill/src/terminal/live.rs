@@ -1,4 +1,4 @@
-//! The state of a running cluster in words: several lines for a terminal, or one for a log.
+//! Formats a cluster's live status, as a multiline view for terminals or a single line for logs.
 
 use std::collections::VecDeque;
 
@@ -6,7 +6,7 @@ use rumormill_harness::{LiveStatus, LiveWrites, LoadLevel, MachineLoad};
 use rumormill_load::rate;
 use rumormill_protocol::units;
 
-/// The number of bandwidths in the sparkline, about one for each second.
+/// Samples in the bandwidth sparkline, at about one per second.
 const SPARKLINE_LENGTH: usize = 30;
 
 /// The bars of the sparkline, from zero to the largest value.
@@ -15,7 +15,7 @@ const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█']
 /// The lines below the progress bar.
 #[derive(Default)]
 pub(super) struct LiveView {
-    /// The latest bandwidths in bytes per second, the oldest first.
+    /// Recent samples in bytes per second, oldest first.
     bandwidths: VecDeque<f64>,
 }
 
@@ -28,15 +28,16 @@ impl LiveView {
         self.bandwidths.push_back(status.wire_bytes_per_node_per_second);
     }
 
-    /// One line for each subject. Each begins with a line break, and fits into 80 columns.
+    /// Renders the view. Each row starts with a newline and fits in 80 columns.
     pub(super) fn lines(&self, status: &LiveStatus) -> String {
         let writes = active_writes(status);
         let rows = [
             ("writes", writes.map(throughput)),
             (
                 "convergence",
-                writes
-                    .map(|writes| convergence(writes).unwrap_or_else(|| "no write has finished".to_owned())),
+                writes.map(|writes| {
+                    convergence(writes).unwrap_or_else(|| "no writes converged yet".to_owned())
+                }),
             ),
             ("bandwidth", Some(format!("{:<20}{}", bandwidth(status), self.sparkline()))),
             ("cluster", Some(nodes(status))),
@@ -55,7 +56,7 @@ impl LiveView {
     }
 }
 
-/// All subjects as a part of one line. It begins with a comma.
+/// Renders the status as a suffix for a log line, starting with a comma.
 pub(super) fn one_line(status: &LiveStatus) -> String {
     let writes = active_writes(status);
     let parts = [
@@ -68,7 +69,7 @@ pub(super) fn one_line(status: &LiveStatus) -> String {
     parts.into_iter().flatten().map(|part| format!(", {part}")).collect()
 }
 
-/// The writes, unless the cluster has none.
+/// The write statistics, or `None` if the cluster is idle.
 fn active_writes(status: &LiveStatus) -> Option<LiveWrites> {
     status.writes.filter(|writes| writes.offered_per_second > 0.0 || writes.delivered_per_second > 0.0)
 }
@@ -97,15 +98,15 @@ fn nodes(status: &LiveStatus) -> String {
     let mut text = format!(
         "{} live nodes, {} links",
         units::count(status.nodes_up as u64),
-        units::count(status.links_up as u64)
+        units::count(status.open_connections as u64)
     );
-    if status.nodes_agreed < status.nodes_up {
-        text += &format!(", {} know all", units::count(status.nodes_agreed as u64));
+    if status.nodes_with_full_membership < status.nodes_up {
+        text += &format!(", {} with full membership", units::count(status.nodes_with_full_membership as u64));
     }
     text
 }
 
-/// The usage of the machine in the last second, with its worst rating.
+/// Machine load over the last second, naming the most strained resources.
 fn machine(status: &LiveStatus, machine_load: &MachineLoad) -> String {
     let all = [
         ("lag", machine_load.lag),
@@ -113,13 +114,14 @@ fn machine(status: &LiveStatus, machine_load: &MachineLoad) -> String {
         ("drops", machine_load.drops),
         ("memory", machine_load.memory),
     ];
-    let worst = all.iter().map(|(_, light)| *light).max().unwrap_or(LoadLevel::Good);
-    let names: Vec<_> = all.iter().filter(|(_, light)| *light == worst).map(|(name, _)| *name).collect();
+    let worst = all.iter().map(|(_, level)| *level).max().unwrap_or(LoadLevel::Good);
+    let names: Vec<_> = all.iter().filter(|(_, level)| *level == worst).map(|(name, _)| *name).collect();
     let rating = match worst {
         LoadLevel::Good => "ok".to_owned(),
         LoadLevel::Warning => format!("strained: {}", names.join(", ")),
         LoadLevel::Saturated => format!("saturated: {}", names.join(", ")),
     };
+
     let busy = machine_load
         .busy_fraction
         .map(|fraction| format!("CPU {:.0}%, ", fraction * 100.0))

@@ -1,5 +1,6 @@
-//! The log of `-v` and `RUST_LOG`. It goes to standard error.
-//! Progress is then shown as lines, because a bar would overwrite the log.
+//! Logging to stderr, controlled by `-v` and `RUST_LOG`.
+//!
+//! Logging disables the progress bar, which would overwrite log lines.
 
 use std::{
     env,
@@ -15,7 +16,7 @@ use super::output;
 /// The filter with which the log was started.
 static FILTER: OnceLock<String> = OnceLock::new();
 
-/// The filter for a number of `-v`. Without any, it is that of `RUST_LOG`, or empty.
+/// Maps the number of `-v` flags to a filter, falling back to `RUST_LOG`.
 pub(crate) fn filter(verbosity: u8) -> String {
     // A target matches each module path that begins with it, so `rumormill` includes all our crates.
     match verbosity {
@@ -31,19 +32,22 @@ pub(crate) fn start(filter: &str) {
     if filter.is_empty() {
         return;
     }
-    // RUST_LOG can be meant for another program, so the command goes on.
+
+    // `RUST_LOG` may be meant for another program, so this isn't fatal.
     let Ok(targets) = filter.parse::<Targets>() else {
-        return output::print_error(&format!(
-            "RUST_LOG={filter} has no effect: give a filter such as debug or rumormill_fleet=debug"
+        return output::print_warning(&format!(
+            "ignoring invalid `RUST_LOG` value `{filter}`\n\
+             hint: expected a filter such as `debug` or `rumormill_fleet=debug`"
         ));
     };
+
     FILTER.get_or_init(|| filter.to_owned());
     let lines = fmt::layer().with_timer(fmt::time::uptime()).with_writer(|| EscapedLines);
-    // A program with its own protocol can have started its own log.
+    // A binary that embeds this crate may already have installed a subscriber.
     let _ = tracing::subscriber::set_global_default(tracing_subscriber::registry().with(targets).with(lines));
 }
 
-/// The filter of this process, which its agents get too. `None` if nothing is logged.
+/// The current filter, which agents inherit, or `None` if logging is off.
 pub(crate) fn active_filter() -> Option<String> {
     FILTER.get().cloned()
 }
@@ -55,7 +59,7 @@ struct EscapedLines;
 impl Write for EscapedLines {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let line = printable(String::from_utf8_lossy(event).trim_end()) + "\n";
-        // A closed standard error does not end a run.
+        // A closed stderr must not abort the run.
         let _ = io::stderr().write_all(line.as_bytes());
         Ok(event.len())
     }

@@ -1,10 +1,12 @@
-//! Output to standard output and standard error. Control characters are escaped here, because texts can come from
-//! programs, files and other hosts.
+//! Prints results to stdout and cargo-style diagnostics to stderr.
+//!
+//! Control characters are escaped here, because text may come from untrusted programs, files and hosts.
 
 use std::io::{self, ErrorKind, Write};
 
+use console::{StyledObject, style};
 use rumormill_harness::Error;
-use rumormill_protocol::{printable, printable_lines};
+use rumormill_protocol::{HINT_SEPARATOR, printable, printable_lines};
 use rumormill_report::{Layout, terminal};
 use rumormill_sweep::files::failed;
 
@@ -13,7 +15,8 @@ pub(crate) fn print(text: &str) -> Result<(), Error> {
     write(&printable_lines(text))
 }
 
-/// Prints a summary, in color if standard output is a terminal. The renderer escapes control characters itself.
+/// Prints a summary, in color if standard output is a terminal. The renderer escapes control characters
+/// itself.
 pub(crate) fn print_summary(layout: &Layout, hints: Vec<String>, location: String) -> Result<(), Error> {
     write(&terminal::render(
         layout,
@@ -25,26 +28,39 @@ fn write(text: &str) -> Result<(), Error> {
     let mut out = io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-            Err(failed("cannot write to standard output", &error))
+            Err(failed("failed to write to standard output", &error))
         }
         _ => Ok(()),
     }
 }
 
-/// Prints JSON to standard output, with one line for each value.
+/// Pretty-prints JSON to standard output.
 pub(crate) fn print_json(value: &serde_json::Value) -> Result<(), Error> {
     print(&format!("{value:#}\n"))
 }
 
-/// Prints lines that are no part of the result to standard error.
-pub(crate) fn print_notes(lines: &str) {
-    // The result does not depend on standard error.
-    let _ = write!(io::stderr(), "{}", printable_lines(lines));
+/// Prints `error: MESSAGE`, followed by a line for each hint in the message.
+pub(crate) fn print_error(message: &str) {
+    print_diagnostic(style("error:").red(), message);
 }
 
-/// Prints one sentence to standard error, on one line.
-pub(crate) fn print_error(sentence: &str) {
-    let line = printable(&sentence.replace('\n', " "));
-    // If standard error is closed, the exit code still reports the problem.
-    let _ = writeln!(io::stderr(), "rumormill: {line}");
+/// Like [`print_error`], for a problem that doesn't stop the command.
+pub(crate) fn print_warning(message: &str) {
+    print_diagnostic(style("warning:").yellow(), message);
+}
+
+/// Like [`print_error`], for status messages and output relayed from agents or programs.
+pub(crate) fn print_note(message: &str) {
+    print_diagnostic(style("note:").green(), message);
+}
+
+fn print_diagnostic(mut label: StyledObject<&str>, message: &str) {
+    let mut text = String::new();
+    for part in message.split(HINT_SEPARATOR) {
+        text += &format!("{} {}\n", label.bold().for_stderr(), printable(&part.replace('\n', " ")));
+        label = style("hint:").cyan();
+    }
+
+    // A single write keeps the lines together. If stderr is closed, the exit code still reports the error.
+    let _ = io::stderr().write_all(text.as_bytes());
 }

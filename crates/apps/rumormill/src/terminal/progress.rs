@@ -1,3 +1,5 @@
+//! Progress reporting: a bar on terminals, and periodic status lines elsewhere.
+
 use std::{
     fmt::Write as _,
     io::{self, IsTerminal, Write},
@@ -12,16 +14,16 @@ use rumormill_protocol::{printable, printable_lines, units};
 
 use super::live::{self, LiveView};
 
-/// The shortest time between two lines of progress if standard error is not a terminal.
+/// Minimum interval between status lines when stderr is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The time between two updates of the clock in the progress bar.
+/// Refresh interval of the progress bar's elapsed time.
 const CLOCK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// After this time without a status, the line shows the time by itself.
+/// Once the last status is this old, the elapsed time is updated without one.
 const STATUS_AGE_MAX: Duration = Duration::from_secs(2);
 
-/// The steps of the progress bar.
+/// Resolution of the progress bar.
 const STEPS: u64 = 1_000;
 
 /// Shows the progress of a run on standard error.
@@ -35,13 +37,12 @@ pub(crate) struct Display<W: Write> {
     expected_end: Option<Instant>,
     /// The wall-clock time of the last line.
     printed_at: Instant,
-    /// The longest remaining cluster time when the warm-up began.
+    /// Upper bound on the remaining cluster time, taken at the start of the warm-up.
     total: Option<Duration>,
-    /// The present phase, and its last status.
     phase: Phase,
     status: Option<LiveStatus>,
     live: LiveView,
-    /// The part of the bar that belongs to the present variant.
+    /// The section of the bar that covers the current variant.
     part: Range<f64>,
 }
 
@@ -73,6 +74,7 @@ impl<W: Write> Display<W> {
         let bar = if style == Style::Bar { ProgressBar::new(STEPS) } else { ProgressBar::hidden() };
         let template = "{elapsed_precise} {bar:10} {percent:>3}% {msg}";
         bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
+
         Self {
             out,
             style,
@@ -88,37 +90,38 @@ impl<W: Write> Display<W> {
         }
     }
 
-    /// Prints a sentence above the progress bar.
-    pub(crate) fn notify(&mut self, sentence: &str) {
+    /// Prints a message above the progress bar.
+    pub(crate) fn notify(&mut self, message: &str) {
         match self.style {
             Style::Silent => {}
-            Style::Lines => self.put(sentence),
-            Style::Bar => self.bar.println(printable_lines(sentence)),
+            Style::Lines => self.put(message),
+            Style::Bar => self.bar.println(printable_lines(message)),
         }
     }
 
-    /// Gives the next run the part of the bar that ends at this fraction.
-    pub(crate) fn plan_progress(&mut self, end: f64) {
+    /// Assigns the section of the bar up to `end` to the next run.
+    pub(crate) fn set_next_run_end(&mut self, end: f64) {
         self.part = if self.part.end < end { self.part.end } else { 0.0 }..end;
     }
 
     /// Updates the estimate of the remaining time.
-    pub(crate) fn expect_end_in(&mut self, left: Duration) {
+    pub(crate) fn set_time_remaining(&mut self, left: Duration) {
         self.expected_end = Instant::now().checked_add(left);
     }
 
-    /// Moves the bar to this share of the present variant.
+    /// Moves the bar to the fraction `done` of the current section.
     fn advance(&self, done: f64) {
         let fraction = self.part.start + done * (self.part.end - self.part.start);
         self.bar.set_position((fraction * STEPS as f64) as u64);
     }
 
-    /// Begins the progress of a variant.
+    /// Resets the display for a new variant.
     pub(crate) fn begin(&mut self, variant: String) {
         self.variant = printable(&variant);
         self.total = None;
         self.status = None;
         self.live = LiveView::default();
+
         if self.bar.is_finished() {
             self.bar.reset();
         }
@@ -142,15 +145,15 @@ impl<W: Write> Display<W> {
         self.show(&line);
     }
 
-    /// Holds the bar at this fraction of all work, whatever the run that is shown reports.
-    pub(crate) fn hold(&mut self, done: f64) {
+    /// Pins the bar at this fraction of the total work, ignoring the displayed run's own progress.
+    pub(crate) fn pin_progress(&mut self, done: f64) {
         self.part = done..done;
         self.advance(0.0);
     }
 
-    /// Shows which fraction of all work is done.
+    /// Shows the completed fraction of the total work.
     pub(crate) fn set_progress(&mut self, done: f64, elapsed: Duration) {
-        self.hold(done);
+        self.pin_progress(done);
         self.show(&format!("{:.0}% done after {} s", done * 100.0, elapsed.as_secs()));
     }
 
@@ -169,7 +172,7 @@ impl<W: Write> Display<W> {
 
     fn put(&mut self, line: &str) {
         self.printed_at = Instant::now();
-        // A closed standard error does not end a run.
+        // A closed stderr must not abort the run.
         let _ = writeln!(self.out, "{}", printable_lines(line)).and_then(|()| self.out.flush());
     }
 
@@ -180,13 +183,14 @@ impl<W: Write> Display<W> {
             let _ = write!(line, " of {} s", duration.as_secs_f64().ceil());
         }
         line += &self.time_left();
+
         match self.style {
             Style::Bar => line + &self.live.lines(status),
             Style::Lines | Style::Silent => line + &live::one_line(status),
         }
     }
 
-    /// The share of the variant's phases that is done.
+    /// The completed fraction of the variant's phases.
     fn fraction_done(&self, status: &LiveStatus) -> Option<f64> {
         let total = self.total?;
         let left = status.left?;
@@ -194,7 +198,7 @@ impl<W: Write> Display<W> {
         if fraction.is_finite() { Some(fraction) } else { None }
     }
 
-    /// The estimate as the end of a line. It is empty once the estimate has run out.
+    /// The remaining time as a line suffix, or an empty string once the estimate has passed.
     fn time_left(&self) -> String {
         match self.expected_end.map_or(0, |end| end.saturating_duration_since(Instant::now()).as_secs()) {
             0 => String::new(),
@@ -211,6 +215,7 @@ impl<W: Write> Display<W> {
             // Writing to a string cannot fail.
             let _ = write!(line, ", {}", format_duration(duration));
         }
+
         // The live view stays until the next status, so that it does not flicker.
         let live = previous.map(|status| self.live.lines(&status)).unwrap_or_default();
         self.bar.set_message(format!("{line}{live}"));
@@ -228,12 +233,13 @@ impl<W: Write> Display<W> {
         self.show(&self.line(status));
     }
 
-    /// Shows the time since the phase began, if no status has shown it. A large cluster rarely reports one.
+    /// Updates the phase's elapsed time between status reports, which are rare in large clusters.
     pub(crate) fn clock(&mut self, elapsed: Duration) {
         let shown = self.status.as_ref().map_or(Duration::ZERO, |status| status.elapsed);
         if elapsed < shown + STATUS_AGE_MAX {
             return;
         }
+
         let line = match self.status.clone() {
             Some(status) => self.line(&LiveStatus { elapsed, ..status }),
             None => format!("{}: {} {} s", self.variant, self.phase, elapsed.as_secs()),
@@ -253,6 +259,7 @@ mod tests {
         let mut out = Vec::new();
         let mut display = Display::new(&mut out, style);
         display.begin("delta (1 of 2)".into());
+
         for phase in [Phase::WarmUp, Phase::Measure] {
             let duration = Duration::from_secs(12);
             display.phase(phase, Some(duration));
@@ -271,10 +278,10 @@ mod tests {
                     elapsed,
                     duration: Some(duration),
                     nodes_up: 1000,
-                    links_up: 8000,
+                    open_connections: 8000,
                     wire_bytes_per_node_per_second: 1234.0,
                     lag_p99_us: 2500,
-                    nodes_agreed: 999,
+                    nodes_with_full_membership: 999,
                     left: Some(duration - elapsed),
                     writes: Some(LiveWrites {
                         offered_per_second: 200.0,
@@ -293,6 +300,7 @@ mod tests {
                 });
             }
         }
+
         if style == Style::Bar {
             return display.bar.message();
         }
@@ -305,19 +313,12 @@ mod tests {
         let text = shown(Style::Lines);
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines.len(), 1, "{text}");
-        assert!(
-            lines[0].contains(
-                " 5 s of 12 s, 200/s offered, 195/s delivered, p50 25.0 ms, p99 45.0 ms, \
-                1,000 live nodes, 8,000 links, 999 know all, 1.23 kB/s per node, \
-                 CPU 95%, lag p99 2.50 ms, saturated: CPU"
-            ),
-            "{text}"
-        );
+        expect_test::expect!["delta (1 of 2): measure 5 s of 12 s, 200/s offered, 195/s delivered, p50 25.0 ms, p99 45.0 ms, 1,000 live nodes, 8,000 links, 999 with full membership, 1.23 kB/s per node, CPU 95%, lag p99 2.50 ms, saturated: CPU"].assert_eq(lines[0]);
         assert!(!text.contains('\r'), "{text}");
     }
 
     #[test]
-    fn a_boot_without_a_status_shows_its_time() {
+    fn elapsed_time_is_shown_before_the_first_status() {
         let mut out = Vec::new();
         let mut display = Display::new(&mut out, Style::Lines);
         display.begin("full".into());
@@ -328,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_terminal_has_a_short_line_for_each_subject() {
+    fn a_terminal_has_a_short_line_for_each_metric() {
         let text = shown(Style::Bar);
         let labels: Vec<_> = text.lines().skip(1).filter_map(|line| line.split_whitespace().next()).collect();
         assert_eq!(labels, ["writes", "convergence", "bandwidth", "cluster", "machine"]);

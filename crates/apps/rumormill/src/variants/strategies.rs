@@ -25,7 +25,8 @@ pub(super) fn variants(
 ) -> Result<Vec<Variant>, Error> {
     if !scenario.node.is::<NodeSettings>() {
         let problem = format!(
-            "protocol is {}, which has no sync strategies: use --protocols to compare protocols",
+            "the `{}` protocol has no sync strategies to compare\n\
+             hint: use `--protocols` to compare it with other protocols",
             scenario.protocol
         );
         return Err(Error::BadInput(problem));
@@ -33,23 +34,25 @@ pub(super) fn variants(
 
     let factory = registry.named("protocol", &scenario.protocol)?;
     let requested_interval = node_settings(scenario).sync_interval;
-    let mut reductions = Vec::new();
+    let mut adjustments = Vec::new();
     for &strategy in strategies {
         let scenario = with_strategy(scenario, strategy, requested_interval, registry)?;
-        reductions.extend(backend.interval_adjustment(&Variant::new(scenario, factory, Arc::clone(backend))));
+        adjustments.extend(backend.interval_adjustment(&Variant::new(
+            scenario,
+            factory,
+            Arc::clone(backend),
+        )));
     }
-    // Without a possible interval, the check of the backend refuses the cluster and says why.
-    reductions.retain(|interval_adjustment| {
-        Duration::from_micros(interval_adjustment.used_interval_us) <= INTERVAL_MAX
-    });
-    let interval_adjustment =
-        reductions.into_iter().max_by_key(|interval_adjustment| interval_adjustment.used_interval_us);
+
+    // If no valid interval is long enough, leave it to the backend's capacity check to reject the run.
+    adjustments.retain(|adjustment| Duration::from_micros(adjustment.used_interval_us) <= INTERVAL_MAX);
+    let interval_adjustment = adjustments.into_iter().max_by_key(|adjustment| adjustment.used_interval_us);
+
     let mut variants = Vec::new();
     for &strategy in strategies {
         let interval_adjustment = if strategy.is_periodic() { interval_adjustment } else { None };
-        let interval = interval_adjustment.map_or(requested_interval, |interval_adjustment| {
-            Duration::from_micros(interval_adjustment.used_interval_us)
-        });
+        let interval = interval_adjustment
+            .map_or(requested_interval, |adjustment| Duration::from_micros(adjustment.used_interval_us));
         let scenario = with_strategy(scenario, strategy, interval, registry)?;
         variants.push(Variant {
             interval_adjustment,
@@ -60,7 +63,6 @@ pub(super) fn variants(
     Ok(variants)
 }
 
-/// The settings of our own node.
 fn node_settings(scenario: &Scenario) -> NodeSettings {
     scenario.node.read()
 }

@@ -1,4 +1,4 @@
-//! Bad input causes one sentence on standard error and exit code 2, and leaves no files.
+//! Invalid input prints an error with hints, exits with code 2 and leaves no files behind.
 
 use std::{
     fs,
@@ -6,11 +6,11 @@ use std::{
     process::{Command, Output},
 };
 
-use crate::support::BINARY;
+use crate::support::{BINARY, assert_errors, assert_snapshot, error_message};
 
-fn rumormill(home: &Path, arguments: &[&str]) -> Output {
+fn rumormill(dir: &Path, arguments: &[&str]) -> Output {
     let mut command = Command::new(BINARY);
-    command.current_dir(home).args(arguments).output().expect("the binary runs")
+    command.current_dir(dir).args(arguments).output().expect("the binary runs")
 }
 
 /// All files and directories below a directory.
@@ -27,50 +27,49 @@ fn entries(path: &Path) -> Vec<String> {
     found
 }
 
-/// The error message for these arguments.
-fn rejection(home: &Path, arguments: &[&str]) -> String {
-    let before = entries(home);
-    let output = rumormill(home, arguments);
-    let sentence = String::from_utf8(output.stderr).expect("text");
-    assert_eq!(output.status.code(), Some(2), "{arguments:?}: {sentence}");
-    assert_eq!(sentence.lines().count(), 1, "{arguments:?}: {sentence}");
-    assert!(sentence.starts_with("rumormill: ") && sentence.ends_with('\n'), "{arguments:?}: {sentence}");
+/// Returns the error for these arguments, and checks that the command had no other effect.
+fn rejection(dir: &Path, arguments: &[&str]) -> String {
+    let before = entries(dir);
+    let output = rumormill(dir, arguments);
+    let message = error_message(&output);
+
     assert!(output.stdout.is_empty(), "{arguments:?}");
-    assert_eq!(entries(home), before, "{arguments:?}");
-    sentence
+    assert_eq!(entries(dir), before, "{arguments:?}");
+    message
 }
 
-fn rejected(arguments: &[&str], parts: &[&str]) {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let sentence = rejection(home.path(), arguments);
+fn assert_rejected(arguments: &[&str], parts: &[&str]) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let message = rejection(dir.path(), arguments);
     for part in parts {
-        assert!(sentence.contains(part), "{arguments:?}: {sentence} lacks {part}");
+        assert!(message.contains(part), "{arguments:?}: {part} not found in {message}");
     }
 }
 
 #[test]
-fn hunt_replaces_nothing() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    fs::write(home.path().join("notes"), "mine").expect("writable");
-    let sentence = rejection(home.path(), &["hunt", "--out", "."]);
-    assert!(sentence.ends_with("--out . is not empty: choose another directory\n"), "{sentence}");
+fn hunt_rejects_non_empty_out_dir() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("notes"), "mine").expect("writable");
+    let message = rejection(dir.path(), &["hunt", "--out", "."]);
+    assert!(message.contains("--out"), "{message}");
+    assert!(!message.contains("--overwrite"), "hunt has no such option: {message}");
 }
 
 #[test]
 fn a_pod_template_is_read_as_yaml() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let run = ["run", "--engine", "kubernetes", "--agents", "2", "--pod-template", "pod.yaml"];
-    for (text, part) in [("kind: Deployment", "must be Pod"), ("spec: [", "not valid YAML or JSON: line")] {
-        fs::write(home.path().join("pod.yaml"), text).expect("writable");
-        let sentence = rejection(home.path(), &run);
-        assert!(sentence.contains(part), "{sentence}");
+    for (text, part) in [("kind: Deployment", "Pod"), ("spec: [", "YAML")] {
+        fs::write(dir.path().join("pod.yaml"), text).expect("writable");
+        let message = rejection(dir.path(), &run);
+        assert!(message.contains(part), "{message}");
     }
 }
 
-/// `rejection` fails if the command has created its file.
+/// If the command ran, it would create a file, which `rejection` detects.
 #[test]
-fn no_scenario_starts_a_command() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn scenario_files_cannot_run_shell_commands() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let command = "library.command = \"touch RAN\"";
     for (text, part) in [
         (format!("protocol = \"library\"\n{command}"), "--library"),
@@ -79,245 +78,292 @@ fn no_scenario_starts_a_command() {
         ("[matrix]\n\"library.command\" = [\"touch RAN\"]".to_owned(), "library"),
         (format!("[[group]]\nnodes = 2\n{command}"), "library"),
     ] {
-        fs::write(home.path().join("foreign.toml"), format!("on = \"sim\"\n{text}")).expect("writable");
+        fs::write(dir.path().join("untrusted.toml"), format!("on = \"sim\"\n{text}")).expect("writable");
         for name in ["run", "hunt", "compare", "load"] {
-            let sentence = rejection(home.path(), &[name, "foreign.toml"]);
-            assert!(sentence.contains(part), "{name} {text}: {sentence}");
+            let message = rejection(dir.path(), &[name, "untrusted.toml"]);
+            assert!(message.contains(part), "{name} {text}: {message}");
         }
     }
-    rejected(&["run", "--on", "sim", "--set", "library.command=touch RAN"], &["--library"]);
+
+    assert_rejected(&["run", "--on", "sim", "--set", "library.command=touch RAN"], &["--library"]);
 }
 
 #[test]
 fn a_scenario_cannot_choose_a_file_as_its_recipe() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    fs::write(home.path().join("recipe.toml"), "version = 'touch RAN'\nstart = 'touch RAN'\nready = 'up'")
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("recipe.toml"), "version = 'touch RAN'\nstart = 'touch RAN'\nready = 'up'")
         .expect("writable");
+
     for text in ["protocol = 'recipe.toml'", "matrix.protocol = ['./recipe.toml']"] {
-        fs::write(home.path().join("foreign.toml"), format!("on = 'programs'\n{text}")).expect("writable");
+        fs::write(dir.path().join("untrusted.toml"), format!("on = 'programs'\n{text}")).expect("writable");
         for name in ["run", "compare", "load", "check"] {
-            rejection(home.path(), &[name, "foreign.toml"]);
-            assert!(!home.path().join("RAN").exists(), "{name} {text}");
+            rejection(dir.path(), &[name, "untrusted.toml"]);
+            assert!(!dir.path().join("RAN").exists(), "{name} {text}");
         }
-        assert!(rejection(home.path(), &["run", "foreign.toml"]).contains("--program"), "{text}");
+        assert!(rejection(dir.path(), &["run", "untrusted.toml"]).contains("--program"), "{text}");
     }
 }
 
 #[test]
 fn invalid_numbers() {
-    rejected(&["compare", "--nodes", "-3"], &["--nodes -3", "cluster.nodes", "a whole number from 2"]);
-    rejected(&["compare", "--nodes", "0"], &["--nodes 0", "a whole number from 2"]);
-    rejected(&["compare", "--nodes", "abc"], &["--nodes abc", "a whole number from 2"]);
-    rejected(&["compare", "--nodes", ""], &["--nodes", "a whole number from 2"]);
-    rejected(&["compare", "--nodes"], &["--nodes", "value is required"]);
-    rejected(&["compare", "--duration", "0"], &["--duration 0s", "phases.measure"]);
-    rejected(&["compare", "--duration", "-1"], &["'-1'", "--duration", "a time such as 30s"]);
-    rejected(&["compare", "--seconds", "NaN"], &["'NaN'", "--duration", "a time such as 30s"]);
-    rejected(&["run", "--preset", "idle", "--seed", "1.5"], &["--seed 1.5", "a whole number from 0"]);
+    assert_errors(
+        "numbers",
+        &[
+            ("compare --nodes -3", "cluster.nodes"),
+            ("compare --nodes 0", "--nodes 0"),
+            ("compare --nodes abc", "--nodes abc"),
+            ("compare --nodes=", "--nodes"),
+            ("compare --nodes", "--nodes"),
+            ("compare --duration 0", "phases.measure"),
+            ("compare --duration -1", "--duration"),
+            ("compare --seconds NaN", "--duration"),
+            ("run --preset idle --seed 1.5", "--seed 1.5"),
+        ],
+    );
 }
 
 #[test]
 fn unknown_backends() {
-    rejected(&["compare", "--on", "mars"], &["mars", "--on", "local"]);
-    rejected(&["run", "--preset", "idle", "--on", "fleet"], &["--hosts is missing"]);
+    assert_rejected(&["compare", "--on", "mars"], &["mars", "--on", "local"]);
+    assert_rejected(&["run", "--preset", "idle", "--on", "fleet"], &["--hosts"]);
 }
 
 #[test]
 fn unknown_or_missing_arguments() {
-    rejected(&["compare", "--nodse", "3"], &["--nodse", "--nodes"]);
-    rejected(&["comapre"], &["comapre", "compare"]);
-    rejected(&["--nodes", "3"], &["a command is missing", "run or compare"]);
-    rejected(&["compare", "surplus.toml"], &["surplus.toml", "cannot read"]);
-    rejected(&["run", "a.toml", "--preset", "idle"], &["cannot be used with"]);
-    rejected(&["run", "--list", "--preset", "idle"], &["cannot be used with"]);
-    rejected(&["run", "--preset", "idle", "--forec"], &["--forec", "--force"]);
-    rejected(&["compare", "--list"], &["--list"]);
+    assert_errors(
+        "arguments",
+        &[
+            ("compare --nodse 3", "--nodes"),
+            ("comapre", "compare"),
+            ("--nodes 3", "`run`"),
+            ("compare surplus.toml", "surplus.toml"),
+            ("run a.toml --preset idle", "--preset"),
+            ("run --list --preset idle", "--list"),
+            ("run --preset idle --forec", "--force"),
+            ("compare --list", "--list"),
+            ("diff old", "NEW"),
+            ("report old --chart bandwidth", "--plot chart.svg"),
+            ("run --resume", "--out runs/"),
+            ("completions bsah", "bash"),
+        ],
+    );
 }
 
 #[test]
-fn typical_mistakes_name_the_way_out() {
-    for (line, way_out) in [
-        ("doctor --nodes 10", "use rumormill check"),
-        ("recipe check serf", "use rumormill check RECIPE.toml"),
-        ("library check ./mine", "use rumormill check --library COMMAND"),
-        ("schema", "use rumormill keys --schema"),
-        ("crash.toml", "use rumormill run crash.toml"),
-        ("crash", "use rumormill run --preset crash"),
-        ("xyzzy", "rumormill help"),
-        ("run 100", "did you mean --nodes 100?"),
-        ("run central", "did you mean --protocol central?"),
-        ("run network.loss=5%", "did you mean --set network.loss=5%?"),
-        ("run --loss 5%", "use --set network.loss=VALUE"),
-        ("run --crash 3", "kind = \"crash\""),
-        ("run --watch 8080", "--watch=8080"),
-        ("run --preset crash network.loss=5%", "--set KEY=VALUE"),
-        ("compare foca,central", "--protocols foca,central"),
-        ("compare --protocols full,delta", "use --sync"),
-        ("compare --sync foca", "--protocols"),
-        ("compare --on sim,local", "--backends sim,local"),
-        ("check central", "--protocol central"),
-        ("run --watch=web", "a port from 1"),
-        ("run --vus 5", "use --nodes"),
-        ("run -z 10s", "use --duration"),
-        ("load --stage 10s:100", "[[stage]]"),
-        ("run --protocol memberlsit", "you may mean \"memberlist\""),
-        ("run --protocol foca,central", "compare --protocols"),
-        ("run --set cluster.duration=5s", "phases.measure"),
-        ("run script.js", "which is TOML"),
-        ("run --sim", "use --on sim"),
-        ("run --time 30s", "use --duration"),
-        ("run --protocols foca,central", "an option of compare"),
-        ("run --xyzzy", "rumormill help run"),
-        ("run --rate 10mbit", "--set network.rate=10mbit"),
-        ("run --duration soon", "a time such as 30s"),
-        ("run --json --print", "leave one out"),
-        ("hunt --duration 30s", "--budget"),
-        ("explain nowhere", "the directory of a run"),
-        ("check mine --nodes 10", "--program mine"),
-    ] {
-        rejected(&line.split(' ').collect::<Vec<_>>(), &[way_out]);
-    }
+fn errors_escape_control_characters_and_color_only_their_labels() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let arguments = ["run", "a\u{1b}[2J\nb.toml"];
+    assert!(!rejection(dir.path(), &arguments).contains('\u{1b}'));
+
+    let output =
+        Command::new(BINARY).args(arguments).env("CLICOLOR_FORCE", "1").env_remove("NO_COLOR").output();
+    let colored = String::from_utf8(output.expect("the binary runs").stderr).expect("text");
+    assert!(colored.starts_with("\u{1b}[31m"), "{colored:?}");
+    assert!(!colored.contains("\u{1b}[2J"), "{colored:?}");
 }
 
 #[test]
-fn a_wrong_file_of_a_result_gets_the_right_one() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    fs::create_dir(home.path().join("kept")).expect("writable");
+fn common_mistakes_get_a_hint() {
+    assert_errors(
+        "mistakes",
+        &[
+            ("doctor --nodes 10", "rumormill check"),
+            ("recipe check serf", "rumormill check RECIPE.toml"),
+            ("library check ./mine", "rumormill check --library COMMAND"),
+            ("schema", "rumormill keys --schema"),
+            ("crash.toml", "rumormill run crash.toml"),
+            ("crash", "rumormill run --preset crash"),
+            ("xyzzy", "rumormill --help"),
+            ("run 100", "--nodes 100"),
+            ("run central", "--protocol central"),
+            ("run network.loss=5%", "--set network.loss=5%"),
+            ("run --loss 5%", "--set network.loss=VALUE"),
+            ("run --crash 3", "kind = \"crash\""),
+            ("run --watch 8080", "--watch=8080"),
+            ("run --preset crash network.loss=5%", "--set KEY=VALUE"),
+            ("compare foca,central", "--protocols foca,central"),
+            ("compare --protocols full,delta", "--sync"),
+            ("compare --sync foca", "--protocols"),
+            ("compare --on sim,local", "--backends sim,local"),
+            ("check central", "--protocol central"),
+            ("run --watch=web", "65535"),
+            ("run --vus 5", "--nodes"),
+            ("run -z 10s", "--duration"),
+            ("load --stage 10s:100", "[[stage]]"),
+            ("run --set cluster.duration=5s", "phases.measure"),
+            ("run script.js", "TOML"),
+            ("run --sim", "--on sim"),
+            ("run --time 30s", "--duration"),
+            ("run --protocols foca,central", "compare"),
+            ("run --xyzzy", "rumormill run --help"),
+            ("run --rate 10mbit", "--set network.rate=10mbit"),
+            ("run --duration soon", "30s"),
+            ("run --json --print", "--print"),
+            ("hunt --duration 30s", "--budget"),
+            ("explain nowhere", "runs/"),
+            ("check mine --nodes 10", "--program mine"),
+            ("compare . .", "rumormill diff"),
+            ("run --set network.loss 1%", "key=value"),
+            ("run --export-json out.json", "--json > FILE"),
+            ("run --warmup 3", "--set phases.warm_up="),
+            ("run --on sim --program serf", "`--on`"),
+            ("run --on sim --hosts a,b", "--on fleet"),
+            ("run --preset crash --duration 3s", "--duration"),
+            ("run --threshold p(95)<500", "convergence-p99 < 500ms"),
+            ("run -n 5..10", "5,10"),
+            ("run --set network.loss=5", "5%"),
+        ],
+    );
+}
+
+/// The `iroh` feature changes the list of protocols in these messages.
+#[cfg(not(feature = "iroh"))]
+#[test]
+fn mistaken_protocol_names_get_a_hint() {
+    assert_errors(
+        "protocols",
+        &[
+            ("run --protocol memberlsit", "memberlist"),
+            ("run --protocol foca,central", "compare --protocols"),
+            ("run --protocol swim", "SWIM"),
+            ("run --on sim --protocol serf", "`--on`"),
+        ],
+    );
+}
+
+#[test]
+fn passing_the_wrong_file_of_a_result_suggests_the_right_one() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::create_dir(dir.path().join("saved")).expect("writable");
     for name in ["result.json", "report.html", "scenario.toml"] {
-        fs::write(home.path().join("kept").join(name), "<html>").expect("writable");
+        fs::write(dir.path().join("saved").join(name), "<html>").expect("writable");
     }
+
     for command in ["explain", "report"] {
-        let sentence = rejection(home.path(), &[command, "kept/report.html"]);
-        assert!(
-            sentence.contains(&format!("{command} expects the directory of a run: give kept,")),
-            "{sentence}"
-        );
+        let message = rejection(dir.path(), &[command, "saved/report.html"]);
+        assert!(message.contains("`saved`"), "{message}");
     }
-    for path in ["kept", "kept/report.html"] {
-        let sentence = rejection(home.path(), &["run", path]);
-        assert!(sentence.contains("give kept/scenario.toml"), "{sentence}");
+
+    for path in ["saved", "saved/report.html"] {
+        let message = rejection(dir.path(), &["run", path]);
+        assert!(message.contains("saved/scenario.toml"), "{message}");
     }
 }
 
 #[test]
-fn recipes_are_no_protocols() {
-    rejected(&["run", "--preset", "idle", "--protocol", "mine.toml"], &["mine.toml", "run --program"]);
-    rejected(&["compare", "--protocols", "mine.toml,rumormill"], &["mine.toml", "compare --programs"]);
+fn recipes_are_not_protocols() {
+    assert_rejected(&["run", "--preset", "idle", "--protocol", "mine.toml"], &["mine.toml", "run --program"]);
+    assert_rejected(&["compare", "--protocols", "mine.toml,rumormill"], &["mine.toml", "compare --programs"]);
 }
 
 #[cfg(all(feature = "programs", target_os = "linux"))]
 #[test]
-fn the_name_of_a_program_is_no_protocol() {
-    rejected(
+fn the_name_of_a_program_is_not_a_protocol() {
+    assert_rejected(
         &["run", "--preset", "idle", "--protocol", "redis-cluster"],
-        &["\"redis-cluster\"", "use --program redis-cluster"],
+        &["--program redis-cluster"],
     );
-    rejected(&["compare", "--protocols", "libp2p,foca"], &["--program libp2p-gossipsub"]);
+    assert_rejected(&["compare", "--protocols", "libp2p,foca"], &["--program libp2p-gossipsub"]);
 }
 
 #[test]
 fn an_unknown_protocol_points_to_programs_and_libraries() {
     for name in ["consul", "serf", "loki", "valkey", "chitchat", "gossipsub", "swim", "Foca", "xyzzy"] {
         for command in ["run", "load", "hunt", "check"] {
-            rejected(&[command, "--protocol", name], &[name, "--program", "--library"]);
+            assert_rejected(&[command, "--protocol", name], &[name, "--program", "--library"]);
         }
     }
 }
 
 #[cfg(not(feature = "iroh"))]
 #[test]
-fn the_name_of_an_optional_protocol_names_its_feature() {
-    rejected(&["run", "--preset", "idle", "--protocol", "iroh"], &["built with --features iroh"]);
+fn disabled_protocol_error_names_its_cargo_feature() {
+    assert_rejected(&["run", "--preset", "idle", "--protocol", "iroh"], &["--features iroh"]);
 }
 
 #[test]
-fn the_examples_with_a_printed_scenario_are_valid() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let printed = rumormill(home.path(), &["run", "--preset", "crash", "--print"]).stdout;
-    fs::write(home.path().join("crash.toml"), printed).expect("writable");
+fn help_examples_work_with_a_printed_scenario() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let printed = rumormill(dir.path(), &["run", "--preset", "crash", "--print"]).stdout;
+    fs::write(dir.path().join("crash.toml"), printed).expect("writable");
+
     for help in ["-h", "--help"] {
-        let text = String::from_utf8(rumormill(home.path(), &["run", help]).stdout).expect("text");
+        let text = String::from_utf8(rumormill(dir.path(), &["run", help]).stdout).expect("text");
         let example = text.lines().find_map(|line| line.trim().strip_prefix("rumormill run crash.toml "));
         let options = example.expect("an example").split(' ');
         let run: Vec<_> = ["run", "crash.toml", "--print"].into_iter().chain(options).collect();
-        assert_eq!(rumormill(home.path(), &run).status.code(), Some(0), "{run:?}");
+        assert_eq!(rumormill(dir.path(), &run).status.code(), Some(0), "{run:?}");
     }
 }
 
 #[test]
 fn invalid_scenarios() {
-    rejected(&["run", "missing.toml"], &["missing.toml", "cannot read"]);
-    rejected(&["run", "."], &["cannot read"]);
-    rejected(&["run", "crash"], &["crash: cannot read", "did you mean --preset crash?"]);
-    rejected(&["run", "--preset", "idel"], &["idel", "idle"]);
-    rejected(&["run", "--preset", "idle", "--set", "node.fanuot=4"], &["node.fanuot", "node.fanout"]);
-    rejected(&["run", "--preset", "idle", "--set", "node.fanout"], &["key=value"]);
-    rejected(&["run", "--preset", "join-strom"], &["join-strom", "join-storm"]);
-    rejected(
-        &["run", "--preset", "idle", "--repetitions", "0"],
-        &["--repetitions 0", "a whole number from 1"],
+    assert_errors(
+        "scenarios",
+        &[
+            ("run missing.toml", "missing.toml"),
+            ("run .", "--preset"),
+            ("run crash", "--preset crash"),
+            ("run --preset idel", "idle"),
+            ("run --preset idle --set node.fanuot=4", "node.fanout"),
+            ("run --preset idle --set node.fanout", "node.fanout"),
+            ("run --preset join-strom", "join-storm"),
+            ("run --preset idle --repetitions 0", "--repetitions 0"),
+            ("run --preset idle --set matrix.node.fanuot=[1]", "node.fanout"),
+            ("run --preset idle --resume", "--out"),
+            ("run --preset crash --seconds 3", "fault.at"),
+            ("compare --set node.peers=uniform", "node.peers"),
+            ("run --sync rumor --set node.peers=sticky", "node.peers"),
+            ("run --sync merkle", "delta-tree"),
+            ("run --preset idle --print --set node.neighbors=3", "node.neighbors"),
+            ("compare --set name=two\nlines", "name"),
+            ("run --preset idle --on sim --clock real", "--on local"),
+            ("run --preset idle --on fleet --engine ssh --hosts a,b --srun=-p", "--engine slurm"),
+            ("compare --set x\ny=1", "--set"),
+        ],
     );
-    rejected(
-        &["run", "--preset", "idle", "--set", "matrix.node.fanuot=[1]"],
-        &["matrix.node.fanuot", "node.fanout"],
-    );
-    rejected(&["run", "--preset", "idle", "--resume"], &["--out"]);
-    rejected(&["run", "--preset", "crash", "--seconds", "3"], &["fault.at is 5s", "phases.measure"]);
-    rejected(&["compare", "--set", "node.peers=uniform"], &["node.peers", "delta"]);
-    rejected(&["run", "--sync", "rumor", "--set", "node.peers=sticky"], &["node.peers", "rumor"]);
-    rejected(&["run", "--sync", "merkle"], &["merkle", "delta-tree"]);
-    rejected(
-        &["run", "--preset", "idle", "--print", "--set", "node.neighbors=3"],
-        &["node.neighbors", "even"],
-    );
-    rejected(&["compare", "--set", "name=two\nlines"], &["name is"]);
-    rejected(&["run", "--preset", "idle", "--on", "sim", "--clock", "real"], &["--on local"]);
-    let fleet = ["run", "--preset", "idle", "--on", "fleet", "--engine", "ssh", "--hosts", "a,b"];
-    rejected(&[&fleet[..], &["--srun=-p"]].concat(), &["--srun is an option of --engine slurm"]);
-    rejected(&["compare", "--set", "x\ny=1"], &["unknown key"]);
 }
 
 #[test]
 fn errors_in_scenario_files_name_the_file_and_line() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    for (text, parts) in [
-        ("seed = 1\nname = \n", &["line 2"][..]),
-        (
-            "[network]\nlatncy = \"1ms\"\n",
-            &["mine.toml: line 2: unknown key `network.latncy`", "network.latency"],
-        ),
-        ("[network]\nloss = 1.5\n", &["network.loss is 1.5"]),
-        ("[network]\nrate = \"fast\"\n", &["network.rate is \"fast\"", "10mbit"]),
-        ("[cluster]\nnodes = \"many\"\n", &["cluster.nodes is \"many\""]),
-        ("[[fault]]\nkind = \"crash\"\nnodes = 1\n", &["fault.at is missing"]),
-        ("[[fault]]\nat = \"1s\"\nkynd = \"crash\"\n", &["line 3: unknown key `fault.kynd`", "fault.kind"]),
-        ("[matrix]\nnodse = [10]\n", &["line 2: unknown key `matrix.nodse`", "cluster.nodes"]),
-        ("[matrix]\nnodes = [10, 1]\n", &["line 2: matrix.nodes is 1", "a whole number from 2"]),
-        ("[matrix]\nseed = [1, 2]\n", &["line 2: matrix.seed cannot vary", "repetitions"]),
-        ("repetitions = 0\n", &["line 1: repetitions is 0"]),
-        ("[[fault]]\nat = \"1s\"\nkind = \"burn\"\nnodes = 1\n", &["fault.kind is \"burn\"", "partition"]),
-        ("[[fault]]\nat = \"1s\"\nkind = \"pause\"\nnodes = 1\n", &["fault.for is missing"]),
-        ("[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\nfor = \"2s\"\n", &["fault.for", "crash"]),
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let mut snapshot = String::new();
+    for (text, part) in [
+        ("seed = 1\nname = \n", "line 2"),
+        ("[network]\nlatncy = \"1ms\"\n", "network.latency"),
+        ("[network]\nloss = 1.5\n", "network.loss"),
+        ("[network]\nrate = \"fast\"\n", "network.rate"),
+        ("[cluster]\nnodes = \"many\"\n", "cluster.nodes"),
+        ("[[fault]]\nkind = \"crash\"\nnodes = 1\n", "fault.at"),
+        ("[[fault]]\nat = \"1s\"\nkynd = \"crash\"\n", "line 3"),
+        ("[matrix]\nnodse = [10]\n", "cluster.nodes"),
+        ("[matrix]\nnodes = [10, 1]\n", "line 2"),
+        ("[matrix]\nseed = [1, 2]\n", "repetitions"),
+        ("repetitions = 0\n", "line 1"),
+        ("[[fault]]\nat = \"1s\"\nkind = \"burn\"\nnodes = 1\n", "partition"),
+        ("[[fault]]\nat = \"1s\"\nkind = \"pause\"\nnodes = 1\n", "fault.for"),
+        ("[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\nfor = \"2s\"\n", "fault.for"),
     ] {
-        fs::write(home.path().join("mine.toml"), text).expect("writable");
-        let sentence = rejection(home.path(), &["run", "mine.toml"]);
-        assert!(sentence.contains("mine.toml: "), "{sentence}");
-        for part in parts {
-            assert!(sentence.contains(part), "{sentence} lacks {part}");
-        }
+        fs::write(dir.path().join("mine.toml"), text).expect("writable");
+        let message = rejection(dir.path(), &["run", "mine.toml"]);
+        assert!(message.contains("mine.toml: "), "{message}");
+        assert!(message.contains(part), "{part} not found in {message}");
+        snapshot += &format!("{text}{message}\n");
     }
-    fs::write(home.path().join("mine.toml"), [0xff, 0xfe]).expect("writable");
-    assert!(rejection(home.path(), &["run", "mine.toml"]).contains("cannot read"));
+    assert_snapshot("errors-scenario-files", &snapshot);
+
+    fs::write(dir.path().join("mine.toml"), [0xff, 0xfe]).expect("writable");
+    assert!(rejection(dir.path(), &["run", "mine.toml"]).contains("UTF-8"));
 }
 
 #[test]
 fn unusable_result_directories() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    fs::create_dir(home.path().join("full")).expect("writable");
-    fs::write(home.path().join("full/result.json"), "{}").expect("writable");
-    fs::write(home.path().join("file"), "").expect("writable");
-    let rejection =
-        |out| rejection(home.path(), &["compare", "--nodes", "3", "--seconds", "3", "--out", out]);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::create_dir(dir.path().join("full")).expect("writable");
+    fs::write(dir.path().join("full/result.json"), "{}").expect("writable");
+    fs::write(dir.path().join("file"), "").expect("writable");
+
+    let rejection = |out| rejection(dir.path(), &["compare", "--nodes", "3", "--seconds", "3", "--out", out]);
     assert!(rejection("full").contains("--overwrite"));
     assert!(rejection("file").contains("--out file"));
     assert!(rejection("file/below").contains("--out file/below"));
@@ -325,33 +371,30 @@ fn unusable_result_directories() {
 }
 
 #[test]
-fn a_million_real_nodes_are_refused_with_a_calculation() {
-    rejected(
-        &["compare", "--nodes", "1000000"],
-        &["cluster.nodes is 1000000", "1,000,064 file descriptors", "nodes fit", "--on sim"],
-    );
+fn too_many_real_nodes_error_shows_resource_estimate() {
+    assert_rejected(&["compare", "--nodes", "1000000"], &["cluster.nodes", "1,000,064", "--on sim"]);
 }
 
-/// Each node of memberlist knows all others, which takes 13 TB.
+/// Every memberlist node stores the full member list, which adds up to 13 TB.
 #[test]
-fn a_million_simulated_nodes_are_refused_with_a_calculation() {
+fn too_many_simulated_nodes_error_shows_memory_estimate() {
     let run = ["run", "--preset", "idle", "--on", "sim", "--protocol", "memberlist", "--nodes", "1000000"];
-    rejected(&run, &["cluster.nodes is 1000000", "13.0 TB of memory", "nodes fit", "--force"]);
+    assert_rejected(&run, &["cluster.nodes", "13.0 TB", "--force"]);
 }
 
-/// 6.7 GB per millisecond are too much for any machine.
+/// 6.7 GB per millisecond is too much for any machine.
 #[test]
-fn too_much_full_state_is_refused_with_a_calculation() {
+fn excessive_full_state_traffic_error_shows_estimate() {
     let asked = ["cluster.keys_per_node=1024", "cluster.value_bytes=65536", "node.sync_interval=1ms"];
     let mut arguments =
         vec!["run", "--preset", "idle", "--nodes", "10", "--clock", "real", "--set", "node.sync=full"];
     arguments.extend(asked.iter().flat_map(|setting| ["--set", setting]));
-    rejected(&arguments, &["10 × 67133440 bytes", "every 1ms", "node.sync_interval=", "--force"]);
+    assert_rejected(&arguments, &["67133440", "1ms", "node.sync_interval", "--force"]);
 }
 
 #[test]
-fn help_version_and_printed_scenarios_are_no_errors() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn help_version_and_printed_scenarios_are_not_errors() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for (arguments, part) in [
         (&["--help"][..], "Examples:"),
         (&["compare", "--help"], "Examples:"),
@@ -362,36 +405,39 @@ fn help_version_and_printed_scenarios_are_no_errors() {
         (&["completions", "fish"], "complete -c rumormill"),
         (&["diff", "--help"], "Exit codes:"),
     ] {
-        let output = rumormill(home.path(), arguments);
+        let output = rumormill(dir.path(), arguments);
         assert_eq!(output.status.code(), Some(0), "{arguments:?}");
         assert!(String::from_utf8_lossy(&output.stdout).contains(part), "{arguments:?}");
         assert!(output.stderr.is_empty(), "{arguments:?}");
     }
-    let listed = rumormill(home.path(), &["run", "--list"]);
+
+    let listed = rumormill(dir.path(), &["run", "--list"]);
     assert_eq!((listed.status.code(), listed.stderr.as_slice()), (Some(0), &[][..]));
     let listed = String::from_utf8(listed.stdout).expect("text");
-    // The other lines are the titles of the groups.
+    // Unindented lines are group headings.
     let presets = listed.lines().filter_map(|line| line.strip_prefix("  "));
     let names: Vec<_> = presets.filter_map(|line| line.split_whitespace().next()).collect();
     for preset in ["idle", "writes", "crash", "join", "compare", "rolling-restart"] {
         assert!(names.contains(&preset), "{listed}");
     }
+
     for preset in names {
-        let first = rumormill(home.path(), &["run", "--preset", preset, "--seed", "7", "--print"]);
+        let first = rumormill(dir.path(), &["run", "--preset", preset, "--seed", "7", "--print"]);
         assert_eq!(first.status.code(), Some(0), "{preset}");
-        fs::write(home.path().join("printed.toml"), &first.stdout).expect("writable");
-        let second = rumormill(home.path(), &["run", "printed.toml", "--print"]);
+        fs::write(dir.path().join("printed.toml"), &first.stdout).expect("writable");
+        let second = rumormill(dir.path(), &["run", "printed.toml", "--print"]);
         assert_eq!(first.stdout, second.stdout, "{preset}");
     }
+
     // A scenario printed for real nodes must also run in the simulator, which needs a latency.
     fs::write(
-        home.path().join("mine.toml"),
-        rumormill(home.path(), &["run", "--preset", "idle", "--print"]).stdout,
+        dir.path().join("mine.toml"),
+        rumormill(dir.path(), &["run", "--preset", "idle", "--print"]).stdout,
     )
     .expect("writable");
     for (arguments, latency) in [(&[][..], "1ms"), (&["--set", "network.latency=0ms"], "0s")] {
         let run = [&["run", "mine.toml", "--on", "sim", "--print"], arguments].concat();
-        let printed = String::from_utf8(rumormill(home.path(), &run).stdout).expect("text");
+        let printed = String::from_utf8(rumormill(dir.path(), &run).stdout).expect("text");
         assert!(printed.contains(&format!("\nlatency = \"{latency}\"\n")), "{printed}");
     }
 }

@@ -62,14 +62,15 @@ at = "7s"
 kind = "join_storm"
 nodes = 8
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in ["1", "2", "3"] {
-        let membership = run(home.path(), SCENARIO, &["--seed", seed])["membership"].clone();
+        let membership = run(dir.path(), SCENARIO, &["--seed", seed])["membership"].clone();
         assert_eq!(count(&membership["alive_pairs"]), 69 * 69, "{membership}");
     }
 }
 
-/// Without packet loss, a new node can reach every member that it learns about. So there must be no
+/// Without packet loss, a new node can reach every member that it learns about, so there must be no
 /// suspicions and no dropped messages.
 #[test]
 fn a_new_node_learns_the_addresses_of_all_members() {
@@ -86,19 +87,20 @@ at = "5s"
 kind = "join_storm"
 nodes = 20
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for strategy in ["rumor", "delta-tree"] {
-        let variant = run(home.path(), SCENARIO, &["--sync", strategy]);
+        let variant = run(dir.path(), SCENARIO, &["--sync", strategy]);
         let suspected = &variant["detection"]["false_suspicions"];
         let dropped = &variant["transport"]["messages_dropped"];
         assert_eq!((count(suspected), count(dropped)), (0, 0), "{strategy}");
     }
 }
 
-/// With random partners, most messages wait for a handshake first. Each node's state has 5 parts of up to 64 KiB
-/// here, and all of them must wait.
+/// With random peers, most messages have to wait for a handshake. The state here is split into five chunks of
+/// up to 64 KiB, all of which must be queued.
 #[test]
-fn a_large_state_reaches_a_new_partner_complete() {
+fn a_large_state_reaches_a_new_peer_intact() {
     const SCENARIO: &str = r#"
 name = "large-state"
 [cluster]
@@ -112,8 +114,9 @@ latency = "10ms"
 [phases]
 measure = "10s"
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
-    assert_eq!(count(&run(home.path(), SCENARIO, &[])["transport"]["messages_dropped"]), 0);
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    assert_eq!(count(&run(dir.path(), SCENARIO, &[])["transport"]["messages_dropped"]), 0);
 }
 
 /// Two regressions. In one, the end of a handshake was lost, and the new node waited on a connection that its
@@ -141,12 +144,13 @@ at = "1s"
 kind = "join_storm"
 nodes = 1
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for (fidelity, seeds) in [("quic", &["98", "147", "271", "293"][..]), ("message", &["35", "57", "170"])] {
         for seed in seeds {
-            let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--seed", seed]);
+            let variant = run(dir.path(), SCENARIO, &["--fidelity", fidelity, "--seed", seed]);
             let known = &variant["churn"]["join_propagation_us"];
-            assert_eq!(count(&known["count"]), 1, "{fidelity}, {seed}: nobody knows it");
+            assert_eq!(count(&known["count"]), 1, "{fidelity}, {seed}: the join never propagated");
             assert!(count(&known["max"]) < 30_000_000, "{fidelity}, {seed}: {known}");
         }
     }
@@ -176,9 +180,10 @@ at = "18s"
 kind = "crash"
 nodes = 3
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in ["1", "2", "3"] {
-        let membership = run(home.path(), SCENARIO, &["--seed", seed])["membership"].clone();
+        let membership = run(dir.path(), SCENARIO, &["--seed", seed])["membership"].clone();
         assert_eq!(count(&membership["alive_pairs"]), 37 * 37, "{membership}");
         assert_eq!(count(&membership["stale_generation_pairs"]) + count(&membership["phantom_pairs"]), 0);
     }
@@ -186,15 +191,17 @@ nodes = 3
 
 #[test]
 fn results_do_not_depend_on_threads() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for (fidelity, numbers) in [("message", &["1", "2", "3"][..]), ("quic", &["1", "2"])] {
         let mut hashes = Vec::new();
         for threads in numbers {
-            let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--threads", threads]);
+            let variant = run(dir.path(), SCENARIO, &["--fidelity", fidelity, "--threads", threads]);
             hashes.push(variant["event_hash"].clone());
+
             let churn = &variant["churn"];
             let membership = &variant["membership"];
-            assert!(count(&churn["joined"]) > 15 && count(&churn["left"]) > 3, "{churn}");
+            assert!(count(&churn["joined"]) > 15, "{churn}");
+            assert!(count(&churn["left"]) > 3, "{churn}");
             assert_eq!(count(&membership["unknown_pairs"]) + count(&membership["phantom_pairs"]), 0);
             assert_eq!(
                 count(&membership["alive_pairs"]),
@@ -204,6 +211,7 @@ fn results_do_not_depend_on_threads() {
             assert_eq!(count(&variant["convergence"]["undelivered_writes"]), 0);
             assert_eq!(count(&variant["detection"]["undetected"]), 0);
         }
+
         assert!(
             hashes.windows(2).all(|two| two[0] == two[1] && two[0].is_string()),
             "{fidelity}: {hashes:?}"
@@ -214,17 +222,20 @@ fn results_do_not_depend_on_threads() {
 /// A join storm doubles the cluster. With both fidelities, all nodes must know each other within seconds.
 #[test]
 fn a_join_storm_heals_with_both_fidelities() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let storm = "name = \"storm\"\n[cluster]\nnodes = 30\n[phases]\nmeasure = \"20s\"\ncool_down = \"60s\"\n[[fault]]\n\
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let storm = "name = \"storm\"\n[cluster]\nnodes = 30\n\
+                 [phases]\nmeasure = \"20s\"\ncool_down = \"60s\"\n[[fault]]\n\
                  at = \"2s\"\nkind = \"join_storm\"\nnodes = 30\n";
+
     let healed = ["message", "quic"].map(|fidelity| {
-        let variant = run(home.path(), storm, &["--fidelity", fidelity]);
+        let variant = run(dir.path(), storm, &["--fidelity", fidelity]);
         let churn = &variant["churn"];
         assert_eq!(
             (count(&churn["join_propagation_us"]["count"]), count(&churn["join_discovery_us"]["count"])),
             (30, 30)
         );
         assert_eq!(count(&variant["membership"]["alive_pairs"]), 3_600);
+
         let healed = count(&variant["faults"][0]["healed_us"]);
         // Old and new nodes must know each other.
         assert!(healed >= count(&churn["join_propagation_us"]["max"]).saturating_sub(1_000), "{churn}");
@@ -233,11 +244,11 @@ fn a_join_storm_heals_with_both_fidelities() {
     assert!(healed.iter().all(|&us| us < 15_000_000), "{healed:?}");
 }
 
-/// The node gets the command to leave during its pause, and must say goodbye afterwards.
+/// A node that is told to leave while paused must leave gracefully once it resumes.
 #[test]
 fn a_paused_node_leaves_after_its_pause() {
     const SCENARIO: &str = r#"
-name = "late-goodbye"
+name = "late-leave"
 [cluster]
 nodes = 10
 [phases]
@@ -254,13 +265,14 @@ at = "4500ms"
 kind = "leave"
 nodes = [5]
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let missed = run(home.path(), SCENARIO, &[])["churn"]["leave_propagation_us"].clone();
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let missed = run(dir.path(), SCENARIO, &[])["churn"]["leave_propagation_us"].clone();
     let last = count(&missed["max"]);
     assert!((500_000..1_000_000).contains(&last), "{missed}");
 }
 
-/// Node 7 restarts while a partition cuts it off, and all others hold it dead.
+/// Node 7 restarts while it is partitioned and the others consider it dead.
 #[test]
 fn a_partition_heals_when_all_know_the_node_that_restarted_in_it() {
     const SCENARIO: &str = r#"
@@ -281,17 +293,19 @@ kind = "restart"
 for = "5s"
 nodes = [7]
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let variant = run(home.path(), SCENARIO, &[]);
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let variant = run(dir.path(), SCENARIO, &[]);
     // The node can join only after the partition, which ends 40 s after the restart.
     let partition = count(&variant["faults"][0]["healed_us"]);
     let restart = count(&variant["faults"][1]["healed_us"]);
-    assert!(partition > 0 && restart == partition + 40_000_000, "{}", variant["faults"]);
+    assert!(partition > 0, "{}", variant["faults"]);
+    assert_eq!(restart, partition + 40_000_000, "{}", variant["faults"]);
 }
 
 /// Nodes are down for 2 minutes, and each protocol needs some time to declare them dead.
 #[test]
-fn restarted_nodes_are_missing_from_their_detection_until_their_return() {
+fn restart_missing_time_spans_detection_to_rejoin() {
     const SCENARIO: &str = r#"
 name = "upgrade"
 [cluster]
@@ -305,26 +319,31 @@ kind = "restart"
 for = "2m"
 nodes = 4
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for protocol in ["memberlist", "rumormill", "foca", "cassandra", "all-to-all"] {
-        let churn = run(home.path(), SCENARIO, &["--protocol", protocol])["churn"].clone();
+        let churn = run(dir.path(), SCENARIO, &["--protocol", protocol])["churn"].clone();
         let count_at = |path: &str| count(churn.pointer(path).expect("a metric"));
         assert_eq!(
             (count_at("/restarts"), count_at("/restarts_declared_dead")),
             (4, 4),
             "{protocol}: {churn}"
         );
+
         let first = count_at("/restart_dead_us/min");
         let last = count_at("/restart_dead_us/max");
-        assert!(first > 500_000 && last < 60_000_000, "{protocol}: {churn}");
-        // Both times add up to the 2 minutes, and some seconds until all know the node again.
+        assert!(first > 500_000, "{protocol}: {churn}");
+        assert!(last < 60_000_000, "{protocol}: {churn}");
+        // The two intervals add up to the 2-minute downtime, plus a few seconds to rejoin.
         let least = count_at("/restart_missing_us/min") + last;
         let most = count_at("/restart_missing_us/max") + first;
-        assert!(least >= 119_900_000 && most < 130_000_000, "{protocol}: {churn}");
+        assert!(least >= 119_900_000, "{protocol}: {churn}");
+        assert!(most < 130_000_000, "{protocol}: {churn}");
     }
+
     let leave = ["--protocol", "memberlist", "--set", "node.preset=consul", "--set", "fault.kind=leave"];
-    let churn = run(home.path(), SCENARIO, &leave)["churn"].clone();
-    assert_eq!(count(&churn["restarts_declared_dead"]), 0, "they said goodbye: {churn}");
+    let churn = run(dir.path(), SCENARIO, &leave)["churn"].clone();
+    assert_eq!(count(&churn["restarts_declared_dead"]), 0, "they left gracefully: {churn}");
     let missing = ["min", "max"].map(|key| count(&churn["restart_missing_us"][key]));
     assert!(missing.iter().all(|us| us.abs_diff(120_000_000) < 2_000_000), "{churn}");
 }
@@ -349,9 +368,10 @@ kind = "restart"
 for = "1m"
 nodes = [0, 1, 2]
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let views = |options: &[&str]| {
-        let variant = run(home.path(), SCENARIO, options);
+        let variant = run(dir.path(), SCENARIO, options);
         (count(&variant["membership"]["alive_pairs"]), codes(&variant).contains(&"replaced-seeds"))
     };
     assert_eq!(views(&[]), (18, false), "each node knows its own three");
@@ -375,9 +395,10 @@ kind = "restart"
 for = "20s"
 nodes = [0, 1, 2, 3]
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in 1..=10 {
-        let election = run(home.path(), SCENARIO, &["--seed", &seed.to_string()])["election"].clone();
+        let election = run(dir.path(), SCENARIO, &["--seed", &seed.to_string()])["election"].clone();
         assert_eq!(count(&election["elections"]), 1, "seed {seed}: {election}");
         let without = count(&election["without_leader_us"]);
         let until_all = count(&election["agreement_us"]["max"]);
@@ -386,9 +407,9 @@ nodes = [0, 1, 2, 3]
     }
 }
 
-/// Several peers answer the same digest, and some answers are late and older than others.
+/// Several peers reply to the same digest, and some replies arrive late with stale data.
 #[test]
-fn a_write_that_reached_all_nodes_is_not_lacked() {
+fn a_write_that_reached_all_nodes_is_not_undelivered() {
     const SCENARIO: &str = r#"
 name = "slow-cassandra"
 protocol = "cassandra"
@@ -407,15 +428,16 @@ for = "60s"
 delay = "3s"
 direction = "in"
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let convergence = run(home.path(), SCENARIO, &["--seed", "1"])["convergence"].clone();
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let convergence = run(dir.path(), SCENARIO, &["--seed", "1"])["convergence"].clone();
     assert_eq!(convergence["expected_deliveries"], convergence["pairs_us"]["count"]);
     assert_eq!(count(&convergence["undelivered_writes"]), 0, "{convergence}");
 }
 
-/// Two nodes have 1 MB. One of them restarts, and the other one sends it all data at 1 Mbit/s.
+/// Two nodes hold 1 MB of state. One restarts and has to fetch it all over a 1 Mbit/s link.
 #[test]
-fn a_restarted_node_has_all_data_no_sooner_than_its_peer_can_send_them() {
+fn catch_up_after_restart_is_limited_by_link_rate() {
     const SCENARIO: &str = r#"
 name = "restart-with-data"
 [cluster]
@@ -432,25 +454,28 @@ at = "2s"
 kind = "restart"
 nodes = [1]
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [["--fidelity", "message"], ["--fidelity", "quic"], ["--protocol", "all-to-all"]] {
-        let data = run(home.path(), SCENARIO, &options)["churn"]["data_us"].clone();
+        let data = run(dir.path(), SCENARIO, &options)["churn"]["data_us"].clone();
         assert!((8_000_000..13_000_000).contains(&count(&data["max"])), "{options:?}: {data}");
     }
-    let data = run(home.path(), SCENARIO, &["--protocol", "foca"])["churn"]["data_us"].clone();
+
+    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["churn"]["data_us"].clone();
     assert_eq!(count(&data["count"]), 0, "foca keeps no state: {data}");
 }
 
 /// Two nodes cannot reach each other, but a third one reaches both.
 #[test]
-fn a_cut_between_two_nodes_causes_no_suspicion() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn a_partition_between_two_nodes_causes_no_suspicion() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for nodes in [3, 5] {
         let scenario = format!(
-            "name = \"between\"\n[cluster]\nnodes = {nodes}\n[phases]\nmeasure = \"250s\"\n[[fault]]\nat = \"5s\"\n\
+            "name = \"between\"\n[cluster]\nnodes = {nodes}\n\
+             [phases]\nmeasure = \"250s\"\n[[fault]]\nat = \"5s\"\n\
              kind = \"partition\"\nfor = \"4m\"\nbetween = [[1], [2]]\n"
         );
-        let detection = run(home.path(), &scenario, &[])["detection"].clone();
+        let detection = run(dir.path(), &scenario, &[])["detection"].clone();
         assert_eq!(count(&detection["false_suspicions"]), 0, "{nodes} nodes: {detection}");
     }
 }

@@ -1,10 +1,12 @@
-//! The two clocks of real nodes.
+//! Tests the wall clock and the stepped clock, which advances only when all nodes are idle.
 
 use std::{fs, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, command, count, measure, not_run, output, variant, variants, words};
+use crate::support::{
+    BINARY, codes, command, count, measure, normalized_stdout, output, report_skipped, variant, variants,
+};
 
 const BANDWIDTH: &str = "/bandwidth/wire_bytes_per_node_per_second/mean";
 const CONVERGENCE: &str = "/convergence/t100_us/p50";
@@ -17,11 +19,11 @@ fn difference(variants: &[Value], path: &str) -> f64 {
 
 #[test]
 fn stepped_nodes_agree_with_simulated_packets() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for network in ["", "--set network.latency=2500us", "--topology three-zones", "--set network.rate=1mbit"]
     {
         let both = measure(
-            home.path(),
+            dir.path(),
             &format!("compare --backends sim-quic,local --nodes 20 --set phases.warm_up=1s {network}"),
         );
         assert_eq!((&both[0]["clock"], &both[1]["clock"]), (&Value::Null, &"stepped".into()));
@@ -33,19 +35,20 @@ fn stepped_nodes_agree_with_simulated_packets() {
 
 #[test]
 fn simulated_messages_recover_from_loss_like_packets_or_warn() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let lossy = "compare --backends sim-message,sim-quic --preset writes --nodes 40 \
                  --set network.latency=20ms --set network.loss=3%";
-    let both = measure(home.path(), lossy);
+    let both = measure(dir.path(), lossy);
     assert!(difference(&both, CONVERGENCE) < 0.05, "{}", difference(&both, CONVERGENCE));
     assert_eq!(codes(&both[0]), [""; 0]);
-    let both = measure(home.path(), &format!("{lossy} --rate 100 --duration 1s --set phases.warm_up=1s"));
+
+    let both = measure(dir.path(), &format!("{lossy} --rate 100 --duration 1s --set phases.warm_up=1s"));
     assert_eq!([0, 1].map(|index| codes(&both[index]).contains(&"no-congestion-control")), [true, false]);
 }
 
 #[test]
-fn each_command_keeps_its_clock_in_the_scenario() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn each_command_saves_its_clock_in_the_scenario() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for (arguments, clock) in [
         ("compare", "stepped"),
         ("compare --clock real", "real"),
@@ -57,15 +60,15 @@ fn each_command_keeps_its_clock_in_the_scenario() {
         ("run --clock real", "real"),
         ("run --rate 10000 --set matrix.nodes=[3,100000]", "stepped"),
     ] {
-        let text = words(&mut command(home.path(), &format!("{arguments} --print")), 0);
+        let text = normalized_stdout(&mut command(dir.path(), &format!("{arguments} --print")), 0);
         assert!(text.contains(&format!("clock = \"{clock}\"")), "{arguments}: {text}");
         assert_eq!(text.contains("latency = \"1ms\""), clock == "stepped", "{arguments}");
     }
 }
 
 #[test]
-fn an_impossible_clock_is_refused() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn an_impossible_clock_is_rejected() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for arguments in [
         "compare --set network.latency=0s",
         "compare --backends sim,local --set network.latency=0s",
@@ -74,27 +77,29 @@ fn an_impossible_clock_is_refused() {
         "run --clock stepped --hosts a,b",
         r#"run --set matrix.clock=["real","stepped"]"#,
     ] {
-        let ended = output(home.path(), arguments);
+        let ended = output(dir.path(), arguments);
         assert_eq!(ended.status.code(), Some(2), "{arguments}");
         assert!(String::from_utf8_lossy(&ended.stderr).contains("--clock"), "{ended:?}");
     }
 }
 
 #[test]
-fn each_table_page_and_chart_names_the_clock() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
+fn each_table_report_and_chart_names_the_clock() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
     let run = "run --clock stepped --nodes 5 --duration 2s --quiet";
-    let table = words(&mut command(home, &format!("{run} --out one --all-metrics")), 0);
-    assert!(table.contains("stepped clock") && table.contains("shared stores"), "{table}");
-    words(&mut command(home, &format!("{run} --out many --set matrix.nodes=[4,5]")), 0);
-    words(&mut command(home, "report one --plot one.svg"), 0);
-    words(&mut command(home, "report many --plot many.svg"), 0);
+    let table = normalized_stdout(&mut command(dir, &format!("{run} --out one --all-metrics")), 0);
+    assert!(table.contains("stepped clock"), "{table}");
+    assert!(table.contains("shared stores"), "{table}");
+
+    normalized_stdout(&mut command(dir, &format!("{run} --out many --set matrix.nodes=[4,5]")), 0);
+    normalized_stdout(&mut command(dir, "report one --plot one.svg"), 0);
+    normalized_stdout(&mut command(dir, "report many --plot many.svg"), 0);
     for file in
         ["one/report.html", "one/summary.md", "one.svg", "many/report.html", "many/summary.md", "many.svg"]
     {
         assert!(
-            fs::read_to_string(home.join(file)).expect("it was written").contains("stepped clock"),
+            fs::read_to_string(dir.join(file)).expect("it was written").contains("stepped clock"),
             "{file}"
         );
     }
@@ -102,59 +107,62 @@ fn each_table_page_and_chart_names_the_clock() {
 
 #[test]
 fn run_warms_up_until_the_traffic_with_writes_is_steady() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let run = |options| measure(home.path(), &format!("run --on sim --nodes 50 {options}")).remove(0);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let run = |options| measure(dir.path(), &format!("run --on sim --nodes 50 {options}")).remove(0);
     let rare = "--rate 0.05 --duration 1m --value-size 10kB";
     let both = [run(rare.to_owned()), run(format!("{rare} --set phases.warm_up=2m"))];
     assert!(difference(&both, BANDWIDTH) < 0.05, "{}", difference(&both, BANDWIDTH));
 }
 
-/// The variant of a stepped run in a network of its own, after `setup` has changed its loopback interface.
-/// `None` without the rights.
+/// Runs stepped nodes in a private network namespace after `setup` has configured its loopback interface.
+/// Returns `None` without the necessary privileges.
 fn on_loopback(setup: &str) -> Option<Value> {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
         "ip link set lo up && {setup} && echo ready && \
          {BINARY} run --repetitions 1 --nodes 8 --duration 3s --value-size 5kB --force --quiet --out out"
     );
     let ended =
-        Command::new("unshare").current_dir(home.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
-    ended.stdout.starts_with(b"ready").then(|| variant(&home.path().join("out")))
+        Command::new("unshare").current_dir(dir.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
+    ended.stdout.starts_with(b"ready").then(|| variant(&dir.path().join("out")))
 }
 
 #[test]
-fn a_slow_kernel_changes_nothing_and_a_lossy_one_is_noticed() {
-    let Some(usual) = on_loopback("true") else {
-        return not_run("no network namespace can be made");
+fn stepped_clock_tolerates_loopback_delay_and_detects_loss() {
+    let Some(baseline) = on_loopback("true") else {
+        return report_skipped("network namespaces are unavailable");
     };
-    assert_eq!(count(&usual["transport"]["kernel_drops"]), 0);
+    assert_eq!(count(&baseline["transport"]["kernel_drops"]), 0);
+
     match on_loopback("tc qdisc add dev lo root tbf rate 20mbit burst 2kb limit 1mb") {
         Some(slow) => assert_eq!(
             (&slow["convergence"], &slow["transport"]),
-            (&usual["convergence"], &usual["transport"])
+            (&baseline["convergence"], &baseline["transport"])
         ),
-        None => not_run("this kernel cannot delay packets"),
+        None => report_skipped("this kernel cannot delay packets"),
     }
+
     let firewall = "nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; \
                     add rule ip t c numgen inc mod 50 0 drop'";
     match on_loopback(firewall) {
         Some(lossy) => assert_eq!(lossy["verdict"]["reasons"][0]["code"], "kernel-drops"),
-        None => not_run("this kernel has no firewall"),
+        None => report_skipped("this kernel has no firewall"),
     }
 }
 
 #[test]
-fn the_kernel_confirms_each_of_several_parallel_runs() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn parallel_runs_match_kernel_counters() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
-        "ip link set lo up && echo ready && {BINARY} compare --nodes 12 --duration 10s --jobs 4 --quiet --out out"
+        "ip link set lo up && echo ready && {BINARY} compare --nodes 12 --duration 10s --jobs 4 --quiet \
+         --out out"
     );
-    let ended = Command::new("unshare").current_dir(home.path()).args(["-rn", "sh", "-c", &script]).output();
+    let ended = Command::new("unshare").current_dir(dir.path()).args(["-rn", "sh", "-c", &script]).output();
     if !ended.is_ok_and(|ended| ended.stdout.starts_with(b"ready")) {
-        return not_run("no network namespace can be made");
+        return report_skipped("network namespaces are unavailable");
     }
 
-    let runs = variants(&home.path().join("out"));
+    let runs = variants(&dir.path().join("out"));
     assert_eq!(runs.len(), 12);
     for run in runs {
         assert_eq!(run["bandwidth"]["kernel_wire_bytes"], run["bandwidth"]["submitted_wire_bytes"]);

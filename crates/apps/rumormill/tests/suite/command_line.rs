@@ -1,4 +1,4 @@
-//! The command line does what a new user guesses.
+//! Help output, shared options and logging.
 
 use std::process::Output;
 
@@ -8,11 +8,11 @@ use crate::support;
 
 /// Runs a command line in an empty directory.
 fn rumormill(line: &str, log_filter: &str) -> Output {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    support::command(home.path(), line).env("RUST_LOG", log_filter).output().expect("the binary runs")
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    support::command(dir.path(), line).env("RUST_LOG", log_filter).output().expect("the binary runs")
 }
 
-/// The standard output of a command line that ends with this exit code.
+/// Runs a command line, checks its exit code and returns its stdout.
 fn printed(line: &str, code: i32) -> String {
     let output = rumormill(line, "");
     assert_eq!(output.status.code(), Some(code), "{line}: {}", String::from_utf8_lossy(&output.stderr));
@@ -24,7 +24,7 @@ fn json(line: &str, code: i32) -> Value {
 }
 
 #[test]
-fn the_program_alone_and_the_command_help_print_the_help() {
+fn no_arguments_and_the_help_command_print_help() {
     assert_eq!(printed("", 0), printed("-h", 0));
     assert_eq!(printed("help compare", 0), printed("compare --help", 0));
 }
@@ -36,7 +36,7 @@ fn the_help_lists_each_protocol_and_preset() {
     for command in ["run", "compare", "hunt", "check"] {
         let help = printed(&format!("{command} --help"), 0);
         for name in &names {
-            assert!(help.contains(name), "the help of {command} lacks {name}");
+            assert!(help.contains(name), "{name} is missing from `{command} --help`");
         }
     }
 }
@@ -66,7 +66,7 @@ fn a_duration_can_have_a_unit() {
 }
 
 #[test]
-fn hunt_prints_its_find_as_json() {
+fn hunt_prints_its_finding_as_json() {
     let report = json(
         "hunt -n 5 --faults crash --invariants messages --threshold bandwidth<=1B/s --jobs 1 --json -o found",
         1,
@@ -82,19 +82,21 @@ fn the_log_is_off_unless_the_user_asks_for_it() {
         let output = rumormill(&format!("run -n 3 -d 2s --on sim --quiet {options}"), filter);
         String::from_utf8(output.stderr).expect("text")
     };
+
     assert_eq!(log("", ""), "");
     let short = log("-v", "");
-    assert!(short.contains("INFO") && !short.contains("DEBUG"), "{short}");
+    assert!(short.contains("INFO"), "{short}");
+    assert!(!short.contains("DEBUG"), "{short}");
     assert!(log("-vv", "").contains("DEBUG"));
+
     let filtered = log("", "rumormill_sweep=debug");
-    assert!(
-        filtered.contains("DEBUG") && filtered.lines().all(|line| line.contains("rumormill_sweep")),
-        "{filtered}"
-    );
+    assert!(filtered.contains("DEBUG"), "{filtered}");
+    assert!(filtered.lines().all(|line| line.contains("rumormill_sweep")), "{filtered}");
 }
 
 #[test]
 fn the_log_escapes_control_characters() {
     let log = rumormill("-v run -n 3 -d 2s --on sim --quiet --out a\u{1b}[2J\u{8}", "").stderr;
-    assert!(!log.is_empty() && !log.iter().any(|byte| byte.is_ascii_control() && *byte != b'\n'), "{log:?}");
+    assert!(!log.is_empty(), "{log:?}");
+    assert!(!log.iter().any(|byte| byte.is_ascii_control() && *byte != b'\n'), "{log:?}");
 }

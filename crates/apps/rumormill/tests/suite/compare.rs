@@ -1,4 +1,4 @@
-//! The comparison of full state with deltas, with real and simulated nodes.
+//! Full-state vs. delta gossip, with real and simulated nodes.
 
 use std::{fs, process::Command};
 
@@ -6,30 +6,31 @@ use rand::{
     RngExt,
     seq::{IndexedRandom, SliceRandom},
 };
-use rumormill_protocol::generator;
+use rumormill_protocol::seeded_rng;
 use serde_json::Value;
 
-use crate::support::{BINARY, measure, read_json, summary, variants, verbatim, words};
+use crate::support::{BINARY, measure, normalized_stdout, raw_command, read_json, summary, variants};
 
 #[test]
 fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let output = Command::new(BINARY)
-        .current_dir(home.path())
+        .current_dir(dir.path())
         .args(["compare", "--nodes", "6", "--seconds", "3", "--json", "--quiet", "--out", "result"])
         .args(["--set", "node.sync_interval=200ms", "--repetitions", "1"])
         .output()
         .expect("the binary runs");
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{complaint}");
-    assert_eq!(complaint, "");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{stderr}");
+    assert_eq!(stderr, "");
 
-    let out = home.path().join("result");
+    let out = dir.path().join("result");
     let result = read_json(&out.join("delta-r1/result.json"));
     assert_eq!(
         (&result["schema_version"], &result["backend"], &result["seed"]),
         (&4.into(), &"local".into(), &1.into())
     );
+
     let variants = variants(&out);
     let names: Vec<_> = variants.iter().map(|variant| variant["name"].as_str().expect("a name")).collect();
     assert_eq!(names, ["full", "digest", "delta", "delta-tree"]);
@@ -38,19 +39,23 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
         assert_eq!(variant["clock"], "stepped");
         assert_eq!(variant["detection"]["failures"], 1);
         assert_eq!(variant["convergence"]["writes"], 30);
+
         let samples = &variant["bandwidth"]["sent_bytes_per_second"];
         let sampled_bytes = number(&samples["count"]) * number(&samples["mean"]);
         assert!(
             is_near(sampled_bytes, number(&variant["bandwidth"]["reported_wire_bytes"]), 0.01),
             "{samples}"
         );
+
         let layers = &variant["bandwidth"]["layers_bytes_per_node_per_second"];
         let layer = |name: &str| layers[name].as_f64().expect("a number");
-        assert!(
-            0.0 < layer("compressed") && layer("compressed") < layer("quic") && layer("quic") < layer("wire")
-        );
-        let causes = variant["bandwidth"]["by_cause_bytes_per_node_per_second"].as_object().expect("a table");
-        let sum: f64 = causes.values().map(|bytes| bytes.as_f64().expect("a number")).sum();
+        assert!(0.0 < layer("compressed"));
+        assert!(layer("compressed") < layer("quic"));
+        assert!(layer("quic") < layer("wire"));
+
+        let categories =
+            variant["bandwidth"]["by_cause_bytes_per_node_per_second"].as_object().expect("a table");
+        let sum: f64 = categories.values().map(|bytes| bytes.as_f64().expect("a number")).sum();
         assert!(
             (sum - layer("wire")).abs() < 1e-6 * sum,
             "causes add up to {sum}, the wire carried {}",
@@ -61,11 +66,9 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let saved = fs::read(out.join("summary.json")).expect("the result is saved");
     assert_eq!(saved, output.stdout);
     let scenario =
-        fs::read_to_string(home.path().join("result/scenario.toml")).expect("the scenario is saved");
-    assert!(
-        scenario.contains(&format!("\"node.sync\" = {names:?}")) && scenario.contains("nodes = 6"),
-        "{scenario}"
-    );
+        fs::read_to_string(dir.path().join("result/scenario.toml")).expect("the scenario is saved");
+    assert!(scenario.contains(&format!("\"node.sync\" = {names:?}")), "{scenario}");
+    assert!(scenario.contains("nodes = 6"), "{scenario}");
 }
 
 fn number(value: &Value) -> f64 {
@@ -78,19 +81,18 @@ fn is_near(value: f64, expected: f64, fraction: f64) -> bool {
 
 /// The variants of a simulated comparison.
 fn simulated(options: &str) -> Vec<Value> {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    measure(home.path(), &format!("compare --on sim {options}"))
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    measure(dir.path(), &format!("compare --on sim {options}"))
 }
 
 fn bandwidth(variant: &Value) -> f64 {
     number(&variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"])
 }
 
-/// A model of push and pull. Nodes are neighbours on 4 random rings.
-/// Each meets one neighbour per second, and then both have the rumor if one had it.
-/// Returns the median time until all nodes have it, in seconds.
+/// Models push-pull gossip over four random rings, where each node syncs with one neighbor per second.
+/// Returns the median convergence time in seconds.
 fn push_pull_seconds(nodes: usize) -> f64 {
-    let mut random = generator(1);
+    let mut random = seeded_rng(1);
     let mut neighbors = vec![Vec::new(); nodes];
     for _ in 0..4 {
         let mut ring: Vec<usize> = (0..nodes).collect();
@@ -100,29 +102,32 @@ fn push_pull_seconds(nodes: usize) -> f64 {
             neighbors[right].push(left);
         }
     }
-    let mut meetings_by_rumor = Vec::new();
+
+    let mut exchanges_by_rumor = Vec::new();
     for _ in 0..201 {
         let mut has_rumor = vec![false; nodes];
         has_rumor[random.random_range(0..nodes)] = true;
-        let mut meetings = 0;
+        let mut exchanges = 0;
         while has_rumor.contains(&false) {
-            let caller = meetings % nodes;
-            let called = *neighbors[caller].choose(&mut random).expect("each node has neighbours");
+            let caller = exchanges % nodes;
+            let called = *neighbors[caller].choose(&mut random).expect("each node has neighbors");
             has_rumor[caller] |= has_rumor[called];
             has_rumor[called] = has_rumor[caller];
-            meetings += 1;
+            exchanges += 1;
         }
-        meetings_by_rumor.push(meetings);
+        exchanges_by_rumor.push(exchanges);
     }
-    meetings_by_rumor.sort_unstable();
-    meetings_by_rumor[100] as f64 / nodes as f64
+
+    exchanges_by_rumor.sort_unstable();
+    exchanges_by_rumor[100] as f64 / nodes as f64
 }
 
 #[test]
 fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
     for nodes in [100, 1_000] {
         let expected = push_pull_seconds(nodes);
-        let small = "--values random --value-size 8B --state-size 8B --rate 5 --duration 10s --set phases.crash_rounds=0";
+        let small = "--values random --value-size 8B --state-size 8B --rate 5 --duration 10s --set \
+            phases.crash_rounds=0";
         for variant in simulated(&format!("--sync full,digest,delta --nodes {nodes} {small}")) {
             let seconds = number(&variant["convergence"]["t100_us"]["p50"]) / 1e6;
             assert!(
@@ -140,22 +145,24 @@ fn full_state_crosses_a_link_in_both_directions_and_only_pushed_values_arrive_tw
     let [full, delta, push] = &simulated(options)[..] else { panic!("three variants") };
     // 100 nodes have 8 values of 128 B each.
     assert!(is_near(bandwidth(full), 2.0 * 102_400.0, 0.15), "{}", bandwidth(full));
+
     let copies = |variant: &Value| 1.0 + number(&variant["bandwidth"]["duplicates_per_write"]);
     assert!(copies(delta) < 1.01, "{}", copies(delta));
-    // A pushed value crosses each of the 4 links per node about once, unless a later write replaces it first.
+    // A pushed value crosses each of the 4 links per node about once, unless a later write supersedes it
+    // first.
     assert!((3.25..4.5).contains(&copies(push)), "{}", copies(push));
 }
 
 #[test]
 fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
     let small = "--nodes 40 --duration 30s --set phases.crash_rounds=0";
-    let usual = simulated(small);
+    let baseline = simulated(small);
     for options in ["--seed 2", "--seed 3", "--set phases.warm_up=60s"] {
-        for (other, usual) in simulated(&format!("{small} {options}")).iter().zip(&usual) {
+        for (other, baseline) in simulated(&format!("{small} {options}")).iter().zip(&baseline) {
             assert!(
-                is_near(bandwidth(other), bandwidth(usual), 0.1),
+                is_near(bandwidth(other), bandwidth(baseline), 0.1),
                 "{options}, {}: {}",
-                usual["name"],
+                baseline["name"],
                 bandwidth(other)
             );
         }
@@ -172,6 +179,7 @@ fn the_crash_round_changes_only_detection_and_costs_as_much_as_planned_crashes()
     }
     assert_eq!(with_rounds["convergence"]["writes"], 350);
     assert_eq!(with_rounds["detection"]["all_dead_us"]["count"], 10);
+
     let idle = "--rate 0 --duration 13s --set phases.crash_rounds=0";
     let planned = run(&format!(r#"{idle} --set fault=[{{at="0s",kind="crash",nodes=10}}]"#));
     let expected = (bandwidth(&planned) - bandwidth(&run(idle))) * 13.0 / 10.0;
@@ -180,7 +188,7 @@ fn the_crash_round_changes_only_detection_and_costs_as_much_as_planned_crashes()
 }
 
 #[test]
-fn each_variant_survives_twice_the_writes_that_its_links_carry() {
+fn each_variant_survives_writes_at_twice_link_capacity() {
     let overload =
         "--nodes 12 --values random --value-size 1kB --state-size 64kB --rate 250 --set network.rate=1mbit";
     let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_rounds=0";
@@ -192,20 +200,21 @@ fn each_variant_survives_twice_the_writes_that_its_links_carry() {
 
 #[test]
 fn repetitions_keep_the_ratio_and_merge_their_histograms() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let compare =
         "compare --on sim --sync full,delta --nodes 10 --duration 10s --repetitions 3 --quiet --out all";
     for command in [compare, &format!("{compare} --overwrite"), &format!("{compare} --resume"), "report all"]
     {
         let output = Command::new(BINARY)
-            .current_dir(home.path())
+            .current_dir(dir.path())
             .args(command.split(' '))
             .output()
             .expect("the binary runs");
         assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
+
         let read =
-            |name: &str| fs::read_to_string(home.path().join("all").join(name)).expect("the file exists");
-        let out = home.path().join("all");
+            |name: &str| fs::read_to_string(dir.path().join("all").join(name)).expect("the file exists");
+        let out = dir.path().join("all");
         let ratios: f64 =
             variants(&out).chunks(2).map(|pair| bandwidth(&pair[0]) / bandwidth(&pair[1])).sum();
         assert!(is_near(number(&summary(&out)["headline"]["ratio"]), ratios / 3.0, 1e-9), "{command}");
@@ -221,6 +230,7 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     )[..] else {
         panic!("one variant")
     };
+
     // A node takes part in two exchanges per second.
     let bytes = number(&digest["bandwidth"]["by_cause_bytes_per_node_per_second"]["digest"]) / 2.0;
     // Each version has a Poisson distribution with the mean 3.6, and so an entropy of 2.9 bits.
@@ -230,19 +240,19 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
 }
 
 #[test]
-fn the_default_window_gives_the_bandwidth_of_one_three_times_as_long() {
-    let usual = simulated("--set phases.crash_rounds=0");
+fn tripling_the_default_duration_does_not_change_bandwidth() {
+    let baseline = simulated("--set phases.crash_rounds=0");
     let long = simulated("--set phases.crash_rounds=0 --duration 105s");
-    for (usual, long) in usual.iter().zip(&long) {
-        assert!(is_near(bandwidth(usual), bandwidth(long), 0.02), "{}", usual["name"]);
+    for (baseline, long) in baseline.iter().zip(&long) {
+        assert!(is_near(bandwidth(baseline), bandwidth(long), 0.02), "{}", baseline["name"]);
     }
 }
 
 /// The rows of a simulation with the default repetitions.
 fn default_rows(line: &str) -> Vec<Value> {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    words(&mut verbatim(home.path(), &format!("{line} --on sim --quiet --out out")), 0);
-    summary(&home.path().join("out"))["rows"].as_array().expect("a list").clone()
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    normalized_stdout(&mut raw_command(dir.path(), &format!("{line} --on sim --quiet --out out")), 0);
+    summary(&dir.path().join("out"))["rows"].as_array().expect("a list").clone()
 }
 
 #[test]

@@ -1,41 +1,54 @@
-//! `explain` names obvious causes, blames no harmless fault, and has only true lines.
+//! `explain` finds obvious causes, doesn't blame harmless faults, and makes no false claims.
 
+use expect_test::expect;
 use serde_json::Value;
 
-use crate::support::{command, simulate, words};
+use crate::support::{command, normalized_stdout, simulate};
 
-/// The story of a scenario, as one line.
-fn explanation(scenario: &str, options: &str) -> String {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    simulate(home.path(), scenario, options);
-    words(&mut command(home.path(), "explain out --jobs 1"), 0)
+/// Simulates a scenario and returns the output of `explain --json`.
+fn explanation(scenario: &str, options: &str) -> Value {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    simulate(dir.path(), scenario, options);
+    let json = normalized_stdout(&mut command(dir.path(), "explain out --jobs 1 --json"), 0);
+    serde_json::from_str(&json).expect("valid JSON")
 }
 
-/// The steps of the story of a scenario, as JSON.
-fn steps(scenario: &str, options: &str) -> Vec<Value> {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    simulate(home.path(), scenario, options);
-    let explanation = words(&mut command(home.path(), "explain out --jobs 1 --json"), 0);
-    let explanation: Value = serde_json::from_str(&explanation).expect("it is JSON");
-    explanation["steps"].as_array().expect("a list").clone()
+fn steps(explanation: &Value) -> &[Value] {
+    explanation["steps"].as_array().expect("a list")
 }
 
-/// foca loses some of many writes in nearly each run, with and without the skew.
+/// The step that confirms the fault with this index as a cause.
+fn confirmed_fault(explanation: &Value, index: usize) -> &Value {
+    let step = steps(explanation).iter().find(|step| step["proof"]["fault"] == index);
+    step.unwrap_or_else(|| panic!("fault {index} is not a cause: {explanation:#}"))
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().expect("a string")
+}
+
+/// foca loses a few writes in almost every run, with or without the clock skew.
 #[test]
-fn a_fault_that_only_shifts_random_numbers_is_no_cause() {
+fn a_fault_that_only_shifts_random_numbers_is_not_a_cause() {
     let scenario = r#"
         protocol = "foca"
         cluster.nodes = 7
         workload.writes_per_second = 1
         fault = [{ at = "1s", kind = "skew", nodes = [6], for = "1s", drift = 0.5 }]
     "#;
+
     let explanation = explanation(scenario, "--seed 2");
-    assert!(explanation.contains("never reached") && !explanation.contains("without this"), "{explanation}");
-    assert!(!explanation.contains("another seed, it happens in 0 of"), "{explanation}");
+    assert!(steps(&explanation).iter().all(|step| step["proof"]["fault"].is_null()), "{explanation:#}");
+    expect!["write 9 from n6 never reached 2 live nodes such as n4"]
+        .assert_eq(text(&explanation["headline"]));
+
+    // The number of seeds tried depends on a time budget, but some of them must lose a write too.
+    let notes = explanation["notes"].to_string();
+    assert!(!notes.contains(" 0 of "), "{notes}");
 }
 
 #[test]
-fn a_pause_is_the_cause_although_a_cut_has_killed_the_same_node_before() {
+fn a_pause_is_the_cause_despite_an_earlier_false_positive_from_a_partition() {
     let scenario = r#"
         protocol = "central"
         cluster.nodes = 5
@@ -45,14 +58,14 @@ fn a_pause_is_the_cause_although_a_cut_has_killed_the_same_node_before() {
             { at = "40s", kind = "pause", nodes = [0], for = "30s" },
         ]
     "#;
+
     let explanation = explanation(scenario, "");
-    assert!(
-        explanation.contains("n0 stands still → without this, no node in reach declares n0 dead"),
-        "{explanation}"
-    );
+    let pause = confirmed_fault(&explanation, 1);
+    assert_eq!(pause["node"], 0);
+    assert_eq!(pause["proof"]["scope"]["excludes_partitioned"], true);
 }
 
-/// A node that stands still applies no write. Other seeds have other random writes.
+/// A paused node applies no writes. Other seeds generate different writes.
 #[test]
 fn a_pause_is_the_cause_of_the_slowest_of_many_writes() {
     let scenario = r#"
@@ -64,15 +77,14 @@ fn a_pause_is_the_cause_of_the_slowest_of_many_writes() {
         phases = { measure = "20s", cool_down = "10s" }
         fault = [{ at = "5s", kind = "pause", nodes = [3], for = "4s" }]
     "#;
+
     let explanation = explanation(scenario, "");
-    assert!(
-        explanation.contains("took longest") && explanation.contains("n3 stands still → without this"),
-        "{explanation}"
-    );
+    assert_eq!(confirmed_fault(&explanation, 0)["node"], 3);
+    expect!["write 21 from n1 was the slowest, reaching n3 last"].assert_eq(text(&explanation["headline"]));
 }
 
 #[test]
-fn the_first_of_two_pauses_causes_the_first_death() {
+fn the_first_of_two_pauses_causes_the_first_false_positive() {
     let scenario = r#"
         protocol = "all-to-all"
         cluster.nodes = 3
@@ -82,42 +94,62 @@ fn the_first_of_two_pauses_causes_the_first_death() {
             { at = "50s", kind = "pause", nodes = [1], for = "15s" },
         ]
     "#;
+
     let explanation = explanation(scenario, "");
-    assert!(
-        explanation.contains("5.000 s n1 stands still → without this, nobody declares n"),
-        "{explanation}"
-    );
-    assert!(explanation.contains(" dead before 50 s"), "{explanation}");
+    let pause = confirmed_fault(&explanation, 0);
+    assert_eq!(pause["node"], 1);
+    assert_eq!(pause["at_us"], 5_000_000);
+    assert_eq!(pause["proof"]["scope"]["until_us"], 50_000_000);
 }
 
 /// memberlist gossips to a dead member for only 30 s.
 #[test]
-fn the_story_of_a_split_tells_why_it_does_not_heal() {
+fn the_explanation_of_a_split_shows_why_it_does_not_heal() {
     let scenario = r#"
         protocol = "memberlist"
         cluster.nodes = 3
         phases = { measure = "100s", cool_down = "2m" }
         fault = [{ at = "5s", kind = "partition", nodes = [2], for = "90s" }]
     "#;
+
     let explanation = explanation(scenario, "");
-    assert!(explanation.contains("considered it dead until the end. This happened"), "{explanation}");
-    assert!(explanation.contains("send each other nothing from now on"), "{explanation}");
+    expect!["n1 was up, but n2 considered it dead until the end"].assert_eq(text(&explanation["headline"]));
+    let lines: Vec<_> = steps(&explanation).iter().map(|step| text(&step["text"])).collect();
+    expect![[r#"
+        n2 is partitioned from the others
+        messages between n1 and n2 are lost
+        messages between n0 and n2 are lost
+        n2 suspects n1
+        n2 declares n1 dead
+        n1 declares n2 dead. Both sides of the partition consider each other dead
+        n2 never hears from n1 again and considers it dead for the rest of the run
+        n1 and n2 stop exchanging messages. Neither side retries, so the split never heals
+        n2 is reachable again"#]]
+    .assert_eq(&lines.join("\n"));
 }
 
 #[test]
-fn a_cut_of_one_direction_is_not_told_as_a_full_cut() {
+fn a_one_way_partition_is_not_described_as_a_full_one() {
     let scenario = r#"
         protocol = "all-to-all"
         cluster.nodes = 3
         phases.measure = "40s"
         fault = [{ at = "5s", kind = "partition", nodes = [2], for = "20s", direction = "out" }]
     "#;
+
     let explanation = explanation(scenario, "");
-    assert!(explanation.contains("n2 cannot send to the others, but still receives"), "{explanation}");
-    assert!(!explanation.contains("cut off"), "{explanation}");
+    let lines: Vec<_> = steps(&explanation).iter().map(|step| text(&step["text"])).collect();
+    expect![[r#"
+        n2 cannot send to the others, but still receives
+        n2 suspects n0
+        n2 declares n0 dead
+        n0 declares n2 dead. Both sides of the partition consider each other dead
+        n2 is reachable again
+        n2 receives a message from n0 and considers n0 alive again"#]]
+    .assert_eq(&lines.join("\n"));
 }
 
-/// With 15 % loss, each change of an earlier message gives a write another way.
+/// With 15% loss, changing any earlier message sends a write along a different path.
 #[test]
 fn a_message_that_is_older_than_a_write_is_not_its_cause() {
     let scenario = r#"
@@ -129,16 +161,20 @@ fn a_message_that_is_older_than_a_write_is_not_its_cause() {
         phases = { measure = "40s", cool_down = "10s" }
         fault = [{ at = "6s", kind = "restart", nodes = [2], for = "1s" }]
     "#;
-    let steps = steps(scenario, "--seed 615329");
-    let is_write = |step: &&Value| step["text"].as_str().is_some_and(|text| text.contains("makes write"));
-    let made_us = steps.iter().find(is_write).expect("the story is about a write")["at_us"].as_i64();
+
+    let explanation = explanation(scenario, "--seed 615329");
+    let steps = steps(&explanation);
+    let write = steps.iter().find(|step| step["message"].is_null()).expect("a step that issues the write");
+    expect!["n3 issues write 18"].assert_eq(text(&write["text"]));
+    let issued_us = write["at_us"].as_i64();
+
     let mut messages = Vec::new();
-    for step in &steps {
+    for step in steps {
         messages.extend(step.get("message"));
         messages.extend(step["proof"]["messages"].as_array().into_iter().flatten());
     }
     assert!(!messages.is_empty(), "{steps:#?}");
-    assert!(messages.iter().all(|message| message["sent_us"].as_i64() >= made_us), "{steps:#?}");
+    assert!(messages.iter().all(|message| message["sent_us"].as_i64() >= issued_us), "{steps:#?}");
 }
 
 /// The last message before the silence goes to the node that has crashed.
@@ -154,9 +190,12 @@ fn a_node_that_is_down_receives_nothing() {
             { at = "365s", kind = "crash", nodes = [0] },
         ]
     "#;
-    let mut steps = steps(scenario, "--seed 506");
+
+    let mut steps = steps(&explanation(scenario, "--seed 506")).to_vec();
     steps.retain(|step| step["at_us"].as_i64() > Some(365_000_000));
     assert!(steps.iter().all(|step| step["node"] != 0), "{steps:#?}");
+
     steps.retain(|step| step["message"]["to"] == 0);
-    assert!(!steps.is_empty() && steps.iter().all(|step| step["message"]["is_lost"] == true), "{steps:#?}");
+    assert!(!steps.is_empty(), "{steps:#?}");
+    assert!(steps.iter().all(|step| step["message"]["is_lost"] == true), "{steps:#?}");
 }

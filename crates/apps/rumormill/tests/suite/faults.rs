@@ -1,13 +1,13 @@
-//! A summary reports what faults did to the cluster, and nothing that they did not.
+//! The summary reports the effects of faults, and no spurious ones.
 
 use serde_json::Value;
 
 use crate::support::{simulate, summary};
 
 fn summarize(scenario: &str, options: &str) -> Value {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    simulate(home.path(), scenario, options);
-    summary(&home.path().join("out"))
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    simulate(dir.path(), scenario, options);
+    summary(&dir.path().join("out"))
 }
 
 fn metric(summary: &Value, name: &str) -> f64 {
@@ -29,13 +29,14 @@ fn a_long_pause_causes_a_false_positive_and_a_short_partition_does_not() {
             { at = "40s", kind = "pause", nodes = [0], for = "30s" },
         ]
     "#;
+
     let summary = summarize(scenario, "");
     assert_eq!(metric(&summary, "false-positives"), 1.0);
     assert_eq!(metric(&summary, "false-positives-healthy"), 0.0);
 }
 
 #[test]
-fn a_restart_that_all_nodes_knew_is_not_unknown_after_a_later_partition() {
+fn later_partition_does_not_undo_restart_propagation() {
     let scenario = r#"
         protocol = "memberlist"
         node.preset = "serf"
@@ -46,6 +47,7 @@ fn a_restart_that_all_nodes_knew_is_not_unknown_after_a_later_partition() {
             { at = "45s", kind = "partition", nodes = [0], for = "45s", direction = "in" },
         ]
     "#;
+
     let summary = summarize(scenario, "");
     assert!(metric(&summary, "pairs-false-positive") > 0.0);
     assert_eq!(metric(&summary, "pairs-outdated"), 0.0);
@@ -57,13 +59,14 @@ fn a_restart_that_all_nodes_knew_is_not_unknown_after_a_later_partition() {
 }
 
 #[test]
-fn a_run_that_ends_right_after_a_return_has_only_a_lower_bound() {
+fn unfinished_recovery_is_reported_as_a_lower_bound() {
     let scenario = r#"
         protocol = "memberlist"
         cluster.nodes = 13
         phases = { measure = "15s", cool_down = "2s" }
         fault = [{ at = "5s", kind = "leave", nodes = [3], for = "11990ms" }]
     "#;
+
     let summary = summarize(scenario, "");
     assert!(is_lower_bound(&summary, "recovery"), "{summary}");
     assert_eq!([metric(&summary, "recovery"), metric(&summary, "false-positives")], [0.01, 0.0]);
@@ -79,6 +82,7 @@ fn the_slowest_of_few_writes_is_the_maximum() {
         write = [{ at = "6s", node = 0 }, { at = "50s", node = 0 }]
         fault = [{ at = "5s", kind = "partition", nodes = [3], for = "20s" }]
     "#;
+
     let summary = summarize(scenario, "");
     assert_eq!(metric(&summary, "writes"), 2.0);
     assert!(metric(&summary, "convergence-max") >= 19.0, "{summary}");
@@ -92,10 +96,12 @@ fn several_runs_have_the_same_metrics_as_one() {
         phases = { measure = "40s", cool_down = "2m" }
         fault = [{ at = "5s", kind = "restart", nodes = [2], for = "20s" }]
     "#;
+
     for options in ["", "--repetitions 3"] {
         let summary = summarize(scenario, options);
         for name in ["recovery", "restart-missing"] {
-            assert!(metric(&summary, name) > 0.0 && !is_lower_bound(&summary, name), "{name} {options}");
+            assert!(metric(&summary, name) > 0.0, "{name} {options}");
+            assert!(!is_lower_bound(&summary, name), "{name} {options}");
         }
     }
 }

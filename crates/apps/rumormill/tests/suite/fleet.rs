@@ -1,4 +1,4 @@
-//! Clusters of several processes: same results as in one process, and loss of a process.
+//! Multi-process clusters: parity with a single process, and agent failures.
 
 use std::{
     env,
@@ -17,10 +17,10 @@ use k8s_openapi::api::core::v1::PodSpec;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{self, BINARY, codes, not_run};
+use crate::support::{self, BINARY, assert_errors, codes, error_message, report_skipped};
 
-/// Time limit between two lines of output. Generous, because the machine may be busy.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout for the next line of output, generous because the machine may be busy.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const SHORT: [&str; 9] = [
     "--nodes",
@@ -34,11 +34,11 @@ const SHORT: [&str; 9] = [
     "--overwrite",
 ];
 
-/// Options of a run that lasts longer than its test.
+/// Options for a run that outlasts the test.
 const LONG: [&str; 3] = ["--seconds", "60", "-v"];
 
-/// Starts an agent on this machine, like `ssh [OPTIONS] -- HOST COMMAND`. It writes the agent's process ID to the file HOST, and
-/// greets like a shell.
+/// A fake `ssh [OPTIONS] -- HOST COMMAND` that runs the agent locally. It writes the agent's PID to the file
+/// HOST and prints a login banner.
 const SSH: &str = "#!/bin/sh
 while [ \"$1\" != -- ]; do shift; done
 echo $$ > \"$2\"
@@ -47,14 +47,14 @@ export SSH_CONNECTION=\"$ADDRESS 1 $ADDRESS 22\"
 exec sh -c \"exec $3\"
 ";
 
-fn command(home: &Path, arguments: &[&str]) -> Command {
+fn command(dir: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(BINARY);
-    command.current_dir(home).args(arguments);
+    command.current_dir(dir).args(arguments);
     command
 }
 
-fn result(home: &Path) -> Value {
-    support::result(&home.join("result"))
+fn result(dir: &Path) -> Value {
+    support::result(&dir.join("result"))
 }
 
 /// Checks the exit code. The result can be valid or saturated, because the machine may be busy.
@@ -66,88 +66,95 @@ fn assert_measured(output: &Output, result: &Value) {
 
 #[test]
 fn two_processes_run_one_cluster_with_faults() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(
-        home.path().join("s.toml"),
+        dir.path().join("s.toml"),
         "name = \"s\"\n[workload]\nwrites_per_second = 10.0\n[phases]\nmeasure = \"4s\"\n\
          [[fault]]\nat = \"500ms\"\nkind = \"restart\"\nnodes = [1]\nfor = \"1s\"\n\
          [[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = [4]\n\
          [[fault]]\nat = \"2s\"\nkind = \"partition\"\nnodes = [2, 3]\nfor = \"300ms\"\n",
     )
-    .expect("it can be written");
-    let output = command(home.path(), &["run", "s.toml", "--processes", "2", "--quiet"]).args(SHORT).output();
+    .expect("writable");
+
+    let output = command(dir.path(), &["run", "s.toml", "--processes", "2", "--quiet"]).args(SHORT).output();
     let output = output.expect("the binary runs");
-    let result = result(home.path());
+    let result = result(dir.path());
     assert_measured(&output, &result);
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
     assert_eq!(result["backend"], "local");
+
     let variant = &result["variants"][0];
     assert_eq!((&variant["nodes"], &variant["detection"]["failures"]), (&6.into(), &1.into()));
     assert_eq!(variant["detection"]["undetected"], 0);
-    assert_eq!(variant["detection"]["pairs_us"]["count"], 4, "all that live throughout saw it");
+    assert_eq!(variant["detection"]["pairs_us"]["count"], 4, "every node that stayed up detects the crash");
     assert!(variant["convergence"]["writes"].as_u64().is_some_and(|writes| writes > 10));
     assert_eq!(variant["convergence"]["undelivered_writes"], 0);
     let kinds: Vec<_> =
         variant["faults"].as_array().expect("a list").iter().map(|fault| &fault["kind"]).collect();
     assert_eq!(kinds, ["restart", "crash", "partition"]);
+
     let agents = variant["fleet"]["agents"].as_array().expect("a list");
     let sum: u64 = agents.iter().map(|agent| agent["wire_bytes"].as_u64().expect("a number")).sum();
     assert_eq!(variant["bandwidth"]["reported_wire_bytes"], sum);
     assert!(agents.iter().all(|agent| agent["nodes"] == 3 && agent["lost"] == false));
-    let scenario = fs::read_to_string(home.path().join("result/scenario.toml")).expect("it is saved");
-    assert!(scenario.starts_with("# Measured with --on local --processes 2."), "{scenario}");
+
+    let scenario = fs::read_to_string(dir.path().join("result/scenario.toml")).expect("it is saved");
+    let header = scenario.lines().next().unwrap_or_default();
+    assert!(header.contains("--on local --processes 2"), "{scenario}");
 }
 
-/// A run with two agents, which `ssh` starts on the hosts a and b. It ends with its test.
+/// A run with agents on the fake hosts `a` and `b`. It is killed when dropped.
 struct Coordinator {
     process: Child,
     /// Its output on standard error.
     lines: Receiver<String>,
-    home: TempDir,
+    dir: TempDir,
 }
 
 impl Coordinator {
     fn begin(address: &str, options: &[&str]) -> Self {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        let ssh = home.path().join("ssh");
-        fs::write(&ssh, SSH).expect("it can be written");
-        fs::set_permissions(&ssh, Permissions::from_mode(0o755)).expect("it is ours");
-        let path = format!("{}:{}", home.path().display(), env::var("PATH").unwrap_or_default());
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let ssh = dir.path().join("ssh");
+        fs::write(&ssh, SSH).expect("writable");
+        fs::set_permissions(&ssh, Permissions::from_mode(0o755)).expect("we own the path");
+        let path = format!("{}:{}", dir.path().display(), env::var("PATH").unwrap_or_default());
+
         let program = BINARY;
-        let order =
+        let arguments =
             ["run", "--preset", "idle", "--on", "fleet", "--hosts", "a,b", "--agent-program", program];
-        let mut command = command(home.path(), &order);
+        let mut command = command(dir.path(), &arguments);
         command.args(SHORT).args(options).env("PATH", path).env("ADDRESS", address);
         let mut process =
             command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
-        let (says, lines) = mpsc::channel();
-        let printed = BufReader::new(process.stderr.take().expect("it is piped"));
-        thread::spawn(move || printed.lines().map_while(Result::ok).try_for_each(|line| says.send(line)));
-        Self { process, lines, home }
+
+        let (sender, lines) = mpsc::channel();
+        let printed = BufReader::new(process.stderr.take().expect("stderr is piped"));
+        thread::spawn(move || printed.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
+        Self { process, lines, dir }
     }
 
     /// The process ID of the agent on this host.
     fn agent(&self, host: &str) -> String {
-        fs::read_to_string(self.home.path().join(host)).expect("it was started").trim().to_owned()
+        fs::read_to_string(self.dir.path().join(host)).expect("it was started").trim().to_owned()
     }
 
     /// Waits for a line that contains this text.
     fn wait_for(&self, text: &str) {
         while !self
             .lines
-            .recv_timeout(PATIENCE)
-            .unwrap_or_else(|_| panic!("it did not say {text}"))
+            .recv_timeout(TIMEOUT)
+            .unwrap_or_else(|_| panic!("no line contains {text}"))
             .contains(text)
         {}
     }
 
     /// Waits until the run and both agents have ended.
     fn end(&mut self) -> (Option<i32>, String) {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         loop {
-            assert!(begun.elapsed() < PATIENCE, "a process has not ended");
+            assert!(started_at.elapsed() < TIMEOUT, "a process has not ended");
             thread::sleep(Duration::from_millis(20));
-            let status = self.process.try_wait().expect("it was begun");
+            let status = self.process.try_wait().expect("the process was spawned");
             if let Some(status) = status
                 && !["a", "b"].iter().any(|host| is_running(&self.agent(host)))
             {
@@ -165,26 +172,28 @@ impl Drop for Coordinator {
     }
 }
 
-/// Whether a process works. A process that has ended has no command line, even if nobody has waited for it.
+/// Whether a process is still running. Zombies have an empty command line.
 fn is_running(process: &str) -> bool {
     fs::read(format!("/proc/{process}/cmdline")).is_ok_and(|line| !line.is_empty())
 }
 
 fn signal(signal: &str, process: &str) {
-    assert!(Command::new("kill").args([signal, process]).status().expect("there is a kill").success());
+    assert!(Command::new("kill").args([signal, process]).status().expect("`kill` is installed").success());
 }
 
 #[test]
 fn agents_work_over_ipv6() {
     if UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_err() {
-        not_run("there is no IPv6 here");
+        report_skipped("there is no IPv6 here");
         return;
     }
+
     let mut coordinator = Coordinator::begin("::1", &["--seconds", "3", "--set", "network.ip=6"]);
     let (code, printed) = coordinator.end();
     assert!(matches!(code, Some(0 | 3)), "{printed}");
-    assert!(printed.contains("a: Welcome to a"), "what a host prints is shown: {printed}");
-    let result = result(coordinator.home.path());
+    assert!(printed.contains("a: Welcome to a"), "host output is relayed: {printed}");
+
+    let result = result(coordinator.dir.path());
     assert_ne!(result["verdict"]["status"], "invalid", "{}", result["verdict"]);
     let variant = &result["variants"][0];
     assert_eq!((&variant["ip"], &variant["boot"]["nodes_up"]), (&6.into(), &6.into()));
@@ -196,16 +205,16 @@ fn agents_work_over_ipv6() {
 fn the_coordinator_forwards_the_log_of_each_agent() {
     let mut coordinator = Coordinator::begin("127.0.0.1", &["--duration", "1s", "-v"]);
     let (_, log) = coordinator.end();
-    for host in ["rumormill: a: ", "rumormill: b: "] {
+    for host in ["note: a: ", "note: b: "] {
         assert!(
-            log.lines().any(|line| line.starts_with(host) && line.contains("started the nodes")),
+            log.lines().any(|line| line.starts_with(host) && line.contains("rumormill_fleet::agent")),
             "{log}"
         );
     }
 }
 
 #[test]
-fn agents_end_by_themselves_when_the_coordinator_is_killed() {
+fn agents_exit_when_the_coordinator_is_killed() {
     let mut coordinator = Coordinator::begin("127.0.0.1", &LONG);
     coordinator.wait_for("phase=boot");
     signal("-KILL", &coordinator.process.id().to_string());
@@ -223,11 +232,14 @@ fn a_killed_agent_leaves_a_result_that_names_its_host() {
         signal("-KILL", &coordinator.agent("b"));
         let (code, printed) = coordinator.end();
         assert_eq!(code, Some(3), "{printed}");
-        let result = result(coordinator.home.path());
+
+        let result = result(coordinator.dir.path());
         assert!(codes(&result).contains(&"lost-host"), "{}", result["verdict"]);
         let agents = &result["variants"][0]["fleet"]["agents"];
-        assert!(agents[0]["lost"] == false && agents[1]["lost_at_us"].is_u64(), "{agents}");
+        assert_eq!(agents[0]["lost"], false, "{agents}");
+        assert!(agents[1]["lost_at_us"].is_u64(), "{agents}");
     };
+
     thread::scope(|scope| {
         for phase in ["phase=boot", "phase=settle", "phase=warm-up", "phase=measure", "phase=cool-down"] {
             scope.spawn(move || kill_in(phase));
@@ -235,56 +247,60 @@ fn a_killed_agent_leaves_a_result_that_names_its_host() {
     });
 }
 
-/// Runs rumormill with a shell script in place of a tool, and returns its last message. It must fail.
+/// Runs rumormill with `tool` replaced by a shell script, and returns the error that it must fail with.
 fn failure_with(tool: &str, script: &str, options: &str) -> String {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let line = format!(
-        "printf '#!/bin/sh\\n%s' \"$1\" >{tool}; chmod +x {tool}; PATH=$PWD:$PATH exec \"$0\" run -n 6 {options}"
+        "printf '#!/bin/sh\\n%s' \"$1\" >{tool}; chmod +x {tool}; PATH=$PWD:$PATH exec \"$0\" run -n 6 \
+         {options}"
     );
     let output = Command::new("sh")
         .args(["-c", &line, BINARY, script])
-        .current_dir(home.path())
+        .current_dir(dir.path())
         .output()
-        .expect("there is a shell");
+        .expect("`sh` is installed");
+
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(5), "{printed}");
-    printed.lines().last().unwrap_or_default().to_owned()
+    printed.lines().skip_while(|line| !line.starts_with("error: ")).collect::<Vec<_>>().join("\n")
 }
 
 #[test]
-fn a_login_is_repeated_until_it_is_denied_and_one_message_names_all_hosts() {
-    let ssh = "while [ $1 != -- ]; do shift; done; echo >>$2; [ $(wc -l <$2) = 2 ] && echo Permission denied >&2; exit 255";
+fn a_login_is_retried_until_it_is_denied_and_one_message_names_all_hosts() {
+    let ssh = "while [ $1 != -- ]; do shift; done; echo >>$2; [ $(wc -l <$2) = 2 ] && echo Permission \
+        denied >&2; exit 255";
     let message = failure_with("ssh", ssh, "--hosts a,b,c --agent-program none");
-    assert!(
-        message.contains("3 of 3 agents. a, b, c: ") && message.contains("Permission denied"),
-        "{message}"
-    );
+    for part in ["3 of 3", "a, b, c", "Permission denied"] {
+        assert!(message.contains(part), "{part} not found in {message}");
+    }
 }
 
 #[test]
-fn a_kubectl_that_hangs_does_not_outlast_the_wait() {
+fn hanging_kubectl_times_out() {
     let message = failure_with(
         "kubectl",
         "[ $1 = delete ] || exec sleep 600",
         "--engine kubernetes --agents 2 --wait 3s",
     );
-    assert!(message.contains("no answer within 3 s"), "{message}");
+    assert!(message.contains("3 s"), "{message}");
 }
 
-/// The changes to the pod are parsed with the official types and written again. Unknown keys would disappear.
+/// Round-trips the pod overrides through the official API types, which would drop unknown keys.
 #[test]
-fn the_description_of_a_pod_is_valid() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let order = "run --preset idle --on fleet --engine kubernetes --agents 4 --pod-cpu 500m --dry-run";
+fn the_pod_spec_is_valid() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let arguments = "run --preset idle --on fleet --engine kubernetes --agents 4 --pod-cpu 500m --dry-run";
     let output =
-        command(home.path(), &order.split(' ').collect::<Vec<_>>()).output().expect("the binary runs");
+        command(dir.path(), &arguments.split(' ').collect::<Vec<_>>()).output().expect("the binary runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
     let text = String::from_utf8(output.stdout).expect("text");
     assert_eq!(
         text.lines().filter(|line| line.starts_with("kubectl run rumormill-idle-")).count(),
         4,
         "{text}"
     );
+
     let (_, pod) =
         text.lines().next().and_then(|line| line.split_once("--overrides=")).expect("the last option");
     let pod: Value = serde_json::from_str(pod.trim_matches('\'')).expect("it is JSON");
@@ -296,52 +312,53 @@ fn the_description_of_a_pod_is_valid() {
     let mut wrong = spec.clone();
     wrong["containers"][0]["resource"] = wrong["containers"][0]["resources"].take();
     assert_ne!(serde_json::to_value(read(&wrong)).expect("plain data"), wrong, "a wrong key is detected");
-    assert_eq!(fs::read_dir(home.path()).expect("it is there").count(), 0, "nothing is written");
+    assert_eq!(fs::read_dir(dir.path()).expect("the path exists").count(), 0, "nothing is written");
 }
 
 #[test]
-fn invalid_fleet_options_are_refused() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    for (arguments, printed) in [
-        ("run --preset idle --on sim --engine ssh", "--engine is an option of the backend fleet"),
-        ("run --preset idle --ports 40000-50000", "--ports is an option of the backend fleet"),
-        ("run --nodes 20 --hosts a,b --ports 40000-40011", "each agent needs 13"),
-        ("run --hosts a,b --ports 50000-40000", "such as 40000-50000"),
-        ("run --hosts a,b --interface 10.0.0.0/40", "such as eth1"),
-        ("run --hosts a,b --namespace lab", "--namespace is an option of --engine kubernetes"),
-        ("run --engine kubernetes --agents 2 --pod-template none.yaml", "none.yaml: cannot read it"),
-        ("run --preset idle --on fleet", "--hosts is missing"),
-        ("run --preset idle --on fleet --engine ssh", "--hosts is missing"),
-        ("run --preset idle --on fleet --engine kubernetes", "--agents is missing"),
-        ("run --preset idle --on fleet --hosts a,b --agents 3", "one on each of 2 hosts"),
-        ("run --preset idle --on sim --processes 2", "--processes is an option of the backend local"),
-        ("run --preset idle --nodes 2 --processes 3", "each needs at least one node"),
-        ("run --preset epidemic --on fleet --hosts a,b", "epidemic"),
-        ("run --hosts a,b --nodes 10k --rate 10k", "the coordinator can record"),
-        ("compare --on fleet", "--hosts is missing"),
-        ("load --engine slurm", "--agents is missing"),
-    ] {
-        let words: Vec<_> = arguments.split_whitespace().collect();
-        let output = command(home.path(), &words).output().expect("the binary runs");
-        let complaint = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(2), "{arguments}: {complaint}");
-        assert!(complaint.contains(printed) && complaint.lines().count() == 1, "{arguments}: {complaint}");
-    }
+fn invalid_fleet_options_are_rejected() {
+    assert_errors(
+        "fleet",
+        &[
+            ("run --preset idle --on sim --engine ssh", "--engine"),
+            ("run --preset idle --ports 40000-50000", "--ports"),
+            ("run --nodes 20 --hosts a,b --ports 40000-40011", "13"),
+            ("run --hosts a,b --ports 50000-40000", "40000-50000"),
+            ("run --hosts a,b --interface 10.0.0.0/40", "eth1"),
+            ("run --hosts a,b --namespace lab", "--engine kubernetes"),
+            ("run --engine kubernetes --agents 2 --pod-template none.yaml", "none.yaml"),
+            ("run --preset idle --on fleet", "--hosts"),
+            ("run --preset idle --on fleet --engine ssh", "--hosts"),
+            ("run --preset idle --on fleet --engine kubernetes", "--agents"),
+            ("run --preset idle --on fleet --hosts a,b --agents 3", "--agents 3"),
+            ("run --preset idle --on sim --processes 2", "--on local"),
+            ("run --preset idle --nodes 2 --processes 3", "cluster.nodes"),
+            ("run --preset epidemic --on fleet --hosts a,b", "epidemic"),
+            ("compare --on fleet", "--hosts"),
+            ("load --engine slurm", "--agents"),
+        ],
+    );
+
+    // Not in the snapshot, because capacity estimates may depend on the machine.
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let message = error_message(&support::output(dir.path(), "run --hosts a,b --nodes 10k --rate 10k"));
+    assert!(message.contains("coordinator"), "{message}");
 }
 
-/// The limit of threads counts all processes of a user, and does not apply to root.
-/// So root runs the program as a user without processes.
+/// `RLIMIT_NPROC` counts all of a user's processes and doesn't apply to root, so root switches to an unused
+/// UID.
 #[test]
-fn too_few_threads_or_descriptors_end_a_run_with_a_sentence() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    fs::set_permissions(home.path(), Permissions::from_mode(0o777)).expect("it is ours");
-    // That user may not be allowed to enter the directory of the program.
+fn too_few_threads_or_descriptors_cause_an_error_instead_of_a_panic() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::set_permissions(dir.path(), Permissions::from_mode(0o777)).expect("we own the path");
+
+    // That user may not have access to the build directory.
     assert!(
         Command::new("cp")
             .arg(BINARY)
-            .arg(home.path().join("rumormill"))
+            .arg(dir.path().join("rumormill"))
             .status()
-            .expect("there is a cp")
+            .expect("`cp` is installed")
             .success()
     );
     let user = if rustix::process::geteuid().is_root() {
@@ -349,6 +366,7 @@ fn too_few_threads_or_descriptors_end_a_run_with_a_sentence() {
     } else {
         ""
     };
+
     for (limit, options, code, part) in [
         ("--nproc=3", "run --nodes 10", 5, "ulimit -u"),
         ("--nproc=3", "run --nodes 10 --processes 2", 5, "ulimit -u"),
@@ -358,11 +376,12 @@ fn too_few_threads_or_descriptors_end_a_run_with_a_sentence() {
         let line = format!("exec {user} prlimit {limit} ./rumormill {options} --duration 1s --force --quiet");
         let output = Command::new("sh")
             .args(["-c", &line])
-            .current_dir(home.path())
+            .current_dir(dir.path())
             .output()
-            .expect("there is a shell");
+            .expect("`sh` is installed");
         let printed = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(code), "{options}: {printed}");
-        assert!(printed.contains(part) && !printed.contains("panicked"), "{options}: {printed}");
+        assert!(printed.contains(part), "{options}: {printed}");
+        assert!(!printed.contains("panicked"), "{options}: {printed}");
     }
 }

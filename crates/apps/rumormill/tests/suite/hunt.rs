@@ -1,55 +1,63 @@
-//! `hunt` ends with a find, clean, or undecided.
+//! Tests `rumormill hunt`, which searches for the smallest fault that breaks a cluster. A search finds one,
+//! finds none (clean), or is undecided.
 
 use std::{fs, path::Path};
 
+use expect_test::expect;
 use serde_json::Value;
 
-use crate::support::{command, words};
+use crate::support::{command, normalized_stdout};
 
-/// No search of these tests needs this time.
+/// Far more time than any of these searches needs.
 const BUDGET: &str = "--budget 30m";
 
-fn hunt(home: &Path, options: &str, code: i32) -> String {
-    words(&mut command(home, &format!("hunt --quiet --out found {options}")), code)
+fn hunt(dir: &Path, options: &str, code: i32) -> Value {
+    let json =
+        normalized_stdout(&mut command(dir, &format!("hunt --quiet --json --out found {options}")), code);
+    serde_json::from_str(&json).expect("valid JSON")
 }
 
 #[test]
-fn a_search_is_clean_only_after_its_whole_plan() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn search_is_clean_only_if_all_planned_runs_finish() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let search = "--protocol all-to-all --nodes 4 --faults slow --invariants agreement";
-    let early = hunt(home.path(), &format!("{search} --budget 1ms"), 3);
-    assert!(early.starts_with("Undecided.") && !early.contains("Nothing found"), "{early}");
-    assert!(early.contains("random combinations") && early.contains("needs about --budget "), "{early}");
-    let whole = hunt(home.path(), &format!("{search} {BUDGET}"), 0);
-    assert!(whole.starts_with("Nothing found"), "{whole}");
+    let early = hunt(dir.path(), &format!("{search} --budget 1ms"), 3);
+    assert_eq!(early["verdict"], "undecided");
+    assert!(early["untried"][0].is_string(), "{early:#}");
+    assert!(early["needed_seconds"].is_number(), "{early:#}");
+
+    let whole = hunt(dir.path(), &format!("{search} {BUDGET}"), 0);
+    assert_eq!(whole["verdict"], "clean");
+    assert_eq!(whole["untried"], Value::Null);
 }
 
 #[test]
-fn the_number_of_threads_does_not_change_the_find() {
+fn the_number_of_threads_does_not_change_the_finding() {
     let find = |jobs: u32| {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        hunt(home.path(), &format!("--protocol central --nodes 4 --faults crash {BUDGET} --jobs {jobs}"), 1)
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let search = format!("--protocol central --nodes 4 --faults crash {BUDGET} --jobs {jobs}");
+        normalized_stdout(&mut command(dir.path(), &format!("hunt --quiet --out found {search}")), 1)
     };
     assert_eq!(find(1), find(3));
 }
 
 /// memberlist has false positives after short outages, and stays split after longer ones.
 #[test]
-fn a_lasting_split_comes_before_a_short_false_positive_and_is_explained() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn permanent_split_outranks_false_positive_and_is_explained() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let options = "--protocol memberlist --nodes 5 --faults partition --invariants false-positives,agreement";
-    let text = hunt(home.path(), &format!("{options} {BUDGET}"), 1);
-    let (first, also) = text.split_once("Also: ").expect(&text);
-    assert!(first.contains("live nodes lose each other for good"), "{text}");
-    assert!(also.contains("declare a healthy node dead for about "), "{text}");
-    let kept = fs::read_to_string(home.path().join("found/smallest/finding.json")).expect("a record");
-    let kept: Value = serde_json::from_str(&kept).expect("JSON");
-    assert_eq!([&kept["invariant"], &kept["anomaly"]["kind"]], ["agreement", "split"]);
-    let explanation = words(&mut command(home.path(), "explain found/smallest"), 0);
-    assert!(explanation.starts_with(&format!("n{} was up", kept["anomaly"]["node"])), "{explanation}");
+    let report = hunt(dir.path(), &format!("{options} {BUDGET}"), 1);
+    assert_eq!([0, 1].map(|index| &report["findings"][index]["invariant"]), ["agreement", "false-positives"]);
+
+    let saved = fs::read_to_string(dir.path().join("found/smallest/finding.json")).expect("a record");
+    let saved: Value = serde_json::from_str(&saved).expect("JSON");
+    assert_eq!([&saved["invariant"], &saved["anomaly"]["kind"]], ["agreement", "split"]);
+
+    let explanation = normalized_stdout(&mut command(dir.path(), "explain found/smallest"), 0);
+    assert!(explanation.starts_with(&format!("n{} ", saved["anomaly"]["node"])), "{explanation}");
 }
 
-/// A library whose nodes do nothing. `on_pause` is a command of its shell.
+/// A library whose nodes do nothing except run the shell command `on_pause` when paused.
 fn library(on_pause: &str) -> String {
     format!(
         r#"sh -c 'echo lacks dead; while read -r what time rest; do case $what in
@@ -59,32 +67,37 @@ fn library(on_pause: &str) -> String {
     )
 }
 
-fn hunt_library(on_pause: &str) -> (String, String) {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let options = "hunt --quiet --out found --nodes 3 --faults pause --invariants false-positives,writes";
-    let text = words(command(home.path(), options).arg("--library").arg(library(on_pause)), 1);
-    (text, fs::read_to_string(home.path().join("found/smallest.toml")).expect("a scenario"))
+fn hunt_library(on_pause: &str) -> (Value, String) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let options =
+        "hunt --quiet --json --out found --nodes 3 --faults pause --invariants false-positives,writes";
+    let text = normalized_stdout(command(dir.path(), options).arg("--library").arg(library(on_pause)), 1);
+    let scenario = fs::read_to_string(dir.path().join("found/smallest.toml")).expect("a scenario");
+    (serde_json::from_str(&text).expect("valid JSON"), scenario)
 }
 
 #[test]
-fn a_library_that_crashes_is_a_find() {
-    let (text, scenario) = hunt_library("kill -FPE $$");
-    assert!(
-        text.starts_with("If one node stands still for 1 s, the library crashes (SIGFPE): 20 of 20"),
-        "{text}"
-    );
+fn a_library_that_crashes_is_a_finding() {
+    let (report, scenario) = hunt_library("kill -FPE $$");
+    let finding = &report["findings"][0];
+    assert_eq!(finding["invariant"], "library");
+    expect!["If one node pauses for 1 s, the library crashes (SIGFPE) (20 of 20 seeds)."]
+        .assert_eq(finding["description"].as_str().expect("a string"));
     assert!(scenario.contains(r#"kind = "pause""#), "{scenario}");
 }
 
 /// A busy machine can make one run look like a hang.
 #[test]
-fn a_hang_that_does_not_repeat_is_no_find() {
-    let (text, _) = hunt_library("mkdir hung 2>/dev/null && frozen=$last");
-    assert!(text.contains("the library kept running"), "{text}");
+fn a_hang_that_does_not_repeat_is_not_a_finding() {
+    let (report, _) = hunt_library("mkdir hung 2>/dev/null && frozen=$last");
+    assert!(report["held_invariants"].as_array().expect("a list").contains(&"library".into()), "{report:#}");
 }
 
 #[test]
-fn a_library_that_hangs_twice_at_the_same_time_is_a_find() {
-    let (text, _) = hunt_library("frozen=$last");
-    assert!(text.starts_with("If one node stands still for 30 s, the library hangs."), "{text}");
+fn a_library_that_hangs_twice_at_the_same_time_is_a_finding() {
+    let (report, _) = hunt_library("frozen=$last");
+    let finding = &report["findings"][0];
+    assert_eq!(finding["invariant"], "library");
+    expect!["If one node pauses for 30 s, the library hangs."]
+        .assert_eq(finding["description"].as_str().expect("a string"));
 }

@@ -8,13 +8,13 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{self, BINARY, not_run, variant};
+use crate::support::{self, BINARY, report_skipped, variant};
 
-/// The only variant of a simulated run.
-fn simulated(home: &Path, name: &str, options: &str) -> Value {
-    let output = support::output(home, &format!("run --on sim --quiet --out {name} {options}"));
+/// Runs a simulation and returns its measurements.
+fn simulated(dir: &Path, name: &str, options: &str) -> Value {
+    let output = support::output(dir, &format!("run --on sim --quiet --out {name} {options}"));
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    variant(&home.join(name))
+    variant(&dir.join(name))
 }
 
 fn number(value: &Value, pointer: &str) -> f64 {
@@ -27,18 +27,20 @@ const PACKETS: &str = "/bandwidth/packets_per_node_per_second";
 
 #[test]
 fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for fidelity in ["message", "quic"] {
         let run_with_ip = |ip: u8| {
             let options = format!("--preset writes --nodes 20 --seconds 10 --fidelity {fidelity}");
-            simulated(home.path(), &format!("{fidelity}-{ip}"), &format!("{options} --set network.ip={ip}"))
+            simulated(dir.path(), &format!("{fidelity}-{ip}"), &format!("{options} --set network.ip={ip}"))
         };
         let four = run_with_ip(4);
         let six = run_with_ip(6);
+
         assert_eq!([&four["ip"], &six["ip"]], [4, 6]);
         let packets = number(&four, PACKETS) * NODE_SECONDS;
         assert!(packets > 1_000.0, "{packets}");
         assert_eq!(number(&six, WIRE) - number(&four, WIRE), 20.0 * packets.round(), "{fidelity}");
+
         // QUIC uses packets of 1,200 bytes with both versions.
         for same in ["convergence", "transport", "event_hash", "packet_hash"] {
             assert_eq!(four[same], six[same], "{fidelity}: {same}");
@@ -48,19 +50,19 @@ fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
             assert_eq!(number(&four, &layer), number(&six, &layer), "{fidelity}");
         }
     }
-    let compared = support::output(home.path(), "diff message-4 message-6");
-    let text = String::from_utf8_lossy(&compared.stdout).into_owned();
-    assert_eq!(compared.status.code(), Some(4), "{text}");
-    assert!(text.contains("network.ip is 4 in OLD and 6 in NEW"), "{text}");
-    assert!(support::output(home.path(), "diff message-6 message-6").status.success());
+
+    let compared =
+        support::normalized_stdout(&mut support::command(dir.path(), "diff message-4 message-6 --json"), 4);
+    support::assert_setting_differs(&serde_json::from_str(&compared).expect("JSON"), "network.ip", "4", "6");
+    assert!(support::output(dir.path(), "diff message-6 message-6").status.success());
 }
 
 #[test]
 fn addresses_in_messages_are_longer() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let run_with_ip = |ip: u8| {
         let options = format!("--preset join --nodes 20 --seconds 1 --set network.ip={ip}");
-        number(&simulated(home.path(), &ip.to_string(), &options), "/boot/by_cause_bytes/members")
+        number(&simulated(dir.path(), &ip.to_string(), &options), "/boot/by_cause_bytes/members")
     };
     // Each address has 12 more bytes before compression.
     let four = run_with_ip(4);
@@ -70,27 +72,29 @@ fn addresses_in_messages_are_longer() {
 
 #[test]
 fn results_with_different_ip_versions_are_not_compared() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    simulated(home.path(), "four", "--preset writes --nodes 5 --seconds 5");
-    simulated(home.path(), "six", "--preset writes --nodes 5 --seconds 5 --set network.ip=6");
-    assert!(support::output(home.path(), "diff four four").status.success());
-    assert_eq!(support::output(home.path(), "diff four six").status.code(), Some(4));
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    simulated(dir.path(), "four", "--preset writes --nodes 5 --seconds 5");
+    simulated(dir.path(), "six", "--preset writes --nodes 5 --seconds 5 --set network.ip=6");
+    assert!(support::output(dir.path(), "diff four four").status.success());
+    assert_eq!(support::output(dir.path(), "diff four six").status.code(), Some(4));
 }
 
-/// The kernel's counters in a network namespace that only this program uses. `None` if no namespace can be
-/// created.
-fn alone(home: &Path, options: &str) -> Option<String> {
+/// Runs rumormill in its own network namespace and returns the kernel's traffic counters, or `None` if
+/// namespaces are unavailable.
+fn run_in_network_namespace(dir: &Path, options: &str) -> Option<String> {
     let unshared = |script: &str| {
         let unshare = ["--user", "--map-root-user", "--net", "sh", "-c", script];
-        Command::new("unshare").current_dir(home).args(unshare).output().ok()
+        Command::new("unshare").current_dir(dir).args(unshare).output().ok()
     };
     unshared("ip link set lo up").filter(|output| output.status.success())?;
+
     let script = format!(
-        "ip link set lo up; {BINARY} run --repetitions 1 --preset idle --nodes 10 --seconds 5 --quiet --out result {options} >&2; \
+        "ip link set lo up; {BINARY} run --repetitions 1 --preset idle --nodes 10 --seconds 5 \
+         --quiet --out result {options} >&2; \
          code=$?; cat /proc/net/snmp6 /proc/net/snmp; exit $code"
     );
     let output = unshared(&script)?;
-    // The machine may be busy and saturate.
+    // Also accept exit code 3, which a run returns if the test machine is overloaded.
     let code = output.status.code();
     assert!(matches!(code, Some(0 | 3)), "{code:?}: {}", String::from_utf8_lossy(&output.stderr));
     Some(String::from_utf8_lossy(&output.stdout).into_owned())
@@ -102,20 +106,24 @@ fn has_ipv6() -> bool {
 
 #[test]
 fn the_kernel_counts_the_same_bytes_for_real_nodes() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    // With --force, the program does not measure the machine with IPv4 packets.
-    let counted =
-        has_ipv6().then(|| alone(home.path(), "--set network.ip=6 --force --clock stepped")).flatten();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    // `--force` skips the machine calibration, which would send IPv4 packets.
+    let counted = has_ipv6()
+        .then(|| run_in_network_namespace(dir.path(), "--set network.ip=6 --force --clock stepped"))
+        .flatten();
     let Some(counted) = counted else {
-        not_run("there is no IPv6 here, or no network namespace can be made");
+        report_skipped("there is no IPv6 here, or network namespaces are unavailable");
         return;
     };
-    let variant = variant(&home.path().join("result"));
+
+    let variant = variant(&dir.path().join("result"));
     assert_eq!(variant["ip"], 6);
     let kernel = number(&variant, "/bandwidth/kernel_wire_bytes");
     let own = number(&variant, "/bandwidth/submitted_wire_bytes");
-    // With IPv4 headers the difference would be about 15 %. Some packets are on their way when the counters are read.
+    // Allow 5% for packets in flight when the counters are read. Counting IPv4 headers by mistake would cause
+    // an error of about 15%, and still fail.
     assert!((own / kernel - 1.0).abs() < 0.05, "{own} B, and the kernel counted {kernel} B");
+
     let column = |name: &str| {
         let line = counted.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());
         line.unwrap_or_else(|| panic!("{name} in {counted}"))
@@ -127,32 +135,31 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
 }
 
 #[test]
-fn check_looks_for_ipv6() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let output = support::output(home.path(), "check --nodes 2 --set network.ip=6");
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let row: Vec<&str> = text
-        .lines()
-        .find(|line| line.trim().starts_with("IPv6"))
-        .expect("a row")
-        .split_whitespace()
-        .collect();
+fn check_command_reports_ipv6_support() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let output = support::output(dir.path(), "check --nodes 2 --set network.ip=6 --json");
+    let report: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let rows = report["rows"].as_array().expect("a list");
+    let row = rows.iter().find(|row| row["resource"] == "IPv6").expect("a row");
+
     if has_ipv6() {
-        assert_eq!(row, ["IPv6", "yes", "yes", "fits"]);
+        assert_eq!(row["verdict"], "fits");
     } else {
-        assert_eq!(row, ["IPv6", "yes", "no", "too", "little"]);
+        assert_eq!(row["verdict"], "insufficient");
         assert_eq!(output.status.code(), Some(2));
     }
 }
 
 #[test]
-fn other_ip_versions_are_refused() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    for wrong in ["5", "46", "-6", "4.0", "v6"] {
-        let output = support::output(home.path(), &format!("run --preset idle --set network.ip={wrong}"));
-        let text = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(2), "{text}");
-        assert!(text.contains("network.ip is ") && text.contains("but must be 4 or 6"), "{text}");
-        assert_eq!(text.lines().count(), 1, "{text}");
-    }
+fn other_ip_versions_are_rejected() {
+    support::assert_errors(
+        "ip-version",
+        &[
+            ("run --preset idle --set network.ip=5", "network.ip"),
+            ("run --preset idle --set network.ip=46", "network.ip"),
+            ("run --preset idle --set network.ip=-6", "network.ip"),
+            ("run --preset idle --set network.ip=4.0", "network.ip"),
+            ("run --preset idle --set network.ip=v6", "network.ip"),
+        ],
+    );
 }

@@ -1,4 +1,4 @@
-//! The rule between the five folders of `crates/`, checked with `cargo metadata`. docs/ARCHITECTURE.md explains it.
+//! Enforces the dependency rules between the five layers in `crates/` (see docs/ARCHITECTURE.md).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,7 +39,7 @@ impl Dependency {
     }
 }
 
-/// The dependencies of each crate below `crates/`, without those of tests. Our crates have names such as `core/net`.
+/// Maps each workspace crate, named like `core/net`, to its non-dev dependencies.
 type Graph = BTreeMap<String, BTreeSet<String>>;
 
 fn workspace() -> Graph {
@@ -50,6 +50,7 @@ fn workspace() -> Graph {
     let metadata: Metadata = serde_json::from_slice(&output.stdout).expect("cargo prints its metadata");
     let crates = metadata.workspace_root.join("crates");
     let name = |directory: &Path| Some(directory.strip_prefix(&crates).ok()?.to_str()?.to_owned());
+
     let mut graph = Graph::new();
     for package in metadata.packages {
         let Some(own) = package.manifest_path.parent().and_then(name) else { continue };
@@ -69,6 +70,7 @@ fn may_use(user: &str, used: &str) -> bool {
     if !used.contains('/') {
         return folder == "apps" || !used.starts_with("clap");
     }
+
     match folder {
         "core" => core_rank(used).is_some() && core_rank(used) < core_rank(user),
         "protocols" => used == "core/protocol",

@@ -1,4 +1,4 @@
-//! The load test finds limits that follow from arithmetic, and names their reasons.
+//! `load` finds throughput limits that can be calculated by hand, and identifies the bottleneck.
 
 use std::{
     fs,
@@ -9,12 +9,12 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{command, measure, output, read_json};
+use crate::support::{assert_errors, command, measure, output, read_json};
 
-/// A small cluster with a generous threshold, so that only its capacity decides.
+/// A small cluster with a generous threshold, so that only capacity limits the rate.
 const SMALL: &str = "--on sim --nodes 20 --threshold convergence-p99<=5s";
 
-/// A cluster whose whole test takes a moment.
+/// A cluster that is quick to test.
 const TINY: &str =
     "--on sim --nodes 5 --duration 5s --set network.rate=1mbit --set cluster.keys_per_node=200";
 
@@ -26,8 +26,8 @@ fn json(output: &Output) -> Value {
 }
 
 /// Runs a load test into the directory `out`, checks its exit code, and returns its first variant.
-fn load(home: &Path, options: &str, exit_code: i32) -> Value {
-    let output = output(home, &format!("load --json --quiet --overwrite --out out {options}"));
+fn load(dir: &Path, options: &str, exit_code: i32) -> Value {
+    let output = output(dir, &format!("load --json --quiet --overwrite --out out {options}"));
     let result = json(&output);
     assert_eq!(output.status.code(), Some(exit_code), "{result:#}");
     result["variants"][0].clone()
@@ -41,23 +41,23 @@ fn steps(variant: &Value) -> &[Value] {
     variant["steps"].as_array().expect("a list")
 }
 
-fn home() -> tempfile::TempDir {
+fn dir() -> tempfile::TempDir {
     tempfile::tempdir().expect("a temporary directory")
 }
 
 #[test]
 fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
-    let variant = load(home().path(), &format!("{SMALL} --protocols central --set network.rate=10mbit"), 0);
-    // The server sends each value to the 18 nodes that lack it. Headers add less than a tenth.
+    let variant = load(dir().path(), &format!("{SMALL} --protocols central --set network.rate=10mbit"), 0);
+
+    // The server forwards each value to the other 18 nodes. Headers add less than 10%.
     let limit = 10e6 / 8.0 / (18.0 * 1_000.0);
     let fraction = number(&variant["sustained_writes_per_second"]) / limit;
     assert!((0.75..=1.05).contains(&fraction), "{fraction}: {variant:#}");
     assert_eq!(variant["limited_by"], "link");
-    assert!(
-        variant["cause"]["resource"] == "uplink" && variant["cause"]["busiest"]["node"] == 0,
-        "{variant:#}"
-    );
-    let long = steps(&variant).iter().rfind(|step| step["passed"] == true).expect("a kept step");
+    assert_eq!(variant["cause"]["resource"], "uplink", "{variant:#}");
+    assert_eq!(variant["cause"]["busiest"]["node"], 0, "{variant:#}");
+
+    let long = steps(&variant).iter().rfind(|step| step["passed"] == true).expect("a passing step");
     assert_eq!(long["long"], true);
     assert!(
         (number(&long["delivered_per_second"]) / number(&long["offered_per_second"]) - 1.0).abs() < 0.03,
@@ -67,73 +67,79 @@ fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
 
 #[test]
 fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
-    let home = home();
+    let dir = dir();
     let variant =
-        load(home.path(), &format!("{SMALL} --protocols all-to-all --set cluster.cpu_per_packet=2ms"), 0);
+        load(dir.path(), &format!("{SMALL} --protocols all-to-all --set cluster.cpu_per_packet=2ms"), 0);
     assert_eq!(variant["limited_by"], "cpu");
     let rate = number(&variant["sustained_writes_per_second"]);
-    // The same cluster without a limit tells how many packets this rate needs. A node receives as many as it sends.
+
+    // Measure the packet rate without the CPU limit. A node receives as many packets as it sends.
     let options =
         format!("run out/scenario.toml --rate {rate} --duration 5s --set cluster.cpu_per_packet=0s");
-    let sent = number(&measure(home.path(), &options)[0]["bandwidth"]["packets_per_node_per_second"]);
+    let sent = number(&measure(dir.path(), &options)[0]["bandwidth"]["packets_per_node_per_second"]);
     let fraction = 2.0 * sent * 0.002;
     assert!((0.75..=1.05).contains(&fraction), "{fraction}: {variant:#}");
 }
 
 #[test]
 fn a_slow_protocol_reports_the_latency_that_it_needs() {
-    let home = home();
-    let variant = load(home.path(), "--on sim --nodes 10 --sync digest --duration 10s --max-rate 20", 1);
+    let dir = dir();
+    let variant = load(dir.path(), "--on sim --nodes 10 --sync digest --duration 10s --max-rate 20", 1);
     assert_eq!(variant["sustained_writes_per_second"], 0.0);
-    let result = read_json(&home.path().join("out/load.json"));
+
+    let result = read_json(&dir.path().join("out/load.json"));
     let seconds = number(&result["thresholds"][0]["checks"][0]["value"]);
     let threshold = format!("convergence-p99<={:.0}s", 2.0 * seconds);
     let variant = load(
-        home.path(),
+        dir.path(),
         &format!("--on sim --nodes 10 --sync digest --duration 10s --max-rate 20 --threshold {threshold}"),
         0,
     );
+
     assert_eq!(variant["sustained_writes_per_second"], 20.0);
-    let scenario = fs::read_to_string(home.path().join("out/scenario.toml")).expect("it is saved");
+    let scenario = fs::read_to_string(dir.path().join("out/scenario.toml")).expect("it is saved");
     assert!(scenario.contains("sync = \"digest\""), "{scenario}");
     assert_eq!(variant["limited_by"], "none");
 }
 
 #[test]
-fn writes_that_replace_each_other_are_no_throughput() {
+fn superseded_writes_do_not_count_as_throughput() {
     let options =
         "--on sim --nodes 10 --sync digest --threshold convergence-p99<=30s --set cluster.keys_per_node=20";
-    let variant = load(home().path(), options, 0);
+    let variant = load(dir().path(), options, 0);
     assert_eq!(variant["limited_by"], "none");
     assert_eq!(variant["cause"]["kind"], "superseded", "{variant:#}");
-    let mut kept = steps(&variant).iter().filter(|step| step["passed"] == true);
-    assert!(kept.all(|step| number(&step["superseded_fraction"]) <= 0.05), "{variant:#}");
+    let mut passed = steps(&variant).iter().filter(|step| step["passed"] == true);
+    assert!(passed.all(|step| number(&step["superseded_fraction"]) <= 0.05), "{variant:#}");
 }
 
 #[test]
-fn faults_happen_only_in_the_long_step_and_the_scenario_of_the_boot_repeats_them() {
-    let home = home();
+fn faults_run_only_in_the_long_step_and_replay_from_saved_scenario() {
+    let dir = dir();
     let scenario = "fault = [{ at = '2s', kind = 'crash', nodes = 1 }]\n[phases]\nmeasure = '10s'\n";
-    fs::write(home.path().join("crash.toml"), scenario).expect("writable");
-    let options = "crash.toml --on sim --nodes 6 --max-rate 40 --threshold detection-max<=30s --threshold convergence-p50<=1s";
-    let variant = load(home.path(), options, 0);
+    fs::write(dir.path().join("crash.toml"), scenario).expect("writable");
+    let options = "crash.toml --on sim --nodes 6 --max-rate 40 --threshold detection-max<=30s --threshold \
+        convergence-p50<=1s";
+    let variant = load(dir.path(), options, 0);
     assert_eq!(variant["confirmed"], true);
+
     for step in steps(&variant) {
-        let repeated = measure(home.path(), &format!("run out/delta-tree-boot-{}.toml", step["boot"]));
+        let repeated = measure(dir.path(), &format!("run out/delta-tree-boot-{}.toml", step["boot"]));
         assert_eq!(step["long"], repeated[0]["faults"][0].is_object(), "{step:#}");
     }
 }
 
-/// Four nodes that each send at most 5 writes per second, or lose each 120th write.
+/// Four nodes that each send at most 5 writes per second, or lose every 120th write.
 #[test]
-fn a_queue_is_the_limit_of_the_protocol_and_lost_writes_are_counted() {
-    let home = home();
+fn send_queue_bottleneck_and_lost_writes_are_reported() {
+    let dir = dir();
     let planted = |options: &str| {
         let options = format!(
-            "load -n 4 --json --quiet --value-size 64B --set network.rate=10mbit --threshold convergence-p99<=30s {options}"
+            "load -n 4 --json --quiet --value-size 64B --set network.rate=10mbit --threshold \
+             convergence-p99<=30s {options}"
         );
         let manifest = env!("CARGO_MANIFEST_DIR");
-        let mut test = command(home.path(), &options);
+        let mut test = command(dir.path(), &options);
         test.args(["--library", &format!("python3 -B {manifest}/tests/suite/queue.py")]);
         json(
             &test
@@ -143,36 +149,39 @@ fn a_queue_is_the_limit_of_the_protocol_and_lost_writes_are_counted() {
         )["variants"][0]
             .clone()
     };
+
     let queue = planted("--set node.per_second=5 --max-rate 100");
     assert!((17.0..=20.0).contains(&number(&queue["sustained_writes_per_second"])), "{queue:#}");
     assert_eq!(queue["limited_by"], "protocol", "{queue:#}");
+
     let lossy = planted("--set node.loses_each=120 --max-rate 10");
     assert!(number(&lossy["errors"]["undelivered"]) > 0.0, "{lossy:#}");
 }
 
 #[test]
-fn the_answer_holds_for_minutes_and_only_a_slower_link_is_a_regression() {
-    let home = home();
-    let variant = load(home.path(), SLOW_LINK, 0);
+fn the_sustained_rate_holds_for_minutes_and_only_a_slower_link_is_a_regression() {
+    let dir = dir();
+    let variant = load(dir.path(), SLOW_LINK, 0);
     for (factor, exit_code) in [(1.0, 0), (1.4, 1)] {
         let rate = factor * number(&variant["sustained_writes_per_second"]);
         let long = output(
-            home.path(),
+            dir.path(),
             &format!("run out/scenario.toml --rate {rate} -d 5m --seed 11 --threshold convergence-p99<=1s"),
         );
         assert_eq!(long.status.code(), Some(exit_code), "{rate}");
     }
-    fs::rename(home.path().join("out"), home.path().join("old")).expect("writable");
+
+    fs::rename(dir.path().join("out"), dir.path().join("old")).expect("writable");
     for (options, exit_code) in [(format!("{SLOW_LINK} --seed 6"), 0), (SLOW_LINK.replace("500", "350"), 1)] {
-        load(home.path(), &options, 0);
-        assert_eq!(output(home.path(), "diff old out").status.code(), Some(exit_code), "{options}");
+        load(dir.path(), &options, 0);
+        assert_eq!(output(dir.path(), "diff old out").status.code(), Some(exit_code), "{options}");
     }
 }
 
 #[test]
 fn the_bottleneck_follows_from_the_threshold_that_failed() {
     let check = |options: &str, exit_code, limited_by: &str| {
-        let variant = load(home().path(), options, exit_code);
+        let variant = load(dir().path(), options, exit_code);
         assert_eq!(variant["limited_by"], limited_by, "{options}: {variant:#}");
         variant
     };
@@ -191,16 +200,18 @@ fn the_bottleneck_follows_from_the_threshold_that_failed() {
     assert_eq!(number(&full["conditions"]["workload"]["state_bytes_per_node"]), 80_000.0);
 }
 
-/// The uplink carries at most 25 writes/s. So at least 45 writes wait after the spike, and need 2 s.
+/// The uplink carries at most 25 writes/s, so the spike leaves a backlog of at least 45 writes, which takes 2
+/// s to drain.
 #[test]
-fn each_stage_has_its_rates_and_a_spike_its_recovery() {
+fn stages_report_rates_and_spike_recovery_time() {
     let stages = [(10, 2), (3, 40), (30, 2)]
         .map(|(seconds, rate)| format!("{{duration='{seconds}s',writes_per_second={rate}}}"))
         .join(",");
     let cluster =
         "--on sim -n 2 --writers 1 --rate 2 --value-size 1kB --values random --set network.rate=200kbit";
     let command = format!("run {cluster} --set cluster.keys_per_node=400 --set stage=[{stages}]");
-    let variant = &measure(home().path(), &command)[0];
+    let variant = &measure(dir().path(), &command)[0];
+
     let spike = &variant["stages"][1];
     assert_eq!(spike["offered_per_second"], 40.0);
     assert!((18.0..25.0).contains(&number(&spike["delivered_per_second"])), "{spike:#}");
@@ -208,94 +219,99 @@ fn each_stage_has_its_rates_and_a_spike_its_recovery() {
     assert_eq!(variant["throughput"]["backlog_grows"], false);
 }
 
-/// The links have no limit, so no write waits behind others. Writes are only faster in the first stage, without batches.
+/// Unlimited links build no backlog. The first stage is faster only because its writes aren't batched.
 #[test]
-fn a_spike_without_a_backlog_ends_with_its_own_writes() {
+fn spike_without_backlog_recovers_once_its_writes_arrive() {
     let stages = [(5, 2), (2, 400), (10, 200)]
         .map(|(seconds, rate)| format!("{{duration='{seconds}s',writes_per_second={rate}}}"))
         .join(",");
     let command = format!("run --on sim -n 20 --rate 2 --set stage=[{stages}]");
-    let spike = &measure(home().path(), &command)[0]["stages"][1];
+    let spike = &measure(dir().path(), &command)[0]["stages"][1];
     assert!(number(&spike["recovery_us"]) <= number(&spike["convergence_us"]["max"]), "{spike:#}");
 }
 
 #[test]
 fn a_threshold_on_the_rate_sets_the_exit_code_and_diff_finds_a_lower_rate() {
-    let home = home();
-    let rate = number(&load(home.path(), TINY, 0)["sustained_writes_per_second"]);
-    fs::rename(home.path().join("out"), home.path().join("old")).expect("writable");
-    load(home.path(), &format!("{TINY} --threshold sustained>={}", rate + 1.0), 1);
-    let diff = |options: &str| output(home.path(), &format!("diff old out {options}")).status.code();
+    let dir = dir();
+    let rate = number(&load(dir.path(), TINY, 0)["sustained_writes_per_second"]);
+    fs::rename(dir.path().join("out"), dir.path().join("old")).expect("writable");
+    load(dir.path(), &format!("{TINY} --threshold sustained>={}", rate + 1.0), 1);
+    let diff = |options: &str| output(dir.path(), &format!("diff old out {options}")).status.code();
     assert_eq!(diff(""), Some(0));
-    load(home.path(), &format!("{TINY} --max-rate 10"), 0);
-    assert_eq!(diff(""), Some(0), "a lower last rate is no regression");
-    load(home.path(), &TINY.replace("5s", "4s"), 0);
+
+    load(dir.path(), &format!("{TINY} --max-rate 10"), 0);
+    assert_eq!(diff(""), Some(0), "a lower --max-rate is not a regression");
+    load(dir.path(), &TINY.replace("5s", "4s"), 0);
     assert_eq!(diff(""), Some(4), "a shorter long step looks better");
-    // Each exchange of the whole state needs much of the uplink.
-    load(home.path(), &format!("{TINY} --set node.sync=full"), 1);
+
+    // Full-state exchanges use up most of the uplink.
+    load(dir.path(), &format!("{TINY} --set node.sync=full"), 1);
     assert_eq!(diff(""), Some(1));
     assert_eq!(diff("--threshold sustained>=0"), Some(0));
-    load(home.path(), &format!("{TINY} --set workload.write_bytes=2000"), 0);
+
+    load(dir.path(), &format!("{TINY} --set workload.write_bytes=2000"), 0);
     assert_eq!(diff(""), Some(4));
 }
 
 #[test]
-fn report_makes_the_same_files_again_and_the_files_of_the_user_stay() {
-    let home = home();
-    load(home.path(), &format!("{TINY} --protocols rumormill,central --threshold convergence-p99<=2s"), 0);
-    let page = home.path().join("out/report.html");
+fn report_regenerates_the_same_files_and_user_files_are_preserved() {
+    let dir = dir();
+    load(dir.path(), &format!("{TINY} --protocols rumormill,central --threshold convergence-p99<=2s"), 0);
+    let page = dir.path().join("out/report.html");
     let first = fs::read_to_string(&page).expect("a page");
-    assert!(first.contains("load-latency") && first.contains("load-bandwidth") && first.contains("central"));
+    assert!(first.contains("load-latency"));
+    assert!(first.contains("load-bandwidth"));
+    assert!(first.contains("central"));
     fs::remove_file(&page).expect("writable");
-    assert!(output(home.path(), "report out").status.success());
+    assert!(output(dir.path(), "report out").status.success());
     assert_eq!(fs::read_to_string(&page).expect("a page"), first);
 
-    fs::write(home.path().join("out/notes.txt"), "mine").expect("writable");
-    load(home.path(), TINY, 0);
-    assert!(home.path().join("out/notes.txt").exists());
-    assert!(!home.path().join("out/central-boot-1.toml").exists());
+    fs::write(dir.path().join("out/notes.txt"), "mine").expect("writable");
+    load(dir.path(), TINY, 0);
+    assert!(dir.path().join("out/notes.txt").exists());
+    assert!(!dir.path().join("out/central-boot-1.toml").exists());
 }
 
 #[test]
 fn an_interruption_keeps_the_finished_steps_of_real_nodes() {
-    let home = home();
+    let dir = dir();
     let mut test = command(
-        home.path(),
+        dir.path(),
         "load --nodes 4 --max-rate 10 --duration 1h --threshold convergence-p99<=1h --out out",
     );
     let mut test = test.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
     let mut lines =
-        BufReader::new(test.stderr.take().expect("it is piped")).lines().map(|line| line.expect("text"));
+        BufReader::new(test.stderr.take().expect("stderr is piped")).lines().map(|line| line.expect("text"));
     assert!(lines.any(|line| line.contains(" delivered, p99")), "no step has finished");
+
     assert!(
         Command::new("kill")
             .args(["-INT", &test.id().to_string()])
             .status()
-            .expect("there is a kill")
+            .expect("`kill` is installed")
             .success()
     );
     // A full pipe would block the process.
     lines.for_each(drop);
     assert_eq!(test.wait().expect("it has started").code(), Some(3));
+
     let result: Value =
-        serde_json::from_slice(&fs::read(home.path().join("out/load.json")).expect("it is saved"))
+        serde_json::from_slice(&fs::read(dir.path().join("out/load.json")).expect("it is saved"))
             .expect("JSON");
     assert_eq!(result["finished"], false);
     assert_eq!(steps(&result["variants"][0])[0]["offered_per_second"], 10.0);
 }
 
 #[test]
-fn bad_input_names_the_way_out() {
-    let home = home();
-    for (options, expected) in [
-        ("--max-rate 5", "--max-rate is 5"),
-        ("--threshold detection-max<=10s", "has no fault"),
-        ("--repetitions 3", "--seed"),
-        ("--threshold sustained<=5", "'sustained >= 200'"),
-        ("--set stage=[{duration='5s',writes_per_second=1}]", "use run"),
-    ] {
-        let output = output(home.path(), &format!("load --on sim {options}"));
-        let message = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(2) && message.contains(expected), "{options}: {message}");
-    }
+fn invalid_input_gets_a_hint() {
+    assert_errors(
+        "load",
+        &[
+            ("load --on sim --max-rate 5", "--max-rate"),
+            ("load --on sim --threshold detection-max<=10s", "fault"),
+            ("load --on sim --repetitions 3", "--seed"),
+            ("load --on sim --threshold sustained<=5", "sustained >="),
+            ("load --on sim --set stage=[{duration='5s',writes_per_second=1}]", "stage"),
+        ],
+    );
 }

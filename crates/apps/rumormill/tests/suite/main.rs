@@ -1,4 +1,4 @@
-//! The integration tests of `rumormill`. They are one program, because each program takes time to link.
+//! Integration tests, combined into one binary to save link time.
 
 mod bad_input;
 mod bandwidth;
@@ -7,7 +7,7 @@ mod churn;
 mod clock;
 mod command_line;
 mod compare;
-mod content;
+mod consistency;
 mod diff;
 mod epidemic;
 mod explain;

@@ -1,4 +1,4 @@
-//! The text of a result, as a new reader sees it.
+//! Which metrics and warnings appear in a result's main table.
 
 use std::{fs, path::Path};
 
@@ -6,12 +6,12 @@ use rumormill_metrics::Bandwidth;
 use rumormill_protocol::units::percent;
 use serde_json::Value;
 
-use crate::support::{codes, command, simulate, summary, variants, warning_codes, words};
+use crate::support::{codes, command, normalized_stdout, simulate, summary, variants, warning_codes};
 
 /// Runs a preset in virtual time. Returns the text and the variant of the first run.
-fn run(home: &Path, options: &str) -> (String, Value) {
-    let out = home.join("out");
-    let run = command(home, &format!("run --on sim --quiet --overwrite --out out {options}"))
+fn run(dir: &Path, options: &str) -> (String, Value) {
+    let out = dir.join("out");
+    let run = command(dir, &format!("run --on sim --quiet --overwrite --out out {options}"))
         .output()
         .expect("the binary runs");
     assert!(run.status.success(), "{options}: {}", String::from_utf8_lossy(&run.stderr));
@@ -25,8 +25,8 @@ fn cell<'a>(text: &'a str, label: &str) -> &'a str {
 }
 
 #[test]
-fn each_scenario_shows_the_rows_that_it_is_about() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn table_shows_the_metrics_relevant_to_each_scenario() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for (options, labels) in [
         ("--preset join --nodes 20", &["all nodes joined"][..]),
         ("--preset churn --nodes 20 --seconds 20", &["join known", "joiner knows", "leave known"]),
@@ -34,19 +34,21 @@ fn each_scenario_shows_the_rows_that_it_is_about() {
         ("--preset leader --nodes 20", &["new leader"]),
         ("--preset crash --nodes 20 --set fault.kind=leave", &["leave known"]),
     ] {
-        let (text, _) = run(home.path(), options);
+        let (text, _) = run(dir.path(), options);
         for label in labels {
             assert_ne!(cell(&text, label), "–", "{text}");
         }
     }
-    let (text, _) = run(home.path(), "--preset idle --nodes 20");
-    assert!(!text.contains("join") && !text.contains("leader"), "{text}");
+
+    let (text, _) = run(dir.path(), "--preset idle --nodes 20");
+    assert!(!text.contains("join"), "{text}");
+    assert!(!text.contains("leader"), "{text}");
 }
 
 #[test]
 fn repetitions_have_a_narrow_table_without_empty_rows() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let (text, _) = run(home.path(), "--preset crash --nodes 20 --repetitions 2 --seconds 20");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (text, _) = run(dir.path(), "--preset crash --nodes 20 --repetitions 2 --seconds 20");
     let table = text.split("\n\n").nth(1).expect("a table");
     assert!(table.contains("bandwidth/node"), "{text}");
     assert!(["convergence", "cost", "undelivered"].iter().all(|row| !text.contains(row)), "{text}");
@@ -56,21 +58,23 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
 
 #[test]
 fn the_monthly_cost_comes_from_time_without_faults() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let zones = "--preset idle --nodes 12 --set topology=three-zones --set price_per_gb=0.02";
-    let (text, variant) = run(home.path(), zones);
+    let (text, variant) = run(dir.path(), zones);
     let month = |variant: &Value| variant["bandwidth"]["cross_zone_cost_per_month"].as_f64();
     let quiet = month(&variant).expect("a cost");
     let idle = variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a rate");
     assert!(text.contains("cost/month"), "{text}");
     assert!(variant["bandwidth"]["cross_zone_cost"].is_null());
-    let (text, variant) = run(home.path(), &zones.replace("idle", "crash"));
+
+    let (text, variant) = run(dir.path(), &zones.replace("idle", "crash"));
     assert!(!text.contains("cost/month"), "{text}");
     let bandwidth = &variant["bandwidth"];
     let bytes = bandwidth["cross_zone_wire_bytes"].as_f64().expect("a number");
     let cost = bandwidth["cross_zone_cost"].as_f64().expect("a cost");
     assert!((cost / (bytes * 0.02e-9) - 1.0).abs() < 1e-9, "{cost} for {bytes} B");
-    let (_, variant) = run(home.path(), &(zones.replace("idle", "crash") + " --set fault.at=25s"));
+
+    let (_, variant) = run(dir.path(), &(zones.replace("idle", "crash") + " --set fault.at=25s"));
     let before = month(&variant).expect("a cost");
     assert!((before / quiet - 1.0).abs() < 0.3, "{before} and not {quiet}");
     let before = variant["bandwidth"]["fault_free_wire_bytes_per_node_per_second"].as_f64().expect("a rate");
@@ -79,8 +83,8 @@ fn the_monthly_cost_comes_from_time_without_faults() {
 
 #[test]
 fn the_warning_about_handshakes_has_their_measured_fraction() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let (text, variant) = run(home.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (text, variant) = run(dir.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
     assert_eq!(codes(&variant), ["handshake-overhead"]);
     let bandwidth: Bandwidth =
         serde_json::from_value(variant["bandwidth"].clone()).expect("a block of metrics");
@@ -89,10 +93,10 @@ fn the_warning_about_handshakes_has_their_measured_fraction() {
     assert!(on_one_line.contains(&fraction), "{text}");
 }
 
-/// Phi accrual learns the interval between heartbeats, so a new cluster judges differently than an old one.
+/// Phi accrual has to learn the heartbeat interval, so a new cluster behaves differently from an old one.
 #[test]
 fn a_fault_while_the_failure_detector_learns_gives_a_warning() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let pause = r#"--set fault=[{at="20s",kind="pause",nodes=1,for="5s"}]"#;
     for (protocol, boot, options, warns) in [
         ("cassandra", "join", "", true),
@@ -102,7 +106,8 @@ fn a_fault_while_the_failure_detector_learns_gives_a_warning() {
     ] {
         let options =
             format!("--preset crash --nodes 20 --protocol {protocol} --set cluster.boot={boot} {options}");
-        let (text, variant) = run(home.path(), options.trim_end());
+        let (text, variant) = run(dir.path(), options.trim_end());
+
         let warnings = variant["verdict"]["warnings"].as_array().expect("a list");
         // Other problems share this code.
         let is_young_detector = |warning: &Value| {
@@ -114,18 +119,21 @@ fn a_fault_while_the_failure_detector_learns_gives_a_warning() {
 
 #[test]
 fn a_lower_bound_is_never_shown_as_an_event_that_happened() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    // memberlist nodes forget each other during the cut, and join again only with this setting.
-    let cut = r#"
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    // memberlist nodes forget each other during the partition, and only rejoin with `rejoin_interval`.
+    let partition = r#"
         protocol = "memberlist"
         cluster.nodes = 3
         phases = { measure = "1m56s", cool_down = "5m" }
         fault = [{ at = "5s", kind = "partition", nodes = 1, for = "11s" }]
     "#;
-    let text = simulate(home.path(), cut, "");
-    assert!(text.contains("recovery > 400 s") && text.contains("false positives 3 "), "{text}");
-    let text = simulate(home.path(), cut, "--set node.rejoin_interval=30s");
-    assert!(text.contains("recovery ") && !text.contains("recovery >"), "{text}");
+    let text = simulate(dir.path(), partition, "");
+    assert!(text.contains("recovery > 400 s"), "{text}");
+    assert!(text.contains("false positives 3 "), "{text}");
+    let text = simulate(dir.path(), partition, "--set node.rejoin_interval=30s");
+    assert!(text.contains("recovery "), "{text}");
+    assert!(!text.contains("recovery >"), "{text}");
+
     // Two of five nodes cannot decide anything.
     let crash = r#"
         cluster.nodes = 5
@@ -133,13 +141,13 @@ fn a_lower_bound_is_never_shown_as_an_event_that_happened() {
         workload.proposals_per_second = 1
         fault = [{ at = "5s", kind = "crash", nodes = 3 }]
     "#;
-    let text = simulate(home.path(), crash, "");
+    let text = simulate(dir.path(), crash, "");
     assert!(text.contains("agreement p50 > "), "{text}");
 }
 
 #[test]
-fn what_a_protocol_does_on_purpose_is_no_mistake() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn forgetting_dead_members_does_not_count_as_an_undetected_crash() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     // memberlist forgets dead members after `gossip_to_the_dead_time`.
     let forgotten = r#"
         protocol = "memberlist"
@@ -147,14 +155,14 @@ fn what_a_protocol_does_on_purpose_is_no_mistake() {
         phases = { warm_up = "2m", measure = "2m", cool_down = "10s" }
         fault = [{ at = "5s", kind = "crash", nodes = 2 }]
     "#;
-    simulate(home.path(), forgotten, "--threshold undetected<=0");
-    assert_eq!(warning_codes(&summary(&home.path().join("out"))), [""; 0]);
+    simulate(dir.path(), forgotten, "--threshold undetected<=0");
+    assert_eq!(warning_codes(&summary(&dir.path().join("out"))), [""; 0]);
 }
 
-/// The cut ends after the measured phase.
+/// The partition ends after the measured phase.
 #[test]
 fn the_table_the_threshold_and_explain_have_the_same_false_positives() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let late = r#"
         protocol = "memberlist"
         node.preset = "consul"
@@ -162,19 +170,26 @@ fn the_table_the_threshold_and_explain_have_the_same_false_positives() {
         phases = { measure = "30s", cool_down = "3m" }
         fault = [{ at = "27s", kind = "partition", nodes = 3, for = "8s" }]
     "#;
-    fs::write(home.path().join("late.toml"), late).expect("writable");
+    fs::write(dir.path().join("late.toml"), late).expect("writable");
+
     let run = "run late.toml --on sim --seed 3 --threshold false-positives<=0 --out out";
-    let text = words(&mut command(home.path(), run), 1);
-    assert!(text.contains("false positives 4 ") && text.contains("✗ false-positives<=0: 4"), "{text}");
-    let explained = words(&mut command(home.path(), "explain out"), 0);
-    assert!(explained.contains(" declared it dead. This happened:"), "{explained}");
+    let text = normalized_stdout(&mut command(dir.path(), run), 1);
+    assert!(text.contains("false positives 4 "), "{text}");
+    assert!(text.contains("✗ false-positives<=0: 4"), "{text}");
+
+    let explained = normalized_stdout(&mut command(dir.path(), "explain out --json"), 0);
+    let explained: Value = serde_json::from_str(&explained).expect("JSON");
+    expect_test::expect!["n26 was up, but 16 live nodes such as n3 declared it dead"]
+        .assert_eq(explained["headline"].as_str().expect("a string"));
 }
 
 #[test]
 fn all_metrics_show_a_node_that_sends_much_more_than_the_others() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let (text, variant) = run(home.path(), "--preset idle --protocol central --nodes 60 --all-metrics");
-    assert!(text.contains("bandwidth-node-max") || text.contains("max of nodes"), "{text}");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (text, variant) = run(dir.path(), "--preset idle --protocol central --nodes 60 --all-metrics");
+    let metric = rumormill_metrics::Metric::find("bandwidth-node-max").expect("a known metric");
+    let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(unwrapped.contains("bandwidth-node-max") || unwrapped.contains(&*metric.label), "{text}");
     let spread = &variant["bandwidth"]["wire_bytes_per_node_per_second"];
     assert!(spread["max"].as_f64() > spread["mean"].as_f64().map(|mean| 5.0 * mean), "{spread}");
 }

@@ -7,8 +7,8 @@ use crate::support::{codes, count, run};
 
 /// Runs a scenario with each seed and returns the variants.
 fn results(text: &str, options: &[&str], seeds: std::ops::Range<u64>) -> Vec<Value> {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let by_seed = |seed: u64| run(home.path(), text, &[options, &["--seed", &seed.to_string()]].concat());
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let by_seed = |seed: u64| run(dir.path(), text, &[options, &["--seed", &seed.to_string()]].concat());
     seeds.map(by_seed).collect()
 }
 
@@ -21,6 +21,7 @@ cluster = { nodes = 6, keys_per_node = 1 }
 node = { sync = "rumor", retransmit_mult = 1 }
 phases = { measure = "50s", cool_down = "2m" }
 "#;
+
     for result in results(SPLIT, &[], 1..5) {
         let healed_us = count(&result["faults"][0]["healed_us"]);
         assert!(healed_us < 30_000_000, "{healed_us}");
@@ -43,30 +44,32 @@ node = { preset = "memberlist-lan" }
 workload = { writes_per_second = 5.0 }
 phases = { measure = "60s", cool_down = "10s" }
 "#;
-    // Nodes dial a dead member every 10 s. An update or a write can then miss some uniform peers. These wait up to 10 s
-    // for a comparison of member tables, and 5 s for one of versions. The writes go on for longer than all three.
-    const USUAL_US: u64 = 10_000_000;
+
+    // Nodes dial dead members every 10 s, after which an update or write can still miss some random peers.
+    // Those wait up to 10 s for a membership sync and 5 s for a version sync. Writes continue for longer than
+    // all three combined.
+    const TYPICAL_US: u64 = 10_000_000;
     const SPLIT_MAX_US: u64 = 25_000_000;
-    for (scenario, seeds, limit_us) in [(ASLEEP, 1..4, USUAL_US), (SPLIT, 1..8, SPLIT_MAX_US)] {
+    for (scenario, seeds, limit_us) in [(ASLEEP, 1..4, TYPICAL_US), (SPLIT, 1..8, SPLIT_MAX_US)] {
         let mut times_us = Vec::new();
         for result in results(scenario, &[], seeds) {
             let fault = &result["faults"][0];
             times_us.push(count(&fault["healed_us"]).max(count(&fault["agreed_us"])));
         }
         assert!(times_us.iter().all(|&time_us| time_us < limit_us), "{times_us:?}");
-        // About one seed in 50 needs a comparison.
-        assert!(times_us.iter().filter(|&&time_us| time_us >= USUAL_US).count() <= 1, "{times_us:?}");
+        // About one seed in 50 needs such a sync.
+        assert!(times_us.iter().filter(|&&time_us| time_us >= TYPICAL_US).count() <= 1, "{times_us:?}");
     }
 }
 
-/// Three nodes are cut off for 30 s, and restart before or after the cut. The cut must still show in the
-/// write latencies.
+/// Three nodes are partitioned for 30 s and restart before or afterward. The partition must still show up in
+/// the write latencies.
 #[test]
 fn a_partition_delays_writes_even_if_its_nodes_restart() {
-    let longest = |restart: &str, cut: &str| {
+    let longest = |restart: &str, partition: &str| {
         let text = format!(
             r#"
-fault = [{{ {restart}, for = "1s", nodes = [6, 7, 8] }}, {{ {cut}, for = "30s", nodes = [6, 7, 8] }}]
+fault = [{{ {restart}, for = "1s", nodes = [6, 7, 8] }}, {{ {partition}, for = "30s", nodes = [6, 7, 8] }}]
 cluster = {{ nodes = 10 }}
 workload = {{ writes_per_second = 5.0 }}
 phases = {{ measure = "60s" }}
@@ -76,12 +79,15 @@ phases = {{ measure = "60s" }}
         assert_eq!(count(&convergence["undelivered_writes"]), 0);
         count(&convergence["pairs_us"]["max"])
     };
+
     let restart = r#"kind = "restart", at "#;
-    let cut = r#"kind = "partition", at "#;
-    for (restarted, cut_off) in [("5s", "20s"), ("1s", "4s"), ("45s", "5s")] {
-        let longest_us = longest(&format!("{restart}= \"{restarted}\""), &format!("{cut}= \"{cut_off}\""));
-        assert!((28_000_000..40_000_000).contains(&longest_us), "{restarted}, {cut_off}: {longest_us}");
+    let partition = r#"kind = "partition", at "#;
+    for (restarted, partitioned) in [("5s", "20s"), ("1s", "4s"), ("45s", "5s")] {
+        let longest_us =
+            longest(&format!("{restart}= \"{restarted}\""), &format!("{partition}= \"{partitioned}\""));
+        assert!((28_000_000..40_000_000).contains(&longest_us), "{restarted}, {partitioned}: {longest_us}");
     }
+
     // Catching up after a restart does not count as write latency. The restarted node gets the first new
     // writes after a second.
     let longest_us = longest(&format!("{restart}= \"5s\""), r#"kind = "skew", drift = 0.0, at = "9s""#);
@@ -89,7 +95,7 @@ phases = {{ measure = "60s" }}
 }
 
 #[test]
-fn scheduled_writes_that_were_never_made_cause_a_warning() {
+fn scheduled_writes_that_were_never_issued_cause_a_warning() {
     const PAUSED: &str = r#"
 fault = [{ at = "10s", kind = "pause", for = "10m", nodes = "100%" }]
 cluster = { nodes = 20 }
@@ -101,13 +107,15 @@ cluster = { nodes = 20 }
 workload = { writes_per_second = 5.0 }
 phases = { measure = \"60s\" }
 ";
+
     let paused = results(PAUSED, &[], 1..2).remove(0);
     let running = results(RUNNING, &[], 1..2).remove(0);
     let writes = |result: &Value, key: &str| count(&result["convergence"][key]);
-    let made = writes(&paused, "writes");
-    let unmade = writes(&paused, "unissued_writes");
-    assert_eq!(made + unmade, writes(&running, "writes"));
-    assert!(unmade > 200 && writes(&running, "unissued_writes") == 0, "{unmade}");
+    let issued = writes(&paused, "writes");
+    let unissued = writes(&paused, "unissued_writes");
+    assert_eq!(issued + unissued, writes(&running, "writes"));
+    assert!(unissued > 200, "{unissued}");
+    assert_eq!(writes(&running, "unissued_writes"), 0, "{unissued}");
     assert!(codes(&paused).contains(&"not-converged"), "{}", paused["verdict"]);
 }
 
@@ -121,6 +129,7 @@ node = { election = "majority", election_lease = "2s" }
 network = { latency = "40ms" }
 phases = { measure = "15s", cool_down = "5s" }
 "#;
+
     for result in results(ASLEEP, &[], 1..8) {
         assert_eq!(count(&result["election"]["two_leaders_us"]), 0);
         assert!(count(&result["election"]["elections"]) > 0, "{}", result["election"]);
@@ -136,6 +145,7 @@ cluster = { nodes = 10, keys_per_node = 1 }
 node = { election = "majority", election_lease = "4s" }
 phases = { measure = "80s", cool_down = "5s" }
 "#;
+
     for result in results(SPLIT, &[], 1..9) {
         let election = &result["election"];
         assert!(count(&election["without_leader_us"]) < (60 + 3 * 4) * 1_000_000, "{election}");
@@ -145,13 +155,14 @@ phases = { measure = "80s", cool_down = "5s" }
 
 /// Restarted nodes lose their votes on earlier proposals, and together they are a majority.
 #[test]
-fn values_are_settled_during_a_rolling_restart() {
+fn values_are_decided_during_a_rolling_restart() {
     const ROLLING: &str = r#"
 fault = [{ at = "5s", kind = "restart", nodes = "60%", for = "2s", over = "30s" }]
 cluster = { nodes = 9, keys_per_node = 1, seeds = 2 }
 workload = { proposals_per_second = 2.0, proposers = 2 }
 phases = { measure = "60s", cool_down = "1m" }
 "#;
+
     for result in results(ROLLING, &[], 1..5) {
         let consensus = &result["consensus"];
         let open: usize = consensus["open"]
@@ -176,14 +187,16 @@ network = { latency = "10ms" }
 workload = { proposals_per_second = 1.0 }
 phases = { measure = "80s", cool_down = "1m" }
 "#;
+
     for result in results(PROPOSALS, &[], 1..5) {
         let decided = count(&result["consensus"]["decided"]);
         let proposals = count(&result["consensus"]["proposals"]);
-        assert!(proposals > 25 && decided == proposals, "{decided} of {proposals}");
+        assert!(proposals > 25, "{decided} of {proposals}");
+        assert_eq!(decided, proposals, "{decided} of {proposals}");
     }
 }
 
-/// The node receives the full state once, and does not send it back to its partners.
+/// The node receives the full state once, and does not send it back to its neighbors.
 #[test]
 fn a_restarted_node_receives_one_copy_of_the_state() {
     const RESTART: &str = r#"
@@ -191,6 +204,7 @@ fault = [{ at = "5s", kind = "restart", for = "3s", nodes = [20] }]
 cluster = { nodes = 40, keys_per_node = 64, value_bytes = 500 }
 phases = { measure = "20s", cool_down = "5s" }
 "#;
+
     let state_bytes = 40.0 * 64.0 * 500.0;
     for result in results(RESTART, &[], 1..4) {
         let delta = &result["bandwidth"]["by_cause_bytes_per_node_per_second"]["delta"];
@@ -208,17 +222,18 @@ cluster = { nodes = 20, keys_per_node = 1 }
 network = { latency = "5ms", loss = 0.05 }
 phases = { measure = "40s", cool_down = "10s" }
 "#;
+
     for protocol in ["rumormill", "all-to-all", "central"] {
         for result in results(ASLEEP, &["--protocol", protocol], 1..4) {
             let detection = &result["detection"];
-            assert!(count(&detection["false_positives"]) > 0, "{protocol}: the others took it for dead");
+            assert!(count(&detection["false_positives"]) > 0, "{protocol}: the others declare it dead");
             assert_eq!(count(&detection["false_positives_of_healthy"]), 0, "{protocol}");
         }
     }
 }
 
-/// The experiment of Lifeguard's paper. The blocked nodes are often away for longer than a suspicion lasts, so all
-/// settings declare them dead. Only plain SWIM also declares healthy nodes dead.
+/// The experiment from the Lifeguard paper. Blocked nodes often outlast the suspicion timeout, so they are
+/// declared dead under any setting, but only plain SWIM also declares healthy nodes dead.
 #[test]
 fn lifeguard_reduces_the_false_positives_of_healthy_nodes() {
     const BLOCKED: &str = r#"
@@ -227,18 +242,21 @@ cluster = { nodes = 50, keys_per_node = 1 }
 node = { preset = "memberlist-lan", suspicion_mult = 5 }
 phases = { measure = "100s", cool_down = "30s" }
 "#;
+
     let false_positives = |lifeguard: &str| {
         let setting = format!("node.lifeguard={lifeguard}");
         let detection = results(BLOCKED, &["--set", &setting], 1..2)[0]["detection"].clone();
         ["false_positives", "false_positives_of_healthy"].map(|metric| count(&detection[metric]))
     };
+
     let [swim, swim_healthy] = false_positives("off");
     let [guarded, guarded_healthy] = false_positives("all");
     assert!(swim_healthy > 10 * guarded_healthy, "{swim_healthy}, {guarded_healthy}");
-    assert!(swim >= 16 && guarded >= 16, "{swim}, {guarded}");
+    assert!(swim >= 16, "{swim}, {guarded}");
+    assert!(guarded >= 16, "{swim}, {guarded}");
 }
 
-/// A heartbeat needs longer than the timeout, so some observer suspects each node at any time.
+/// Heartbeats take longer than the timeout, so every node is always suspected by some observer.
 #[test]
 fn suspicions_that_last_through_the_whole_run_count() {
     const FAR: &str = r#"
@@ -246,14 +264,16 @@ cluster = { nodes = 30, keys_per_node = 1 }
 network = { latency = "400ms" }
 phases = { measure = "20s", cool_down = "5s" }
 "#;
+
     for result in results(FAR, &["--protocol", "all-to-all"], 1..3) {
         let suspected_at_end = count(&result["membership"]["suspect_pairs"]);
         let suspected = count(&result["detection"]["false_suspicions"]);
-        assert!(suspected_at_end > 0 && suspected >= 30, "{suspected_at_end}, {suspected}");
+        assert!(suspected_at_end > 0, "{suspected_at_end}, {suspected}");
+        assert!(suspected >= 30, "{suspected_at_end}, {suspected}");
     }
 }
 
-/// Nodes also dial dead members, which takes long.
+/// Nodes also dial dead members, which is slow.
 #[test]
 fn with_all_to_all_new_nodes_find_each_other_despite_dead_members() {
     const LATE: &str = r#"
@@ -261,9 +281,10 @@ fault = [{ at = "1s", kind = "crash", nodes = 14 }, { at = "15s", kind = "join_s
 cluster = { nodes = 40, keys_per_node = 1 }
 phases = { measure = "30s", cool_down = "30s" }
 "#;
+
     for result in results(LATE, &["--protocol", "all-to-all"], 1..4) {
         let detection = &result["detection"];
-        let false_alarms = ["false_suspicions", "false_positives"].map(|key| count(&detection[key]));
-        assert_eq!((false_alarms, count(&detection["undetected"])), ([0, 0], 0));
+        let false_reports = ["false_suspicions", "false_positives"].map(|key| count(&detection[key]));
+        assert_eq!((false_reports, count(&detection["undetected"])), ([0, 0], 0));
     }
 }

@@ -8,24 +8,24 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use crate::support::{command, output, summary};
+use crate::support::{assert_snapshot, command, error_message, output, summary};
 
 const SHORT: &str = "run --preset idle --nodes 5 --seconds 1 --on sim --out out";
 
-/// A run that lasts longer than its test.
+/// A run that outlasts the test.
 const LONG: &str = "run --preset idle --nodes 100 --seconds 86400 --on sim --out out";
 
-fn done(home: &Path, arguments: &str) {
-    let output = output(home, arguments);
+fn assert_succeeds(dir: &Path, arguments: &str) {
+    let output = output(dir, arguments);
     assert_eq!(output.status.code(), Some(0), "{arguments}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// Starts a run and waits until its log contains this text.
-fn begin(home: &Path, arguments: &str, text: &str) -> Child {
-    let mut command = command(home, arguments);
+fn begin(dir: &Path, arguments: &str, text: &str) -> Child {
+    let mut command = command(dir, arguments);
     let mut run =
         command.arg("-vv").stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
-    let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();
+    let mut lines = BufReader::new(run.stderr.take().expect("stderr is piped")).lines();
     assert!(lines.any(|line| line.expect("text").contains(text)), "the run ended before {text}");
     // The run continues even if its standard error is closed.
     run
@@ -34,19 +34,19 @@ fn begin(home: &Path, arguments: &str, text: &str) -> Child {
 /// Sends a signal and returns the exit code.
 fn end(mut run: Child, signal: &str) -> Option<i32> {
     let sent = Command::new("kill").args([signal, &run.id().to_string()]).status();
-    assert!(sent.expect("there is a kill").success());
-    run.wait().expect("it was begun").code()
+    assert!(sent.expect("`kill` is installed").success());
+    run.wait().expect("the process was spawned").code()
 }
 
 /// All results below a directory, by path.
 fn results(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut found = BTreeMap::new();
-    for entry in fs::read_dir(directory).expect("it is there") {
+    for entry in fs::read_dir(directory).expect("the path exists") {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
             found.extend(results(&path));
         } else if path.ends_with("result.json") {
-            found.insert(path.display().to_string(), fs::read(&path).expect("it is there"));
+            found.insert(path.display().to_string(), fs::read(&path).expect("the path exists"));
         }
     }
     found
@@ -54,70 +54,70 @@ fn results(directory: &Path) -> BTreeMap<String, Vec<u8>> {
 
 #[test]
 fn only_a_finished_run_replaces_an_earlier_result() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
-    let out = home.join("out");
-    done(home, SHORT);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    let out = dir.join("out");
+    assert_succeeds(dir, SHORT);
     let earlier = results(&out);
     let is_there = |name: &str| out.join(name).exists();
+
     for (signal, code, unfinished) in [("-KILL", None, false), ("-INT", Some(3), true)] {
-        let run = begin(home, &format!("{LONG} --overwrite"), "phase=measure");
-        let rejected = output(home, &format!("{SHORT} --overwrite"));
-        assert_eq!(rejected.status.code(), Some(2));
-        let complaint = String::from_utf8_lossy(&rejected.stderr).into_owned();
-        assert!(complaint.contains("--out out is in use by another run") && complaint.lines().count() == 1);
+        let run = begin(dir, &format!("{LONG} --overwrite"), "phase=measure");
+        let message = error_message(&output(dir, &format!("{SHORT} --overwrite")));
+        assert_snapshot("errors-locked-directory", &message);
+
         assert_eq!(end(run, signal), code);
         let now = results(&out);
         assert!(earlier.iter().all(|(path, result)| now.get(path) == Some(result)), "after {signal}");
         assert_eq!(now.keys().any(|path| path.contains("/unfinished-")), unfinished);
         assert!(is_there("report.html"));
     }
-    done(home, &format!("{SHORT} --overwrite --seed 2"));
-    assert!(!is_there("unfinished-1") && !is_there("unfinished-2"));
+
+    assert_succeeds(dir, &format!("{SHORT} --overwrite --seed 2"));
+    assert!(!is_there("unfinished-1"));
+    assert!(!is_there("unfinished-2"));
     let now = results(&out);
-    assert!(now.len() == 1 && now != earlier);
+    assert_eq!(now.len(), 1);
+    assert!(now != earlier);
 }
 
 #[test]
 fn a_result_survives_if_its_report_cannot_be_written() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let out = home.path().join("out");
-    let run = begin(home.path(), LONG, "phase=measure");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let out = dir.path().join("out");
+    let run = begin(dir.path(), LONG, "phase=measure");
     // A non-empty directory cannot be replaced by a file.
     fs::create_dir_all(out.join("report.html/mine")).expect("writable");
     assert_eq!(end(run, "-INT"), Some(5));
     assert_eq!(results(&out).len(), 1);
-    assert!(
-        out.join("summary.md").exists() && out.join("delta-tree-r1/metrics.prom").exists(),
-        "the other files are written"
-    );
+    assert!(out.join("summary.md").exists(), "the other files are written");
+    assert!(out.join("delta-tree-r1/metrics.prom").exists(), "the other files are written");
 }
 
 /// The names and contents of all files in a directory.
 fn content(directory: &Path) -> BTreeMap<String, Vec<u8>> {
-    let entries = fs::read_dir(directory).expect("it is there").map(|entry| entry.expect("an entry").path());
+    let entries =
+        fs::read_dir(directory).expect("the path exists").map(|entry| entry.expect("an entry").path());
     let files = entries.filter(|path| path.is_file());
-    files.map(|path| (path.display().to_string(), fs::read(&path).expect("it is there"))).collect()
+    files.map(|path| (path.display().to_string(), fs::read(&path).expect("the path exists"))).collect()
 }
 
-/// Expects that a command replaces nothing, and names the file of the user in one sentence.
-fn rejected(home: &Path, arguments: &str, file: &str) {
-    let before = content(&home.join("out"));
-    let output = output(home, arguments);
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{arguments}, {file}: {complaint}");
-    let printed = format!("out/{file} is not part of an earlier result");
-    assert!(complaint.contains(&printed) && complaint.lines().count() == 1, "{arguments}: {complaint}");
-    assert!(content(&home.join("out")) == before, "{arguments} changed a file");
+/// Checks that the command changes nothing, and that its error names the user's file.
+fn assert_rejected(dir: &Path, arguments: &str, file: &str) {
+    let before = content(&dir.join("out"));
+    let message = error_message(&output(dir, arguments));
+    assert!(message.contains(&format!("`out/{file}`")), "{arguments}: {message}");
+    assert!(content(&dir.join("out")) == before, "{arguments} changed a file");
 }
 
 #[test]
-fn files_of_the_user_are_never_replaced() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
-    let out = home.join("out");
-    fs::write(home.join("matrix"), "on = \"sim\"\n[matrix]\n\"cluster.nodes\" = [5, 6]\n").expect("writable");
+fn user_files_are_never_replaced() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    let out = dir.join("out");
+    fs::write(dir.join("matrix"), "on = \"sim\"\n[matrix]\n\"cluster.nodes\" = [5, 6]\n").expect("writable");
     let files = ["scenario.toml", "summary.json", "summary.md", "summary.csv", "runs.csv", "report.html"];
+
     for command in [
         SHORT,
         "run --preset epidemic --nodes 5 --out out",
@@ -128,70 +128,78 @@ fn files_of_the_user_are_never_replaced() {
         for file in files {
             fs::create_dir(&out).expect("writable");
             fs::write(out.join(file), "mine").expect("writable");
-            rejected(home, &format!("{command} --overwrite"), file);
+            assert_rejected(dir, &format!("{command} --overwrite"), file);
             fs::remove_dir_all(&out).expect("writable");
         }
     }
+
     // The user's file is in a directory that only a second repetition would use.
     for file in ["delta-tree-r2/result.json", "delta-tree-r2/metrics.prom"] {
-        done(home, SHORT);
+        assert_succeeds(dir, SHORT);
         fs::create_dir(out.join("delta-tree-r2")).expect("writable");
         fs::write(out.join(file), "mine").expect("writable");
         fs::write(out.join("notes"), "mine").expect("writable");
-        rejected(home, &format!("{SHORT} --repetitions 2 --overwrite"), file);
+        assert_rejected(dir, &format!("{SHORT} --repetitions 2 --overwrite"), file);
+
         // The same kind of run replaces the earlier result, and leaves both files.
-        done(home, &format!("{SHORT} --overwrite --seed 2"));
+        assert_succeeds(dir, &format!("{SHORT} --overwrite --seed 2"));
         for file in [file, "notes"] {
-            assert_eq!(fs::read_to_string(out.join(file)).expect("it stays"), "mine");
+            assert_eq!(fs::read_to_string(out.join(file)).expect("the file is preserved"), "mine");
         }
         fs::remove_dir_all(&out).expect("writable");
     }
+
     // The user has replaced a file of an earlier result.
-    done(home, SHORT);
+    assert_succeeds(dir, SHORT);
     for file in ["summary.md", "report.html"] {
-        let made = fs::read(out.join(file)).expect("it was made");
+        let made = fs::read(out.join(file)).expect("the file was written");
         fs::write(out.join(file), "mine").expect("writable");
-        rejected(home, "report out", file);
-        rejected(home, &format!("{SHORT} --overwrite"), file);
+        assert_rejected(dir, "report out", file);
+        assert_rejected(dir, &format!("{SHORT} --overwrite"), file);
         fs::write(out.join(file), made).expect("writable");
     }
-    done(home, "report out");
+    assert_succeeds(dir, "report out");
 }
 
 #[test]
 fn files_of_other_programs_survive_overwrite() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let out = home.path().join("out");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let out = dir.path().join("out");
     fs::create_dir_all(out.join("logs")).expect("writable");
     let others = ["logs/app.log", "index.json", "index.html"].map(|name| out.join(name));
     others.iter().for_each(|path| fs::write(path, "mine").expect("writable"));
     // The second run replaces the result of the first one.
-    (0..2).for_each(|_| done(home.path(), &format!("{SHORT} --overwrite")));
+    (0..2).for_each(|_| assert_succeeds(dir.path(), &format!("{SHORT} --overwrite")));
     assert!(others.iter().all(|path| path.exists()));
 }
 
 #[test]
 fn a_matrix_replaces_an_earlier_one_only_when_it_is_complete() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
-    let out = home.join("out");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    let out = dir.join("out");
     for (name, last) in [("short", "2s"), ("endless", "1day")] {
         let matrix = format!("name = \"m\"\n[matrix]\n\"phases.measure\" = [\"1s\", \"{last}\"]\n");
-        fs::write(home.join(name), matrix).expect("writable");
+        fs::write(dir.join(name), matrix).expect("writable");
     }
+
     let run = |file: &str, how: &str| format!("run {file} --nodes 100 --on sim --out out {how}");
-    done(home, &run("short", "--quiet"));
+    assert_succeeds(dir, &run("short", "--quiet"));
     let earlier = results(&out);
     assert_eq!(earlier.len(), 2);
-    let are_kept =
+
+    let are_preserved =
         |now: &BTreeMap<String, Vec<u8>>| earlier.iter().all(|(path, result)| now.get(path) == Some(result));
     for how in ["--overwrite --jobs 1", "--resume"] {
-        assert_eq!(end(begin(home, &run("endless", how), "run=2"), "-KILL"), None);
+        assert_eq!(end(begin(dir, &run("endless", how), "run=2"), "-KILL"), None);
         let now = results(&out);
-        assert!(now.len() == 3 && are_kept(&now), "{how}: {:?}", now.keys());
+        assert_eq!(now.len(), 3, "{how}: {:?}", now.keys());
+        assert!(are_preserved(&now), "{how}: {:?}", now.keys());
     }
-    done(home, &run("short", "--overwrite --seed 2"));
+
+    assert_succeeds(dir, &run("short", "--overwrite --seed 2"));
     let now = results(&out);
-    assert!(now.keys().eq(earlier.keys()) && !are_kept(&now), "{:?}", now.keys());
+    assert!(now.keys().eq(earlier.keys()), "{:?}", now.keys());
+    assert!(!are_preserved(&now), "{:?}", now.keys());
     assert_eq!(summary(&out)["runs"].as_array().map(Vec::len), Some(2));
 }

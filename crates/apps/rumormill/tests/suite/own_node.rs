@@ -1,4 +1,4 @@
-//! Our own node keeps the limits that its design promises, in small simulated clusters.
+//! Checks our node's design guarantees in small simulated clusters.
 
 use serde_json::Value;
 
@@ -22,6 +22,7 @@ fn a_pause_of_7_s_is_survived_and_a_crash_is_known_after_9_s_at_each_size() {
         }
         assert_eq!(count(&measure(&scenario)["detection"]["false_positives"]), 0, "{nodes} nodes");
     }
+
     for nodes in [50, 500] {
         let crashes = "[[fault]]\nat = '0s'\nkind = 'crash'\nnodes = 15\nover = '60s'";
         let variant = measure(&format!("cluster.nodes = {nodes}\nphases.measure = '80s'\n{crashes}"));
@@ -31,7 +32,7 @@ fn a_pause_of_7_s_is_survived_and_a_crash_is_known_after_9_s_at_each_size() {
 }
 
 #[test]
-fn an_overloaded_cluster_suspects_nobody_and_catches_up() {
+fn an_overloaded_cluster_raises_no_suspicions_and_catches_up() {
     // An uplink carries 250 values per second, and an inner node of the tree sends each value three times.
     let variant = measure(
         "cluster = { nodes = 20, keys_per_node = 400 }
@@ -40,6 +41,7 @@ fn an_overloaded_cluster_suspects_nobody_and_catches_up() {
         stage = [{ duration = '20s', writes_per_second = 160 }]
         phases.cool_down = '60s'",
     );
+
     assert!(count(&variant["convergence"]["t100_us"]["p50"]) > 5_000_000, "the cluster is overloaded");
     assert_eq!(count(&variant["detection"]["false_suspicions"]), 0);
     assert_eq!(count(&variant["transport"]["uplink_drops"]), 0, "no queue overflows");
@@ -67,6 +69,7 @@ fn batches_need_fewer_packets_under_load_and_delay_no_single_write() {
             phases = {{ warm_up = '2s', measure = '5s' }}"
         ))
     };
+
     let packets = |variant: Value| count(&variant["transport"]["packets_sent"]);
     assert!(3 * packets(with(500, "20ms")) < packets(with(500, "0s")));
     let slowest = |variant: Value| count(&variant["convergence"]["t100_us"]["max"]);
@@ -83,8 +86,10 @@ fn digests_of_nodes_that_have_joined_are_as_short_as_after_a_warm_boot() {
             phases = {{ warm_up = '30s', measure = '30s' }}"
         )))
     };
+
     let joined = bandwidth("join");
     let warm = bandwidth("warm");
     // Full names would add 16 bytes for each of 100 writers.
-    assert!(joined < 1.5 * warm && joined < 1_600.0, "{joined} and {warm} B/s");
+    assert!(joined < 1.5 * warm, "{joined} and {warm} B/s");
+    assert!(joined < 1_600.0, "{joined} and {warm} B/s");
 }

@@ -1,4 +1,4 @@
-//! A benchmark is optimised: the profiles in Cargo.toml lower no code that runs during a measurement.
+//! Checks that the Cargo profiles fully optimize all code that runs during a measurement.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -6,7 +6,7 @@ use toml::{Table, Value};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 
-/// The crates that `release` may lower, besides those in `crates/analysis`.
+/// Crates that `release` may optimize less, in addition to those in `crates/analysis`.
 const UNMEASURED_CRATES: [&str; 4] = ["config", "report", "scenario", "sweep"];
 
 /// Direct dependencies of the measured crates that only read settings.
@@ -20,13 +20,14 @@ fn manifest(directory: &Path) -> Table {
     toml::from_str(&text).expect("TOML")
 }
 
-/// The packages that a profile compiles below level 3, with those that it inherits. "*" stands for all.
+/// The packages that a profile compiles below `opt-level` 3, including inherited overrides. `*` means all.
 fn lowered(profiles: &Value, name: &str) -> BTreeSet<String> {
     let profile = &profiles[name];
     let mut packages = match profile.get("inherits").and_then(Value::as_str) {
         Some(parent) => lowered(profiles, parent),
         None => BTreeSet::new(),
     };
+
     if profile.get("opt-level").is_some_and(|level| level.as_integer() != Some(3)) {
         packages.insert("*".to_owned());
     }
@@ -56,20 +57,22 @@ fn measured_packages() -> BTreeSet<String> {
             packages.extend(dependencies.keys().filter(|name| !name.starts_with("rumormill")).cloned());
         }
     }
+
     packages.retain(|name| !UNMEASURED_LIBRARIES.contains(&name.as_str()));
     packages
 }
 
 #[test]
-fn release_lowers_no_code_that_runs_during_a_measurement() {
+fn release_profile_fully_optimizes_measured_code() {
     let measured = measured_packages();
     for package in lowered(&manifest(Path::new(ROOT))["profile"], "release") {
-        assert!(package != "*" && !measured.contains(&package), "[profile.release] lowers {package}");
+        assert!(package != "*", "[profile.release] lowers {package}");
+        assert!(!measured.contains(&package), "[profile.release] lowers {package}");
     }
 }
 
 #[test]
-fn dist_lowers_nothing() {
+fn dist_profile_fully_optimizes_all_packages() {
     let packages = lowered(&manifest(Path::new(ROOT))["profile"], "dist");
     assert!(packages.is_empty(), "set these to level 3 in [profile.dist.package]: {packages:?}");
 }

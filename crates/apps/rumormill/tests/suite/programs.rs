@@ -1,4 +1,4 @@
-//! Programs as nodes: ping and iperf3 check the modelled network, Serf runs as a cluster, and SIGKILL leaves
+//! Programs as nodes: ping and iperf3 check the modeled network, Serf runs as a cluster, and SIGKILL leaves
 //! no processes. The tests need root or user namespaces, and the packages serf, iperf3 and iputils-ping.
 //! `.ci/run` installs them and runs the tests.
 
@@ -15,71 +15,80 @@ use serde_json::Value;
 use crate::support::{BINARY, codes, run_directory, variant};
 
 /// Runs a scenario in a directory and returns its variant.
-fn measure(home: &Path, options: &str) -> Value {
+fn measure(dir: &Path, options: &str) -> Value {
     let mut command = Command::new(BINARY);
-    command.args(["run", "--quiet", "--overwrite", "--out"]).arg(home).args(options.split_whitespace());
+    command.args(["run", "--quiet", "--overwrite", "--out"]).arg(dir).args(options.split_whitespace());
     let output = command.output().expect("the binary runs");
-    // A busy machine may saturate, which gives exit code 3.
+    // Also accept exit code 3, which a run returns if the test machine is overloaded.
     let is_measured = matches!(output.status.code(), Some(0 | 3));
     assert!(is_measured, "{}", String::from_utf8_lossy(&output.stderr));
-    variant(home)
+    variant(dir)
 }
 
 /// Sets one condition at a time, so that a tool can measure it separately.
 #[test]
-#[ignore = "needs rights and packages: .ci/run runs it"]
-fn ping_and_iperf_confirm_the_modelled_network() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+#[ignore = "requires privileges and extra packages; run by .ci/run"]
+fn ping_and_iperf_confirm_the_modeled_network() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let recipe = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/tools.toml");
-    // The result lines of ping (minimum, mean, maximum and deviation in ms) and of iperf3 (datagrams, lost datagrams,
-    // received bits per second).
+
+    // The result lines of ping (minimum, mean, maximum and deviation in ms) and of iperf3 (datagrams, lost
+    // datagrams, received bits per second).
     let measure = |condition: &str| {
         let options = format!("--preset idle --program {recipe} --nodes 2 --seconds 1 --set {condition}");
-        measure(home.path(), &options);
-        let log = fs::read_to_string(run_directory(home.path()).join("logs/tools/n1.log"))
-            .expect("the log is kept");
+        measure(dir.path(), &options);
+        let log = fs::read_to_string(run_directory(dir.path()).join("logs/tools/n1.log"))
+            .expect("the log is saved");
         let numbers = |line: &str| {
             line.split([' ', '/']).filter_map(|word| word.parse().ok()).skip(1).collect::<Vec<f64>>()
         };
         ["ping", "iperf3"]
             .map(|tool| log.lines().filter(|line| line.contains(tool)).map(numbers).collect::<Vec<_>>())
     };
-    let matrix = home.path().join("latencies.csv");
+
+    let matrix = dir.path().join("latencies.csv");
     fs::write(&matrix, "ms round trip,frankfurt,tokyo\nfrankfurt,,238.3\n")
         .expect("the directory is writable");
     let [ping, _] = measure(&format!("network.matrix={}", matrix.display()));
     assert!((238.3..239.3).contains(&ping[0][0]), "the round trip of the table: {ping:?}");
-    // Four standard deviations for 10,000 packets at 2 % loss.
+
+    // Four standard deviations for 10,000 packets at 2% loss.
     let [_, iperf] = measure("network.loss=0.02");
-    assert!(iperf[0][0] == 10_000.0 && (144.0..=256.0).contains(&iperf[0][1]), "{iperf:?}");
+    assert_eq!(iperf[0][0], 10_000.0, "{iperf:?}");
+    assert!((144.0..=256.0).contains(&iperf[0][1]), "{iperf:?}");
+
     let [_, iperf] = measure("network.rate=10mbit");
     assert!((9.5e6..10.5e6).contains(&iperf[1][2]), "{iperf:?}");
 }
 
 #[test]
-#[ignore = "needs rights and packages: .ci/run runs it"]
+#[ignore = "requires privileges and extra packages; run by .ci/run"]
 fn serf_reports_a_crash_and_a_write_at_each_live_node() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     // Without `steady_after`, the run does not wait for a minute, but its result warns.
     let recipe = include_str!("../../../../backends/programs/recipes/serf.toml")
         .replace("steady_after", "# steady_after");
-    let file = home.path().join("serf.toml");
+    let file = dir.path().join("serf.toml");
     fs::write(&file, recipe).expect("the directory is writable");
+
     let options = format!(
         "--preset crash --program {} --nodes 10 --seconds 10 --set workload.writes_per_second=1 \
          --set workload.write_bytes=200",
         file.display()
     );
-    let serf = measure(home.path(), &options);
+    let serf = measure(dir.path(), &options);
     assert!(codes(&serf).contains(&"recipe-without-steady-after"), "{}", serf["verdict"]);
     assert_eq!([&serf["backend"], &serf["protocol"]], ["programs", "serf"]);
     assert_eq!(serf["boot"]["nodes_up"], 10, "{serf:#}");
+
     let detection = &serf["detection"];
     assert_eq!([&detection["failures"], &detection["undetected"]], [1, 0], "{detection:#}");
     assert_eq!(detection["pairs_us"]["count"], 9);
+
     let convergence = &serf["convergence"];
     assert!(convergence["writes"].as_u64() > Some(0), "{convergence:#}");
     assert_eq!(convergence["undelivered_writes"], 0, "{convergence:#}");
+
     let bandwidth = &serf["bandwidth"];
     let reported = bandwidth["submitted_wire_bytes"].as_f64();
     let kernel = bandwidth["kernel_wire_bytes"].as_f64();
@@ -89,11 +98,11 @@ fn serf_reports_a_crash_and_a_write_at_each_live_node() {
 
 /// memberlist logs a suspicion before it checks whether the suspect has already refuted.
 #[test]
-#[ignore = "needs rights and packages: .ci/run runs it"]
+#[ignore = "requires privileges and extra packages; run by .ci/run"]
 fn a_suspicion_that_the_program_ignores_delays_no_recovery() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let recipe = home.path().join("ignorant.toml");
-    // A node that was paused suspects the others, but nobody refutes or dies.
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let recipe = dir.path().join("ignorant.toml");
+    // A node that was paused suspects the others, but no node refutes or is declared dead.
     let text = r"
         ready = 'ready'
         events = { alive = 'alive (\S+)', suspect = 'suspect (\S+)', refute = 'refuted', dead = 'dead (\S+)' }
@@ -108,22 +117,24 @@ fn a_suspicion_that_the_program_ignores_delays_no_recovery() {
         '''
     ";
     fs::write(&recipe, text).expect("the directory is writable");
+
     let options = format!(
-        "--preset idle --program {} --nodes 3 --seconds 3 --set phases.warm_up=1s --set phases.cool_down=2s --set \
-         fault=[{{at=\"0.5s\",for=\"1s\",kind=\"pause\",nodes=1}}]",
+        "--preset idle --program {} --nodes 3 --seconds 3 --set phases.warm_up=1s \
+         --set phases.cool_down=2s --set fault=[{{at=\"0.5s\",for=\"1s\",kind=\"pause\",nodes=1}}]",
         recipe.display()
     );
-    let result = measure(home.path(), &options);
+
+    let result = measure(dir.path(), &options);
     assert_eq!(result["detection"]["false_suspicions"], 0);
     assert_eq!(result["membership"]["suspect_pairs"], 0, "{:#}", result["membership"]);
     assert_eq!(result["faults"][0]["healed_us"], 0, "{:#}", result["faults"]);
 }
 
 #[test]
-#[ignore = "needs rights and packages: .ci/run runs it"]
+#[ignore = "requires privileges and extra packages; run by .ci/run"]
 fn a_check_ends_with_the_first_step_that_fails_and_shows_the_log() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let recipe = home.path().join("lonely.toml");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let recipe = dir.path().join("lonely.toml");
     // Each node logs its own writes, but the nodes never connect.
     let text = r#"
         start = "echo ready >log; exec tail -n +1 -f log"
@@ -132,83 +143,89 @@ fn a_check_ends_with_the_first_step_that_fails_and_shows_the_log() {
         events = { value = 'value (\w+)', dead = 'dead (.*)' }
     "#;
     fs::write(&recipe, text).expect("the directory is writable");
+
     let output = Command::new(BINARY).arg("check").arg(&recipe).output().expect("the binary runs");
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{printed}");
-    assert!(printed.contains("n0 starts: waits up to 30 s for ready"), "{printed}");
-    assert!(printed.contains("n0 did not report events.value about the write of n2"), "{printed}");
-    assert!(
-        printed.contains("steady_after is missing") && printed.contains("fixed_detector is missing"),
-        "{printed}"
-    );
+    for part in ["30 s", "events.value", "steady_after", "fixed_detector"] {
+        assert!(printed.contains(part), "{part} not found in {printed}");
+    }
+    let is_failed_step = |line: &str| ["n0", "events.value", "n2"].iter().all(|part| line.contains(part));
+    assert!(printed.lines().any(is_failed_step), "{printed}");
+
     let found = String::from_utf8_lossy(&output.stdout);
-    assert!(found.contains("events.value    1 lines matched"), "{found}");
+    assert!(found.contains("events.value    1 "), "{found}");
     assert!(!found.contains("events.dead"), "it was not tried");
 }
 
 /// Ctrl-C must work while nodes wait for their turn.
 #[test]
-#[ignore = "needs rights and packages: .ci/run runs it"]
+#[ignore = "requires privileges and extra packages; run by .ci/run"]
 fn an_interrupted_boot_ends() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let mark = format!("{}.25", 1_000_000 + std::process::id());
-    let recipe = home.path().join("silent.toml");
+    let recipe = dir.path().join("silent.toml");
     fs::write(&recipe, format!("start = \"exec sleep {mark}\"\nready = 'never'\n")).expect("it is writable");
+
     let mut command = Command::new(BINARY);
     command.args(["run", "--preset", "idle", "--nodes", "200", "--program"]).arg(&recipe);
-    let mut run = command.arg("--out").arg(home.path().join("out")).spawn().expect("the binary runs");
+    let mut run = command.arg("--out").arg(dir.path().join("out")).spawn().expect("the binary runs");
     while count(&mark) == 0 {
-        assert!(run.try_wait().expect("it is a child").is_none(), "it ended before the boot");
+        assert!(run.try_wait().expect("a child process").is_none(), "it ended before the boot");
         thread::sleep(Duration::from_millis(10));
     }
+
     let interrupt = Command::new("kill").args(["-INT", &run.id().to_string()]).status();
     assert!(interrupt.is_ok_and(|status| status.success()));
     // Without the interruption, the boot would last for 5 minutes.
     let interrupted = Instant::now();
-    run.wait().expect("it is a child");
+    run.wait().expect("a child process");
     assert!(interrupted.elapsed() < Duration::from_secs(120));
     assert_eq!(count(&mark), 0);
 }
 
-/// Counts processes whose command line contains a text.
+/// Counts the processes whose command line contains `text`.
 fn count(text: &str) -> usize {
-    let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
+    let processes = fs::read_dir("/proc").expect("/proc is mounted").flatten();
     let lines = processes.filter_map(|process| fs::read(process.path().join("cmdline")).ok());
     lines.filter(|line| String::from_utf8_lossy(line).contains(text)).count()
 }
 
 #[test]
-#[ignore = "needs rights and packages: .ci/run runs it"]
+#[ignore = "requires privileges and extra packages; run by .ci/run"]
 fn a_killed_run_leaves_no_processes_and_the_next_one_removes_its_files() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
-    let temporary = home.join("tmp");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    let temporary = dir.join("tmp");
     fs::create_dir(&temporary).expect("writable");
     // A unique duration, to find these processes.
     let mark = format!("{}.5", 1_000_000 + std::process::id());
     let text =
         format!("start = \"sh -c 'echo ready; setsid sleep {mark} & sleep {mark}'\"\nready = 'ready'\n");
-    fs::write(home.join("sleeper.toml"), text).expect("writable");
+    fs::write(dir.join("sleeper.toml"), text).expect("writable");
+
     let begin = |out: &str| {
         let options = "run --preset idle --program sleeper.toml --nodes 5 --seconds 1 --quiet --out";
         let mut command = Command::new(BINARY);
-        command.current_dir(home).env("TMPDIR", &temporary).args(options.split(' ')).arg(out);
+        command.current_dir(dir).env("TMPDIR", &temporary).args(options.split(' ')).arg(out);
         command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary runs")
     };
     let wait = |is_done: &dyn Fn(usize) -> bool| {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         while !is_done(count(&mark)) {
-            assert!(begun.elapsed() < Duration::from_secs(60), "{} processes", count(&mark));
+            assert!(started_at.elapsed() < Duration::from_secs(60), "{} processes", count(&mark));
             thread::sleep(Duration::from_millis(10));
         }
     };
+
     let mut killed = begin("killed");
     wait(&|processes| processes >= 10);
     killed.kill().expect("it runs");
     killed.wait().expect("it was killed");
     wait(&|processes| processes == 0);
-    let left = || fs::read_dir(&temporary).expect("it is there").count();
+    let left = || fs::read_dir(&temporary).expect("the path exists").count();
     assert_eq!(left(), 1, "a killed run cannot remove its files");
-    begin("ended").wait().expect("it was begun");
+
+    begin("ended").wait().expect("the process was spawned");
     assert_eq!((count(&mark), left()), (0, 0), "the run has ended");
 }

@@ -1,4 +1,7 @@
-"""A library with a known capacity. A node sends at most `per_second` writes to all others, and loses one of `loses_each`."""
+"""A library with a known capacity.
+
+Each node broadcasts at most `per_second` writes per second, and loses one in every `loses_each`.
+"""
 
 import collections
 

@@ -6,7 +6,7 @@ use crate::support::{codes, count, run};
 
 /// A cluster that writes more than its links can carry. `limit` is a setting of `[network]`.
 fn overloaded(limit: &str, protocol: &str, options: &[&str]) -> Value {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let write_bytes = if protocol == "memberlist" { 400 } else { 10_000 };
     let scenario = format!(
         r#"
@@ -25,22 +25,23 @@ measure = "5s"
 cool_down = "5s"
 "#
     );
-    run(home.path(), &scenario, options)
+    run(dir.path(), &scenario, options)
 }
 
-/// The mean bytes on the wire per node and second. Their parts must add up, and none may be negative.
+/// Returns the mean wire bytes per node per second, after checking that the per-category parts are
+/// non-negative and add up.
 fn wire(variant: &Value) -> f64 {
     let bandwidth = &variant["bandwidth"];
-    let causes = bandwidth["by_cause_bytes_per_node_per_second"].as_object().expect("a table");
-    let parts: Vec<f64> = causes.values().map(|bytes| bytes.as_f64().expect("a rate")).collect();
+    let categories = bandwidth["by_cause_bytes_per_node_per_second"].as_object().expect("a table");
+    let parts: Vec<f64> = categories.values().map(|bytes| bytes.as_f64().expect("a rate")).collect();
     let wire = bandwidth["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a rate");
-    assert!(parts.iter().all(|part| *part >= 0.0), "{causes:?}");
-    assert!((parts.iter().sum::<f64>() - wire).abs() < 1e-6 * wire, "{causes:?}");
+    assert!(parts.iter().all(|part| *part >= 0.0), "{categories:?}");
+    assert!((parts.iter().sum::<f64>() - wire).abs() < 1e-6 * wire, "{categories:?}");
     wire
 }
 
-/// 100 kbit/s are 12.5 kB/s. Packets count when they leave, so the queue of a node adds nothing.
-/// Some acknowledgements of TCP do not wait in it.
+/// 100 kbit/s is 12.5 kB/s. Packets are counted when they leave, so queued ones add nothing, but some TCP
+/// acknowledgments bypass the queue.
 #[test]
 fn packets_that_wait_for_the_uplink_count_when_they_leave() {
     for (protocol, options) in [
@@ -51,11 +52,12 @@ fn packets_that_wait_for_the_uplink_count_when_they_leave() {
     ] {
         let variant = overloaded(r#"rate = "100kbit""#, protocol, &options);
         let wire = wire(&variant);
-        assert!(wire > 3_000.0 && wire < 13_000.0, "{protocol} {options:?}: {wire}");
+        assert!(wire > 3_000.0, "{protocol} {options:?}: {wire}");
+        assert!(wire < 13_000.0, "{protocol} {options:?}: {wire}");
     }
 }
 
-/// The queue of a downlink has room for 256 KiB, so a node loses packets and the result warns.
+/// The downlink queue holds 256 KiB, so it overflows and the result has a warning.
 #[test]
 fn a_full_downlink_loses_packets_and_is_reported() {
     // Our own node slows down before a queue overflows.

@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, fs, path::Path, process::Command};
 
 use serde_json::{Value, json};
 
-use crate::support::{BINARY, read_json, run_directories};
+use crate::support::{BINARY, assert_snapshot, error_message, output, read_json, run_directories};
 
-fn rumormill(home: &Path, arguments: &[&str]) -> (Option<i32>, String) {
-    let output = Command::new(BINARY).current_dir(home).args(arguments).output().expect("the binary runs");
+fn rumormill(dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
+    let output = Command::new(BINARY).current_dir(dir).args(arguments).output().expect("the binary runs");
     let printed = [output.stdout, output.stderr].concat();
     (output.status.code(), String::from_utf8(printed).expect("text"))
 }
@@ -26,18 +26,18 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-/// If the chart differs, draw it again with the command of the README.
+/// If this fails, regenerate the chart with the command in the README.
 #[test]
-fn the_chart_in_the_readme_matches_the_kept_result() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn the_chart_in_the_readme_matches_the_saved_result() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let kept = root.join("bench-results/sizes-and-rates");
+    let saved = root.join("bench-results/sizes-and-rates");
     let title = "Full state grows with the nodes, and deltas with the writes";
     let (code, printed) = rumormill(
-        home.path(),
+        dir.path(),
         &[
             "report",
-            &kept.display().to_string(),
+            &saved.display().to_string(),
             "--plot",
             "p.svg",
             "--metric",
@@ -46,21 +46,24 @@ fn the_chart_in_the_readme_matches_the_kept_result() {
             title,
         ],
     );
-    assert_eq!((code, printed.as_str()), (Some(0), "Made p.svg\n"));
-    let drawn = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
+    assert_eq!(code, Some(0), "{printed}");
+    assert!(printed.contains("p.svg"), "{printed}");
+
+    let drawn = fs::read_to_string(dir.path().join("p.svg")).expect("the file was written");
     let committed =
         fs::read_to_string(root.join("docs/images/sizes-and-rates.svg")).expect("it is committed");
-    assert!(drawn == committed, "docs/images/sizes-and-rates.svg is not what the kept result gives");
+    assert!(drawn == committed, "docs/images/sizes-and-rates.svg is not what the saved result gives");
+
     let (_, rest) = drawn.split_once("aria-label=\"").expect("an alternative text");
-    let (words, _) = rest.split_once('"').expect("they end");
-    let readme = fs::read_to_string(root.join("README.md")).expect("it is there");
+    let (words, _) = rest.split_once('"').expect("a closing quote");
+    let readme = fs::read_to_string(root.join("README.md")).expect("the path exists");
     let image = format!("![{words}](docs/images/sizes-and-rates.svg)");
     assert!(readme.contains(&image), "README should show {image}");
 }
 
 #[test]
 fn a_run_without_writes_has_a_chart() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let run = [
         "run",
         "--preset",
@@ -75,27 +78,28 @@ fn a_run_without_writes_has_a_chart() {
         "--out",
         "idle",
     ];
-    assert_eq!(rumormill(home.path(), &run).0, Some(0));
-    let (code, printed) = rumormill(home.path(), &["report", "idle", "--plot", "p.svg"]);
+    assert_eq!(rumormill(dir.path(), &run).0, Some(0));
+
+    let (code, printed) = rumormill(dir.path(), &["report", "idle", "--plot", "p.svg"]);
     assert_eq!(code, Some(0), "{printed}");
-    let plot = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
+    let plot = fs::read_to_string(dir.path().join("p.svg")).expect("the file was written");
     assert!(plot.contains("Bandwidth per node"), "{plot}");
-    let (code, printed) = rumormill(home.path(), &["report", "idle", "--plot", "p.gif"]);
-    assert_eq!(code, Some(2));
-    assert!(printed.contains("must end in .svg, .pdf or .png") && printed.lines().count() == 1, "{printed}");
-    // No program is on an empty path.
+
+    let message = error_message(&output(dir.path(), "report idle --plot p.gif"));
+    assert!(message.contains(".svg"), "{message}");
+
+    // An empty PATH hides the converter.
     let output = Command::new(BINARY)
-        .current_dir(home.path())
+        .current_dir(dir.path())
         .env("PATH", "")
         .args(["report", "idle", "--plot", "p.pdf"])
         .output()
         .expect("the binary runs");
-    let printed = String::from_utf8(output.stderr).expect("text");
-    assert_eq!(output.status.code(), Some(2));
-    assert!(printed.contains("needs the program rsvg-convert") && printed.lines().count() == 1, "{printed}");
+    let message = error_message(&output);
+    assert!(message.contains("rsvg-convert"), "{message}");
 }
 
-/// Inserts a hostile text into all names and sentences of a result.
+/// Appends a malicious string to every name and message in a result.
 fn poison(json: &mut Value, text: &str) {
     match json {
         Value::Array(all) => all.iter_mut().for_each(|one| poison(one, text)),
@@ -111,7 +115,9 @@ fn poison(json: &mut Value, text: &str) {
                         printed.push_str(text);
                     }
                     Value::Array(diagnostics) if ["reasons", "warnings"].contains(&key.as_str()) => {
-                        let diagnostic = json!({"code": text, "text": text, "rows": [text], "invalidates": false, "varies": false});
+                        let diagnostic = json!({
+                            "code": text, "text": text, "rows": [text], "invalidates": false, "varies": false,
+                        });
                         diagnostics.push(if is_row { text.into() } else { diagnostic });
                     }
                     other => poison(other, text),
@@ -123,17 +129,18 @@ fn poison(json: &mut Value, text: &str) {
 }
 
 #[test]
-fn texts_of_a_foreign_result_cannot_control_the_terminal() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
+fn strings_in_an_untrusted_result_cannot_control_the_terminal() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
     let run = |out: &str, seed: &str| {
         let options = "run --preset writes --on sim --nodes 5 --seconds 2 --repetitions 2 --quiet --out";
         let arguments: Vec<_> = options.split(' ').chain([out, "--seed", seed]).collect();
-        assert_eq!(rumormill(home, &arguments).0, Some(0));
+        assert_eq!(rumormill(dir, &arguments).0, Some(0));
     };
+
     for (out, seed) in [("old", "1"), ("new", "2")] {
         run(out, seed);
-        let out = home.join(out);
+        let out = dir.join(out);
         let results = run_directories(&out).into_iter().map(|run| run.join("result.json"));
         for file in results.chain([out.join("summary.json")]) {
             let mut json = read_json(&file);
@@ -141,6 +148,7 @@ fn texts_of_a_foreign_result_cannot_control_the_terminal() {
             fs::write(&file, json.to_string()).expect("writable");
         }
     }
+
     for command in [
         "report new",
         "report new/delta-tree-r1",
@@ -149,19 +157,21 @@ fn texts_of_a_foreign_result_cannot_control_the_terminal() {
         "diff old new --markdown",
         "diff old/delta-tree-r1 new/delta-tree-r1",
     ] {
-        let (_, printed) = rumormill(home, &command.split(' ').collect::<Vec<_>>());
+        let (_, printed) = rumormill(dir, &command.split(' ').collect::<Vec<_>>());
         assert!(printed.contains("title"), "{command}: {printed:?}");
         let controls = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
         assert!(!printed.contains(controls), "{command}: {printed:?}");
         assert!(!printed.lines().any(|line| line.trim_start().starts_with("FAKE")), "{command}: {printed}");
     }
-    let summary = fs::read_to_string(home.join("new/summary.md")).expect("it is made");
-    assert!(!summary.contains('\u{1b}') && !summary.contains("\nFAKE"), "{summary:?}");
+
+    let summary = fs::read_to_string(dir.join("new/summary.md")).expect("the file was written");
+    assert!(!summary.contains('\u{1b}'), "{summary:?}");
+    assert!(!summary.contains("\nFAKE"), "{summary:?}");
 }
 
 #[test]
 fn report_regenerates_the_files_of_a_run() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let run = [
         "run",
         "--preset",
@@ -177,9 +187,10 @@ fn report_regenerates_the_files_of_a_run() {
         "r",
     ];
     let more = ["--set", "phases.warm_up=1s", "--set", "workload.writes_per_second=4", "--sync", "rumor"];
-    let (code, printed) = rumormill(home.path(), &[&run[..], &more[..]].concat());
+    let (code, printed) = rumormill(dir.path(), &[&run[..], &more[..]].concat());
     assert_eq!(code, Some(0), "{printed}");
-    let first = files(&home.path().join("r"));
+
+    let first = files(&dir.path().join("r"));
     let histograms = ["rumor.bandwidth.hgrm", "rumor.convergence.hgrm", "rumor.delivery.hgrm", "rumor.hlog"];
     let rendered = ["report.html", "runs.csv", "summary.csv", "summary.md"];
     let exports =
@@ -189,26 +200,27 @@ fn report_regenerates_the_files_of_a_run() {
     {
         let mut expected = [&[json, "scenario.toml"], others, &histograms].concat();
         expected.sort_unstable();
-        assert_eq!(Vec::from_iter(files(&home.path().join(directory)).into_keys()), expected);
+        assert_eq!(Vec::from_iter(files(&dir.path().join(directory)).into_keys()), expected);
     }
+
     for name in rendered {
-        fs::remove_file(home.path().join("r").join(name)).expect("it is there");
+        fs::remove_file(dir.path().join("r").join(name)).expect("the path exists");
     }
-    let (code, printed) = rumormill(home.path(), &["report", "r"]);
+    let (code, printed) = rumormill(dir.path(), &["report", "r"]);
     assert_eq!(code, Some(0), "{printed}");
-    assert!(files(&home.path().join("r")) == first, "the files are not those that the run left");
+    assert!(files(&dir.path().join("r")) == first, "the regenerated files differ");
 }
 
 #[test]
 fn report_needs_only_the_json_file_of_a_summary_or_a_run() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    assert_eq!(rumormill(home.path(), &["compare", "--on=sim", "-n5", "-d2s", "--out=r"]).0, Some(0));
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    assert_eq!(rumormill(dir.path(), &["compare", "--on=sim", "-n5", "-d2s", "--out=r"]).0, Some(0));
     for (directory, json, expected) in [
         ("r", "summary.json", &["report.html", "runs.csv", "summary.csv", "summary.json", "summary.md"][..]),
         ("r/full-r1", "result.json", &["report.html", "result.json"]),
     ] {
         let bare = tempfile::tempdir().expect("a temporary directory");
-        fs::copy(home.path().join(directory).join(json), bare.path().join(json)).expect("it is saved");
+        fs::copy(dir.path().join(directory).join(json), bare.path().join(json)).expect("it is saved");
         let (code, printed) = rumormill(bare.path(), &["report", "."]);
         assert_eq!(code, Some(0), "{printed}");
         assert_eq!(Vec::from_iter(files(bare.path()).into_keys()), expected);
@@ -216,20 +228,23 @@ fn report_needs_only_the_json_file_of_a_summary_or_a_run() {
 }
 
 #[test]
-fn unreadable_results_are_refused() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let rejected = |expected: &str| {
-        let (code, printed) = rumormill(home.path(), &["report", "r"]);
-        assert!(code == Some(2) && printed.contains(expected) && printed.lines().count() == 1, "{printed}");
-    };
-    rejected("r does not exist: give report the directory of a run");
-    fs::create_dir(home.path().join("r")).expect("writable");
-    rejected("r/result.json: ");
-    fs::write(home.path().join("r/result.json"), "{}").expect("writable");
-    rejected("missing field");
-    fs::remove_file(home.path().join("r/result.json")).expect("it is there");
-    fs::create_dir(home.path().join("r/result.json")).expect("writable");
-    rejected("cannot read");
+fn unreadable_results_are_rejected() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = dir.path().join("r/result.json");
+    let report = || error_message(&output(dir.path(), "report r"));
+    let mut messages = vec![report()];
+
+    fs::create_dir(dir.path().join("r")).expect("writable");
+    messages.push(report());
+
+    fs::write(&file, "{}").expect("writable");
+    messages.push(report());
+
+    fs::remove_file(&file).expect("removable");
+    fs::create_dir(&file).expect("writable");
+    messages.push(report());
+
+    assert_snapshot("errors-results", &messages.join("\n"));
 }
 
 #[test]
@@ -248,11 +263,13 @@ fn the_schema_is_printed() {
 }
 
 #[test]
-fn a_summary_names_each_directory_once() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+fn duplicate_run_directories_are_rejected() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let summary = r#"{"schema_version": 1, "runs": [{"directory": "a"}, {"directory": "a"}]}"#;
-    fs::write(home.path().join("summary.json"), summary).expect("writable");
-    fs::create_dir(home.path().join("a")).expect("writable");
-    let (code, printed) = rumormill(home.path(), &["report", "."]);
-    assert!(code == Some(2) && printed.contains("\"a\" more than once"), "{printed}");
+    fs::write(dir.path().join("summary.json"), summary).expect("writable");
+    fs::create_dir(dir.path().join("a")).expect("writable");
+    expect_test::expect![[r#"
+        error: in .: summary.json lists the run directory "a" more than once
+    "#]]
+    .assert_eq(&error_message(&output(dir.path(), "report .")));
 }

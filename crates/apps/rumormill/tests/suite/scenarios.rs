@@ -1,4 +1,5 @@
-//! Runs the presets and the files in `tests/scenarios/` in every backend that they name, with few nodes and short phases.
+//! Runs the presets and the files in `tests/scenarios/` in every backend that they name, with few nodes and
+//! short phases.
 
 use std::{fs, path::Path};
 
@@ -8,14 +9,15 @@ use crate::support::output;
 
 const NODES: i64 = 12;
 
-/// The length of the measured phase of real nodes, in seconds.
+/// Duration of the measured phase for real nodes.
 const SECONDS_LOCAL: f64 = 3.0;
 
-/// All scenario files of clusters, with their names.
+/// The name and contents of each cluster scenario file.
 fn files() -> Vec<(String, String)> {
     let mut files = Vec::new();
     for directory in ["../../../scenarios", "tests/scenarios"] {
-        for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory)).expect("it is there")
+        for entry in
+            fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory)).expect("the path exists")
         {
             let path = entry.expect("an entry").path();
             // Published results and epidemics have tests of their own.
@@ -32,7 +34,7 @@ fn files() -> Vec<(String, String)> {
 /// The backends in a file's comment `# Backends: sim, local.`
 fn backends(text: &str) -> Vec<String> {
     let line =
-        text.lines().find_map(|line| line.strip_prefix("# Backends: ")).expect("it says where it runs");
+        text.lines().find_map(|line| line.strip_prefix("# Backends: ")).expect("a `Backends:` comment");
     line.trim_end_matches('.').split(", ").map(str::to_owned).collect()
 }
 
@@ -40,11 +42,12 @@ fn seconds(value: &Value) -> f64 {
     humantime::parse_duration(value.as_str().expect("a duration")).expect("a duration").as_secs_f64()
 }
 
-/// The same scenario with a dozen nodes, unless a fault names groups of nodes. All durations are multiplied by `clock_rate`.
-fn shrunk(text: &str, clock_rate: f64) -> String {
+/// The same scenario with a dozen nodes, unless a fault names groups of nodes. All durations are multiplied
+/// by `time_scale`.
+fn shrunk(text: &str, time_scale: f64) -> String {
     let mut table: Table = toml::from_str(text).expect("TOML");
     let scaled =
-        |value: &Value| Value::String(format!("{}ms", (seconds(value) * clock_rate * 1e3).max(1.0) as u64));
+        |value: &Value| Value::String(format!("{}ms", (seconds(value) * time_scale * 1e3).max(1.0) as u64));
     let nodes = table
         .get("cluster")
         .and_then(|cluster| cluster.get("nodes"))
@@ -57,6 +60,7 @@ fn shrunk(text: &str, clock_rate: f64) -> String {
         Value::Integer(count) => Value::Integer((count * wanted / nodes).max(1)),
         other => other.clone(),
     };
+
     for fault in table.get_mut("fault").and_then(Value::as_array_mut).into_iter().flatten() {
         let fault = fault.as_table_mut().expect("a fault is a table");
         for key in ["at", "over", "for", "every", "repeat_for"] {
@@ -64,10 +68,11 @@ fn shrunk(text: &str, clock_rate: f64) -> String {
                 *value = scaled(value);
             }
         }
-        if let Some(hit) = fault.get_mut("nodes") {
-            *hit = fewer(hit);
+        if let Some(affected) = fault.get_mut("nodes") {
+            *affected = fewer(affected);
         }
     }
+
     let section = |table: &mut Table, name: &str| {
         table
             .entry(name)
@@ -80,19 +85,22 @@ fn shrunk(text: &str, clock_rate: f64) -> String {
     for rate in ["joins_per_second", "leaves_per_second"] {
         if let Some(cluster_rate) = workload.get(rate).and_then(Value::as_float) {
             // Keep the number of joins and leaves per node over the whole run.
-            workload.insert(rate.into(), (cluster_rate * NODES as f64 / nodes as f64 / clock_rate).into());
+            workload.insert(rate.into(), (cluster_rate * NODES as f64 / nodes as f64 / time_scale).into());
         }
     }
     table.insert("workload".into(), workload.into());
+
     let mut cluster = section(&mut table, "cluster");
     cluster.insert("nodes".into(), Value::Integer(wanted));
     table.insert("cluster".into(), cluster.into());
+
     let mut phases = section(&mut table, "phases");
-    let measure = phases.get("measure").map_or(30.0, seconds) * clock_rate;
+    let measure = phases.get("measure").map_or(30.0, seconds) * time_scale;
     phases.insert("measure".into(), format!("{}ms", (measure * 1e3) as u64).into());
     phases.insert("warm_up".into(), "500ms".into());
     phases.insert("cool_down".into(), "1s".into());
     table.insert("phases".into(), phases.into());
+
     if let Some(matrix) = table.get_mut("matrix").and_then(Value::as_table_mut) {
         if let Some(nodes) = matrix.get_mut("nodes") {
             *nodes = vec![Value::Integer(NODES)].into();
@@ -104,8 +112,8 @@ fn shrunk(text: &str, clock_rate: f64) -> String {
 
 #[test]
 fn each_scenario_file_runs_in_its_backends() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
     let mut runs = Vec::new();
     for (name, text) in files() {
         for backend in backends(&text) {
@@ -114,17 +122,18 @@ fn each_scenario_file_runs_in_its_backends() {
                 .get("phases")
                 .and_then(|phases| phases.get("measure").map(seconds))
                 .unwrap_or(30.0);
-            let clock_rate = if backend == "local" { SECONDS_LOCAL / measure } else { 1.0 };
+            let time_scale = if backend == "local" { SECONDS_LOCAL / measure } else { 1.0 };
             let file = format!("{name}-{backend}.toml");
-            fs::write(home.join(&file), shrunk(&text, clock_rate)).expect("writable");
+            fs::write(dir.join(&file), shrunk(&text, time_scale)).expect("writable");
             runs.push((file, backend));
         }
     }
     assert!(runs.len() >= 20, "{runs:?}");
+
     for (file, backend) in runs {
         let clock = if backend == "local" { "--clock stepped" } else { "" };
         let run = output(
-            home,
+            dir,
             &format!("run {file} --on {backend} {clock} --quiet --out {}", file.replace(".toml", "")),
         );
         assert!(run.status.success(), "{file}: {run:?}");

@@ -8,11 +8,10 @@ use std::{
     time::Instant,
 };
 
-use expect_test::expect_file;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{command, output, verbatim};
+use crate::support::{assert_snapshot, command, output, raw_command};
 
 const TINY: &str = "--on sim --nodes 5 --duration 5s";
 
@@ -27,7 +26,7 @@ class Node(rumormill.Node):
 rumormill.run(Node, lacks=['suspected', 'dead'])
 ";
 
-fn home() -> TempDir {
+fn dir() -> TempDir {
     tempfile::tempdir().expect("a temporary directory")
 }
 
@@ -40,12 +39,12 @@ fn stdout(output: &Output, code: i32) -> String {
 
 /// Runs a command, checks its exit code, and returns its standard output.
 #[track_caller]
-fn run(home: &TempDir, arguments: &str, code: i32) -> String {
-    stdout(&output(home.path(), arguments), code)
+fn run(dir: &TempDir, arguments: &str, code: i32) -> String {
+    stdout(&output(dir.path(), arguments), code)
 }
 
-fn read(home: &TempDir, name: &str) -> String {
-    fs::read_to_string(home.path().join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+fn read(dir: &TempDir, name: &str) -> String {
+    fs::read_to_string(dir.path().join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
 fn json(text: &str) -> Value {
@@ -66,25 +65,21 @@ fn status(text: &str) -> Option<&str> {
     text.lines().last()?.split(' ').next()
 }
 
-fn assert_snapshot(name: &str, text: &str) {
-    expect_file![format!("{}/tests/snapshots/{name}.txt", env!("CARGO_MANIFEST_DIR"))].assert_eq(text);
-}
-
 fn assert_fits(text: &str) {
     assert!(text.lines().all(|line| line.chars().count() <= 80), "wider than 80 columns:\n{text}");
 }
 
 /// Checks a command's output against its snapshot, and that `report` repeats it. Returns the number of lines.
 fn check_summary(name: &str, arguments: &str, code: i32) -> usize {
-    let home = home();
-    let text = run(&home, &format!("{arguments} --on sim --out out"), code);
+    let dir = dir();
+    let text = run(&dir, &format!("{arguments} --on sim --out out"), code);
     assert_snapshot(name, &text);
     assert_fits(&text);
 
-    let page = read(&home, "out/report.html");
-    fs::remove_file(home.path().join("out/report.html")).expect("removable");
-    assert_eq!(run(&home, "report out", 0), text);
-    assert!(read(&home, "out/report.html") == page, "the regenerated page differs");
+    let page = read(&dir, "out/report.html");
+    fs::remove_file(dir.path().join("out/report.html")).expect("removable");
+    assert_eq!(run(&dir, "report out", 0), text);
+    assert!(read(&dir, "out/report.html") == page, "the regenerated page differs");
     text.lines().count()
 }
 
@@ -122,10 +117,10 @@ fn a_load_test_matches_its_snapshot() {
 
 #[test]
 fn a_diff_matches_its_snapshot() {
-    let home = home();
-    run(&home, &format!("run {TINY} --repetitions 3 --out old"), 0);
-    run(&home, &format!("run {TINY} --repetitions 3 --set node.protocol_period=200ms --out new"), 0);
-    let text = run(&home, "diff old new --out out", 1);
+    let dir = dir();
+    run(&dir, &format!("run {TINY} --repetitions 3 --out old"), 0);
+    run(&dir, &format!("run {TINY} --repetitions 3 --set node.protocol_period=200ms --out new"), 0);
+    let text = run(&dir, "diff old new --out out", 1);
     assert_fits(&text);
     assert_snapshot("diff", &text);
 }
@@ -137,19 +132,19 @@ fn a_failed_threshold_fails_in_every_output_and_again_from_the_saved_scenario() 
         ("compare", "bandwidth{variant=delta}<1B/s", "summary.json"),
         ("load --max-rate 20", "sustained>=1000", "load.json"),
     ] {
-        let home = home();
+        let dir = dir();
         let text =
-            run(&home, &format!("{verb} {TINY} --threshold {threshold} --junit junit.xml --out out"), 1);
+            run(&dir, &format!("{verb} {TINY} --threshold {threshold} --junit junit.xml --out out"), 1);
         assert_eq!(status(&text), Some("FAIL"), "{text}");
-        assert!(read(&home, "out/report.html").contains(r#"id="status" class="bad">FAIL<"#), "{verb}");
+        assert!(read(&dir, "out/report.html").contains(r#"id="status" class="bad">FAIL<"#), "{verb}");
         assert!(
-            read(&home, "out/summary.md").lines().next().is_some_and(|line| line.ends_with(": FAIL")),
+            read(&dir, "out/summary.md").lines().next().is_some_and(|line| line.ends_with(": FAIL")),
             "{verb}"
         );
-        assert_eq!(read(&home, "junit.xml").matches(r#"<failure message="FAIL "#).count(), 1, "{verb}");
+        assert_eq!(read(&dir, "junit.xml").matches(r#"<failure message="FAIL "#).count(), 1, "{verb}");
 
-        let first = json(&read(&home, &format!("out/{result}")));
-        let again = json(&run(&home, &format!("{verb} out/scenario.toml --json"), 1));
+        let first = json(&read(&dir, &format!("out/{result}")));
+        let again = json(&run(&dir, &format!("{verb} out/scenario.toml --json"), 1));
         assert_eq!([&first["status"], &again["status"]], ["FAIL"; 2]);
         assert_eq!(first["thresholds"], again["thresholds"]);
     }
@@ -162,14 +157,11 @@ fn runs_comparisons_and_sweeps_share_one_directory_layout() {
         ("compare --sync full,delta --nodes 5", &["full", "delta"], 1),
         ("run --sync delta --nodes 5,6", &["delta-nodes=5", "delta-nodes=6"], 2),
     ] {
-        let home = home();
-        let out = home.path().join("out");
-        let text = run(
-            &home,
-            &format!("{arguments} --on sim -d 5s --repetitions {repetitions} --json --out out"),
-            0,
-        );
-        assert_eq!(text, read(&home, "out/summary.json"));
+        let dir = dir();
+        let out = dir.path().join("out");
+        let text =
+            run(&dir, &format!("{arguments} --on sim -d 5s --repetitions {repetitions} --json --out out"), 0);
+        assert_eq!(text, read(&dir, "out/summary.json"));
 
         let shared = [
             "histograms",
@@ -198,10 +190,10 @@ fn runs_comparisons_and_sweeps_share_one_directory_layout() {
 
 #[test]
 fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
-    let home = home();
+    let dir = dir();
     let arguments = "compare --sync full,delta --on sim --nodes 5,6 -d 5s --repetitions 2 --json --out out";
-    let summary = json(&run(&home, arguments, 0));
-    let [rows, runs] = ["out/summary.csv", "out/runs.csv"].map(|name| read(&home, name));
+    let summary = json(&run(&dir, arguments, 0));
+    let [rows, runs] = ["out/summary.csv", "out/runs.csv"].map(|name| read(&dir, name));
 
     let header = rows.lines().next().expect("a header");
     let metrics =
@@ -224,7 +216,7 @@ fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
                 assert_eq!(record[name].parse().ok(), entry["metrics"][name].as_f64(), "{name} in {key}");
             }
             if let Some(directory) = entry["directory"].as_str() {
-                let result = json(&read(&home, &format!("out/{directory}/result.json")));
+                let result = json(&read(&dir, &format!("out/{directory}/result.json")));
                 assert_eq!(result["seed"], json(&record["seed"]));
                 assert_eq!(result["variants"][0]["event_hash"], record["event_hash"]);
             }
@@ -234,11 +226,12 @@ fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
 
 #[test]
 fn report_without_a_directory_lists_each_result_with_its_date_command_and_status() {
-    let home = home();
+    let dir = dir();
     let results = [("--seed 7", 0), ("--threshold bandwidth<1B/s", 1)]
-        .map(|(option, code)| json(&run(&home, &format!("run {TINY} --json {option}"), code)));
-    let text = run(&home, "report", 0);
-    assert!(entries(&home.path().join("runs")).iter().all(|name| text.contains(name)), "{text}");
+        .map(|(option, code)| json(&run(&dir, &format!("run {TINY} --json {option}"), code)));
+
+    let text = run(&dir, "report", 0);
+    assert!(entries(&dir.path().join("runs")).iter().all(|name| text.contains(name)), "{text}");
     for summary in results {
         let [started_at, command, status] =
             ["started_at", "command", "status"].map(|key| summary[key].as_str().expect("text"));
@@ -252,16 +245,16 @@ fn report_without_a_directory_lists_each_result_with_its_date_command_and_status
 
 #[test]
 fn the_summary_records_its_origin_but_no_outside_paths() {
-    let [home, outside] = [home(), home()];
+    let [dir, outside] = [dir(), dir()];
     let [scenario, values, out] = ["mine.toml", "values.txt", "out"].map(|name| outside.path().join(name));
     fs::write(&scenario, "workload.writes_per_second = 5").expect("writable");
     fs::write(&values, "one value\nanother value\n").expect("writable");
-    let mut command = verbatim(home.path(), &format!("run {TINY}"));
+    let mut command = raw_command(dir.path(), &format!("run {TINY}"));
     command.arg(scenario).arg("--values").arg(values).arg("--out").arg(out);
     stdout(&command.output().expect("the binary runs"), 0);
 
     let text = read(&outside, "out/summary.json");
-    for directory in [&home, &outside] {
+    for directory in [&dir, &outside] {
         let name = directory.path().file_name().expect("a name").to_string_lossy();
         assert!(!text.contains(&*name), "{name} in {text}");
     }
@@ -272,19 +265,20 @@ fn the_summary_records_its_origin_but_no_outside_paths() {
     );
     assert_eq!(summary["schema_version"], 1);
     assert!(humantime::parse_rfc3339(summary["started_at"].as_str().expect("text")).is_ok());
-    assert!(run(&home, "--version", 0).split_whitespace().any(|word| summary["version"] == word));
+    assert!(run(&dir, "--version", 0).split_whitespace().any(|word| summary["version"] == word));
     assert!(summary["machine"]["cores"].as_u64() >= Some(1));
 }
 
 #[test]
 fn progress_without_a_terminal_is_one_line_per_run() {
-    let home = home();
+    let dir = dir();
     let progress = |options: &str| {
         let output =
-            output(home.path(), &format!("compare {TINY} --sync full,delta --repetitions 2 {options}"));
+            output(dir.path(), &format!("compare {TINY} --sync full,delta --repetitions 2 {options}"));
         stdout(&output, 0);
         String::from_utf8(output.stderr).expect("text")
     };
+
     for jobs in ["--jobs 1", "--jobs 2"] {
         let start = Instant::now();
         let text = progress(jobs);
@@ -300,11 +294,12 @@ fn progress_without_a_terminal_is_one_line_per_run() {
 #[test]
 fn finished_variants_survive_the_failure_of_another() {
     for jobs in [1, 2] {
-        let home = home();
-        fs::write(home.path().join("dying.py"), DYING_LIBRARY).expect("writable");
-        fs::write(home.path().join("healthy.py"), include_str!("queue.py")).expect("writable");
+        let dir = dir();
+        fs::write(dir.path().join("dying.py"), DYING_LIBRARY).expect("writable");
+        fs::write(dir.path().join("healthy.py"), include_str!("queue.py")).expect("writable");
+
         // The last variant runs first, so it has finished when the other one fails.
-        let output = command(home.path(), &format!("compare -n 5 -d 5s --jobs {jobs} --out out"))
+        let output = command(dir.path(), &format!("compare -n 5 -d 5s --jobs {jobs} --out out"))
             .args(["--libraries", "python3 -B dying.py,python3 -B healthy.py"])
             .env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/library"))
             .output()
@@ -312,37 +307,37 @@ fn finished_variants_survive_the_failure_of_another() {
         let text = stdout(&output, 3);
         assert_eq!(status(&text), Some("INVALID"), "{text}");
 
-        let [failed, finished] = &records(&read(&home, "out/summary.csv"))[..] else { panic!("two rows") };
+        let [failed, finished] = &records(&read(&dir, "out/summary.csv"))[..] else { panic!("two rows") };
         assert_eq!([&finished["status"], &failed["status"]], ["OK", "INVALID"], "{text}");
         assert!(finished["bandwidth"].parse().is_ok_and(|bandwidth: f64| bandwidth > 0.0));
         assert_eq!([&failed["bandwidth"], &failed["warnings"]], ["", "run-failed"]);
-        assert_eq!(json(&read(&home, "out/healthy-r1/result.json"))["verdict"]["status"], "valid");
-        assert_eq!(run(&home, "report out", 0), text);
+        assert_eq!(json(&read(&dir, "out/healthy-r1/result.json"))["verdict"]["status"], "valid");
+        assert_eq!(run(&dir, "report out", 0), text);
     }
 }
 
 #[test]
 fn diff_compares_two_epidemics() {
-    let home = home();
+    let dir = dir();
     let [fast, slow] = ["push-pull", "push"].map(|spread| {
         let arguments = format!(
             "run --preset epidemic -n 100 --set repetitions=50 --set spread={spread} --json --out {spread}"
         );
-        json(&run(&home, &arguments, 0))["rows"][0]["metrics"]["rounds"].as_f64().expect("a number")
+        json(&run(&dir, &arguments, 0))["rows"][0]["metrics"]["rounds"].as_f64().expect("a number")
     });
     assert!(fast < slow);
-    run(&home, "diff push push", 0);
+    run(&dir, "diff push push", 0);
 
     // Different rules make a different experiment, so the values are shown without a judgment.
-    let text = run(&home, "diff push-pull push --out out", 4);
+    let text = run(&dir, "diff push-pull push --out out", 4);
     let row = text.lines().find_map(|line| line.strip_prefix("  rounds ")).expect("a row");
     let shown: Vec<f64> = row.split_whitespace().filter_map(|cell| cell.parse().ok()).collect();
     assert_eq!(shown, [fast, slow], "{text}");
 
-    let summary = json(&read(&home, "out/summary.json"));
+    let summary = json(&read(&dir, "out/summary.json"));
     assert_eq!(
         [0, 1].map(|side| summary["rows"][side]["metrics"]["rounds"].as_f64()),
         [fast, slow].map(Some)
     );
-    assert!(home.path().join("out/report.html").is_file());
+    assert!(dir.path().join("out/report.html").is_file());
 }

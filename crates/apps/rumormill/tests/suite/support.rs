@@ -1,4 +1,4 @@
-//! Helpers that run the program.
+//! Helpers for running the binary and reading its results.
 
 use std::{
     fs,
@@ -8,53 +8,100 @@ use std::{
     thread,
 };
 
+use expect_test::expect_file;
 use serde_json::Value;
 
-/// The path of the program.
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
 
-/// Reports that this machine cannot run the present test, or a part of it. `.ci/run` lists these lines at its end.
-pub(crate) fn not_run(why: &str) {
+/// Reports that this machine cannot run the current test, or a part of it. `.ci/run` lists these lines at its
+/// end.
+pub(crate) fn report_skipped(why: &str) {
     let line = format!("NOT RUN: {}: {why}\n", thread::current().name().unwrap_or("a test"));
     // The test runner would hide the output of `eprintln!`, because the test passes.
     io::stderr().write_all(line.as_bytes()).expect("standard error is open");
 }
 
-/// The program in the directory `home`. Spaces separate the arguments.
-pub(crate) fn verbatim(home: &Path, arguments: &str) -> Command {
+/// Builds a command that runs in `dir`, splitting `arguments` at whitespace.
+pub(crate) fn raw_command(dir: &Path, arguments: &str) -> Command {
     let mut command = Command::new(BINARY);
-    command.current_dir(home).args(arguments.split_whitespace());
+    command.current_dir(dir).args(arguments.split_whitespace());
     command
 }
 
-/// Like [`verbatim`], but `run` and `compare` use a single seed, which is enough for most tests. Arguments and scenario
-/// files that set their own repetitions keep them.
-pub(crate) fn command(home: &Path, arguments: &str) -> Command {
+/// Like [`raw_command`], but `run` and `compare` use a single seed, which is enough for most tests. Arguments
+/// and scenario files that set their own repetitions keep them.
+pub(crate) fn command(dir: &Path, arguments: &str) -> Command {
     let files =
-        arguments.split_whitespace().filter(|word| word.contains(".toml") && home.join(word).is_file());
+        arguments.split_whitespace().filter(|word| word.contains(".toml") && dir.join(word).is_file());
     let text = arguments.to_owned()
-        + &files.filter_map(|file| fs::read_to_string(home.join(file)).ok()).collect::<String>();
+        + &files.filter_map(|file| fs::read_to_string(dir.join(file)).ok()).collect::<String>();
     let is_repeated = ["repetitions", "--runs", "epidemic", "spread"].iter().any(|word| text.contains(word));
 
     match arguments.split_once(' ') {
         Some((name @ ("run" | "compare"), rest)) if !is_repeated => {
-            verbatim(home, &format!("{name} --repetitions 1 {rest}"))
+            raw_command(dir, &format!("{name} --repetitions 1 {rest}"))
         }
-        _ => verbatim(home, arguments),
+        _ => raw_command(dir, arguments),
     }
 }
 
-/// Runs the program until it ends.
-pub(crate) fn output(home: &Path, arguments: &str) -> Output {
-    command(home, arguments).output().expect("the binary runs")
+/// Runs the binary to completion.
+pub(crate) fn output(dir: &Path, arguments: &str) -> Output {
+    command(dir, arguments).output().expect("the binary runs")
+}
+
+/// Compares `text` with `tests/snapshots/NAME.txt`. Set `UPDATE_EXPECT=1` to update the file.
+pub(crate) fn assert_snapshot(name: &str, text: &str) {
+    expect_file![format!("{}/tests/snapshots/{name}.txt", env!("CARGO_MANIFEST_DIR"))].assert_eq(text);
+}
+
+/// Checks for exit code 2 and a single `error:` line followed only by hints, and returns that text.
+#[track_caller]
+pub(crate) fn error_message(output: &Output) -> String {
+    let message = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    assert!(message.starts_with("error: "), "{message}");
+    assert!(message.lines().skip(1).all(|line| line.starts_with("hint: ")), "{message}");
+    assert!(message.ends_with('\n'), "{message}");
+    message
+}
+
+/// Checks that each command line is rejected without side effects, and that its error mentions the given key,
+/// option or value. The wording is compared with the snapshot `errors-NAME`.
+pub(crate) fn assert_errors(name: &str, cases: &[(&str, &str)]) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let mut snapshot = String::new();
+
+    for (line, expected) in cases {
+        let output = raw_command(dir.path(), "").args(line.split(' ')).output().expect("the binary runs");
+        assert!(output.stdout.is_empty(), "{line}: {output:?}");
+        assert_eq!(fs::read_dir(dir.path()).expect("readable").count(), 0, "`{line}` created files");
+
+        let message = error_message(&output);
+        assert!(message.contains(expected), "{line}: {expected} not found in {message}");
+        snapshot += &format!("$ rumormill {line}\n{message}\n");
+    }
+
+    assert_snapshot(&format!("errors-{name}"), &snapshot);
+}
+
+/// Checks that the output of `diff --json` reports a setting with its old and new values.
+#[track_caller]
+pub(crate) fn assert_setting_differs(diff: &Value, key: &str, old: &str, new: &str) {
+    let lists = ["reasons", "different_settings", "different_defaults"]
+        .map(|name| diff[name].as_array().expect("a list"));
+    let is_reported = lists.into_iter().flatten().filter_map(Value::as_str).any(|text| {
+        [key, old, new].into_iter().try_fold(text, |rest, part| Some(rest.split_once(part)?.1)).is_some()
+    });
+    assert!(is_reported, "no change of {key} from {old} to {new} in {lists:?}");
 }
 
 /// Runs a scenario in the simulator, and returns the variant of its result.
-pub(crate) fn run(home: &Path, scenario: &str, options: &[&str]) -> Value {
-    let file = home.join("scenario.toml");
+pub(crate) fn run(dir: &Path, scenario: &str, options: &[&str]) -> Value {
+    let file = dir.join("scenario.toml");
     fs::write(&file, scenario).expect("writable");
-    let out = home.join("out");
-    let run = command(home, "run scenario.toml --on sim --quiet --overwrite --out")
+    let out = dir.join("out");
+    let run = command(dir, "run scenario.toml --on sim --quiet --overwrite --out")
         .arg(&out)
         .args(options)
         .output()
@@ -64,9 +111,9 @@ pub(crate) fn run(home: &Path, scenario: &str, options: &[&str]) -> Value {
 }
 
 /// Runs a command that must succeed, and returns the variant of each run.
-pub(crate) fn measure(home: &Path, arguments: &str) -> Vec<Value> {
+pub(crate) fn measure(dir: &Path, arguments: &str) -> Vec<Value> {
     let out = tempfile::tempdir().expect("a temporary directory");
-    words(command(home, arguments).args(["--quiet", "--out"]).arg(out.path()), 0);
+    normalized_stdout(command(dir, arguments).args(["--quiet", "--out"]).arg(out.path()), 0);
     variants(out.path())
 }
 
@@ -114,19 +161,19 @@ pub(crate) fn count(value: &Value) -> u64 {
     value.as_u64().unwrap_or_else(|| panic!("a count: {value}"))
 }
 
-/// The standard output of a command that ends with this exit code, as one line.
-pub(crate) fn words(command: &mut Command, code: i32) -> String {
+/// Checks the command's exit code and returns its stdout with all whitespace collapsed.
+pub(crate) fn normalized_stdout(command: &mut Command, code: i32) -> String {
     let output = command.output().expect("the binary runs");
     let text = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(code), "{text}{}", String::from_utf8_lossy(&output.stderr));
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Simulates a scenario, keeps its result in `out`, and returns the output as one line.
-pub(crate) fn simulate(home: &Path, scenario: &str, options: &str) -> String {
-    fs::write(home.join("scenario.toml"), scenario).expect("writable");
-    words(
-        &mut command(home, &format!("run scenario.toml --on sim --quiet --overwrite --out out {options}")),
+/// Simulates a scenario, saves its result in `out`, and returns the output as one line.
+pub(crate) fn simulate(dir: &Path, scenario: &str, options: &str) -> String {
+    fs::write(dir.join("scenario.toml"), scenario).expect("writable");
+    normalized_stdout(
+        &mut command(dir, &format!("run scenario.toml --on sim --quiet --overwrite --out out {options}")),
         0,
     )
 }

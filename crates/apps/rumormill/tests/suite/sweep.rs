@@ -1,4 +1,4 @@
-//! A matrix of runs: its files, and resuming it after a kill.
+//! A sweep's files, and resuming it after a kill.
 
 use std::{
     collections::BTreeMap,
@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{BINARY, command, output, summary, verbatim};
+use crate::support::{BINARY, command, output, raw_command, summary};
 
 const FILE: &str = r#"
 name = "many"
@@ -26,79 +26,82 @@ nodes = [10, 20]
 "node.sync" = ["rumor", "digest"]
 "#;
 
-/// The results below a directory, by their own directory.
-fn results(home: &Path) -> BTreeMap<String, Vec<u8>> {
-    let summary = summary(&home.join("out"));
+/// The contents of each `result.json`, keyed by run directory.
+fn results(dir: &Path) -> BTreeMap<String, Vec<u8>> {
+    let summary = summary(&dir.join("out"));
     let runs = summary["runs"].as_array().expect("a list");
     assert_eq!(runs.len(), 8);
     let read = |run: &Value| {
         let directory = run["directory"].as_str().expect("a name").to_owned();
-        Some((directory.clone(), fs::read(home.join("out").join(directory).join("result.json")).ok()?))
+        Some((directory.clone(), fs::read(dir.join("out").join(directory).join("result.json")).ok()?))
     };
     runs.iter().filter_map(read).collect()
 }
 
 #[test]
 fn each_row_has_its_own_results_and_repetitions_alternate() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
-    fs::write(home.join("many.toml"), FILE).expect("writable");
-    let run = output(home, "run many.toml --on sim --out out --json --quiet");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    fs::write(dir.join("many.toml"), FILE).expect("writable");
+    let run = output(dir, "run many.toml --on sim --out out --json --quiet");
     assert_eq!(run.status.code(), Some(0), "{}", String::from_utf8_lossy(&run.stderr));
+
     let summary: Value = serde_json::from_slice(&run.stdout).expect("the summary and nothing else");
-    let text_at = |run: &Value, key: &str| run[key].as_str().expect("a text").to_owned();
+    let text_at = |run: &Value, key: &str| run[key].as_str().expect("a string").to_owned();
     let runs = summary["runs"].as_array().expect("a list");
     let rows: Vec<_> = runs.iter().map(|run| (&run["variant"], &run["point"]["cluster.nodes"])).collect();
     assert_eq!(rows[..4], rows[4..], "A B C D, A B C D");
     assert_eq!(rows[1], (&"digest".into(), &10.into()));
     let seeds: Vec<_> = runs.iter().map(|run| run["seed"].as_u64().expect("a number")).collect();
-    assert!(
-        seeds[..4].iter().all(|seed| *seed == 1)
-            && seeds[4..].iter().all(|seed| *seed == seeds[4] && *seed != 1)
-    );
+    assert!(seeds[..4].iter().all(|seed| *seed == 1));
+    assert!(seeds[4..].iter().all(|seed| *seed == seeds[4] && *seed != 1));
+
     for run in runs {
-        let path = home.join("out").join(text_at(run, "directory"));
-        let result: Value = serde_json::from_slice(&fs::read(path.join("result.json")).expect("it is there"))
-            .expect("a result");
+        let path = dir.join("out").join(text_at(run, "directory"));
+        let result: Value =
+            serde_json::from_slice(&fs::read(path.join("result.json")).expect("the path exists"))
+                .expect("a result");
         assert_eq!(result["seed"], run["seed"]);
         assert_eq!(result["variants"][0]["nodes"], run["point"]["cluster.nodes"]);
+
         let own = path.join("scenario.toml");
         let again = format!("run {} --on sim --json --quiet --out again --overwrite", own.display());
-        let again: Value = serde_json::from_slice(&output(home, &again).stdout).expect("a result");
+        let again: Value = serde_json::from_slice(&output(dir, &again).stdout).expect("a result");
         assert_eq!(again["runs"][0]["event_hash"], result["variants"][0]["event_hash"], "the run repeats");
     }
     assert_eq!(summary["status"], "OK");
 
-    check_the_summary_files(home, runs);
+    check_the_summary_files(dir, runs);
 
-    let one_by_one = output(home, "run many.toml --on sim --out one --json --quiet --jobs 1");
+    let one_by_one = output(dir, "run many.toml --on sim --out one --json --quiet --jobs 1");
     assert_eq!(one_by_one.status.code(), Some(0), "{}", String::from_utf8_lossy(&one_by_one.stderr));
     assert_eq!(
-        metrics(&home.join("one")),
-        metrics(&home.join("out")),
+        metrics(&dir.join("one")),
+        metrics(&dir.join("out")),
         "simultaneous runs give the same metrics"
     );
 
     let noted = text_at(&runs[0], "directory");
     let whole = text_at(&runs[3], "directory");
-    fs::write(home.join("out").join(&noted).join("notes"), "mine").expect("writable");
-    let single = output(home, "run --preset idle --nodes 10 --seconds 2 --on sim --out out --overwrite");
+    fs::write(dir.join("out").join(&noted).join("notes"), "mine").expect("writable");
+    let single = output(dir, "run --preset idle --nodes 10 --seconds 2 --on sim --out out --overwrite");
     assert_eq!(single.status.code(), Some(0), "{}", String::from_utf8_lossy(&single.stderr));
-    let there = |name: &str| home.join("out").join(name).exists();
-    assert!(there("delta-tree-r1/result.json") && there(&format!("{noted}/notes")), "other files remain");
+    let there = |name: &str| dir.join("out").join(name).exists();
+    assert!(there("delta-tree-r1/result.json"), "other files remain");
+    assert!(there(&format!("{noted}/notes")), "other files remain");
     let left = ["histograms/rumor-nodes=10.hlog", &whole, &format!("{noted}/result.json")];
     assert!(!left.into_iter().any(there), "nothing of the sweep is left");
 }
 
 /// The summary files match the results, and can be regenerated from `summary.json` alone.
-fn check_the_summary_files(home: &Path, runs: &[Value]) {
+fn check_the_summary_files(dir: &Path, runs: &[Value]) {
     const NAMES: [&str; 5] = ["summary.json", "runs.csv", "report.html", "summary.md", "summary.csv"];
-    let out = home.join("out");
-    let read = || NAMES.map(|name| fs::read_to_string(out.join(name)).expect("it is there"));
+    let out = dir.join("out");
+    let read = || NAMES.map(|name| fs::read_to_string(out.join(name)).expect("the path exists"));
     let made = read();
     for (run, line) in runs.iter().zip(made[1].lines().skip(1)) {
-        let directory = run["directory"].as_str().expect("a text");
-        let result = fs::read(out.join(directory).join("result.json")).expect("it is there");
+        let directory = run["directory"].as_str().expect("a string");
+        let result = fs::read(out.join(directory).join("result.json")).expect("the path exists");
         let result: Value = serde_json::from_slice(&result).expect("a result");
         let measured = &result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
         assert_eq!(run["metrics"]["bandwidth"], *measured);
@@ -106,65 +109,69 @@ fn check_the_summary_files(home: &Path, runs: &[Value]) {
         assert!(line.contains(&format!(",{hash},{},", measured.as_f64().expect("a number"))), "{line}");
     }
 
-    NAMES[1..].iter().for_each(|name| fs::remove_file(out.join(name)).expect("it is there"));
-    let again = output(home, "report out");
+    NAMES[1..].iter().for_each(|name| fs::remove_file(out.join(name)).expect("the path exists"));
+    let again = output(dir, "report out");
     assert_eq!(again.status.code(), Some(0), "{}", String::from_utf8_lossy(&again.stderr));
-    assert!(read() == made, "the files are not those that the runs left");
-    let plot = output(home, "report out --plot p.svg");
-    assert_eq!(plot.status.code(), Some(0), "{}", String::from_utf8_lossy(&plot.stderr));
-    assert!(fs::read_to_string(home.join("p.svg")).expect("it is there").starts_with("<svg "));
+    assert!(read() == made, "the regenerated files differ");
 
-    let deleted = runs[1]["directory"].as_str().expect("a text");
-    fs::remove_dir_all(out.join(deleted)).expect("it is there");
-    assert_eq!(output(home, "report out").status.code(), Some(0));
+    let plot = output(dir, "report out --plot p.svg");
+    assert_eq!(plot.status.code(), Some(0), "{}", String::from_utf8_lossy(&plot.stderr));
+    assert!(fs::read_to_string(dir.join("p.svg")).expect("the path exists").starts_with("<svg "));
+
+    let deleted = runs[1]["directory"].as_str().expect("a string");
+    fs::remove_dir_all(out.join(deleted)).expect("the path exists");
+    assert_eq!(output(dir, "report out").status.code(), Some(0));
     assert!(read() == made, "the summary keeps the metrics of a deleted run");
 }
 
 #[test]
 fn a_killed_matrix_keeps_finished_runs_and_resumes() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
-    fs::write(home.join("many.toml"), FILE.replace("\"4s\"", "\"60s\"").replace("[10, 20]", "[60, 80]"))
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    fs::write(dir.join("many.toml"), FILE.replace("\"4s\"", "\"60s\"").replace("[10, 20]", "[60, 80]"))
         .expect("writable");
-    let mut run = command(home, "run many.toml --on sim --out out --quiet")
+    let mut run = command(dir, "run many.toml --on sim --out out --quiet")
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
         .expect("the binary runs");
-    let begun = Instant::now();
-    while !home.join("out/summary.json").exists() || results(home).len() < 2 {
-        assert!(begun.elapsed() < Duration::from_secs(120), "no run has finished");
+
+    let started_at = Instant::now();
+    while !dir.join("out/summary.json").exists() || results(dir).len() < 2 {
+        assert!(started_at.elapsed() < Duration::from_secs(120), "no run has finished");
         thread::sleep(Duration::from_millis(5));
     }
     run.kill().expect("it runs");
-    run.wait().expect("it was begun");
-    let finished = results(home);
+    run.wait().expect("the process was spawned");
+
+    let finished = results(dir);
     assert!((2..8).contains(&finished.len()), "{}", finished.len());
     for result in finished.values() {
-        let result: Value = serde_json::from_slice(result).expect("it is whole");
+        let result: Value = serde_json::from_slice(result).expect("the file is complete JSON");
         assert_eq!(result["verdict"]["status"], "valid");
     }
 
-    let rejected = output(home, "run many.toml --on sim --out out");
+    let rejected = output(dir, "run many.toml --on sim --out out");
     assert_eq!(rejected.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&rejected.stderr).contains("--resume"));
 
-    let resumed = output(home, "run many.toml --on sim --out out --resume");
+    let resumed = output(dir, "run many.toml --on sim --out out --resume");
     assert_eq!(resumed.status.code(), Some(0), "{}", String::from_utf8_lossy(&resumed.stderr));
     let printed = String::from_utf8_lossy(&resumed.stderr).into_owned();
     let measured = printed.lines().filter(|line| line.starts_with('[')).count();
     assert_eq!(measured, 8 - finished.len(), "{printed}");
-    let all = results(home);
+
+    let all = results(dir);
     assert_eq!(all.len(), 8);
-    let metrics = fs::read_to_string(home.join("out/runs.csv")).expect("it is there");
+    let metrics = fs::read_to_string(dir.join("out/runs.csv")).expect("the path exists");
     assert_eq!(metrics.lines().count(), 1 + 8, "{metrics}");
     assert!(finished.iter().all(|(directory, result)| all[directory] == *result), "what was finished stays");
 }
 
 /// Resumes a small simulation in `out`, and returns the number of runs that it measured.
-fn resume(home: &Path, options: &str) -> usize {
+fn resume(dir: &Path, options: &str) -> usize {
     let line = format!("run --preset writes --on sim --duration 3s --resume --out out {options}");
-    measured_runs(&mut verbatim(home, &line))
+    measured_runs(&mut raw_command(dir, &line))
 }
 
 fn measured_runs(command: &mut Command) -> usize {
@@ -176,15 +183,15 @@ fn measured_runs(command: &mut Command) -> usize {
 
 #[test]
 fn resuming_measures_only_what_an_extension_adds() {
-    let [home, fresh] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
+    let [dir, fresh] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
     let whole = "--nodes 4,6 --sync delta,delta-tree --repetitions 4";
 
-    assert_eq!(resume(home.path(), "--nodes 6"), 3);
-    assert_eq!(resume(home.path(), "--nodes 4,6 --threshold convergence<1s"), 3);
-    assert_eq!(resume(home.path(), whole), 10);
+    assert_eq!(resume(dir.path(), "--nodes 6"), 3);
+    assert_eq!(resume(dir.path(), "--nodes 4,6 --threshold convergence<1s"), 3);
+    assert_eq!(resume(dir.path(), whole), 10);
     assert_eq!(resume(fresh.path(), whole), 16);
 
-    let [resumed, fresh] = [&home, &fresh].map(|home| home.path().join("out"));
+    let [resumed, fresh] = [&dir, &fresh].map(|dir| dir.path().join("out"));
     assert_eq!(metrics(&resumed), metrics(&fresh));
     for folder in ["", "histograms"] {
         let entries = |out: &Path| fs::read_dir(out.join(folder)).expect("it exists").count();
@@ -193,47 +200,47 @@ fn resuming_measures_only_what_an_extension_adds() {
 }
 
 #[test]
-fn other_inputs_are_measured_again_without_losing_the_earlier_runs() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
-    fs::write(home.join("values"), "a\nb\n").expect("writable");
+fn resume_reruns_changed_inputs_and_keeps_earlier_runs() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    fs::write(dir.join("values"), "a\nb\n").expect("writable");
 
     for options in ["", "--seed 2", "--set network.loss=1%", "--fidelity quic", "--values values"] {
-        assert_eq!(resume(home, &format!("--nodes 4 {options}")), 3, "{options}");
+        assert_eq!(resume(dir, &format!("--nodes 4 {options}")), 3, "{options}");
     }
-    fs::write(home.join("values"), "c\nd\n").expect("writable");
-    assert_eq!(resume(home, "--nodes 4 --values values"), 3);
-    assert_eq!(resume(home, "--nodes 4"), 0);
+    fs::write(dir.join("values"), "c\nd\n").expect("writable");
+    assert_eq!(resume(dir, "--nodes 4 --values values"), 3);
+    assert_eq!(resume(dir, "--nodes 4"), 0);
 
     let other_build =
         format!("cp {BINARY} other && echo >> other && ./other run out/scenario.toml --resume --out out");
     if cfg!(target_os = "linux") {
-        assert_eq!(measured_runs(Command::new("sh").current_dir(home).args(["-c", &other_build])), 3);
+        assert_eq!(measured_runs(Command::new("sh").current_dir(dir).args(["-c", &other_build])), 3);
     }
 }
 
 #[test]
 fn a_run_with_a_missing_or_truncated_file_is_measured_again() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let home = home.path();
-    assert_eq!(resume(home, "--nodes 4"), 3);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    assert_eq!(resume(dir, "--nodes 4"), 3);
 
     for name in ["result.json", "series.csv", "histograms/delta-tree.hlog"] {
-        let [first, second] = ["r1", "r2"].map(|run| home.join(format!("out/delta-tree-{run}/{name}")));
+        let [first, second] = ["r1", "r2"].map(|run| dir.join(format!("out/delta-tree-{run}/{name}")));
         fs::remove_file(first).expect("it exists");
         let content = fs::read(&second).expect("it exists");
         fs::write(second, &content[..content.len() / 2]).expect("writable");
-        assert_eq!(resume(home, "--nodes 4"), 2, "{name}");
+        assert_eq!(resume(dir, "--nodes 4"), 2, "{name}");
     }
 }
 
 #[test]
 fn a_failed_threshold_causes_exit_code_1() {
-    let home = tempfile::tempdir().expect("a temporary directory");
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let code_of = |command: &str, threshold: &str| {
         let mut arguments: Vec<_> = command.split(' ').collect();
         arguments.extend(["--threshold", threshold]);
-        let run = Command::new(BINARY).args(arguments).current_dir(home.path()).output();
+        let run = Command::new(BINARY).args(arguments).current_dir(dir.path()).output();
         let run = run.expect("the program runs");
         (run.status.code(), String::from_utf8_lossy(&run.stdout).into_owned())
     };
@@ -243,24 +250,28 @@ fn a_failed_threshold_causes_exit_code_1() {
             threshold,
         )
     };
+
     assert_eq!(code("detection.all_dead_us.p99 <= 60s").0, Some(0));
     // One crash is too few for a comparison, but not for a threshold.
     assert_eq!(code_of("diff crash crash", "detection.all_dead_us.p99 <= 60s").0, Some(0));
     assert_eq!(code_of("diff crash crash", "detection.all_dead_us.p99 <= 1ms").0, Some(1));
+
     let (failed, text) = code("bandwidth <= 10 B/s");
-    assert!(failed == Some(1) && text.contains("✗ bandwidth <= 10 B/s"), "{text}");
+    assert_eq!(failed, Some(1), "{text}");
+    assert!(text.contains("✗ bandwidth <= 10 B/s"), "{text}");
     assert_eq!(code("wier <= 10 B/s").0, Some(2));
     let twice = "run --preset idle --nodes 5 --seconds 2 --on sim --quiet --repetitions 2 --out twice";
     assert_eq!(code_of(twice, "bandwidth <= 10 B/s").0, Some(1));
 }
 
-/// The metrics of all runs, without those about the machine.
+/// The metrics of all runs, except the machine-dependent ones.
 fn metrics(directory: &Path) -> Vec<Vec<String>> {
     let table = fs::read_to_string(directory.join("runs.csv")).expect("there are metrics");
     let rows: Vec<Vec<_>> = table.lines().map(|line| line.split(',').map(str::to_owned).collect()).collect();
     let machine_columns = ["cpu", "memory"];
-    let kept: Vec<_> =
+    let columns: Vec<_> =
         (0..rows[0].len()).filter(|column| !machine_columns.contains(&rows[0][*column].as_str())).collect();
-    assert!(kept.len() > 10 && kept.len() < rows[0].len());
-    rows.iter().map(|row| kept.iter().map(|&column| row[column].clone()).collect()).collect()
+    assert!(columns.len() > 10);
+    assert!(columns.len() < rows[0].len());
+    rows.iter().map(|row| columns.iter().map(|&column| row[column].clone()).collect()).collect()
 }

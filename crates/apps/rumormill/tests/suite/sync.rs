@@ -3,14 +3,14 @@
 use rumormill_node::{Config, Peers, SyncStrategy};
 use serde_json::Value;
 
-use crate::support::{codes, command, count, output, variants, words};
+use crate::support::{codes, command, count, normalized_stdout, output, variants};
 
 /// The variants of a simulated command with this scenario file, or `None` if the input is rejected.
 fn try_measure(scenario: &str, command: &str) -> Option<Vec<Value>> {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    std::fs::write(home.path().join("scenario.toml"), scenario).expect("the directory is writable");
-    let output = output(home.path(), &format!("{command} scenario.toml --on sim --quiet --out out"));
-    (output.status.code() != Some(2)).then(|| variants(&home.path().join("out")))
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(dir.path().join("scenario.toml"), scenario).expect("the directory is writable");
+    let output = output(dir.path(), &format!("{command} scenario.toml --on sim --quiet --out out"));
+    (output.status.code() != Some(2)).then(|| variants(&dir.path().join("out")))
 }
 
 fn measure(scenario: &str, command: &str) -> Vec<Value> {
@@ -114,7 +114,7 @@ fn every_sync_setting_changes_the_events_or_is_reported_or_rejected() {
         "compression=none",
     ];
 
-    let configs = Config::of_every_strategy();
+    let configs = Config::for_all_strategies();
     for config in &configs {
         let (peers, other_peers) =
             if config.peers == Peers::Sticky { ("sticky", "uniform") } else { ("uniform", "sticky") };
@@ -146,6 +146,7 @@ fn a_comparison_reports_only_settings_that_affect_no_row() {
         );
         result.iter().any(|variant| codes(variant).contains(&"settings-without-effect"))
     };
+
     for setting in ["node.fanout = 2", "group = [{ nodes = 2, node.fanout = 2 }]"] {
         assert!(!is_reported(setting, "--sync full,delta-tree"), "{setting}");
         assert!(is_reported(setting, "--sync rumor,delta-tree"), "{setting}");
@@ -155,19 +156,21 @@ fn a_comparison_reports_only_settings_that_affect_no_row() {
 
 #[test]
 fn sweeps_repetitions_and_load_tests_show_both_warnings() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let options = "--on sim -q -n 6 -d 8s --sync full --state-size 20kB --set network.rate=500kbit --set node.children=5";
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let options = "--on sim -q -n 6 -d 8s --sync full --state-size 20kB --set network.rate=500kbit --set \
+        node.children=5";
     for line in ["run --rate 1,2", "compare --repetitions 2", "load --rate 1 --max-rate 1"] {
-        let printed = output(home.path(), &format!("{line} {options}")).stdout;
+        let printed = output(dir.path(), &format!("{line} {options}")).stdout;
         let text = String::from_utf8_lossy(&printed).split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(text.contains("sync-behind") && text.contains("settings-without-effect"), "{line}: {text}");
+        assert!(text.contains("sync-behind"), "{line}: {text}");
+        assert!(text.contains("settings-without-effect"), "{line}: {text}");
     }
 }
 
 #[test]
 fn diff_compares_the_strategy_and_warm_up_that_were_used() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let run = |line: &str, code| words(&mut command(home.path(), line), code);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let run = |line: &str, code| normalized_stdout(&mut command(dir.path(), line), code);
     // Ten nodes need log3(10) + 3 = 5 rounds.
     for (name, options) in [
         ("auto", "full,delta"),
@@ -180,6 +183,9 @@ fn diff_compares_the_strategy_and_warm_up_that_were_used() {
         );
     }
 
-    assert!(!run("diff auto same", 0).contains("in OLD"));
+    let same: Value = serde_json::from_str(&run("diff auto same --json", 0)).expect("JSON");
+    for key in ["reasons", "different_settings", "different_defaults"] {
+        assert_eq!(same[key], serde_json::json!([]), "{key}");
+    }
     assert!(run("diff auto short", 4).contains("phases.warm_up"));
 }

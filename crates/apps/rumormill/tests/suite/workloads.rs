@@ -4,29 +4,27 @@ use std::{fs, path::Path};
 
 use serde_json::Value;
 
-use crate::support::{self, codes, command, measure, output, run, run_directory, words};
+use crate::support::{self, codes, command, measure, normalized_stdout, output, run, run_directory};
 
-/// Writes a file with this number of different lines of text, and returns its content.
-fn write_lines(home: &Path, name: &str, count: u64) -> String {
+/// Writes `count` distinct lines to a file and returns its contents.
+fn write_lines(dir: &Path, name: &str, count: u64) -> String {
     let line = |number: u64| {
         format!("secret-{:x} {}\n", number * 0x9e37_79b9, "is ready ".repeat(number as usize % 20))
     };
     let text: String = (0..count).map(line).collect();
-    fs::write(home.join(name), &text).expect("writable");
+    fs::write(dir.join(name), &text).expect("writable");
     text
 }
 
-fn result(home: &Path, arguments: &str) -> Value {
-    let printed = output(home, &format!("{arguments} --quiet --overwrite --out out"));
-    // Real nodes may saturate a busy machine.
+fn result(dir: &Path, arguments: &str) -> Value {
+    let printed = output(dir, &format!("{arguments} --quiet --overwrite --out out"));
+    // Also accept exit code 3, which a run returns if the test machine is overloaded.
     assert!(matches!(printed.status.code(), Some(0 | 3)), "{printed:?}");
-    support::result(&home.join("out"))
+    support::result(&dir.join("out"))
 }
 
-fn rejection(home: &Path, arguments: &str) -> String {
-    let printed = output(home, arguments);
-    assert_eq!(printed.status.code(), Some(2), "{arguments}");
-    String::from_utf8_lossy(&printed.stderr).into_owned()
+fn rejection(dir: &Path, arguments: &str) -> String {
+    support::error_message(&output(dir, arguments))
 }
 
 fn number(value: &Value) -> f64 {
@@ -38,93 +36,98 @@ fn bandwidth(variant: &Value) -> f64 {
 }
 
 #[test]
-fn a_run_with_a_file_keeps_no_data_and_repeats_only_with_the_same_file() {
-    let home = tempfile::tempdir().expect("a directory");
-    let home = home.path();
-    write_lines(home, "private.txt", 2_000);
-    write_lines(home, "other.txt", 1_999);
+fn values_file_is_not_saved_and_is_required_for_reruns() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let dir = dir.path();
+    write_lines(dir, "private.txt", 2_000);
+    write_lines(dir, "other.txt", 1_999);
+
     let first =
-        result(home, "run --on sim --nodes 20 --values private.txt --state-size 2kB --rate 30/min/node");
+        result(dir, "run --on sim --nodes 20 --values private.txt --state-size 2kB --rate 30/min/node");
     let workload = &first["variants"][0]["workload"];
     assert!((number(&workload["state_bytes_per_node"]) / 2_000.0 - 1.0).abs() < 0.05, "{workload}");
     assert!((number(&workload["writes_per_node_per_second"]) - 0.5).abs() < 1e-9, "{workload}");
     assert_eq!(codes(&first), [""; 0]);
-    let out = home.join("out");
+
+    let out = dir.join("out");
     for entry in [run_directory(&out), out].iter().flat_map(|path| fs::read_dir(path).expect("a result")) {
         let file = entry.expect("a file").path();
         // Only the recorded command line names the file.
         let text = fs::read_to_string(&file).unwrap_or_default().replace("--values private.txt", "");
-        assert!(!text.contains("private.txt") && !text.contains("secret-"), "{}", file.display());
+        assert!(!text.contains("private.txt"), "{}", file.display());
+        assert!(!text.contains("secret-"), "{}", file.display());
     }
-    fs::copy(home.join("out/scenario.toml"), home.join("kept.toml")).expect("a scenario");
-    assert!(rejection(home, "run kept.toml").contains("add --values"));
-    assert!(rejection(home, "explain out --write 1").contains("add --values"));
-    assert!(rejection(home, "run kept.toml --values other.txt").contains("give the same file"));
-    words(&mut command(home, "explain out --write 1 --values private.txt"), 0);
-    let again = result(home, "run kept.toml --values private.txt");
+
+    fs::copy(dir.join("out/scenario.toml"), dir.join("saved.toml")).expect("a scenario");
+    assert!(rejection(dir, "run saved.toml").contains("--values"));
+    assert!(rejection(dir, "explain out --write 1").contains("--values"));
+    expect_test::expect![[r#"
+        error: --values other.txt: `workload.values` requires a file with SHA-256 hash 84d973c78bc69dd6ce4210188b49081cae7b6162d3b4f9ad4ce5e8edfadb6f4e, but the given file has hash d1f6c34d8451bcd67ad0953b998ae1d1e43f2b3d3e90da76a2fbc57ea34c7d82
+        hint: pass the original file, or remove `workload.values` from the scenario
+    "#]].assert_eq(&rejection(dir, "run saved.toml --values other.txt"));
+
+    normalized_stdout(&mut command(dir, "explain out --write 1 --values private.txt"), 0);
+    let again = result(dir, "run saved.toml --values private.txt");
     assert_eq!(again["variants"][0]["packet_hash"], first["variants"][0]["packet_hash"]);
 }
 
 #[test]
-fn unusable_files_are_refused_and_short_ones_get_a_warning() {
-    let home = tempfile::tempdir().expect("a directory");
-    let home = home.path();
-    fs::write(home.join("empty"), "\n\r\n").expect("writable");
-    fs::create_dir(home.join("directory")).expect("writable");
-    for (values, expected) in [
-        ("empty", "has no values"),
-        ("directory", "has no values"),
-        ("missing", "cannot read it"),
-        ("/dev/zero", "larger than 128 MiB"),
-        ("empty --value-size 1kB", "keep their own sizes"),
-    ] {
-        assert!(rejection(home, &format!("run --on sim --values {values}")).contains(expected), "{values}");
-    }
+fn unusable_files_are_rejected_and_short_ones_get_a_warning() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let dir = dir.path();
+    fs::write(dir.join("empty"), "\n\r\n").expect("writable");
+    fs::create_dir(dir.join("directory")).expect("writable");
+    let messages = ["empty", "directory", "missing", "/dev/zero", "empty --value-size 1kB"]
+        .map(|values| rejection(dir, &format!("run --on sim --values {values}")));
+    support::assert_snapshot("errors-values", &messages.join("\n"));
+
     for number in 0..30u8 {
-        fs::write(home.join(format!("directory/{number}")), [number; 200]).expect("writable");
+        fs::write(dir.join(format!("directory/{number}")), [number; 200]).expect("writable");
     }
     let with_keys = |keys| {
-        result(home, &format!("run --on sim --preset idle --nodes 10 --values directory --state-size {keys}"))
+        result(dir, &format!("run --on sim --preset idle --nodes 10 --values directory --state-size {keys}"))
     };
     assert_eq!(codes(&with_keys(600)), [""; 0]);
     assert_eq!(codes(&with_keys(800)), ["repeated-values"]);
 }
 
-/// An agent with other values would have the same versions. Only the size of its store shows them.
+/// An agent with the wrong values would still have the same versions, so compare state sizes.
 #[test]
 fn agents_boot_with_the_values_of_the_file() {
-    let home = tempfile::tempdir().expect("a directory");
-    let text = write_lines(home.path(), "values", 30_000);
+    let dir = tempfile::tempdir().expect("a directory");
+    let text = write_lines(dir.path(), "values", 30_000);
     assert!(text.len() > 2 << 20, "the values need several requests");
     let state = |backend: &str| {
         let arguments = format!(
             "run --preset idle --nodes 6 --duration 1s --set phases.warm_up=0s --values values {backend}"
         );
-        number(&result(home.path(), &arguments)["variants"][0]["workload"]["state_bytes_per_node"])
+        number(&result(dir.path(), &arguments)["variants"][0]["workload"]["state_bytes_per_node"])
     };
     assert_eq!(state("--processes 2"), state("--on sim"));
 }
 
 #[test]
-fn a_state_that_melts_has_the_warning_drift() {
-    let home = tempfile::tempdir().expect("a directory");
+fn a_shrinking_state_causes_a_drift_warning() {
+    let dir = tempfile::tempdir().expect("a directory");
     let scenario = "node.sync = 'full'\ncluster = { nodes = 30, keys_per_node = 1, value_bytes = '1kB' }\n\
                     workload.writes_per_second = 2";
-    let steady = run(home.path(), scenario, &[]);
+    let steady = run(dir.path(), scenario, &[]);
     assert_eq!((number(&steady["workload"]["state_bytes_per_node"]), codes(&steady)), (1_000.0, vec![]));
-    let melting = run(home.path(), scenario, &["--set", "workload.write_bytes=128"]);
-    assert!(number(&melting["workload"]["state_bytes_per_node"]) < 600.0);
-    assert_eq!(codes(&melting), ["drift"]);
+
+    let shrinking = run(dir.path(), scenario, &["--set", "workload.write_bytes=128"]);
+    assert!(number(&shrinking["workload"]["state_bytes_per_node"]) < 600.0);
+    assert_eq!(codes(&shrinking), ["drift"]);
 }
 
 #[test]
 fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
-    let home = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a directory");
     let variants = |fidelity| {
         let arguments = format!(
-            "compare --on sim --nodes 30 --rate 30 --duration 10s --set phases.crash_rounds=0 --fidelity {fidelity}"
+            "compare --on sim --nodes 30 --rate 30 --duration 10s --set phases.crash_rounds=0 --fidelity \
+             {fidelity}"
         );
-        measure(home.path(), &arguments)
+        measure(dir.path(), &arguments)
     };
     for (message, quic) in variants("message").iter().zip(&variants("quic")) {
         assert!((bandwidth(message) / bandwidth(quic) - 1.0).abs() < 0.05, "{}", message["name"]);
@@ -133,38 +136,41 @@ fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
 
 #[test]
 fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
-    let home = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a directory");
     let both = measure(
-        home.path(),
-        "compare --on sim --nodes 10 --protocols foca,rumormill --rate 4 --set workload.name=heartbeats --duration 10s",
+        dir.path(),
+        "compare --on sim --nodes 10 --protocols foca,rumormill --rate 4 --set workload.name=heartbeats \
+         --duration 10s",
     );
+
     let [foca, own] = [0, 1].map(|index| &both[index]["workload"]);
     assert!(foca["state_bytes_per_node"].is_null(), "{foca}");
     assert_eq!(
         [number(&own["state_bytes_per_node"]), number(&own["writes_per_node_per_second"])],
         [544.0, 0.4]
     );
+
     assert_eq!(
-        codes(&result(home.path(), "run --on sim --nodes 10 --protocol cassandra --workload config")),
+        codes(&result(dir.path(), "run --on sim --nodes 10 --protocol cassandra --workload config")),
         [""; 0]
     );
 }
 
 #[test]
-fn a_bare_run_has_one_crash_after_a_phase_without_faults() {
-    let home = tempfile::tempdir().expect("a directory");
-    let variant = &measure(home.path(), "run --on sim --nodes 10 --rate 17")[0];
+fn default_run_ends_with_a_crash_round() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let variant = &measure(dir.path(), "run --on sim --nodes 10 --rate 17")[0];
     assert!(variant["faults"][0].is_null(), "{}", variant["faults"]);
     assert_eq!(variant["detection"]["failures"], 1);
 }
 
 #[test]
 fn nodes_that_restart_or_join_catch_up_if_only_the_writers_own_keys() {
-    let home = tempfile::tempdir().expect("a directory");
+    let dir = tempfile::tempdir().expect("a directory");
     let scenario = "workload.name = 'config'\ncluster.nodes = 12\n\
                     fault = [{ at = '1s', kind = 'restart', for = '5s', nodes = 2 }, \
                     { at = '9s', kind = 'join_storm', nodes = 2 }]";
-    let variant = run(home.path(), scenario, &[]);
+    let variant = run(dir.path(), scenario, &[]);
     assert_eq!(codes(&variant), [""; 0]);
     assert!(number(&variant["workload"]["state_bytes_per_node"]) < 64_000.0 / 10.0);
 }

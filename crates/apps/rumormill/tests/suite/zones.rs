@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::support::{BINARY, count, run, variant};
 
-/// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in microseconds.
+/// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in
+/// microseconds.
 const LATENCIES_US: [(&str, &str, u64); 3] = [("a", "b", 16_000), ("b", "c", 49_000), ("a", "c", 61_500)];
 
 fn all(value: &Value) -> impl Iterator<Item = u64> {
@@ -14,7 +15,7 @@ fn all(value: &Value) -> impl Iterator<Item = u64> {
 }
 
 #[test]
-fn a_write_takes_the_published_latency_and_every_byte_has_two_zones() {
+fn zone_latencies_apply_and_all_traffic_is_attributed_to_zone_pairs() {
     const SCENARIO: &str = r#"
 name = "regions"
 price_per_gb = 0.02
@@ -24,9 +25,10 @@ nodes = 60
 [workload]
 writes_per_second = 20.0
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [&["--seconds", "20"][..], &["--seconds", "20", "--fidelity", "quic"]] {
-        let variant = run(home.path(), SCENARIO, options);
+        let variant = run(dir.path(), SCENARIO, options);
         for (one, other, latency_us) in LATENCIES_US {
             for (from, to) in [(one, other), (other, one)] {
                 // The fastest write came straight from its writer.
@@ -37,6 +39,7 @@ writes_per_second = 20.0
                 );
             }
         }
+
         let bandwidth = &variant["bandwidth"];
         let rows = bandwidth["between_zones"].as_object().expect("a matrix");
         let sum: u64 = rows.values().flat_map(all).sum();
@@ -44,6 +47,7 @@ writes_per_second = 20.0
         let inside: u64 = rows.iter().map(|(zone, row)| count(&row[zone])).sum();
         let across = sum - inside;
         assert_eq!(count(&bandwidth["cross_zone_wire_bytes"]), across);
+
         let seconds = variant["measured_seconds"].as_f64().expect("a number");
         let cost = across as f64 / seconds * 730.0 * 3_600.0 / 1e9 * 0.02;
         let shown = bandwidth["cross_zone_cost_per_month"].as_f64().expect("a cost");
@@ -51,9 +55,9 @@ writes_per_second = 20.0
     }
 }
 
-/// The kept scenario repeats the run without the files that the first one named.
+/// The saved scenario reproduces the run without the files that the original referred to.
 #[test]
-fn a_result_repeats_without_its_tables() {
+fn saved_scenario_runs_without_its_input_files() {
     const SCENARIO: &str = r#"
 name = "tables"
 on = "sim"
@@ -62,16 +66,18 @@ workload = { writes_per_second = 5.0, trace = "tables/churn.csv" }
 cluster.nodes = 30
 phases.measure = "10s"
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let tables = home.path().join("there/tables");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let tables = dir.path().join("there/tables");
     fs::create_dir_all(&tables).expect("writable");
     let write = |name: &str, text: &str| fs::write(tables.join(name), text).expect("writable");
     write("latencies.csv", "ms round trip,us,eu\nus,1,80\neu,80,1\n");
     write("churn.csv", "2,a,joins\n4,7,leaves\n8,a,leaves\n");
-    fs::write(home.path().join("there/scenario.toml"), SCENARIO).expect("writable");
+    fs::write(dir.path().join("there/scenario.toml"), SCENARIO).expect("writable");
+
     let run = |scenario: &str, out: &str| -> Value {
         let mut command = Command::new(BINARY);
-        command.current_dir(home.path()).args([
+        command.current_dir(dir.path()).args([
             "run",
             scenario,
             "--repetitions",
@@ -82,12 +88,14 @@ phases.measure = "10s"
         ]);
         let output = command.output().expect("the binary runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        variant(&home.path().join(out))
+        variant(&dir.path().join(out))
     };
+
     let first = run("there/scenario.toml", "first");
-    fs::remove_dir_all(tables).expect("it is there");
+    fs::remove_dir_all(tables).expect("the path exists");
     let again = run("first/scenario.toml", "again");
     assert_eq!(first["event_hash"], again["event_hash"]);
+
     let fastest_us = count(&first["convergence"]["by_zone"]["eu"]["from"]["us"]["min"]);
     assert!((40_000..41_000).contains(&fastest_us), "half of the round trip: {fastest_us} µs");
     // All nodes of the other region have a write after the one-way latency at the earliest.
@@ -111,16 +119,18 @@ kind = "partition"
 for = "60s"
 between = ["zone:a", "zone:b"]
 "#;
-    let home = tempfile::tempdir().expect("a temporary directory");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [&[][..], &["--sync", "rumor"]] {
-        let detection = run(home.path(), SCENARIO, options)["detection"].clone();
+        let detection = run(dir.path(), SCENARIO, options)["detection"].clone();
         assert_eq!(count(&detection["false_positives"]), 0, "{options:?}: {detection}");
     }
+
     // If zone c is cut off, zones a and b declare its nodes dead, and zone c declares their nodes dead.
     let cut_off = SCENARIO.replace("between = [\"zone:a\", \"zone:b\"]", "nodes = \"zone:c\"");
-    let by_zone = run(home.path(), &cut_off, &[])["detection"]["by_zone"].clone();
+    let by_zone = run(dir.path(), &cut_off, &[])["detection"]["by_zone"].clone();
     for (observer, members) in [("a", ["c"].as_slice()), ("b", &["c"]), ("c", &["a", "b"])] {
-        let dead = by_zone[observer]["false_positive_pairs"].as_object().expect("deaths by zone");
+        let dead = by_zone[observer]["false_positive_pairs"].as_object().expect("false positives by zone");
         assert!(dead.keys().eq(members), "{observer} declared dead: {dead:?}");
     }
 }

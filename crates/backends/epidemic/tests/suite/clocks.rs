@@ -1,13 +1,13 @@
-//! Compares nodes with own clocks with exact formulas and with a different simulation.
+//! Checks the asynchronous timing models against exact formulas and an independent simulation.
 
 use std::{cmp::Reverse, collections::BinaryHeap};
 
 use rand::{Rng, SeedableRng};
 use rumormill_epidemic::{Epidemic, Trajectory};
 use rumormill_protocol::Random;
-use rumormill_scenario::{Calls, Spread, Stop};
+use rumormill_scenario::{CallSchedule, Spread, StopRule};
 
-fn courses(epidemic: Epidemic, repetitions: u64) -> Vec<Trajectory> {
+fn trajectories(epidemic: Epidemic, repetitions: u64) -> Vec<Trajectory> {
     (0..repetitions).map(|number| epidemic.repetition(5, number)).collect()
 }
 
@@ -19,23 +19,23 @@ fn mean(values: &[f64]) -> (f64, f64) {
     (mean, (variance / count).sqrt())
 }
 
-fn never(nodes: u32, spread: Spread, calls: Calls) -> Epidemic {
-    Epidemic { nodes, spread, fanout: 1, calls, stop: Stop::Never, k: 1 }
+fn never(nodes: u32, spread: Spread, calls: CallSchedule) -> Epidemic {
+    Epidemic { nodes, spread, fanout: 1, calls, stop: StopRule::Never, k: 1 }
 }
 
 #[test]
-fn poisson_clocks_reach_each_share_at_the_calculated_time() {
+fn poisson_clocks_reach_each_milestone_at_the_predicted_time() {
     for (nodes, repetitions) in [(300, 3_000), (10_000, 50)] {
         for spread in [Spread::Push, Spread::Pull, Spread::PushPull] {
-            let epidemic = never(nodes, spread, Calls::Poisson);
-            let courses = courses(epidemic, repetitions);
+            let epidemic = never(nodes, spread, CallSchedule::Poisson);
+            let trajectories = trajectories(epidemic, repetitions);
             for (index, theory) in epidemic.theory().reached.iter().enumerate() {
                 let times: Vec<_> =
-                    courses.iter().filter_map(|trajectory| trajectory.reached[index]).collect();
-                assert_eq!(times.len(), courses.len());
+                    trajectories.iter().filter_map(|trajectory| trajectory.reached[index]).collect();
+                assert_eq!(times.len(), trajectories.len());
                 let (mean, error) = mean(&times);
-                let exactly = theory.expect("there is a formula for Poisson clocks");
-                assert!((mean - exactly).abs() < 4.0 * error, "{epidemic:?}: {mean}, exactly {exactly}");
+                let expected = theory.expect("there is a formula for Poisson clocks");
+                assert!((mean - expected).abs() < 4.0 * error, "{epidemic:?}: {mean}, exactly {expected}");
             }
         }
     }
@@ -45,10 +45,12 @@ fn poisson_clocks_reach_each_share_at_the_calculated_time() {
 fn timers_with_random_phases_are_a_little_faster_than_poisson_clocks() {
     const NODES: u32 = 1_000;
     const REPETITIONS: u64 = 2_000;
-    let courses = courses(never(NODES, Spread::Push, Calls::Periodic), REPETITIONS);
-    let times: Vec<_> = courses.iter().map(|trajectory| trajectory.last_arrival).collect();
+
+    let trajectories = trajectories(never(NODES, Spread::Push, CallSchedule::Periodic), REPETITIONS);
+    let times: Vec<_> = trajectories.iter().map(|trajectory| trajectory.last_arrival).collect();
     let mut random = Random::seed_from_u64(99);
     let others: Vec<_> = (0..REPETITIONS).map(|_| push_by_timers(NODES as usize, &mut random)).collect();
+
     let ((mean, error), (other, other_error)) = (mean(&times), mean(&others));
     assert!(
         (mean - other).abs() < 4.0 * error.hypot(other_error),
@@ -66,17 +68,20 @@ fn push_by_timers(nodes: usize, random: &mut Random) -> f64 {
     knows[0] = true;
     let mut queue = BinaryHeap::from([Reverse((phases[0], 0))]);
     let mut left = nodes - 1;
+
     while let Some(Reverse((now, node))) = queue.pop() {
         queue.push(Reverse((now + PERIOD, node)));
         let other = (node + 1 + (random.next_u64() % (nodes as u64 - 1)) as usize) % nodes;
         if knows[other] {
             continue;
         }
+
         knows[other] = true;
         left -= 1;
         if left == 0 {
             return now as f64 / PERIOD as f64;
         }
+
         let this_period = now - now % PERIOD + phases[other];
         queue.push(Reverse((if this_period > now { this_period } else { this_period + PERIOD }, other)));
     }
@@ -86,8 +91,9 @@ fn push_by_timers(nodes: usize, random: &mut Random) -> f64 {
 #[test]
 fn feedback_with_a_coin_leaves_the_residue_of_the_differential_equation() {
     for k in [1, 2, 3] {
-        let epidemic = Epidemic { stop: Stop::FeedbackCoin, k, ..never(4_000, Spread::Push, Calls::Poisson) };
-        let residues: Vec<_> = courses(epidemic, 300)
+        let epidemic =
+            Epidemic { stop: StopRule::FeedbackCoin, k, ..never(4_000, Spread::Push, CallSchedule::Poisson) };
+        let residues: Vec<_> = trajectories(epidemic, 300)
             .iter()
             .map(|trajectory| 1.0 - f64::from(trajectory.informed_nodes) / 4_000.0)
             .collect();
@@ -99,7 +105,7 @@ fn feedback_with_a_coin_leaves_the_residue_of_the_differential_equation() {
 
 #[test]
 fn a_repetition_depends_only_on_seed_and_number() {
-    for calls in [Calls::Rounds, Calls::Poisson, Calls::Periodic] {
+    for calls in [CallSchedule::Rounds, CallSchedule::Poisson, CallSchedule::Periodic] {
         let epidemic = never(500, Spread::PushPull, calls);
         assert_eq!(epidemic.repetition(1, 7), epidemic.repetition(1, 7));
         assert_ne!(epidemic.repetition(1, 7).copies, epidemic.repetition(1, 8).copies);

@@ -3,19 +3,21 @@
 //! binomial distributions.
 
 use rumormill_epidemic::Epidemic;
-use rumormill_scenario::{Calls, Spread, Stop};
+use rumormill_scenario::{CallSchedule, Spread, StopRule};
 
 #[test]
 fn push_at_1_000_nodes() {
     let chain = Chain::new(1_000, Spread::Push, 1);
-    assert!((chain.mean() - 18.038).abs() < 0.001 && chain.percentile(0.99) == 22);
+    assert!((chain.mean() - 18.038).abs() < 0.001);
+    assert_eq!(chain.percentile(0.99), 22);
     chain.check(3_000);
 }
 
 #[test]
 fn push_pull_at_1_000_nodes() {
     let chain = Chain::new(1_000, Spread::PushPull, 1);
-    assert!((chain.mean() - 9.151).abs() < 0.001 && chain.percentile(0.99) == 10);
+    assert!((chain.mean() - 9.151).abs() < 0.001);
+    assert_eq!(chain.percentile(0.99), 10);
     chain.check(3_000);
 }
 
@@ -45,8 +47,14 @@ fn the_smallest_cluster_and_the_largest_fanout() {
 #[test]
 fn push_and_push_pull_at_10_000_nodes_have_the_published_means() {
     for (spread, mean, sd) in [(Spread::Push, 23.66, 1.35), (Spread::PushPull, 11.60, 0.54)] {
-        let epidemic =
-            Epidemic { nodes: 10_000, spread, fanout: 1, calls: Calls::Rounds, stop: Stop::Never, k: 1 };
+        let epidemic = Epidemic {
+            nodes: 10_000,
+            spread,
+            fanout: 1,
+            calls: CallSchedule::Rounds,
+            stop: StopRule::Never,
+            k: 1,
+        };
         let tolerance = 0.005 + 4.0 * sd / 200.0_f64.sqrt();
         let times = (0..200).map(|number| epidemic.repetition(3, number).last_arrival);
         let measured = times.sum::<f64>() / 200.0;
@@ -57,20 +65,21 @@ fn push_and_push_pull_at_10_000_nodes_have_the_published_means() {
 /// The distribution of the number of rounds until all nodes know the rumor.
 struct Chain {
     epidemic: Epidemic,
-    /// By number of rounds, the probability that the last node learns the rumor in that round.
+    /// Indexed by round: the probability that the last node is informed in that round.
     rounds: Vec<f64>,
 }
 
 impl Chain {
     fn new(nodes: usize, spread: Spread, fanout: usize) -> Self {
-        let steps: Vec<_> = (1..nodes).map(|knowing| step(nodes, knowing, spread, fanout)).collect();
-        let mut knowing = vec![0.0; nodes + 1];
-        knowing[1] = 1.0;
+        let steps: Vec<_> = (1..nodes).map(|informed| step(nodes, informed, spread, fanout)).collect();
+        let mut informed = vec![0.0; nodes + 1];
+        informed[1] = 1.0;
         let mut rounds = vec![0.0];
+
         while rounds.iter().sum::<f64>() < 1.0 - 1e-9 {
             let mut next = vec![0.0; nodes + 1];
-            for (step, (count, probability)) in steps.iter().zip((1..).zip(&knowing[1..nodes])) {
-                // Tiny probabilities are skipped, because they would take most of the time.
+            for (step, (count, probability)) in steps.iter().zip((1..).zip(&informed[1..nodes])) {
+                // Tiny probabilities are skipped because they would take most of the time.
                 if *probability < 1e-15 {
                     continue;
                 }
@@ -80,11 +89,13 @@ impl Chain {
             }
             rounds.push(next[nodes]);
             next[nodes] = 0.0;
-            knowing = next;
+            informed = next;
         }
+
         let nodes = nodes as u32;
         let fanout = fanout as u32;
-        let epidemic = Epidemic { nodes, spread, fanout, calls: Calls::Rounds, stop: Stop::Never, k: 1 };
+        let epidemic =
+            Epidemic { nodes, spread, fanout, calls: CallSchedule::Rounds, stop: StopRule::Never, k: 1 };
         Self { epidemic, rounds }
     }
 
@@ -107,49 +118,52 @@ impl Chain {
             .count()
     }
 
-    /// Compares the simulation with the exact mean, and with the share of runs up to the 99th percentile.
+    /// Compares the simulation with the exact mean, and with the fraction of runs up to the 99th percentile.
     fn check(&self, repetitions: u64) {
         let epidemic = self.epidemic;
         let times: Vec<_> =
             (0..repetitions).map(|number| epidemic.repetition(11, number).last_arrival).collect();
         let repetitions = repetitions as f64;
+
         let mean = times.iter().sum::<f64>() / repetitions;
         let sd = (self.moment(2) - self.mean().powi(2)).max(0.0).sqrt();
-        let exactly = self.mean();
+        let expected = self.mean();
         assert!(
-            (mean - exactly).abs() <= 4.0 * sd / repetitions.sqrt() + 1e-6,
-            "{epidemic:?}: {mean}, exactly {exactly}"
+            (mean - expected).abs() <= 4.0 * sd / repetitions.sqrt() + 1e-6,
+            "{epidemic:?}: {mean}, exactly {expected}"
         );
+
         let p99 = self.percentile(0.99);
         let within = self.rounds[..=p99].iter().sum::<f64>();
         let measured = times.iter().filter(|time| **time <= p99 as f64).count() as f64 / repetitions;
         let sd = (within * (1.0 - within)).max(0.0).sqrt();
         assert!(
             (measured - within).abs() <= 4.0 * sd / repetitions.sqrt() + 1e-6,
-            "{epidemic:?}: {measured} up to {p99} rounds, but the exact share is {within}"
+            "{epidemic:?}: {measured} up to {p99} rounds, but the exact fraction is {within}"
         );
     }
 }
 
-/// The probabilities for the number of nodes that learn the rumor in a round that begins with `knowing`
+/// The probabilities for the number of nodes that learn the rumor in a round that begins with `informed`
 /// nodes.
-fn step(nodes: usize, knowing: usize, spread: Spread, fanout: usize) -> Vec<f64> {
-    let lacking = nodes - knowing;
+fn step(nodes: usize, informed: usize, spread: Spread, fanout: usize) -> Vec<f64> {
+    let uninformed = nodes - informed;
     let pushed = match spread {
         Spread::Pull => vec![1.0],
-        Spread::Push | Spread::PushPull => pushed(nodes, knowing, fanout),
+        Spread::Push | Spread::PushPull => pushed(nodes, informed, fanout),
     };
     if spread == Spread::Push {
         return pushed;
     }
-    // A node that nobody called learns the rumor by its own calls, unless all of them go to nodes that lack
-    // it.
-    let vain: f64 = (0..fanout)
-        .map(|call| (lacking as f64 - 1.0 - call as f64).max(0.0) / (nodes - 1 - call) as f64)
+
+    // A node that received no push still pulls the rumor, unless it only calls uninformed nodes.
+    let all_pulls_miss: f64 = (0..fanout)
+        .map(|call| (uninformed as f64 - 1.0 - call as f64).max(0.0) / (nodes - 1 - call) as f64)
         .product();
-    let mut learned = vec![0.0; lacking + 1];
+    let mut learned = vec![0.0; uninformed + 1];
     for (pushed, chance) in pushed.iter().enumerate() {
-        for (pulled, fraction) in binomial(lacking - pushed, 1.0 - vain).into_iter().enumerate() {
+        for (pulled, fraction) in binomial(uninformed - pushed, 1.0 - all_pulls_miss).into_iter().enumerate()
+        {
             learned[pushed + pulled] += chance * fraction;
         }
     }
@@ -157,14 +171,14 @@ fn step(nodes: usize, knowing: usize, spread: Spread, fanout: usize) -> Vec<f64>
 }
 
 /// The probabilities for the number of nodes that learn the rumor from callers that know it. The callers are
-/// processed one after the other.
-fn pushed(nodes: usize, knowing: usize, fanout: usize) -> Vec<f64> {
-    let lacking = nodes - knowing;
+/// processed sequentially.
+fn pushed(nodes: usize, informed: usize, fanout: usize) -> Vec<f64> {
+    let uninformed = nodes - informed;
     let mut pushed = vec![1.0];
-    for _ in 0..knowing {
-        let mut next = vec![0.0; (pushed.len() + fanout).min(lacking + 1)];
+    for _ in 0..informed {
+        let mut next = vec![0.0; (pushed.len() + fanout).min(uninformed + 1)];
         for (before, chance) in pushed.iter().enumerate().filter(|(_, chance)| **chance > 1e-18) {
-            let left = lacking - before;
+            let left = uninformed - before;
             for new in 0..=fanout.min(left) {
                 next[before + new] += chance * hypergeometric(nodes - 1, left, fanout, new);
             }
@@ -191,7 +205,8 @@ fn binomial(trials: usize, probability: f64) -> Vec<f64> {
     if probability >= 1.0 {
         return (0..=trials).map(|hits| f64::from(u8::from(hits == trials))).collect();
     }
-    // Starts at the most likely value and normalises at the end, because the values at both ends may be too
+
+    // Starts at the most likely value and normalizes at the end because the values at both ends may be too
     // small for a floating-point number.
     let odds = probability / (1.0 - probability);
     let mode = (((trials + 1) as f64 * probability) as usize).min(trials);
@@ -203,6 +218,7 @@ fn binomial(trials: usize, probability: f64) -> Vec<f64> {
     for hits in (0..mode).rev() {
         terms[hits] = terms[hits + 1] / odds * (hits + 1) as f64 / (trials - hits) as f64;
     }
+
     let sum: f64 = terms.iter().sum();
     terms.into_iter().map(|term| term / sum).collect()
 }

@@ -1,4 +1,4 @@
-//! The integration tests of `epidemic`. They are one program, because each program takes time to link.
+//! Integration tests, built as one binary to save link time.
 
 mod clocks;
 mod exact_chain;

@@ -2,17 +2,17 @@
 //! Maintenance" (PODC 1987). They use 1,000 nodes and a fanout of 1, without a connection limit.
 
 use rumormill_epidemic::{Epidemic, Trajectory};
-use rumormill_scenario::{Calls, Spread, Stop};
+use rumormill_scenario::{CallSchedule, Spread, StopRule};
 
 const NODES: u32 = 1_000;
 
-/// The paper does not state its number of repetitions. The tests assume this small number for its random
+/// The paper doesn't state its number of repetitions, so we assume a small one to estimate its sampling
 /// error.
-const REPETITIONS_OF_THE_PAPER: f64 = 25.0;
+const PAPER_REPETITIONS: f64 = 25.0;
 
 const REPETITIONS: u64 = 1_000;
 
-/// A row of a table: k, residue and traffic. Each value has half a unit of its last digit as error.
+/// A table row: k, residue and traffic. Each value is paired with its rounding error.
 type Row = (u32, [f64; 2], [f64; 2]);
 
 #[test]
@@ -24,7 +24,7 @@ fn push_with_feedback_and_counter() {
         (4, [0.003_6, 0.000_05], [5.6, 0.05]),
         (5, [0.001_2, 0.000_05], [6.7, 0.05]),
     ];
-    rows.into_iter().for_each(|row| compare(Spread::Push, Stop::FeedbackCounter, row));
+    rows.into_iter().for_each(|row| compare(Spread::Push, StopRule::FeedbackCounter, row));
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn push_blind_with_coin() {
         (4, [0.021, 0.000_5], [3.9, 0.05]),
         (5, [0.008, 0.000_5], [4.9, 0.05]),
     ];
-    rows.into_iter().for_each(|row| compare(Spread::Push, Stop::BlindCoin, row));
+    rows.into_iter().for_each(|row| compare(Spread::Push, StopRule::BlindCoin, row));
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn pull_with_feedback_and_counter() {
         (2, [5.8e-4, 0.05e-4], [4.5, 0.05]),
         (3, [4.0e-6, 0.05e-6], [6.1, 0.05]),
     ];
-    rows.into_iter().for_each(|row| compare(Spread::Pull, Stop::FeedbackCounter, row));
+    rows.into_iter().for_each(|row| compare(Spread::Pull, StopRule::FeedbackCounter, row));
 }
 
 /// Until the last of a million nodes knows the rumor, nodes send 4.27 copies each on average. The standard
@@ -54,25 +54,27 @@ fn pull_with_feedback_and_counter() {
 #[test]
 fn push_pull_costs_four_copies_at_a_million_nodes() {
     let spread = Spread::PushPull;
-    let calls = Calls::Rounds;
-    let stop = Stop::Never;
+    let calls = CallSchedule::Rounds;
+    let stop = StopRule::Never;
     let epidemic = Epidemic { nodes: 1_000_000, spread, fanout: 1, calls, stop, k: 1 };
     let copies = (0..6).map(|number| epidemic.repetition(1, number).copies_until_last as f64 / 1e6);
     let mean = copies.sum::<f64>() / 6.0;
     assert!((mean - 4.27).abs() < 4.0 * 0.5 / 6.0_f64.sqrt(), "{mean}");
 }
 
-/// In push, each copy goes to a random node. So all copies miss a given node with the probability e^−m, where
+/// In push, each copy goes to a random node, so all copies miss a given node with the probability e^−m, where
 /// m is the number of copies per node.
 #[test]
-fn the_residue_of_push_is_that_of_its_traffic() {
-    let stops = [Stop::FeedbackCounter, Stop::FeedbackCoin, Stop::BlindCounter, Stop::BlindCoin];
+fn push_residue_follows_from_its_traffic() {
+    let stops =
+        [StopRule::FeedbackCounter, StopRule::FeedbackCoin, StopRule::BlindCounter, StopRule::BlindCoin];
     for (stop, k) in stops.into_iter().flat_map(|stop| [(stop, 2), (stop, 3)]) {
-        let residues_over_law: Vec<_> = courses(Spread::Push, stop, k, 200)
+        let ratios: Vec<_> = trajectories(Spread::Push, stop, k, 200)
             .iter()
             .map(|trajectory| residue(trajectory) / (-traffic(trajectory)).exp())
             .collect();
-        let (mean, sd) = moments(&residues_over_law);
+        let (mean, sd) = moments(&ratios);
+
         // The formula is a limit for many nodes. With 1,000 nodes the error is some thousandths.
         assert!(
             (mean - 1.0).abs() < 4.0 * sd / 200.0_f64.sqrt() + 0.02,
@@ -82,21 +84,21 @@ fn the_residue_of_push_is_that_of_its_traffic() {
     }
 }
 
-fn compare(spread: Spread, stop: Stop, (k, residues, traffics): Row) {
-    let courses = courses(spread, stop, k, REPETITIONS);
+fn compare(spread: Spread, stop: StopRule, (k, residues, traffics): Row) {
+    let trajectories = trajectories(spread, stop, k, REPETITIONS);
     let name = format!("{} {} {k}", spread.name(), stop.name());
-    hold(&format!("{name}, residue"), courses.iter().map(residue), residues);
-    hold(&format!("{name}, traffic"), courses.iter().map(traffic), traffics);
+    assert_matches_paper(&format!("{name}, residue"), trajectories.iter().map(residue), residues);
+    assert_matches_paper(&format!("{name}, traffic"), trajectories.iter().map(traffic), traffics);
 }
 
-fn hold(name: &str, values: impl Iterator<Item = f64>, [published, half_digit]: [f64; 2]) {
+fn assert_matches_paper(name: &str, values: impl Iterator<Item = f64>, [published, half_digit]: [f64; 2]) {
     let (mean, sd) = moments(&values.collect::<Vec<_>>());
-    let error = sd * (1.0 / REPETITIONS as f64 + 1.0 / REPETITIONS_OF_THE_PAPER).sqrt();
+    let error = sd * (1.0 / REPETITIONS as f64 + 1.0 / PAPER_REPETITIONS).sqrt();
     assert!((mean - published).abs() < half_digit + 4.0 * error, "{name}: {mean}, published {published}");
 }
 
-fn courses(spread: Spread, stop: Stop, k: u32, repetitions: u64) -> Vec<Trajectory> {
-    let epidemic = Epidemic { nodes: NODES, spread, fanout: 1, calls: Calls::Rounds, stop, k };
+fn trajectories(spread: Spread, stop: StopRule, k: u32, repetitions: u64) -> Vec<Trajectory> {
+    let epidemic = Epidemic { nodes: NODES, spread, fanout: 1, calls: CallSchedule::Rounds, stop, k };
     (0..repetitions).map(|number| epidemic.repetition(1, number)).collect()
 }
 

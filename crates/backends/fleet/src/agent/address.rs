@@ -1,3 +1,5 @@
+//! Selects the IP address that an agent's nodes bind to.
+
 use std::{
     env, fmt, io,
     net::{IpAddr, SocketAddr, UdpSocket},
@@ -10,14 +12,14 @@ use nix::sys::socket::SockaddrIn6;
 use rumormill_protocol::{IpVersion, text::list};
 use serde::{Deserialize, Serialize};
 
-/// Variables with the address of the host that started this agent. Slurm also passes on the variables of the user's session, so
-/// its own comes first.
+/// Environment variables holding the address of the host that launched this agent. Slurm's comes first
+/// because it also forwards the `SSH_CONNECTION` of the user's own session.
 const LAUNCH_HOST_VARIABLES: [&str; 2] = ["SLURM_LAUNCH_NODE_IPADDR", "SSH_CONNECTION"];
 
-/// Addresses reserved for documentation (RFC 5737 and RFC 3849). The route to them is the default route.
+/// Documentation addresses (RFC 5737 and RFC 3849), used to look up the default route.
 const DEFAULT_ROUTE_PROBES: [&str; 2] = ["192.0.2.1", "2001:db8::1"];
 
-/// The network of the nodes on hosts with several ones.
+/// Selects the network that nodes use on a multihomed host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Interface {
     /// The name of an interface, such as `eth1`.
@@ -34,7 +36,7 @@ impl FromStr for Interface {
             return Ok(Self::Subnet(subnet));
         }
         if text.is_empty() || text.contains(['/', ' ']) || text.parse::<IpAddr>().is_ok() {
-            bail!("give the name of an interface such as eth1, or a subnet such as 10.0.0.0/8");
+            bail!("expected an interface name such as `eth1` or a subnet such as `10.0.0.0/8`");
         }
         Ok(Self::Name(text.to_owned()))
     }
@@ -50,7 +52,7 @@ impl fmt::Display for Interface {
 }
 
 impl Interface {
-    /// The first address of this host that matches. The error lists all its addresses.
+    /// Returns this host's first matching address.
     pub(super) fn address(&self, ip: IpVersion) -> anyhow::Result<IpAddr> {
         let mut others = Vec::new();
         for interface in nix::ifaddrs::getifaddrs().context("cannot list the network interfaces")? {
@@ -66,6 +68,7 @@ impl Interface {
             else {
                 continue;
             };
+
             let matches = match self {
                 Self::Name(name) => *name == interface.interface_name,
                 Self::Subnet(subnet) => subnet.contains(&address),
@@ -75,25 +78,34 @@ impl Interface {
             }
             others.push(format!("{} ({address})", interface.interface_name));
         }
+
         let others = if others.is_empty() { "none".to_owned() } else { list(&others) };
-        bail!("--interface {self} matches no {ip} address of this host, which has {others}")
+        bail!(
+            "`--interface {self}` matches no {ip} address on this host\n\
+             hint: available interfaces: {others}"
+        )
     }
 }
 
-/// The address of this host at which other hosts can reach its nodes. It belongs to the route to the coordinator, or to the
-/// default route if the coordinator uses the other IP version.
+/// Returns the address at which other hosts can reach this one: the source address of the route to the
+/// coordinator, or of the default route if the coordinator uses the other IP version.
 pub(super) fn own_address(ip: IpVersion) -> anyhow::Result<IpAddr> {
     let names = LAUNCH_HOST_VARIABLES.iter().filter_map(|name| env::var(name).ok());
     let others = names.chain(DEFAULT_ROUTE_PROBES.map(str::to_owned));
     let mut others = others.filter_map(|text| text.split(' ').next()?.parse::<IpAddr>().ok());
     let other = others.find(|address| IpVersion::from_address(*address) == ip);
+
     let source_address = other.and_then(|other| source_address_for(other).ok());
     source_address.with_context(|| {
-        format!("network.ip is {}, but this host has no {ip} address for other hosts", u8::from(ip))
+        format!(
+            "`network.ip` is {}, but this host has no routable {ip} address\n\
+             hint: change `network.ip`, or select a network with `--interface`",
+            u8::from(ip)
+        )
     })
 }
 
-/// The address of this host from which it reaches another host. The kernel looks up the route, and no packet is sent.
+/// Asks the kernel which source address it would use to reach `other`, without sending a packet.
 fn source_address_for(other: IpAddr) -> io::Result<IpAddr> {
     let socket = UdpSocket::bind(SocketAddr::new(IpVersion::from_address(other).any(), 0))?;
     // Any port will do.
@@ -111,18 +123,20 @@ mod tests {
         for text in ["lo", "127.0.0.0/8"] {
             assert_eq!(address(text).ok(), Some(IpVersion::V4.loopback()));
         }
-        for (text, part) in [
-            ("none7", "lo (127.0.0.1)"),
-            ("::1/128", "matches no"),
-            ("10.0.0.0/33", "such as"),
-            ("10.0.0.1", "such as"),
-        ] {
-            assert!(address(text).is_err_and(|error| error.to_string().contains(part)), "{text}");
+
+        for text in ["none7", "::1/128"] {
+            let error = address(text).expect_err("no address matches").to_string();
+            assert!(error.contains(text), "{error}");
+            assert!(error.contains("lo (127.0.0.1)"), "{error}");
+        }
+
+        for text in ["10.0.0.0/33", "10.0.0.1"] {
+            assert!(text.parse::<Interface>().is_err(), "{text}");
         }
     }
 
     #[test]
-    fn the_route_to_a_host_has_the_own_address() {
+    fn the_source_address_for_loopback_is_loopback() {
         assert_eq!(source_address_for(IpVersion::V4.loopback()).ok(), Some(IpVersion::V4.loopback()));
     }
 }

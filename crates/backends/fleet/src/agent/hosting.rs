@@ -1,4 +1,4 @@
-//! The real nodes of an agent.
+//! Hosts an agent's nodes in a [`LocalCluster`].
 
 use std::net::SocketAddr;
 
@@ -9,10 +9,10 @@ use rumormill_protocol::NodeId;
 use rumormill_scenario::{Protocols, Scenario};
 use tracing::debug;
 
-use crate::{Hosting, Launch, Setup};
+use crate::{AgentSetup, LaunchParams, NodeHost};
 
-/// Runs an agent's share of the nodes in this process.
-pub struct LocalHosting<'a> {
+/// Runs an agent's nodes in this process.
+pub struct LocalNodeHost<'a> {
     registry: &'a Registry,
     prepared: Option<Prepared<'a>>,
 }
@@ -26,19 +26,19 @@ struct Prepared<'a> {
     sockets: BoundSockets,
 }
 
-impl<'a> LocalHosting<'a> {
-    /// Creates a host for nodes of these protocols.
+impl<'a> LocalNodeHost<'a> {
+    /// Creates a host for the protocols in `registry`.
     pub const fn new(registry: &'a Registry) -> Self {
         Self { registry, prepared: None }
     }
 }
 
-impl Hosting for LocalHosting<'_> {
+impl NodeHost for LocalNodeHost<'_> {
     fn protocols(&self) -> &Protocols {
         self.registry.protocols()
     }
 
-    fn check(&self, setup: &Setup, scenario: &Scenario) -> anyhow::Result<()> {
+    fn check(&self, setup: &AgentSetup, scenario: &Scenario) -> anyhow::Result<()> {
         let Some(host) = &setup.host else { return Ok(()) };
         let footprint = self.registry.named("the coordinator", &setup.protocol)?.footprint(scenario);
         Ok(HostCapacityCheck { agents: setup.agents.max(1) as usize, force: host.force }
@@ -47,7 +47,7 @@ impl Hosting for LocalHosting<'_> {
 
     fn prepare(
         &mut self,
-        setup: &Setup,
+        setup: &AgentSetup,
         scenario: &Scenario,
         sockets: BoundSockets,
     ) -> anyhow::Result<Vec<SocketAddr>> {
@@ -59,14 +59,15 @@ impl Hosting for LocalHosting<'_> {
         Ok(addresses)
     }
 
-    fn launch(&mut self, launch: Launch) -> anyhow::Result<Box<dyn Cluster>> {
-        let Launch { address_book, authority } = launch;
+    fn launch(&mut self, launch: LaunchParams) -> anyhow::Result<Box<dyn Cluster>> {
+        let LaunchParams { address_book, authority } = launch;
         let prepared = self.prepared.take().context("nodes must be prepared before they are launched")?;
         let Prepared { factory, scenario, shards, first, sockets } = prepared;
         let assignment = NodeAssignment { first, sockets, authority, address_book };
+
         let mut spec = LocalSpec::from_scenario(&scenario, factory, assignment.sockets.addresses().len())?;
         spec.shards = shards.unwrap_or(spec.shards);
-        debug!(threads = spec.shards, "starting the threads of the nodes");
+        debug!(threads = spec.shards, "starting node threads");
         Ok(Box::new(LocalCluster::launch_assigned(spec, assignment)?))
     }
 }

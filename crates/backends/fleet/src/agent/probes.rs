@@ -1,8 +1,8 @@
-//! Test packets between the agents. They have their own sockets, so no fault of the scenario hits them.
+//! Network probes between agents. They use separate sockets, so injected faults don't affect them.
 //!
-//! Before the boot, greetings find firewalls. Later, counted packets measure the loss. All the time, each agent
-//! compares its clock with that of the first agent. The hosts are usually much nearer to each other
-//! than to the coordinator, so this is more exact.
+//! Before the cluster boots, `Hello` packets detect firewalls. After that, `LossProbe` packets measure packet
+//! loss. Throughout the run, each agent also measures its clock offset from the first agent, which is more
+//! precise than pinging the coordinator because the hosts are usually much closer to each other.
 
 use std::{
     io,
@@ -22,28 +22,27 @@ use super::{AgentClock, REPORT_INTERVAL_NS};
 use crate::{
     clock::{OffsetEstimate, OffsetEstimator},
     cluster::lock,
-    message::{Listeners, ProbePlan},
+    message::{ProbeAddresses, ProbePlan},
     spawn,
 };
 
-/// The beginning of each test packet. A packet filter can count them by it.
+/// Prefix that lets a packet filter identify probes.
 const PREFIX: [u8; 4] = *b"\0rmp";
 
-/// Interval between two counted packets. The other agents get them in turn.
+/// Interval between loss probes, which go to the other agents round-robin.
 const TICK: Duration = Duration::from_millis(25);
 
-/// The number of agents that get a greeting in one tick.
 const HELLOS_PER_TICK: usize = 32;
 
-/// The clocks are compared in each tick until there are this many samples.
+/// The clock offset is sampled on every tick until there are this many samples.
 const FIRST_CLOCK_SAMPLES: usize = 10;
-/// The interval between later comparisons of the clocks, in ticks.
+/// Sampling interval after the first samples.
 const TICKS_PER_CLOCK_SAMPLE: u64 = 10;
 
-/// The largest number of waiting packets that are read in one go.
-const WAITING_MAX: usize = 1_024;
+/// Maximum number of queued packets to read at once.
+const BUFFERED_PACKETS_MAX: usize = 1_024;
 
-/// The position of the agent with the reference clock.
+/// Index of the agent whose clock is the reference.
 const REFERENCE: usize = 0;
 
 #[derive(Serialize, Deserialize)]
@@ -55,9 +54,9 @@ struct Packet {
 
 #[derive(Serialize, Deserialize)]
 enum Body {
-    /// It is as long as a full packet of a node, and names the position of its port in [`Listeners`].
+    /// Carries the destination's index in [`ProbeAddresses`]. Padded to the size of a full node packet.
     Hello(usize),
-    Counted {
+    LossProbe {
         round: u64,
     },
     ClockRequest {
@@ -69,47 +68,49 @@ enum Body {
     },
 }
 
-/// The test packets of one agent. Its thread ends with this value.
-pub(super) struct Probes(Arc<Mutex<ProbeState>>);
+/// Handle to an agent's probe thread, which stops when this is dropped.
+pub(super) struct ProbeThread(Arc<Mutex<ProbeState>>);
 
 struct ProbeState {
     plan: ProbePlan,
     clock: AgentClock,
-    /// No packet is sent to this socket, so a stateful firewall never mistakes a test packet for a reply.
+    /// Send-only, so that a stateful firewall never mistakes a probe for a reply.
     sender: UdpSocket,
-    /// The first listener. The thread waits for its packets.
+    /// The listener that the probe thread blocks on.
     lowest: Arc<UdpSocket>,
-    /// The second listener. `None` after the greetings have ended.
+    /// The second listener, closed after the hello exchange.
     highest: Option<UdpSocket>,
-    /// For each agent, whether its greeting has arrived at each listener.
+    /// For each agent, whether its hello has reached each listener.
     heard: Vec<[bool; 2]>,
     reference: OffsetEstimator,
     ticks: u64,
-    /// The agent that has got the last packet.
+    /// Round-robin cursor over the agents.
     last_receiver: usize,
-    /// The number of the measurement, and its counted packets to each agent.
+    /// The current measurement. `sent` counts its loss probes by destination.
     round: u64,
     sent: Vec<u64>,
-    /// The oldest round whose packets still count, and the packets from each agent in this round and the next.
+    /// The oldest round still being counted. `received` counts its probes and the next round's, by sender.
     received_round: u64,
     received: [Vec<u64>; 2],
 }
 
-/// The addresses at which the spare sockets receive test packets.
-pub(super) fn listeners(sockets: &SpareSockets) -> io::Result<Listeners> {
+/// Returns the addresses on which this agent receives probes.
+pub(super) fn listeners(sockets: &SpareSockets) -> io::Result<ProbeAddresses> {
     Ok([sockets.lowest.local_addr()?, sockets.highest.local_addr()?])
 }
 
-impl Probes {
-    /// Begins to greet the other agents.
+impl ProbeThread {
+    /// Starts sending hellos to the other agents.
     pub(super) fn start(sockets: SpareSockets, plan: ProbePlan, clock: AgentClock) -> anyhow::Result<Self> {
         let agents = plan.listeners.len();
-        ensure!(agents > 1 && plan.own_index < agents, "the plan of the test packets is not valid");
+        ensure!(agents > 1 && plan.own_index < agents, "invalid probe plan");
+
         let SpareSockets { lowest, highest, inner } = sockets;
         lowest.set_nonblocking(false)?;
         let lowest = Arc::new(lowest);
         let mut heard = vec![[false; 2]; agents];
         heard[plan.own_index] = [true; 2];
+
         let state = Arc::new(Mutex::new(ProbeState {
             last_receiver: plan.own_index,
             plan,
@@ -125,18 +126,19 @@ impl Probes {
             received_round: 0,
             received: [vec![0; agents], vec![0; agents]],
         }));
+
         let shared = Arc::downgrade(&state);
         spawn(move || serve(&lowest, &shared))?;
         Ok(Self(state))
     }
 
-    /// Whether all greetings have arrived, and the clock is known.
+    /// Whether all hellos have arrived and the clock offset is known.
     pub(super) fn is_ready(&self) -> bool {
         let state = lock(&self.0);
         !state.needs_first_samples() && state.heard.iter().all(|ports| *ports == [true; 2])
     }
 
-    /// The agents whose greetings are missing, each with a port that it does not reach.
+    /// Returns the agents whose hellos are missing, each with a local port that it failed to reach.
     pub(super) fn unreachable_agents(&self) -> Vec<(usize, u16)> {
         let state = lock(&self.0);
         let own = state.plan.listeners[state.plan.own_index];
@@ -150,7 +152,8 @@ impl Probes {
             .collect()
     }
 
-    /// The reference clock minus that of this agent, with its error until the next report. `None` if no answer has arrived.
+    /// Returns the reference clock minus this agent's, with an error bound that holds until the next report,
+    /// or `None` before the first response.
     pub(super) fn reference(&self) -> Option<OffsetEstimate> {
         let state = lock(&self.0);
         if state.plan.own_index == REFERENCE {
@@ -159,12 +162,12 @@ impl Probes {
         state.reference.estimate(state.clock.now_ns() + REPORT_INTERVAL_NS)
     }
 
-    /// Ends the greetings, and begins to send counted packets.
-    pub(super) fn begin_counting(&self) {
+    /// Ends the hello exchange and starts measuring loss.
+    pub(super) fn start_measuring_loss(&self) {
         lock(&self.0).highest = None;
     }
 
-    /// Begins the next round, and returns the packets that this one has sent to each agent.
+    /// Starts the next round and returns how many probes this one sent to each agent.
     pub(super) fn end_round(&self) -> Vec<u64> {
         let mut state = lock(&self.0);
         state.round += 1;
@@ -172,12 +175,13 @@ impl Probes {
         std::mem::replace(&mut state.sent, zeros)
     }
 
-    /// The packets from each agent in the round that has ended. Later ones count as lost.
+    /// Returns the finished round's probe count from each agent. Later arrivals count as lost.
     pub(super) fn take_received(&self) -> Vec<u64> {
         let mut state = lock(&self.0);
-        // A packet that only waits for a late thread is not lost.
+        // Drain the socket first, so that a lagging probe thread doesn't look like loss.
         let lowest = state.lowest.as_raw_fd();
         state.receive_waiting(lowest);
+
         state.received_round += 1;
         state.received.swap(0, 1);
         let zeros = vec![0; state.sent.len()];
@@ -185,7 +189,7 @@ impl Probes {
     }
 }
 
-/// Receives and sends packets as long as the state exists.
+/// Runs the probe loop until the state is dropped.
 fn serve(listener: &UdpSocket, state: &Weak<Mutex<ProbeState>>) {
     let mut buffer = [0; MAX_PACKET_BYTES as usize];
     let mut next_tick = Instant::now();
@@ -213,12 +217,13 @@ impl ProbeState {
         if is_due || self.needs_first_samples() {
             self.send(self.plan.listeners[REFERENCE][0], Body::ClockRequest { sent_ns: self.clock.now_ns() });
         }
+
         if self.highest.is_some() {
             self.send_hellos();
         } else {
             let receiver = self.next_receiver();
             self.sent[receiver] += 1;
-            self.send(self.plan.listeners[receiver][0], Body::Counted { round: self.round });
+            self.send(self.plan.listeners[receiver][0], Body::LossProbe { round: self.round });
         }
     }
 
@@ -229,6 +234,7 @@ impl ProbeState {
                 self.send(address, Body::Hello(index));
             }
         }
+
         if let Some(highest) = self.highest.as_ref().map(AsRawFd::as_raw_fd) {
             self.receive_waiting(highest);
         }
@@ -236,7 +242,7 @@ impl ProbeState {
 
     fn receive_waiting(&mut self, listener: RawFd) {
         let mut buffer = [0; MAX_PACKET_BYTES as usize];
-        for _ in 0..WAITING_MAX {
+        for _ in 0..BUFFERED_PACKETS_MAX {
             let Ok(length) = recv(listener, &mut buffer, MsgFlags::MSG_DONTWAIT) else { return };
             self.receive(&buffer[..length]);
         }
@@ -252,13 +258,15 @@ impl ProbeState {
     }
 
     fn send(&self, address: SocketAddr, body: Body) {
-        let is_sending_hellos = matches!(body, Body::Hello(_));
+        let is_hello = matches!(body, Body::Hello(_));
         let packet = Packet { token: self.plan.token, sender: self.plan.own_index, body };
-        let mut bytes = postcard::to_extend(&packet, PREFIX.to_vec()).expect("a packet is plain data");
-        if is_sending_hellos {
+        let mut bytes =
+            postcard::to_extend(&packet, PREFIX.to_vec()).expect("probe packets always serialize");
+        if is_hello {
             bytes.resize(MAX_PACKET_BYTES as usize, 0);
         }
-        // A packet that the own firewall refuses is lost like any other.
+
+        // A packet blocked by the local firewall is lost like any other.
         let _ = self.sender.send_to(&bytes, address);
     }
 
@@ -268,6 +276,7 @@ impl ProbeState {
         if token != self.plan.token || sender >= self.sent.len() {
             return;
         }
+
         let now_ns = self.clock.now_ns();
         match body {
             Body::Hello(index) => {
@@ -275,7 +284,7 @@ impl ProbeState {
                     *heard = true;
                 }
             }
-            Body::Counted { round } => {
+            Body::LossProbe { round } => {
                 if let Some(age @ 0..=1) = round.checked_sub(self.received_round) {
                     self.received[age as usize][sender] += 1;
                 }

@@ -1,5 +1,4 @@
-//! An agent whose nodes run. It carries out actions and answers questions at their due times,
-//! and reports events without being asked.
+//! An agent during the run: executes actions and queries when they are due, and pushes event reports.
 
 use std::{
     cmp::Reverse,
@@ -10,12 +9,12 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use rumormill_harness::{Action, Cluster, Gauge, TimedEvent, UsageMeter};
+use rumormill_harness::{Action, Cluster, TimedEvent, UsageMeter, UsageSampler};
 use rumormill_metrics::{Histogram, MachineUsage};
 use rumormill_protocol::{NodeId, Time, WarmBoot};
 use tracing::{debug, trace};
 
-use super::{AgentClock, REPORT_INTERVAL_NS, probes::Probes};
+use super::{AgentClock, REPORT_INTERVAL_NS, probes::ProbeThread};
 use crate::{
     clock::OffsetEstimate,
     encoding::{
@@ -24,57 +23,58 @@ use crate::{
     message::{Query, QueryId, QueryResponse, Reply, UsageJson},
 };
 
-/// A `Query::ProgressSample` that is later than this is missed, because its snapshot would show the wrong time.
+/// Progress queries that arrive later than this are skipped, because the sample would be misdated.
 const SAMPLE_LATE_NS_MAX: u64 = 200_000_000;
 
-/// The shortest time that a usage report covers, because the kernel counts CPU time in coarse ticks.
+/// Minimum window for a usage report, because the kernel counts CPU time in coarse ticks.
 const GAUGE_NS_MIN: u64 = 900_000_000;
 
-/// The number of stalls in a snapshot.
+/// Maximum number of stalls per snapshot.
 const STALLS_MAX: usize = 8_192;
 
 /// The number of times that [`origin_ns`] reads both clocks.
 const ORIGIN_SAMPLES: usize = 16;
 
-pub(super) struct Running {
+pub(super) struct RunningAgent {
     cluster: Box<dyn Cluster>,
     nodes: Range<u32>,
     warm: Arc<WarmBoot>,
     clock: AgentClock,
-    /// Start of the cluster's time, on the agent's clock.
+    /// The cluster's time zero on the agent's clock.
     origin: Duration,
-    probes: Option<Probes>,
-    /// The reference clock minus that of this agent. It holds from one report to the next, for tasks and for events.
+    probes: Option<ProbeThread>,
+    /// The reference clock minus this agent's. Fixed between reports, so that tasks and events use the same
+    /// offset.
     reference: Option<OffsetEstimate>,
     replies: Sender<Reply>,
-    /// The tasks to come, by their due time and their order of arrival.
+    /// Pending tasks, ordered by due time and then by arrival.
     schedule: BTreeMap<(u64, u64), Task>,
     task_count: u64,
     next_report_ns: u64,
-    /// The delays of writes, joins and leaves since the measured phase began.
+    /// How late writes, joins and leaves have run in the measured phase, in microseconds.
     commands_late: Histogram,
     faults_late_us_max: u64,
     snapshot: SnapshotWriter,
     usage_meter: Option<UsageMeter>,
     usage: MachineUsage,
-    gauge: Gauge,
-    /// The last report of the gauge.
+    gauge: UsageSampler,
+    /// The latest reading of `gauge`.
     recent_usage: MachineUsage,
     recent_usage_at_ns: u64,
 }
 
 enum Task {
     Act(NodeId, Action),
-    QueryResponse(QueryId, Query),
+    Query(QueryId, Query),
 }
 
-impl Running {
+impl RunningAgent {
     pub(super) fn new(
         cluster: Box<dyn Cluster>,
         nodes: Range<u32>,
         warm: Arc<WarmBoot>,
         clock: AgentClock,
-        probes: Option<Probes>,
+        probes: Option<ProbeThread>,
         replies: Sender<Reply>,
     ) -> Self {
         Self {
@@ -83,7 +83,7 @@ impl Running {
             nodes,
             warm,
             clock,
-            reference: probes.as_ref().and_then(Probes::reference),
+            reference: probes.as_ref().and_then(ProbeThread::reference),
             probes,
             replies,
             schedule: BTreeMap::new(),
@@ -94,7 +94,7 @@ impl Running {
             snapshot: SnapshotWriter::default(),
             usage_meter: None,
             usage: MachineUsage::default(),
-            gauge: Gauge::start(),
+            gauge: UsageSampler::start(),
             recent_usage: MachineUsage::default(),
             recent_usage_at_ns: clock.now_ns(),
         }
@@ -113,13 +113,14 @@ impl Running {
         self.reference.map_or(0, |reference| reference.offset_ns)
     }
 
-    /// The present time on the clock of the schedule. Tasks wait for minutes, in which the own clock drifts.
+    /// The current time on the reference clock. Tasks are scheduled on it because they can be queued for
+    /// minutes, during which the local clock drifts.
     fn schedule_ns(&self) -> u64 {
         self.clock.now_ns().saturating_add_signed(self.offset_ns())
     }
 
-    pub(super) fn take_actions(&mut self, encoding: EncodedActions) -> anyhow::Result<()> {
-        let actions = encoding.read(&self.warm).context("the actions are not valid")?;
+    pub(super) fn schedule_actions(&mut self, encoding: EncodedActions) -> anyhow::Result<()> {
+        let actions = encoding.read(&self.warm).context("invalid action batch")?;
         trace!(actions = actions.len(), "received actions");
         for (due_ns, node, action) in actions {
             ensure!(self.nodes.contains(&node.0), "{node} does not belong to this agent");
@@ -128,11 +129,11 @@ impl Running {
         Ok(())
     }
 
-    pub(super) fn take_query(&mut self, id: QueryId, due_ns: u64, query: Query) {
+    pub(super) fn schedule_query(&mut self, id: QueryId, due_ns: u64, query: Query) {
         if query == Query::ProgressSample && self.schedule_ns().saturating_sub(due_ns) > SAMPLE_LATE_NS_MAX {
             return self.send(Reply::QueryResponse(id, QueryResponse::MissedSample));
         }
-        self.add(due_ns, Task::QueryResponse(id, query));
+        self.add(due_ns, Task::Query(id, query));
     }
 
     fn add(&mut self, due_ns: u64, task: Task) {
@@ -141,21 +142,22 @@ impl Running {
         self.schedule.insert((due_ns, self.task_count), task);
     }
 
-    /// Carries out the tasks that are due now, and reports if that is due.
+    /// Runs all due tasks, then sends a report if one is due.
     pub(super) fn handle_timeout(&mut self) -> anyhow::Result<()> {
         let now_ns = self.clock.now_ns();
         let schedule_ns = now_ns.saturating_add_signed(self.offset_ns());
         while let Some(entry) = self.schedule.first_entry().filter(|entry| entry.key().0 <= schedule_ns) {
             match entry.remove_entry() {
                 ((due_ns, _), Task::Act(node, action)) => self.act(due_ns, node, action)?,
-                (_, Task::QueryResponse(id, query)) => {
-                    let answer = self.answer(query)?;
-                    self.send(Reply::QueryResponse(id, answer));
-                    // The coordinator can only use the answer together with all earlier events.
+                (_, Task::Query(id, query)) => {
+                    let response = self.respond(query)?;
+                    self.send(Reply::QueryResponse(id, response));
+                    // Report now, because the coordinator needs all earlier events to use the response.
                     self.next_report_ns = 0;
                 }
             }
         }
+
         if now_ns >= self.next_report_ns {
             self.next_report_ns = now_ns + REPORT_INTERVAL_NS;
             self.report(now_ns)?;
@@ -173,7 +175,7 @@ impl Running {
         Ok(self.cluster.act(node, action)?)
     }
 
-    fn answer(&mut self, query: Query) -> anyhow::Result<QueryResponse> {
+    fn respond(&mut self, query: Query) -> anyhow::Result<QueryResponse> {
         Ok(match query {
             Query::Snapshot => QueryResponse::Snapshot(self.take_snapshot()?),
             Query::ProgressSample => {
@@ -186,14 +188,14 @@ impl Running {
             }
             Query::SentBytes(ip) => QueryResponse::SentBytes(self.cluster.sent_wire_bytes(ip)?),
             Query::BeginUsage => {
-                debug!("the measured phase begins");
+                debug!("starting the measured phase");
                 self.commands_late = Histogram::default();
                 self.cluster.begin_usage();
                 self.usage_meter = Some(UsageMeter::start());
                 QueryResponse::BeginUsage
             }
             Query::EndUsage => {
-                // The coordinator of an interrupted run can ask twice.
+                // An interrupted coordinator may send this query twice.
                 if let Some(meter) = self.usage_meter.take() {
                     self.usage = self.cluster.end_usage(meter.stop());
                 }
@@ -210,37 +212,40 @@ impl Running {
             Query::Inspect { members, writers } => QueryResponse::Inspect(
                 EncodedInspections::from_inspections(&self.cluster.inspect(&members, &writers)?),
             ),
-            Query::Content(query) => QueryResponse::Content(self.cluster.content(&query)?),
+            Query::State(query) => QueryResponse::State(self.cluster.query_state(&query)?),
             Query::EndRound => QueryResponse::EndRound {
                 commands_late_us: std::mem::take(&mut self.commands_late).entries(),
                 faults_late_us_max: std::mem::take(&mut self.faults_late_us_max),
-                probes_sent: self.probes.as_ref().map(Probes::end_round).unwrap_or_default(),
+                probes_sent: self.probes.as_ref().map(ProbeThread::end_round).unwrap_or_default(),
             },
             Query::ProbesReceived => QueryResponse::ProbesReceived(
-                self.probes.as_ref().map(Probes::take_received).unwrap_or_default(),
+                self.probes.as_ref().map(ProbeThread::take_received).unwrap_or_default(),
             ),
         })
     }
 
     fn take_snapshot(&mut self) -> anyhow::Result<EncodedSnapshot> {
         let mut snapshot = self.cluster.snapshot()?;
-        // The coordinator limits the size of an answer, so only the longest stalls travel.
+
+        // The coordinator limits the response size, so keep only the longest stalls.
         snapshot.stalls.sort_by_key(|stall| Reverse(stall.lasted));
         snapshot.stalls.truncate(STALLS_MAX);
         for stall in &mut snapshot.stalls {
             stall.began += self.origin;
         }
+
         Ok(self.snapshot.write(snapshot))
     }
 
-    /// Sends all events. All tasks until `until_ns` are done.
+    /// Sends all pending events. Every task due by `until_ns` must have run.
     fn report(&mut self, until_ns: u64) -> anyhow::Result<()> {
         let mut events = Vec::new();
         self.cluster
             .drain_events(&mut |event| events.push(TimedEvent { at: event.at + self.origin, ..event }));
         trace!(events = events.len(), "sending events");
+
         let reference =
-            std::mem::replace(&mut self.reference, self.probes.as_ref().and_then(Probes::reference));
+            std::mem::replace(&mut self.reference, self.probes.as_ref().and_then(ProbeThread::reference));
         loop {
             let rest = events.split_off(events.len().min(EVENTS_MAX));
             let encoding = postcard::to_stdvec(&EncodedEvents::from_events(events))?;
@@ -257,13 +262,12 @@ impl Running {
     }
 
     fn send(&self, reply: Reply) {
-        // Without a connection, the agent ends when it waits for the next request.
+        // The main loop notices a closed connection.
         let _ = self.replies.send(reply);
     }
 }
 
-/// The start of a cluster's time on the agent's clock. Both clocks are read several times, and
-/// the pair with the least time between its two readings counts.
+/// Returns the cluster's time zero on the agent's clock, from the tightest of several paired readings.
 fn origin_ns(cluster: &dyn Cluster, clock: AgentClock) -> u64 {
     let mut shortest = u64::MAX;
     let mut origin = 0;
@@ -276,5 +280,6 @@ fn origin_ns(cluster: &dyn Cluster, clock: AgentClock) -> u64 {
             origin = before.midpoint(after).saturating_sub(cluster_ns);
         }
     }
+
     origin
 }

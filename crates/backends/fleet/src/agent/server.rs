@@ -1,4 +1,4 @@
-//! The stages of an agent: it binds its sockets, tests the network, and starts its nodes.
+//! Agent request handling: bind the sockets, probe the network, then launch the nodes.
 
 use std::{
     net::SocketAddr,
@@ -16,40 +16,39 @@ use rumormill_scenario::{Scenario, ScenarioBuilder, ValueFile};
 use tracing::info;
 
 use super::{
-    AgentClock, Hosting, Launch,
+    AgentClock, LaunchParams, NodeHost,
     address::own_address,
-    probes::{self, Probes},
-    running::Running,
+    probes::{self, ProbeThread},
+    running::RunningAgent,
 };
 use crate::{
-    location::Location,
-    message::{AgentRequest, ProbePlan, Reply, Setup},
+    location::ProcessLocation,
+    message::{AgentRequest, AgentSetup, ProbePlan, Reply},
     upload::OwnExecutable,
 };
 
-/// The longest wait for the greetings of the other agents.
+/// How long to wait for the other agents' hellos.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(4);
-/// Interval at which an agent checks for these greetings.
 const HELLO_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The state of an agent during the run. It runs a share of the nodes and answers requests.
+/// An agent's state, from setup to the end of the run.
 pub(super) struct AgentServer<'a> {
     clock: AgentClock,
-    hosting: &'a mut dyn Hosting,
+    hosting: &'a mut dyn NodeHost,
     replies: Sender<Reply>,
-    /// The values of the user's file that have arrived, and their size.
+    /// The contents of the `--values` file received so far.
     values: Vec<Value>,
     value_bytes: usize,
-    assignment: Option<(Setup, Scenario)>,
+    assignment: Option<(AgentSetup, Scenario)>,
     spare_sockets: Option<SpareSockets>,
-    probes: Option<Probes>,
-    /// The end of the wait for greetings, while the coordinator waits for their result.
+    probes: Option<ProbeThread>,
+    /// Set while the coordinator is waiting for the result of the hello exchange.
     hello_deadline: Option<Instant>,
-    running: Option<Running>,
+    running: Option<RunningAgent>,
 }
 
 impl<'a> AgentServer<'a> {
-    pub(super) fn new(clock: AgentClock, hosting: &'a mut dyn Hosting, replies: Sender<Reply>) -> Self {
+    pub(super) fn new(clock: AgentClock, hosting: &'a mut dyn NodeHost, replies: Sender<Reply>) -> Self {
         Self {
             clock,
             hosting,
@@ -66,7 +65,10 @@ impl<'a> AgentServer<'a> {
 
     /// The time until [`handle_timeout`](Self::handle_timeout) has work.
     pub(super) fn next_due(&self) -> Option<Duration> {
-        self.running.as_ref().map(Running::next_due).or(self.hello_deadline.map(|_| HELLO_CHECK_INTERVAL))
+        self.running
+            .as_ref()
+            .map(RunningAgent::next_due)
+            .or(self.hello_deadline.map(|_| HELLO_CHECK_INTERVAL))
     }
 
     /// Does everything that is due.
@@ -80,26 +82,30 @@ impl<'a> AgentServer<'a> {
             });
             self.hello_deadline = None;
         }
-        if let Some(Err(error)) = self.running.as_mut().map(Running::handle_timeout) {
+
+        if let Some(Err(error)) = self.running.as_mut().map(RunningAgent::handle_timeout) {
             self.fail(&error);
         }
     }
 
     pub(super) fn handle_request(&mut self, request: AgentRequest) {
         let handled = match request {
-            AgentRequest::Values(values) => self.add_values(values).map(|()| self.reply(Reply::GotValues)),
+            AgentRequest::Values(values) => {
+                self.add_values(values).map(|()| self.reply(Reply::ValuesReceived))
+            }
             AgentRequest::Prepare(setup) => self.prepare(setup).map(|reply| self.reply(reply)),
             AgentRequest::Probe(plan) => self.probe(plan),
-            AgentRequest::Launch { address_book, seal } => self.launch(address_book, &seal),
+            AgentRequest::Launch { address_book, authority } => self.launch(address_book, &authority),
             AgentRequest::Act(encoding) => {
-                self.running_mut().and_then(|running| running.take_actions(encoding))
+                self.running_mut().and_then(|running| running.schedule_actions(encoding))
             }
             AgentRequest::Query { id, due_ns, query } => {
-                self.running_mut().map(|running| running.take_query(id, due_ns, query))
+                self.running_mut().map(|running| running.schedule_query(id, due_ns, query))
             }
-            // The threads of the connection answer pings, and the caller ends.
+            // Handled by the reader thread and the main loop, respectively.
             AgentRequest::Ping(_) | AgentRequest::End => Ok(()),
         };
+
         if let Err(error) = handled {
             self.fail(&error);
         }
@@ -111,7 +117,7 @@ impl<'a> AgentServer<'a> {
     }
 
     fn reply(&self, reply: Reply) {
-        // Without a connection, the agent ends when it waits for the next request.
+        // The main loop notices a closed connection.
         let _ = self.replies.send(reply);
     }
 
@@ -119,22 +125,24 @@ impl<'a> AgentServer<'a> {
         self.value_bytes += values.iter().map(|value| value.len()).sum::<usize>();
         let fits = self.value_bytes <= ValueFile::BYTES_MAX
             && self.values.len() + values.len() <= ValueFile::COUNT_MAX;
-        ensure!(fits, "the coordinator sends more values than a file can have");
+        ensure!(fits, "the values sent by the coordinator exceed the size limit");
         self.values.extend(values);
         Ok(())
     }
 
-    fn prepare(&mut self, setup: Setup) -> anyhow::Result<Reply> {
+    fn prepare(&mut self, setup: AgentSetup) -> anyhow::Result<Reply> {
         let mut builder = ScenarioBuilder::new(self.hosting.protocols().clone());
         builder.overlay(&setup.scenario)?;
         if let Some(named) = builder.values().file() {
             let file = ValueFile::new(named.sha256().to_owned(), std::mem::take(&mut self.values));
-            builder.offer_values(file.context("the values of the scenario are missing")?);
+            builder.register_value_file(file.context("the coordinator did not send the scenario's values")?);
         }
         let scenario = builder.finish()?;
+
         if let Err(rejection) = self.hosting.check(&setup, &scenario) {
             return Ok(Reply::Rejected(rejection.to_string()));
         }
+
         let ip = scenario.network.ip;
         let address = match &setup.host {
             Some(host) => {
@@ -144,6 +152,7 @@ impl<'a> AgentServer<'a> {
         };
         let ports = setup.host.as_ref().and_then(|host| host.ports);
         let nodes = setup.nodes as usize;
+
         raise_descriptor_limit();
         let sockets = if setup.host.is_some() && setup.agents > 1 {
             let (sockets, spare_sockets) = BoundSockets::bind_with_spares(nodes, address, ports)?;
@@ -152,37 +161,52 @@ impl<'a> AgentServer<'a> {
         } else {
             BoundSockets::bind(nodes, address, ports)?
         };
+
         let addresses = self.hosting.prepare(&setup, &scenario, sockets)?;
         let listeners = self.spare_sockets.as_ref().map(probes::listeners).transpose()?;
-        info!(protocol = setup.protocol, first = setup.first, nodes = setup.nodes, %address, "bound the sockets");
+        info!(
+            protocol = setup.protocol,
+            first = setup.first,
+            nodes = setup.nodes,
+            %address,
+            "bound the sockets"
+        );
+
         let environment = if setup.host.is_some() { Some(Box::new(host_environment())) } else { None };
         self.assignment = Some((setup, scenario));
-        Ok(Reply::Prepared { location: Location::current(), environment, addresses, listeners })
+        Ok(Reply::Prepared { location: ProcessLocation::current(), environment, addresses, listeners })
     }
 
     fn probe(&mut self, plan: ProbePlan) -> anyhow::Result<()> {
-        let sockets = self.spare_sockets.take().context("the agent has no sockets for test packets")?;
-        self.probes = Some(Probes::start(sockets, plan, self.clock)?);
+        let sockets = self.spare_sockets.take().context("the agent has no probe sockets")?;
+        self.probes = Some(ProbeThread::start(sockets, plan, self.clock)?);
         self.hello_deadline = Some(Instant::now() + HELLO_TIMEOUT);
         Ok(())
     }
 
-    fn launch(&mut self, address_book: Vec<SocketAddr>, seal: &SerializedAuthority) -> anyhow::Result<()> {
+    fn launch(
+        &mut self,
+        address_book: Vec<SocketAddr>,
+        authority: &SerializedAuthority,
+    ) -> anyhow::Result<()> {
         let (setup, scenario) =
             self.assignment.as_ref().context("nodes must be prepared before they are launched")?;
-        let authority = Authority::from_serialized(seal)?;
+        let authority = Authority::from_serialized(authority)?;
         let warm = Arc::new(warm_boot(scenario, &contacts(address_book.iter().copied())));
-        let cluster = self.hosting.launch(Launch { address_book, authority })?;
+
+        let cluster = self.hosting.launch(LaunchParams { address_book, authority })?;
         info!(nodes = setup.nodes, "started the nodes");
         self.reply(Reply::Launched(cluster.capabilities()));
+
         let nodes = setup.first..setup.first.saturating_add(setup.nodes);
-        let probes = self.probes.take().inspect(Probes::begin_counting);
-        self.running = Some(Running::new(cluster, nodes, warm, self.clock, probes, self.replies.clone()));
+        let probes = self.probes.take().inspect(ProbeThread::start_measuring_loss);
+        self.running =
+            Some(RunningAgent::new(cluster, nodes, warm, self.clock, probes, self.replies.clone()));
         Ok(())
     }
 
-    fn running_mut(&mut self) -> anyhow::Result<&mut Running> {
-        self.running.as_mut().context("the nodes do not run")
+    fn running_mut(&mut self) -> anyhow::Result<&mut RunningAgent> {
+        self.running.as_mut().context("the nodes are not running")
     }
 }
 

@@ -1,20 +1,27 @@
-//! The reaction to agents that fail. The run ends with the first one, and keeps what all agents have reported until then.
+//! Agent failure handling. The first failure ends the run, keeping everything reported so far.
 
 use tracing::info;
 
+use rumormill_protocol::split_hints;
+
 use super::{FleetCluster, connection::ConnectionError};
 
-/// The result keeps this many characters of the reason, which can come from the host.
+/// The reason may come from an untrusted host, so it is truncated.
 const REASON_CHARACTERS_MAX: usize = 500;
 
 impl FleetCluster {
-    /// Gives up an agent. Nobody connects to it again.
-    pub(super) fn lose(&mut self, number: usize, error: &ConnectionError) {
+    /// Marks an agent as lost and disconnects it for good.
+    pub(super) fn mark_lost(&mut self, number: usize, error: &ConnectionError) {
         let link = &mut self.agents[number];
         info!(%error, "lost {}", link.name);
         link.result.lost = true;
         link.result.lost_at_us = Some(link.reported_until.micros());
-        link.result.lost_reason = Some(error.to_string().chars().take(REASON_CHARACTERS_MAX).collect());
+
+        // The reason is quoted in the middle of a warning, where a hint would be out of place.
+        let error = error.to_string();
+        let (reason, _) = split_hints(&error);
+        link.result.lost_reason = Some(reason.chars().take(REASON_CHARACTERS_MAX).collect());
+
         link.connection.end();
         link.connection.disconnect();
     }

@@ -1,3 +1,5 @@
+//! The coordinator's control connection to one agent.
+
 use std::{
     io::{self, BufRead, BufReader, Read, Write},
     sync::{
@@ -22,60 +24,59 @@ use crate::{
     message::{AgentRequest, Reply},
     pipe::AgentProcess,
     spawn,
-    upload::{CopyProgress, OwnExecutable, UploadError},
+    upload::{OwnExecutable, UploadError, UploadProgress},
 };
 
-/// Number of pings at the start of the run.
+/// Number of rapid pings that produce the initial clock estimate.
 pub(super) const FIRST_PINGS: usize = 30;
-/// Interval of the first pings.
 pub(super) const FIRST_PING_INTERVAL: Duration = Duration::from_millis(10);
-/// Interval of the other pings.
 const PING_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Interval at which a wait for a reply checks the agent.
+/// How often blocked threads recheck the connection.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The number of replies that can wait for the coordinator. They are the reports of several minutes.
+/// Capacity of the reply queue, enough for several minutes of reports.
 const REPLIES_MAX: usize = 4_096;
 
-/// The size of the waiting replies from which the reading thread pauses. The agent then keeps its reports.
+/// The reader pauses above this many queued bytes, which applies backpressure to the agent.
 const WAITING_BYTES_MAX: usize = 8 << 20;
 
-/// The longest reply, and its growth with the cluster. A decoded reply can need 30 times as much memory.
+/// Base size limit of an encoded reply. Decoding can take 30 times as much memory.
 const REPLY_BYTES: usize = 4 << 20;
 const REPLY_BYTES_PER_NODE: usize = 16 << 10;
 
-/// No answer to a ping is longer.
 const PONG_BYTES_MAX: usize = 32;
 
-/// The longest time for one answer.
 pub(super) const RESPONSE_TIMEOUT: Duration = OUTAGE_MAX.saturating_add(Duration::from_secs(30));
 
-/// The reason why the coordinator gives up an agent.
+/// Why the coordinator gave up on an agent.
 #[derive(Debug, Error)]
 pub(super) enum ConnectionError {
-    /// The agent has sent this sentence.
+    /// An error reported by the agent itself.
     #[error("{0}")]
     AgentFailed(String),
-    #[error("it does not answer")]
+    #[error("the agent did not respond")]
     NoResponse,
-    #[error("it has been silent for {:.0} s", .0.as_secs_f64())]
+    #[error("the agent has been silent for {:.0} s", .0.as_secs_f64())]
     Silent(Duration),
-    #[error("its connection has ended")]
+    #[error("connection closed")]
     Ended,
-    #[error("its answer is not valid")]
+    #[error("invalid response")]
     InvalidResponse,
-    #[error("it is {agent}, but the coordinator is {coordinator}. Both must be the same build")]
+    #[error(
+        "the agent is {agent}, but the coordinator is {coordinator}\n\
+         hint: use the same build on all hosts"
+    )]
     OtherVersion { agent: String, coordinator: String },
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error(transparent)]
-    Delivery(#[from] UploadError),
+    Upload(#[from] UploadError),
     #[error(transparent)]
     System(#[from] ClusterError),
 }
 
-/// The connection with an agent. One thread writes, and another one reads.
+/// A connection to an agent, served by a reader thread and a writer thread.
 pub(super) struct Connection {
     requests: Sender<AgentRequest>,
     /// The encoded replies, or the reason why the agent is lost.
@@ -86,15 +87,15 @@ pub(super) struct Connection {
     process: Option<AgentProcess>,
 }
 
-/// The data that the reading thread finds.
+/// State published by the reader thread.
 #[derive(Default)]
 struct Shared {
     /// Whether the agent has answered.
     is_open: AtomicBool,
     /// Whether the host has sent anything.
     has_output: AtomicBool,
-    copy: Mutex<CopyProgress>,
-    /// The time at which the last answered ping left.
+    copy: Mutex<UploadProgress>,
+    /// Send time of the latest answered ping.
     answered_ping_ns: AtomicU64,
     waiting_bytes: AtomicUsize,
     clock: Mutex<OffsetEstimator>,
@@ -113,6 +114,7 @@ impl Connection {
         let shared = Arc::new(Shared::default());
         let (requests, outbox) = mpsc::channel();
         let (inbox, replies) = mpsc::sync_channel(REPLIES_MAX);
+
         let reader = AgentReader {
             name,
             version: spec.version.clone(),
@@ -122,22 +124,24 @@ impl Connection {
             epoch: epoch.clone(),
             shared: shared.clone(),
         };
-        let output = last_input.listen(output);
+
+        let output = last_input.watch(output);
         let reader = spawn(move || {
             if let Err(why) = reader.receive(input, output, outbox, &inbox) {
-                // Sending fails only if the cluster has ended, and then nobody needs the error.
+                // This only fails if the cluster is gone, in which case the error is moot.
                 let _ = inbox.send(Err(why));
             }
         })?;
+
         Ok(Self { requests, replies, last_input, shared, reader, process })
     }
 
-    /// Sends a request. If the agent is lost, waiting for the answer reports it.
+    /// Sends a request. Failures surface when reading the reply.
     pub(super) fn send_request(&self, request: AgentRequest) {
         let _ = self.requests.send(request);
     }
 
-    /// Waits for the next reply. Fails if the agent is lost, with the reason.
+    /// Waits for the next reply, up to the response timeout.
     pub(super) fn read_reply(&self, wait_policy: &WaitPolicy) -> Result<Reply, ConnectionError> {
         let begun = Instant::now();
         while begun.elapsed() <= wait_policy.response_timeout() {
@@ -148,7 +152,7 @@ impl Connection {
         Err(ConnectionError::NoResponse)
     }
 
-    /// Waits for this time. Fails if the agent is lost, with the reason.
+    /// Waits up to `wait` for a reply. Fails if the agent is lost.
     pub(super) fn next_reply(
         &self,
         wait: Duration,
@@ -171,19 +175,19 @@ impl Connection {
         }
     }
 
-    /// Whether the agent has answered once, and then not for too long.
+    /// Whether an established connection has exceeded its idle timeout.
     pub(super) fn is_silent(&self, wait_policy: &WaitPolicy) -> bool {
-        self.is_open() && self.last_input.silence() > wait_policy.silence_max()
+        self.is_open() && self.last_input.silence() > wait_policy.idle_timeout()
     }
 
-    /// Tells the agent to end, and closes its standard input.
+    /// Tells the agent to exit and closes its stdin.
     pub(super) fn end(&mut self) {
         self.send_request(AgentRequest::End);
-        // The thread that writes ends with its last sender.
+        // Dropping the last sender stops the writer thread.
         self.requests = mpsc::channel().0;
     }
 
-    /// Ends the process that connects this host with the agent.
+    /// Terminates the launcher process, such as `ssh`.
     pub(super) fn disconnect(&mut self) {
         if let Some(process) = &mut self.process {
             process.terminate();
@@ -204,34 +208,34 @@ impl Connection {
         self.shared.is_open.load(Relaxed)
     }
 
-    /// Whether the host has sent anything. Its login has ended then.
+    /// Whether the host has sent anything, which implies that the login succeeded.
     pub(super) fn has_output(&self) -> bool {
         self.shared.has_output.load(Relaxed)
     }
 
-    pub(super) fn copy_progress(&self) -> CopyProgress {
+    pub(super) fn upload_progress(&self) -> UploadProgress {
         *lock(&self.shared.copy)
     }
 
-    /// Whether to wait longer for the answer to a ping that left at this time.
+    /// Whether the ping sent at `sent_ns` is unanswered and still worth waiting for.
     pub(super) fn awaits_pong(&self, sent_ns: u64, wait_policy: &WaitPolicy) -> bool {
         self.shared.answered_ping_ns.load(Relaxed) < sent_ns
             && !self.reader.is_finished()
             && !self.is_silent(wait_policy)
     }
 
-    /// Ends the process of this connection, and returns the last line of its standard error.
+    /// Stops the launcher process and returns its last stderr line that is not a hint.
     pub(super) fn finish_process(&mut self) -> String {
         self.process.as_mut().map(AgentProcess::finish).unwrap_or_default()
     }
 
-    /// The comparison of the agent's clock with that of the run.
+    /// The estimator for the agent's clock offset from the coordinator.
     pub(super) fn clock(&self) -> MutexGuard<'_, OffsetEstimator> {
         lock(&self.shared.clock)
     }
 }
 
-/// Sends requests, and pings between them.
+/// Writes requests, interleaved with pings.
 fn send(
     mut input: impl Write,
     requests: &Receiver<AgentRequest>,
@@ -240,7 +244,7 @@ fn send(
     let mut pings = 0;
     let mut next_ping = Instant::now();
     loop {
-        // Pings come first, so that a stream of actions does not stop them.
+        // Pings go first so that a stream of actions can't starve them.
         if Instant::now() >= next_ping {
             let sent_ns = epoch.get().map(|epoch| epoch.elapsed().as_nanos() as u64);
             frame::write(&mut input, &AgentRequest::Ping(sent_ns))?;
@@ -250,6 +254,7 @@ fn send(
             let is_first = (1..FIRST_PINGS).contains(&pings);
             next_ping = Instant::now() + if is_first { FIRST_PING_INTERVAL } else { PING_INTERVAL };
         }
+
         match requests.recv_timeout(next_ping.saturating_duration_since(Instant::now())) {
             Ok(request) => frame::write(&mut input, &request)?,
             Err(RecvTimeoutError::Timeout) => {}
@@ -262,7 +267,7 @@ fn send(
 struct AgentReader {
     name: String,
     version: String,
-    /// The program that the host can ask for before the agent starts.
+    /// The executable to upload if the host requests it.
     program: Option<Arc<OwnExecutable>>,
     log: fn(&str),
     reply_bytes_max: usize,
@@ -271,8 +276,9 @@ struct AgentReader {
 }
 
 impl AgentReader {
-    /// Delivers the program, starts the thread that writes, and reads.
-    /// Returns if the cluster has ended, and fails if the connection has ended.
+    /// Uploads the executable if needed, starts the writer thread, and reads replies.
+    ///
+    /// Returns `Ok` once the cluster is dropped, and an error if the connection fails first.
     fn receive(
         &self,
         mut input: Box<dyn Write + Send>,
@@ -286,28 +292,34 @@ impl AgentReader {
             self.await_output(&mut output)?;
             program.deliver(&mut input, &mut output, log, |copy| *lock(&self.shared.copy) = copy)?;
         }
+
         let epoch = self.epoch.clone();
-        // If writing fails, reading fails as well, and tells the coordinator.
+        // A write error can be ignored, because the reader will fail too and report it.
         spawn(move || drop(send(input, &requests, &epoch)))?;
+
         self.await_output(&mut output)?;
-        let version = frame::read_opening(&mut output, log)?;
-        debug!(host = self.name, version, "an agent has answered");
+        let version = frame::read_greeting(&mut output, log)?;
+        debug!(host = self.name, version, "agent connected");
         if version != self.version {
             return Err(ConnectionError::OtherVersion { agent: version, coordinator: self.version.clone() });
         }
+
         loop {
             let bytes = frame::read_bytes(&mut output, self.reply_bytes_max)?;
+            // Handle pongs here, so that queueing delay doesn't inflate the measured RTT.
             if bytes.len() <= PONG_BYTES_MAX
                 && let Reply::Pong { sent_ns, clock_ns } = frame::decode(&bytes)?
             {
-                self.note_pong(sent_ns, clock_ns);
+                self.record_pong(sent_ns, clock_ns);
                 continue;
             }
+
             self.shared.waiting_bytes.fetch_add(bytes.len(), Relaxed);
             if replies.send(Ok(bytes)).is_err() {
                 return Ok(());
             }
-            // The connection has the other reference.
+
+            // Apply backpressure, unless the `Connection` has been dropped.
             while self.shared.waiting_bytes.load(Relaxed) > WAITING_BYTES_MAX
                 && Arc::strong_count(&self.shared) > 1
             {
@@ -321,7 +333,7 @@ impl AgentReader {
         Ok(())
     }
 
-    fn note_pong(&self, sent_ns: Option<u64>, clock_ns: u64) {
+    fn record_pong(&self, sent_ns: Option<u64>, clock_ns: u64) {
         self.shared.is_open.store(true, Relaxed);
         if let Some((sent_ns, epoch)) = sent_ns.zip(self.epoch.get()) {
             let received_ns = epoch.elapsed().as_nanos() as u64;

@@ -1,3 +1,5 @@
+//! Fleet startup: assigns nodes to agents, synchronizes clocks and launches the nodes.
+
 use std::{
     collections::{BTreeMap, VecDeque},
     net::SocketAddr,
@@ -16,33 +18,33 @@ use tracing::info;
 use super::{
     FleetCluster, FleetSpec, SampleTimes, WaitPolicy,
     connection::{ConnectionError, FIRST_PING_INTERVAL, FIRST_PINGS, RESPONSE_TIMEOUT},
-    link::AgentLink,
+    link::AgentHandle,
     start::start_all,
 };
 use crate::{
-    AgentStart, Setup,
+    AgentSetup, AgentSpawner,
     agent::wall_clock,
     clock::OffsetEstimate,
-    location::Location,
-    message::{AgentRequest, Listeners, Reply},
+    location::ProcessLocation,
+    message::{AgentRequest, ProbeAddresses, Reply},
 };
 
-/// The reserve in the latency of a fleet, in addition to the longest round trip.
-const LATENCY_RESERVE: Duration = Duration::from_millis(200);
-/// The additional reserve for each node, because all nodes get their first commands at the same time.
-const LATENCY_RESERVE_PER_NODE: Duration = Duration::from_micros(50);
+/// Safety margin added to the longest RTT when scheduling ahead.
+const LATENCY_MARGIN: Duration = Duration::from_millis(200);
+/// Extra margin per node, because all nodes get their first commands at once.
+const LATENCY_MARGIN_PER_NODE: Duration = Duration::from_micros(50);
 
-/// A request with values ends after this size. A slow connection then answers each one in time.
+/// Values are sent in chunks of about this size, so that a slow connection doesn't time out.
 const VALUES_REQUEST_BYTES: usize = 1 << 20;
 
 impl FleetCluster {
-    /// Starts the agents, assigns the nodes, and starts them. The nodes are idle until they get commands. `say` receives a
-    /// sentence about each agent.
+    /// Starts the agents and their nodes, which stay idle until they receive commands. `notify` receives
+    /// progress messages.
     ///
     /// # Errors
-    /// If not all agents answer in time, or if one cannot run its nodes.
+    /// Fails if an agent doesn't respond in time or cannot run its nodes.
     pub fn launch(
-        agents: Vec<AgentStart>,
+        agents: Vec<AgentSpawner>,
         spec: &FleetSpec,
         notify: &mut dyn FnMut(&str),
     ) -> Result<Self, ClusterError> {
@@ -51,7 +53,7 @@ impl FleetCluster {
     }
 
     fn assemble(
-        starts: Vec<AgentStart>,
+        starts: Vec<AgentSpawner>,
         spec: &FleetSpec,
         notify: &mut dyn FnMut(&str),
     ) -> Result<Self, ClusterError> {
@@ -59,10 +61,12 @@ impl FleetCluster {
         let wait_policy = WaitPolicy { interrupted: spec.interrupted.clone(), is_launched: false };
         let node_ranges = node_ranges(spec.nodes, starts.len());
         let connections = start_all(starts, spec, &epoch, &wait_policy, notify)?;
+
         let mut agents = Vec::new();
         for (number, ((name, connection), nodes)) in connections.into_iter().zip(node_ranges).enumerate() {
-            agents.push(AgentLink::new(number, &name, connection, nodes));
+            agents.push(AgentHandle::new(number, &name, connection, nodes));
         }
+
         let epoch = *epoch.get_or_init(Instant::now);
         let mut fleet = Self {
             epoch,
@@ -72,54 +76,57 @@ impl FleetCluster {
             sample_times: SampleTimes::new(spec.nodes.div_ceil(agents.len().max(1))),
             agents,
             capabilities: Capabilities { clock: Some(Clock::Real), ..Capabilities::default() },
-            latency: LATENCY_RESERVE + LATENCY_RESERVE_PER_NODE * spec.nodes as u32,
+            latency: LATENCY_MARGIN + LATENCY_MARGIN_PER_NODE * spec.nodes as u32,
             now: Time::ZERO,
             started_at: Time::ZERO,
             planned: VecDeque::new(),
-            orders: BTreeMap::new(),
-            orders_sent: 0,
+            pending_queries: BTreeMap::new(),
+            queries_sent: 0,
             sample: None,
             slept: Duration::ZERO,
             recording_began: (Time::ZERO, Duration::ZERO),
             coordinator_busy_fraction: 0.0,
-            here: Location::current(),
+            here: ProcessLocation::current(),
             wait_policy,
         };
+
         fleet.send_values(spec.values.file().and_then(ValueFile::content).unwrap_or_default())?;
         if let Some(listeners) = fleet.prepare(spec)? {
             fleet.check_reachability(&listeners, spec.host.as_ref().and_then(|host| host.ports))?;
         }
         fleet.synchronize()?;
-        let seal = real::Authority::to_serialized()
-            .map_err(|error| ClusterError::system("make the nodes' certificate authority", error))?;
+
+        let authority = real::Authority::generate_serialized()
+            .map_err(|error| ClusterError::system("cannot create the nodes' certificate authority", error))?;
         let replies = fleet.request(|_, _| AgentRequest::Launch {
             address_book: fleet.addresses.clone(),
-            seal: seal.clone(),
+            authority: authority.clone(),
         })?;
         for (link, reply) in fleet.agents.iter().zip(replies) {
             let Reply::Launched(capabilities) = reply else { return Err(invalid_reply(link)) };
             fleet.capabilities = capabilities;
         }
+
         fleet.wait_policy.is_launched = true;
         fleet.advance_to(fleet.clock())?;
         Ok(fleet)
     }
 
-    /// Sends a request to each agent before the nodes run, and waits for all replies.
+    /// Sends a setup request to every agent and waits for all replies.
     pub(super) fn request(
         &self,
-        request: impl Fn(usize, &AgentLink) -> AgentRequest,
+        request: impl Fn(usize, &AgentHandle) -> AgentRequest,
     ) -> Result<Vec<Reply>, ClusterError> {
         for (index, link) in self.agents.iter().enumerate() {
             link.connection.send_request(request(index, link));
         }
-        let read = |link: &AgentLink| {
+        let read = |link: &AgentHandle| {
             link.connection.read_reply(&self.wait_policy).map_err(|why| cannot_start(link, &why))
         };
         self.agents.iter().map(read).collect()
     }
 
-    /// Gives each agent the values of the user's file.
+    /// Sends the contents of the `--values` file to every agent.
     fn send_values(&self, values: &[Value]) -> Result<(), ClusterError> {
         let mut first = 0;
         let mut bytes = 0;
@@ -127,7 +134,8 @@ impl FleetCluster {
             bytes += value.len();
             if bytes >= VALUES_REQUEST_BYTES || end == values.len() {
                 let replies = self.request(|_, _| AgentRequest::Values(values[first..end].to_vec()))?;
-                if let Some(index) = replies.iter().position(|reply| !matches!(reply, Reply::GotValues)) {
+                if let Some(index) = replies.iter().position(|reply| !matches!(reply, Reply::ValuesReceived))
+                {
                     return Err(invalid_reply(&self.agents[index]));
                 }
                 first = end;
@@ -137,10 +145,10 @@ impl FleetCluster {
         Ok(())
     }
 
-    /// Assigns the nodes, and notes their addresses. Returns the addresses for test packets, if the agents send them.
-    fn prepare(&mut self, spec: &FleetSpec) -> Result<Option<Vec<Listeners>>, ClusterError> {
+    /// Assigns the nodes and records their addresses. Returns the probe addresses, if the agents have any.
+    fn prepare(&mut self, spec: &FleetSpec) -> Result<Option<Vec<ProbeAddresses>>, ClusterError> {
         let replies = self.request(|_, link| {
-            AgentRequest::Prepare(Setup {
+            AgentRequest::Prepare(AgentSetup {
                 protocol: spec.protocol.clone(),
                 scenario: spec.scenario.clone(),
                 shards: spec.shards,
@@ -150,6 +158,7 @@ impl FleetCluster {
                 host: spec.host.clone(),
             })
         })?;
+
         let mut address_book = Vec::with_capacity(spec.nodes);
         let mut all_listeners = Vec::new();
         for (link, reply) in self.agents.iter_mut().zip(replies) {
@@ -162,24 +171,34 @@ impl FleetCluster {
                         addresses.first().map(|address| address.ip().to_string()).unwrap_or_default();
                     link.location = location;
                     link.result.environment = environment.map(|environment| *environment);
-                    info!(host = link.result.host, address = link.result.address, nodes = ?link.nodes, "{} is ready", link.name);
+                    info!(
+                        host = link.result.host,
+                        address = link.result.address,
+                        nodes = ?link.nodes,
+                        "{} is ready",
+                        link.name
+                    );
+
                     address_book.extend(addresses);
                     all_listeners.push(listeners);
                 }
                 Reply::Rejected(why) => {
-                    return Err(ClusterError::Rejected(format!("{} refuses the run: {why}", link.name)));
+                    return Err(ClusterError::Rejected(format!("{} rejected the run: {why}", link.name)));
                 }
                 _ => return Err(invalid_reply(link)),
             }
         }
-        if let Some(cut_off) = among_others_on_loopback(&address_book) {
-            let link = self.agents.iter().find(|link| link.nodes.contains(&cut_off));
+
+        if let Some(isolated) = first_isolated_on_loopback(&address_book) {
+            let link = self.agents.iter().find(|link| link.nodes.contains(&isolated));
             return Err(ClusterError::Fleet(format!(
-                "the nodes of {} are on the loopback interface, and agents on other hosts cannot reach them there. Give its host \
-                 with an address that all hosts can reach, or choose a network with --interface",
+                "{} bound its nodes to the loopback interface, where other hosts cannot reach them\n\
+                 hint: list its host by an address that all hosts can reach, or select a network \
+                 with `--interface`",
                 link.map_or("an agent", |link| &link.name)
             )));
         }
+
         self.addresses = address_book;
         Ok(all_listeners.into_iter().collect())
     }
@@ -197,10 +216,12 @@ impl FleetCluster {
                 return Err(ClusterError::Interrupted);
             }
             if begun.elapsed() > RESPONSE_TIMEOUT {
-                return Err(ClusterError::Fleet("the agents do not answer pings".into()));
+                return Err(ClusterError::Fleet("the agents did not respond to pings".into()));
             }
             thread::sleep(FIRST_PING_INTERVAL);
         }
+
+        // Use the first agent's clock as the reference if every agent knows its offset from it.
         let now = self.own_clock_ns();
         if let [only] = &mut self.agents[..] {
             only.reference = Some(OffsetEstimate::default());
@@ -212,25 +233,25 @@ impl FleetCluster {
         for link in &mut self.agents {
             link.update_offset(now, self.reference_offset_ns);
         }
+
         let round_trips = self.agents.iter().filter_map(|link| Some(link.estimate(now)?.round_trip_ns));
         self.latency += Duration::from_nanos(round_trips.max().unwrap_or(0));
-        info!(latency = ?self.latency, "compared the clocks of all agents");
-        self.note_clocks();
+        info!(latency = ?self.latency, "measured all clock offsets");
+        self.record_clocks();
         Ok(())
     }
 }
 
-fn cannot_start(link: &AgentLink, why: &ConnectionError) -> ClusterError {
+fn cannot_start(link: &AgentHandle, why: &ConnectionError) -> ClusterError {
     ClusterError::Fleet(format!("cannot start {}: {why}", link.name))
 }
 
-/// The error for a reply that does not fit the request.
-pub(super) fn invalid_reply(link: &AgentLink) -> ClusterError {
+pub(super) fn invalid_reply(link: &AgentHandle) -> ClusterError {
     cannot_start(link, &ConnectionError::InvalidResponse)
 }
 
 /// The first node on the loopback interface, if other nodes use other interfaces.
-fn among_others_on_loopback(address_book: &[SocketAddr]) -> Option<usize> {
+fn first_isolated_on_loopback(address_book: &[SocketAddr]) -> Option<usize> {
     let first = address_book.iter().position(|address| address.ip().is_loopback())?;
     (!address_book.iter().all(|address| address.ip().is_loopback())).then_some(first)
 }
@@ -249,20 +270,21 @@ mod tests {
         let address_book = |hosts: &[&str]| -> Vec<SocketAddr> {
             hosts.iter().map(|host| SocketAddr::new(host.parse().expect("an address"), 7000)).collect()
         };
-        assert_eq!(among_others_on_loopback(&address_book(&["127.0.0.1", "127.0.0.2"])), None);
-        assert_eq!(among_others_on_loopback(&address_book(&["10.0.0.1", "10.0.0.2"])), None);
-        assert_eq!(among_others_on_loopback(&address_book(&["10.0.0.1", "127.0.1.1"])), Some(1));
-        assert_eq!(among_others_on_loopback(&address_book(&["fd00::1", "::1"])), Some(1));
+        assert_eq!(first_isolated_on_loopback(&address_book(&["127.0.0.1", "127.0.0.2"])), None);
+        assert_eq!(first_isolated_on_loopback(&address_book(&["10.0.0.1", "10.0.0.2"])), None);
+        assert_eq!(first_isolated_on_loopback(&address_book(&["10.0.0.1", "127.0.1.1"])), Some(1));
+        assert_eq!(first_isolated_on_loopback(&address_book(&["fd00::1", "::1"])), Some(1));
     }
 
     #[test]
-    fn shares_contain_each_node_once_and_differ_by_at_most_one() {
+    fn ranges_cover_each_node_once_and_differ_by_at_most_one() {
         for (nodes, agents) in [(50, 4), (3, 4), (10_000, 7), (1, 1), (0, 3)] {
             let node_ranges = node_ranges(nodes, agents);
             assert_eq!(
                 node_ranges.iter().flat_map(Clone::clone).collect::<Vec<_>>(),
                 (0..nodes).collect::<Vec<_>>()
             );
+
             let lengths: Vec<_> = node_ranges.iter().map(ExactSizeIterator::len).collect();
             let least = lengths.iter().min();
             let most = lengths.iter().max();

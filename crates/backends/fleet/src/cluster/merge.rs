@@ -1,14 +1,18 @@
+//! Merges the agents' counters and resource usage.
+
 use std::collections::BTreeMap;
 
 use rumormill_harness::CounterSnapshot;
 use rumormill_metrics::{CpuQuota, MachineUsage};
 
-use super::{FleetCluster, link::AgentLink};
+use super::{FleetCluster, link::AgentHandle};
 
 impl FleetCluster {
-    /// Joins the snapshots of all agents. Agents in one network namespace share the kernel's counters, which count once.
-    /// Between hosts, the interface counters are left out, because they include the connections to the agents.
-    pub(super) fn sum_up(&self, parts: Vec<CounterSnapshot>) -> CounterSnapshot {
+    /// Combines the agents' snapshots.
+    ///
+    /// Kernel counters are counted once per network namespace. With several namespaces, interface counters
+    /// are omitted because they include the control connections.
+    pub(super) fn merge_snapshots(&self, parts: Vec<CounterSnapshot>) -> CounterSnapshot {
         let mut snapshot = CounterSnapshot::default();
         let mut drops = BTreeMap::<&str, u64>::new();
         for (link, part) in self.agents.iter().zip(parts) {
@@ -21,6 +25,7 @@ impl FleetCluster {
                 snapshot.interface = part.interface;
             }
         }
+
         snapshot.kernel_drops = drops.values().sum();
         if drops.len() > 1 {
             snapshot.interface = None;
@@ -28,20 +33,20 @@ impl FleetCluster {
         snapshot
     }
 
-    /// The name and the usage of the host with the busiest cores. `None` for processes of this machine.
+    /// Returns the host with the highest CPU utilization, or `None` if all agents are local.
     pub(super) fn busiest_host(&self) -> Option<(String, MachineUsage)> {
-        let busy = |link: &AgentLink| link.recent_usage.machine_busy_fraction.unwrap_or(0.0);
+        let busy = |link: &AgentHandle| link.recent_usage.machine_busy_fraction.unwrap_or(0.0);
         let hosts = self.agents.iter().filter(|link| link.result.environment.is_some());
         hosts
             .max_by(|left, right| busy(left).total_cmp(&busy(right)))
             .map(|link| (link.result.name.clone(), link.recent_usage))
     }
 
-    /// Corrects each agent's `other_cpu_fraction`, which includes the other processes of this run on its machine.
+    /// Removes this run's other processes on the same machine from each agent's `other_cpu_fraction`.
     pub(super) fn exclude_own_usage(&mut self, reports: &[(String, MachineUsage)]) {
         for link in &mut self.agents {
-            let neighbors = reports.iter().filter(|(machine, _)| *machine == link.location.machine);
-            let machine = merge_machine_usage(&neighbors.map(|(_, report)| report).collect::<Vec<_>>());
+            let colocated = reports.iter().filter(|(machine, _)| *machine == link.location.machine);
+            let machine = merge_machine_usage(&colocated.map(|(_, report)| report).collect::<Vec<_>>());
             let usage = &mut link.result.load;
             usage.other_cpu_fraction =
                 usage.other_cpu_fraction.zip(machine.other_cpu_fraction).map(|(own, all)| own.min(all));
@@ -49,21 +54,22 @@ impl FleetCluster {
     }
 }
 
-/// The maximum error of a time difference between two agents, or between an agent and the coordinator.
-/// `agents` are the maximum errors of the agents' clocks.
+/// Returns the error bound for a time difference between any two processes, given each agent's clock error
+/// bound in nanoseconds.
 pub(super) fn time_uncertainty_us(agents: impl Iterator<Item = u64>) -> u64 {
     let mut worst: Vec<u64> = agents.map(|nanos| nanos.div_ceil(1_000)).collect();
     worst.sort_unstable_by(|left, right| right.cmp(left));
     worst.iter().take(2).sum()
 }
 
-/// Merges the usage reports of several processes. CPU time and memory of processes on the same machine are
-/// added, and they do not count as foreign usage. For different machines, the highest usage counts.
+/// Merges per-process usage reports. CPU time and memory are summed, while utilization is taken from the
+/// busiest machine.
 pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
     let mut machines = BTreeMap::<&str, Vec<&MachineUsage>>::new();
     for (machine, report) in reports {
         machines.entry(machine).or_default().push(report);
     }
+
     let mut merged: Option<MachineUsage> = None;
     for reports in machines.into_values() {
         let all = merge_machine_usage(&reports);
@@ -92,16 +98,18 @@ pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
             },
         });
     }
+
     merged.unwrap_or_default()
 }
 
 fn merge_machine_usage(reports: &[&MachineUsage]) -> MachineUsage {
     let busy = reports.iter().filter_map(|report| report.machine_busy_fraction).reduce(f64::max);
-    // The usage of a process is the total minus the foreign part.
+    // A process's own utilization is the machine's total minus that of all other processes.
     let own: f64 = reports
         .iter()
         .filter_map(|report| Some((report.machine_busy_fraction? - report.other_cpu_fraction?).max(0.0)))
         .sum();
+
     MachineUsage {
         wall_seconds: reports.iter().map(|report| report.wall_seconds).fold(0.0, f64::max),
         cpu_seconds: reports.iter().map(|report| report.cpu_seconds).sum(),
@@ -143,14 +151,15 @@ mod tests {
     }
 
     #[test]
-    fn usage_is_added_per_machine_and_the_busiest_machine_counts() {
-        let report = |busy, foreign, cpu_seconds| MachineUsage {
+    fn merged_usage_reports_the_busiest_machine() {
+        let report = |busy, other, cpu_seconds| MachineUsage {
             machine_busy_fraction: Some(busy),
-            other_cpu_fraction: Some(foreign),
+            other_cpu_fraction: Some(other),
             cpu_seconds,
             peak_rss_bytes: 100,
             ..MachineUsage::default()
         };
+
         // Two processes use 0.2 and 0.3 of a machine whose total is 0.6. Another machine is almost idle.
         let here = |report| ("here".to_owned(), report);
         let reports = [
@@ -158,9 +167,10 @@ mod tests {
             here(report(0.6, 0.3, 3.0)),
             ("there".into(), report(0.2, 0.0, 1.0)),
         ];
+
         let merged = merge(&reports);
         assert_eq!((merged.cpu_seconds, merged.peak_rss_bytes), (6.0, 300));
         assert_eq!(merged.machine_busy_fraction, Some(0.6));
-        assert!(merged.other_cpu_fraction.is_some_and(|foreign| (foreign - 0.1).abs() < 1e-9));
+        assert!(merged.other_cpu_fraction.is_some_and(|other| (other - 0.1).abs() < 1e-9));
     }
 }

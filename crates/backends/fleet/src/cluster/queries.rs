@@ -1,4 +1,5 @@
-//! Questions that all agents answer at the same time of the run. Those of a measurement leave far ahead.
+//! Queries that all agents answer at the same instant. Measurement queries are sent far in advance, so that
+//! they survive an outage of the control connection.
 
 use std::{
     collections::BTreeSet,
@@ -14,37 +15,36 @@ use rumormill_protocol::Time;
 use super::{
     FleetCluster,
     connection::ConnectionError,
-    link::{AgentLink, Received},
+    link::{AgentHandle, PendingResponse},
 };
 use crate::message::{AgentRequest, Query, QueryId, QueryResponse};
 
-/// The frequent looks of the boot are ordered only this long ahead, because nobody knows when it ends.
+/// Boot samples are scheduled only this far ahead, because the boot can finish at any time.
 const BOOT_SAMPLE_LEAD: Duration = Duration::from_secs(1);
 
-/// The interval between two progress snapshots until the first warm-up.
+/// Progress sampling interval until the first warm-up.
 const BOOT_SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Reading the state of nodes delays them. So the interval between two looks is at least this time for each node of an agent.
+/// Sampling delays the nodes, so the interval grows by this much for each node on an agent.
 const SAMPLE_PAUSE_PER_NODE: Duration = Duration::from_micros(500);
 
-/// The pause between two checks for reports. The actions of this time leave in one message.
+/// How often to check for reports. Actions queued in between are sent as one batch.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The use of an order's answers.
+/// What a query's responses are for.
 #[derive(PartialEq, Eq)]
-pub(super) enum Purpose {
-    /// They become the next look.
+pub(super) enum QueryPurpose {
     ProgressSample,
-    /// The runner asks this question when the cluster has advanced to its time.
-    Reading(Query),
+    /// The runner will ask for this once the cluster has advanced to the query's time.
+    Measurement(Query),
 }
 
-/// The times of the looks. They are the multiples of an interval, and of a shorter one during the boot.
+/// Schedules progress samples at multiples of an interval, which is shorter during boot.
 pub(super) struct SampleTimes {
     every: Duration,
     has_boot_samples: bool,
-    /// The time of the last call of [`take`](Self::take).
+    /// The latest `arrival` passed to [`take`](Self::take).
     taken_at: Option<Time>,
 }
 
@@ -58,7 +58,7 @@ impl SampleTimes {
         }
     }
 
-    /// The times of the looks that have to leave now, and that reach the agents at `arrival`.
+    /// Returns the sample times to request now, given that requests reach the agents at `arrival`.
     fn take(&mut self, arrival: Time) -> BTreeSet<Time> {
         let multiples = |every: Duration, lead: Duration| {
             let every_ns = every.as_nanos() as u64;
@@ -66,6 +66,7 @@ impl SampleTimes {
             (after.nanos() / every_ns + 1..=(arrival + lead).nanos() / every_ns)
                 .map(move |number| Time(number * every_ns))
         };
+
         let mut times: BTreeSet<_> = multiples(self.every, OUTAGE_MAX).collect();
         if self.has_boot_samples {
             times.extend(
@@ -73,6 +74,7 @@ impl SampleTimes {
                     .filter(|at| (*at - Time::ZERO).subsec_nanos() > 0),
             );
         }
+
         self.taken_at = self.taken_at.max(Some(arrival));
         times
     }
@@ -100,8 +102,9 @@ impl RemoteCluster for FleetCluster {
         planned.push((measured.end, Query::EndUsage));
         planned.sort_by_key(|(at, _)| *at);
         self.planned = planned.into();
+
         self.started_at = measurement_schedule.start;
-        // The first estimates of the clocks are rough, and no measured time uses them.
+        // Forget the rough initial clock estimates, which no measurement uses.
         self.agents.iter_mut().for_each(|link| link.uncertainty_ns_max = 0);
         self.sample_times.has_boot_samples = false;
     }
@@ -110,7 +113,8 @@ impl RemoteCluster for FleetCluster {
         let begun = Instant::now();
         let sent_ns = self.own_clock_ns();
         self.agents.iter().for_each(|link| link.connection.send_request(AgentRequest::Ping(Some(sent_ns))));
-        // The next poll gives up an agent that does not answer.
+
+        // If an agent doesn't respond, the next poll marks it as lost.
         while !self.has_lost_agent()
             && begun.elapsed() < self.wait_policy.response_timeout()
             && self.agents.iter().any(|link| link.connection.awaits_pong(sent_ns, &self.wait_policy))
@@ -128,6 +132,7 @@ impl RemoteCluster for FleetCluster {
         if self.has_lost_agent() {
             return true;
         }
+
         self.send_due();
         let own_clock_ns = self.own_clock_ns();
         let mut is_complete = true;
@@ -135,9 +140,10 @@ impl RemoteCluster for FleetCluster {
             let link = &mut self.agents[number];
             match link.receive_until(until, own_clock_ns, self.reference_offset_ns, &self.wait_policy) {
                 Ok(has_reported) => is_complete &= has_reported,
-                Err(error) => self.lose(number, &error),
+                Err(error) => self.mark_lost(number, &error),
             }
         }
+
         if !is_complete {
             let begun = Instant::now();
             thread::sleep(POLL_INTERVAL);
@@ -152,115 +158,125 @@ impl RemoteCluster for FleetCluster {
 }
 
 impl FleetCluster {
-    /// Sends the waiting actions, and the questions that have to leave now.
+    /// Sends queued actions and the queries that have entered the scheduling window.
     fn send_due(&mut self) {
-        self.agents.iter_mut().for_each(AgentLink::flush);
+        self.agents.iter_mut().for_each(AgentHandle::flush);
+
         let clock = self.clock();
         let arrival = clock + self.latency;
         let count = self.planned.partition_point(|(at, _)| *at <= arrival + OUTAGE_MAX);
         for (at, query) in self.planned.drain(..count).collect::<Vec<_>>() {
             let id = self.send_query(Some(at), &query);
-            self.orders.insert(id, Purpose::Reading(query));
+            self.pending_queries.insert(id, QueryPurpose::Measurement(query));
         }
+
         for at in self.sample_times.take(arrival) {
             let id = self.send_query(Some(at), &Query::ProgressSample);
-            self.orders.insert(id, Purpose::ProgressSample);
+            self.pending_queries.insert(id, QueryPurpose::ProgressSample);
         }
     }
 
-    /// Without a time, the agents answer immediately.
+    /// Sends a query to all agents. If `due` is `None`, they respond immediately.
     fn send_query(&mut self, due: Option<Time>, query: &Query) -> QueryId {
-        self.orders_sent += 1;
-        let id = QueryId { at: due.unwrap_or_else(|| self.clock().max(self.now)), number: self.orders_sent };
+        self.queries_sent += 1;
+        let id = QueryId { at: due.unwrap_or_else(|| self.clock().max(self.now)), number: self.queries_sent };
         for link in &mut self.agents {
             link.ask(id, due, query.clone());
         }
         id
     }
 
-    /// Takes the looks until now, and forgets older readings. Only an interrupted run leaves such readings.
-    pub(super) fn pass_queries(&mut self) {
-        let is_over = |id: &QueryId, purpose: &Purpose| {
-            id.at < self.now || id.at == self.now && *purpose == Purpose::ProgressSample
+    /// Consumes the progress samples up to now and discards stale readings, which only an interrupted run
+    /// leaves behind.
+    pub(super) fn retire_queries(&mut self) {
+        let is_over = |id: &QueryId, purpose: &QueryPurpose| {
+            id.at < self.now || id.at == self.now && *purpose == QueryPurpose::ProgressSample
         };
-        let until_now = self.orders.iter().take_while(|(id, _)| id.at <= self.now);
+        let until_now = self.pending_queries.iter().take_while(|(id, _)| id.at <= self.now);
         let over: Vec<_> =
             until_now.filter(|(id, purpose)| is_over(id, purpose)).map(|(id, _)| *id).collect();
+
         for id in over {
             let is_missed = self.agents.iter().any(|link| {
-                matches!(link.answers.get(&id), Some(Received::Other(QueryResponse::MissedSample)))
+                matches!(link.responses.get(&id), Some(PendingResponse::Other(QueryResponse::MissedSample)))
             });
-            if self.orders.remove(&id) == Some(Purpose::ProgressSample) && !is_missed {
+            if self.pending_queries.remove(&id) == Some(QueryPurpose::ProgressSample) && !is_missed {
                 let parts = self.take_snapshots(id);
                 self.sample = Some((
                     id.at,
-                    ProgressSample { busiest_host: self.busiest_host(), ..self.sum_up(parts).into() },
+                    ProgressSample {
+                        busiest_host: self.busiest_host(),
+                        ..self.merge_snapshots(parts).into()
+                    },
                 ));
             } else {
                 for link in &mut self.agents {
-                    link.answers.remove(&id);
+                    link.responses.remove(&id);
                 }
             }
         }
     }
 
-    /// Returns the order of this question for the present time, after all its answers have arrived.
-    /// If there is none, the agents get the question now, and the cluster advances to the time at which it leaves.
+    /// Returns the ID of `query` for the current time once all responses have arrived.
+    ///
+    /// If the query wasn't scheduled, this sends it now and advances the cluster to the send time.
     pub(super) fn await_responses(&mut self, query: Query) -> Result<QueryId, ClusterError> {
-        let mut until_now = self.orders.iter().take_while(|(id, _)| id.at <= self.now);
-        let ordered =
-            until_now.find(|(_, purpose)| matches!(purpose, Purpose::Reading(asked) if *asked == query));
-        if let Some(id) = ordered.map(|(id, _)| *id) {
-            self.orders.remove(&id);
+        let mut until_now = self.pending_queries.iter().take_while(|(id, _)| id.at <= self.now);
+        let scheduled = until_now
+            .find(|(_, purpose)| matches!(purpose, QueryPurpose::Measurement(asked) if *asked == query));
+        if let Some(id) = scheduled.map(|(id, _)| *id) {
+            self.pending_queries.remove(&id);
             return Ok(id);
         }
+
         self.send_due();
         let id = self.send_query(None, &query);
         self.advance_to(id.at)?;
         Ok(id)
     }
 
-    /// The answer of each agent, parsed by `read`. All answers are `None` after the loss of any agent.
-    /// An agent counts as lost if `read` refuses its answer.
+    /// Returns each agent's response as parsed by `read`, or all `None` if an agent has already been lost. An
+    /// agent is marked as lost if `read` rejects its response.
     pub(super) fn ask<T>(
         &mut self,
         query: Query,
-        read: impl Fn(&mut AgentLink, QueryResponse) -> Option<T>,
+        read: impl Fn(&mut AgentHandle, QueryResponse) -> Option<T>,
     ) -> Result<Vec<Option<T>>, ClusterError> {
         let id = self.await_responses(query)?;
         let values = self.take_responses(id, |link, received| match received {
-            Received::Other(answer) => read(link, answer),
-            Received::Snapshot(_) => None,
+            PendingResponse::Other(response) => read(link, response),
+            PendingResponse::Snapshot(_) => None,
         });
         Ok(values)
     }
 
-    /// The snapshot of each agent. After the loss of an agent, all keep their last one.
+    /// Returns each agent's snapshot, or the previous ones if any agent has been lost.
     pub(super) fn take_snapshots(&mut self, id: QueryId) -> Vec<CounterSnapshot> {
         self.take_responses(id, |link, received| {
-            let Received::Snapshot(answer) = received else { return None };
-            let (snapshot, usage) = *answer;
-            link.reached = snapshot;
+            let PendingResponse::Snapshot(response) = received else { return None };
+            let (snapshot, usage) = *response;
+            link.current_snapshot = snapshot;
             link.recent_usage = usage.unwrap_or(link.recent_usage);
             Some(())
         });
-        self.agents.iter().map(|link| link.in_run_time(link.reached.clone())).collect()
+        self.agents.iter().map(|link| link.in_run_time(link.current_snapshot.clone())).collect()
     }
 
     fn take_responses<T>(
         &mut self,
         id: QueryId,
-        read: impl Fn(&mut AgentLink, Received) -> Option<T>,
+        read: impl Fn(&mut AgentHandle, PendingResponse) -> Option<T>,
     ) -> Vec<Option<T>> {
         if self.has_lost_agent() {
             return self.agents.iter().map(|_| None).collect();
         }
+
         let mut values = Vec::new();
         for number in 0..self.agents.len() {
             let link = &mut self.agents[number];
-            let value = link.answers.remove(&id).and_then(|received| read(link, received));
+            let value = link.responses.remove(&id).and_then(|received| read(link, received));
             if value.is_none() {
-                self.lose(number, &ConnectionError::InvalidResponse);
+                self.mark_lost(number, &ConnectionError::InvalidResponse);
             }
             values.push(value);
         }
@@ -273,7 +289,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn looks_come_at_whole_multiples_and_less_often_for_many_nodes() {
+    fn samples_are_aligned_and_less_frequent_for_many_nodes() {
         let at = |ms| Time::ZERO + Duration::from_millis(ms);
         let times =
             |nodes| SampleTimes::new(nodes).take(at(4_450)).range(..=at(5_000)).copied().collect::<Vec<_>>();

@@ -1,28 +1,29 @@
-//! The end of a measurement: the delays of each agent, and the loss between the agents.
+//! Collects each agent's scheduling delays and packet loss at the end of a measurement.
 
 use std::time::Duration;
 
 use rumormill_harness::{Cluster, ClusterError, RemoteCluster};
 use rumormill_metrics::{FleetResult, Histogram, NetworkLoss};
 
-use super::{FleetCluster, link::AgentLink, merge::time_uncertainty_us};
+use super::{FleetCluster, link::AgentHandle, merge::time_uncertainty_us};
 use crate::message::{Query, QueryResponse};
 
-/// A test packet is lost if it needs longer than this and two round trips to the first agent.
+/// A probe counts as lost if it takes longer than this plus two RTTs to the first agent.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// The number of test packets from each agent to each agent, or in the other direction. A lost agent has no row.
+/// Probe counts with one row per reporting agent and one column per peer. Lost agents have no row.
 type PacketTable = [Option<Vec<u64>>];
 
 impl FleetCluster {
-    /// The agents in the result of the measurement that has just ended.
+    /// Returns the fleet's part of the result for the measurement that just ended.
     pub(super) fn end_round(&mut self) -> FleetResult {
-        // The result names the agents that are lost now.
+        // An error can be ignored, because lost agents are flagged in the result.
         let losses = self.collect_round().unwrap_or_default();
         let mut agents: Vec<_> = self.agents.iter().map(|link| link.result.clone()).collect();
         for (agent, loss) in agents.iter_mut().zip(losses) {
             agent.loss = loss;
         }
+
         let latest = agents.iter().map(|agent| agent.actions_late_us.max.max(agent.faults_late_us_max)).max();
         FleetResult {
             time_uncertainty_us: time_uncertainty_us(self.agents.iter().map(|link| link.uncertainty_ns_max)),
@@ -34,10 +35,11 @@ impl FleetCluster {
         }
     }
 
-    /// Notes the delays of the agents, and returns their loss.
+    /// Records the agents' scheduling delays and returns their packet loss.
     fn collect_round(&mut self) -> Result<Vec<Option<NetworkLoss>>, ClusterError> {
-        let sent = self.ask(Query::EndRound, |link: &mut AgentLink, answer| {
-            let QueryResponse::EndRound { commands_late_us, faults_late_us_max, probes_sent } = answer else {
+        let sent = self.ask(Query::EndRound, |link: &mut AgentHandle, response| {
+            let QueryResponse::EndRound { commands_late_us, faults_late_us_max, probes_sent } = response
+            else {
                 return None;
             };
             let mut late = Histogram::default();
@@ -49,10 +51,12 @@ impl FleetCluster {
         if sent.iter().flatten().all(Vec::is_empty) {
             return Ok(Vec::new());
         }
+
+        // Let probes in flight arrive before counting them.
         let round_trip_ns = self.agents.iter().filter_map(|link| Some(link.reference?.round_trip_ns)).max();
         let round_trip = Duration::from_nanos(round_trip_ns.unwrap_or(0)).min(Duration::from_secs(1));
         self.advance_to(self.clock() + ARRIVAL_TIMEOUT + 2 * round_trip)?;
-        let received = self.ask(Query::ProbesReceived, |_, answer| match answer {
+        let received = self.ask(Query::ProbesReceived, |_, response| match response {
             QueryResponse::ProbesReceived(received) => Some(received),
             _ => None,
         })?;
@@ -60,7 +64,7 @@ impl FleetCluster {
     }
 }
 
-/// The loss of each agent. Packets from and to lost agents do not count.
+/// Computes per-agent packet loss, ignoring paths to and from lost agents.
 fn losses(sent: &PacketTable, received: &PacketTable) -> Vec<Option<NetworkLoss>> {
     let mut losses: Vec<Option<NetworkLoss>> = vec![None; sent.len()];
     let cell = |table: &PacketTable, row: usize, column: usize| table[row].as_ref()?.get(column).copied();

@@ -1,4 +1,4 @@
-//! Starts the agents, and waits until all have answered.
+//! Starts the agents and waits for them to connect, retrying failed ssh logins.
 
 use std::{
     collections::BTreeMap,
@@ -8,41 +8,40 @@ use std::{
 };
 
 use rumormill_harness::ClusterError;
-use rumormill_protocol::units;
+use rumormill_protocol::{split_hints, units};
 
 use super::{FleetSpec, WaitPolicy, connection::Connection};
-use crate::AgentStart;
+use crate::{AgentSpawner, join_errors};
 
-/// The number of logins at a time. A jump host with a default sshd refuses some if more than 10 are open.
-const LOGINS_AT_ONCE: usize = 6;
+/// By default, a jump host's sshd starts dropping connections at 10 pending logins.
+const CONCURRENT_LOGINS_MAX: usize = 6;
 
-/// A login holds up others for at most this time.
-const LOGIN_TURN: Duration = Duration::from_secs(8);
+/// A slow login gives up its concurrency slot after this long.
+const LOGIN_SLOT_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// The number of logins to one host. The pause between two begins with 1 s, and doubles.
+/// Login attempts per host, with exponential backoff starting at 1 s.
 const LOGIN_TRIES: u32 = 4;
 
-/// Errors of ssh after which another login does not help, and can lock the account.
+/// ssh errors for which a retry is pointless and might lock the account.
 const FATAL_LOGIN_ERRORS: [&str; 3] = ["Permission denied", "Host key verification failed", "Bad "];
 
-/// After one agent has failed, the others get this time to fail too. One message then names all.
+/// How long to wait for more failures after the first, so that one error can list them all.
 const FAILURES_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Interval between two checks of the agents.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
-/// Interval between two calls of [`FleetSpec::will_never_start`].
+/// How often to poll [`FleetSpec::will_never_start`].
 const FATAL_CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// Interval between two progress lines while the program is copied.
-const COPY_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval between upload progress messages.
+const UPLOAD_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 struct Host {
-    agent: AgentStart,
+    agent: AgentSpawner,
     tries: u32,
     state: State,
 }
 
 enum State {
-    /// The next try can begin at this time.
+    /// Waiting until this time for the next attempt.
     Due(Instant),
     Started {
         connection: Connection,
@@ -54,9 +53,9 @@ enum State {
     },
 }
 
-/// Returns the name and the connection of each agent. `say` receives the progress.
+/// Returns each agent's name and connection. `notify` receives progress messages.
 pub(super) fn start_all(
-    agents: Vec<AgentStart>,
+    agents: Vec<AgentSpawner>,
     spec: &FleetSpec,
     epoch: &Arc<OnceLock<Instant>>,
     wait_policy: &WaitPolicy,
@@ -71,31 +70,37 @@ pub(super) fn start_all(
         copied_at: checked_at,
         reported_at: None,
     };
+
     loop {
         start_due(&mut hosts, spec, epoch)?;
         hosts.iter_mut().for_each(|host| host.poll(wait_policy));
         let is_settled =
             hosts.iter().all(|host| host.is_open() || matches!(host.state, State::Failed { .. }));
         progress.report(&hosts, notify);
+
         if (spec.interrupted)() {
             return Err(ClusterError::Interrupted);
         }
+
         let has_failed = hosts
             .iter()
             .any(|host| matches!(host.state, State::Failed { at, .. } if at.elapsed() > FAILURES_TIMEOUT));
         if is_settled || has_failed && !hosts.iter().any(Host::awaits_login) {
             return outcome(hosts, None);
         }
-        // The copies of the program can take long, so the wait starts again with each of their parts.
+
+        // Uploads can be slow, so any upload progress resets the timeout.
         if progress.copied_at.elapsed() > spec.wait {
             return outcome(hosts, Some(spec.wait));
         }
+
         if checked_at.elapsed() > FATAL_CHECK_INTERVAL {
             if (spec.will_never_start)() {
-                return Err(ClusterError::Fleet("the agents cannot start".to_owned()));
+                return Err(ClusterError::Fleet("cannot start the agents".to_owned()));
             }
             checked_at = Instant::now();
         }
+
         thread::sleep(CHECK_INTERVAL);
     }
 }
@@ -105,14 +110,16 @@ fn start_due(
     spec: &FleetSpec,
     epoch: &Arc<OnceLock<Instant>>,
 ) -> Result<(), ClusterError> {
-    let has_turn = |host: &&Host| {
-        host.awaits_login() && matches!(host.state, State::Started { at, .. } if at.elapsed() < LOGIN_TURN)
+    let holds_slot = |host: &&Host| {
+        host.awaits_login()
+            && matches!(host.state, State::Started { at, .. } if at.elapsed() < LOGIN_SLOT_TIMEOUT)
     };
-    let free_turns = LOGINS_AT_ONCE.saturating_sub(hosts.iter().filter(has_turn).count());
+    let free_slots = CONCURRENT_LOGINS_MAX.saturating_sub(hosts.iter().filter(holds_slot).count());
+
     for host in hosts
         .iter_mut()
         .filter(|host| matches!(host.state, State::Due(at) if at <= Instant::now()))
-        .take(free_turns)
+        .take(free_slots)
     {
         let pipe = (host.agent.start)().map_err(|error| ClusterError::Fleet(error.to_string()))?;
         host.tries += 1;
@@ -124,7 +131,7 @@ fn start_due(
     Ok(())
 }
 
-/// All connections, or one sentence about all hosts that have failed. `waited` is set if the time is over.
+/// Returns all connections, or one error that lists every failed host. `waited` is set on timeout.
 fn outcome(hosts: Vec<Host>, waited: Option<Duration>) -> Result<Vec<(String, Connection)>, ClusterError> {
     let total = hosts.len();
     let mut connections = Vec::new();
@@ -136,20 +143,22 @@ fn outcome(hosts: Vec<Host>, waited: Option<Duration>) -> Result<Vec<(String, Co
                 continue;
             }
             (State::Failed { why, .. }, _) => why,
-            (_, Some(waited)) => format!("there was no answer within {} s (--wait)", waited.as_secs()),
+            (_, Some(waited)) => format!("no response within {} s\nhint: raise `--wait`", waited.as_secs()),
             (_, None) => continue,
         };
         failures.entry(why).or_default().push(host.agent.name);
     }
+
     if failures.is_empty() {
         return Ok(connections);
     }
+
     let failed: usize = failures.values().map(Vec::len).sum();
     let reasons: Vec<_> = failures
         .iter()
         .map(|(why, names)| format!("{}: {}", names.join(", "), why.trim_end_matches('.')))
         .collect();
-    Err(ClusterError::Fleet(format!("cannot start {failed} of {total} agents. {}", reasons.join(". "))))
+    Err(ClusterError::Fleet(format!("cannot start {failed} of {total} agents: {}", join_errors(&reasons))))
 }
 
 impl Host {
@@ -162,38 +171,39 @@ impl Host {
     }
 
     fn awaits_login(&self) -> bool {
-        self.agent.is_login
+        self.agent.uses_ssh_login
             && !matches!(self.state, State::Failed { .. })
             && !self.connection().is_some_and(Connection::has_output)
     }
 
-    /// Notices a failure, and plans the next try.
+    /// Checks for failure and schedules a retry if one might help.
     fn poll(&mut self, wait_policy: &WaitPolicy) {
         let State::Started { connection, .. } = &mut self.state else { return };
         let Err(error) = connection.next_reply(Duration::ZERO, wait_policy) else { return };
+
         let last_line = connection.finish_process();
-        let can_repeat = self.awaits_login()
+        let can_retry = self.awaits_login()
             && self.tries < LOGIN_TRIES
             && !FATAL_LOGIN_ERRORS.iter().any(|rejection| last_line.contains(rejection));
-        self.state = if can_repeat {
+        self.state = if can_retry {
             State::Due(Instant::now() + Duration::from_secs(1 << (self.tries - 1)))
         } else {
-            State::Failed {
-                why: if last_line.is_empty() { error.to_string() } else { format!("{error} ({last_line})") },
-                at: Instant::now(),
-            }
+            let error = error.to_string();
+            let (message, hints) = split_hints(&error);
+            let why = if last_line.is_empty() { error } else { format!("{message} ({last_line}){hints}") };
+            State::Failed { why, at: Instant::now() }
         };
     }
 }
 
 /// The progress that the user has seen.
 struct StartProgress {
-    /// For each agent, whether its connection was named.
+    /// For each agent, whether its connection has been announced.
     announced: Vec<bool>,
     copied_bytes: usize,
     /// The last time at which `copied_bytes` grew, or the start.
     copied_at: Instant,
-    /// The time of the last line about the copies.
+    /// When upload progress was last printed.
     reported_at: Option<Instant>,
 }
 
@@ -203,25 +213,27 @@ impl StartProgress {
             if !std::mem::replace(&mut self.announced[index], true) {
                 let connected = self.announced.iter().filter(|is_announced| **is_announced).count();
                 notify(&format!(
-                    "agent {} ({}) has connected, {connected} of {}",
+                    "agent {} ({}) connected ({connected} of {})",
                     index + 1,
                     host.agent.name,
                     hosts.len()
                 ));
             }
         }
-        let copies = hosts.iter().filter_map(Host::connection).map(Connection::copy_progress);
+
+        let copies = hosts.iter().filter_map(Host::connection).map(Connection::upload_progress);
         let sent_bytes = copies.clone().map(|copy| copy.sent_bytes).sum();
         let total_bytes: usize = copies.map(|copy| copy.total_bytes).sum();
         if std::mem::replace(&mut self.copied_bytes, sent_bytes) == sent_bytes {
             return;
         }
+
         self.copied_at = Instant::now();
         match self.reported_at {
-            None => notify("copying this program to the hosts that lack it"),
-            Some(at) if at.elapsed() < COPY_PROGRESS_INTERVAL => return,
+            None => notify("uploading rumormill to the hosts that need it"),
+            Some(at) if at.elapsed() < UPLOAD_PROGRESS_INTERVAL => return,
             Some(_) => notify(&format!(
-                "copied {} of {}",
+                "uploaded {} of {}",
                 units::bytes(sent_bytes as f64),
                 units::bytes(total_bytes as f64)
             )),

@@ -1,11 +1,13 @@
+//! Encoding of action batches.
+
 use std::sync::Arc;
 
 use rumormill_harness::{Action, Impairment};
 use rumormill_protocol::{Command, NodeId, NodeSet, WarmBoot};
 use serde::{Deserialize, Serialize};
 
-/// Actions in their original order, with their due times on the reference clock. 0 means immediately. Sets of
-/// nodes that several actions use are stored once.
+/// An ordered batch of actions with due times on the fleet's reference clock (the first agent's), where 0
+/// means immediately. Node sets are deduplicated.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct EncodedActions {
     sets: Vec<Vec<u8>>,
@@ -14,9 +16,9 @@ pub(crate) struct EncodedActions {
 
 #[derive(Debug, Serialize, Deserialize)]
 enum EncodedAction {
-    /// The initial state of all nodes. It would take megabytes, so the agent creates it from the scenario.
-    Warm,
-    /// Has the position of the set of nodes.
+    /// A warm boot. The initial state can be megabytes, so the agent rebuilds it from the scenario.
+    WarmBoot,
+    /// `toward` is an index into the batch's node sets.
     Impair {
         fault: u32,
         toward: Option<u32>,
@@ -25,17 +27,17 @@ enum EncodedAction {
     Other(Action),
 }
 
-/// Actions that wait to be sent.
+/// A batch of actions under construction.
 #[derive(Debug, Default)]
-pub(crate) struct Actions {
+pub(crate) struct ActionBatch {
     encoding: EncodedActions,
-    /// The sets in the form, compared by their addresses in memory.
+    /// The sets already in `encoding`, compared by pointer.
     sets: Vec<Arc<NodeSet>>,
     bytes: usize,
 }
 
-impl Actions {
-    /// Size from which the actions are sent immediately.
+impl ActionBatch {
+    /// The batch is flushed once it reaches this size.
     const FULL_BYTES: usize = 1 << 20;
     /// Estimated size of an action without its key, value or seeds.
     const ACTION_BYTES: usize = 64;
@@ -50,8 +52,9 @@ impl Actions {
                 Action::Command(Command::Join { seeds }) => Self::SEED_BYTES * seeds.len(),
                 _ => 0,
             };
+
         let encoding = match action {
-            Action::Command(Command::Warm(_)) => EncodedAction::Warm,
+            Action::Command(Command::WarmBoot(_)) => EncodedAction::WarmBoot,
             Action::Impair { fault, impairment } => {
                 let toward = impairment.toward.clone().map(|set| self.intern_set(set));
                 EncodedAction::Impair { fault, toward, impairment }
@@ -77,7 +80,7 @@ impl Actions {
         self.bytes >= Self::FULL_BYTES
     }
 
-    /// The waiting actions, if there are any.
+    /// Takes the batch, unless it is empty.
     pub(crate) fn take(&mut self) -> Option<EncodedActions> {
         if self.encoding.actions.is_empty() {
             return None;
@@ -87,7 +90,7 @@ impl Actions {
 }
 
 impl EncodedActions {
-    /// The actions with their due times. `None` if the form is not valid.
+    /// Decodes the actions and their due times, or returns `None` if the batch is malformed.
     pub(crate) fn read(self, warm: &Arc<WarmBoot>) -> Option<Vec<(u64, NodeId, Action)>> {
         let sets: Vec<_> = self.sets.iter().map(|bytes| Arc::new(NodeSet::from_bytes(bytes))).collect();
         let mut actions = Vec::new();
@@ -99,10 +102,10 @@ impl EncodedActions {
 }
 
 impl EncodedAction {
-    /// The action. `None` if it refers to a set that is not there.
+    /// Decodes the action, or returns `None` if its set index is out of range.
     fn read(self, warm: &Arc<WarmBoot>, sets: &[Arc<NodeSet>]) -> Option<Action> {
         Some(match self {
-            Self::Warm => Action::Command(Command::Warm(warm.clone())),
+            Self::WarmBoot => Action::Command(Command::WarmBoot(warm.clone())),
             Self::Impair { fault, toward, impairment } => {
                 let toward = match toward {
                     Some(index) => Some(sets.get(index as usize)?.clone()),
@@ -134,10 +137,10 @@ mod tests {
             loss: 0.25,
             delay: Duration::from_millis(7),
             udp_bytes_max: Some(1_200),
-            decides: None,
+            delivery_override: None,
         };
         let all = vec![
-            Action::Command(Command::Warm(warm.clone())),
+            Action::Command(Command::WarmBoot(warm.clone())),
             Action::Command(Command::Join { seeds: vec![seed] }),
             Action::Command(Command::Leave),
             Action::Command(Command::Put { number: 7, key: "k1".into(), value: [1, 2].as_slice().into() }),
@@ -145,24 +148,27 @@ mod tests {
             Action::Command(Command::Delete { number: 8, key: "@h".into() }),
             Action::Crash,
             Action::Kill,
-            Action::Restart { moves: 1 },
+            Action::Restart { address_changes: 1 },
             Action::Pause,
             Action::Resume,
-            Action::Block { reading: Duration::from_micros(50) },
+            Action::Block { read_time_per_packet: Duration::from_micros(50) },
             Action::Unblock,
             Action::ClockRate(ClockRate::from_fraction(0.9)),
             Action::Impair { fault: 1, impairment: impairment.clone() },
             Action::Impair { fault: 2, impairment: Impairment { toward: None, ..impairment } },
             Action::Heal { fault: 1 },
         ];
-        let mut actions = Actions::default();
+
+        let mut actions = ActionBatch::default();
         for (at, action) in all.iter().enumerate() {
             actions.push(at as u64, NodeId(7), action.clone());
         }
-        let bytes = postcard::to_stdvec(&actions.take().expect("actions were added")).expect("plain data");
+        let bytes = postcard::to_stdvec(&actions.take().expect("actions were added"))
+            .expect("value should serialize");
         assert!(actions.take().is_none());
-        let encoding: EncodedActions = postcard::from_bytes(&bytes).expect("written above");
-        let read = encoding.read(&warm).expect("written above");
+
+        let encoding: EncodedActions = postcard::from_bytes(&bytes).expect("encoded data should decode");
+        let read = encoding.read(&warm).expect("encoded data should decode");
         let text = |action: &Action| format!("{action:?}");
         assert_eq!(
             read.iter().map(|(_, _, action)| text(action)).collect::<Vec<_>>(),
@@ -174,14 +180,16 @@ mod tests {
     /// A partition of a cluster of 10,000 nodes needs one action per node.
     /// All actions share one set of nodes, which is sent once.
     #[test]
-    fn a_common_set_is_sent_once() {
+    fn a_set_shared_by_actions_is_encoded_once() {
         let set: Arc<NodeSet> = Arc::new((0..5_000).map(NodeId).collect());
-        let mut actions = Actions::default();
+        let mut actions = ActionBatch::default();
         for node in 0..10_000 {
             let impairment = Impairment { toward: Some(set.clone()), loss: 1.0, ..Impairment::default() };
             actions.push(123_456_789_012, NodeId(node), Action::Impair { fault: 0, impairment });
         }
-        let bytes = postcard::to_stdvec(&actions.take().expect("actions were added")).expect("plain data");
+
+        let bytes = postcard::to_stdvec(&actions.take().expect("actions were added"))
+            .expect("value should serialize");
         assert!(bytes.len() < 10_000 * 30, "{}", bytes.len());
     }
 }

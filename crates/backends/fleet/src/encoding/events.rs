@@ -1,12 +1,15 @@
+//! Encoding of event reports.
+
 use std::collections::BTreeMap;
 
 use rumormill_harness::TimedEvent;
 use rumormill_protocol::{Event, NodeId, Time};
 use serde::{Deserialize, Serialize};
 
-/// Events grouped by node, in the order of each node. Equal events of many nodes are stored once in a list of
-/// kinds. So an event takes one or two bytes for its kind, and about as much for the time since the previous
-/// one. Times are in whole microseconds.
+/// Events grouped by node, preserving each node's order.
+///
+/// Distinct events are stored once in `kinds`, and timestamps are delta-encoded in microseconds, so an event
+/// takes one or two bytes for each.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct EncodedEvents {
     begin_us: u64,
@@ -16,13 +19,13 @@ pub(crate) struct EncodedEvents {
 
 #[derive(Debug, Serialize, Deserialize)]
 struct NodeEvents {
-    /// The difference to the previous node's number.
+    /// Difference from the previous node's ID.
     gap: u32,
-    /// For each event: the position of its kind, and the time since the previous event.
+    /// Pairs of an index into `kinds` and the microseconds since the previous event.
     events: Vec<(u32, u64)>,
 }
 
-/// Maximum number of events in a form.
+/// Maximum number of events per report.
 pub(crate) const EVENTS_MAX: usize = 1 << 16;
 
 impl EncodedEvents {
@@ -30,8 +33,9 @@ impl EncodedEvents {
         let begin_us = events.iter().map(|event| event.at.micros()).min().unwrap_or(0);
         // The sort is stable, so the events of each node stay in order.
         events.sort_by_key(|event| event.node);
+
         let mut kinds = Vec::new();
-        let mut places = BTreeMap::new();
+        let mut kind_indices = BTreeMap::new();
         let mut runs = Vec::<NodeEvents>::new();
         let mut last = None;
         let mut before_us = begin_us;
@@ -42,7 +46,8 @@ impl EncodedEvents {
                 last = Some(node);
                 before_us = begin_us;
             }
-            let index = *places.entry(event).or_insert_with(|| {
+
+            let index = *kind_indices.entry(event).or_insert_with(|| {
                 kinds.push(event);
                 kinds.len() as u32 - 1
             });
@@ -52,14 +57,16 @@ impl EncodedEvents {
             }
             before_us = at_us;
         }
+
         Self { begin_us, kinds, runs }
     }
 
-    /// The events. `None` if the form is not valid.
+    /// Decodes the events, or returns `None` if the encoding is malformed.
     pub(crate) fn read(&self) -> Option<Vec<TimedEvent>> {
         if self.runs.iter().map(|run| run.events.len()).sum::<usize>() > EVENTS_MAX {
             return None;
         }
+
         let mut events = Vec::new();
         let mut node = 0_u32;
         for run in &self.runs {
@@ -76,6 +83,7 @@ impl EncodedEvents {
                 });
             }
         }
+
         Some(events)
     }
 }
@@ -90,10 +98,10 @@ mod tests {
         TimedEvent { at: Time(us * 1_000), node: NodeId(node), event, delivery: None }
     }
 
-    fn travel(events: Vec<TimedEvent>) -> (usize, Vec<TimedEvent>) {
-        let bytes = postcard::to_stdvec(&EncodedEvents::from_events(events)).expect("plain data");
-        let encoding: EncodedEvents = postcard::from_bytes(&bytes).expect("written above");
-        (bytes.len(), encoding.read().expect("written above"))
+    fn round_trip(events: Vec<TimedEvent>) -> (usize, Vec<TimedEvent>) {
+        let bytes = postcard::to_stdvec(&EncodedEvents::from_events(events)).expect("value should serialize");
+        let encoding: EncodedEvents = postcard::from_bytes(&bytes).expect("encoded data should decode");
+        (bytes.len(), encoding.read().expect("encoded data should decode"))
     }
 
     #[test]
@@ -119,31 +127,33 @@ mod tests {
         let mut events: Vec<_> =
             at_seven.iter().enumerate().map(|(at, &event)| timed(5 + at as u64 / 3, 7, event)).collect();
         events.insert(4, timed(2, 3, Event::LeaderLost));
+
         let mut by_node = events.clone();
         by_node.sort_by_key(|event| event.node);
-        assert_eq!(travel(events).1, by_node);
-        assert_eq!(travel(Vec::new()).1, []);
+        assert_eq!(round_trip(events).1, by_node);
+        assert_eq!(round_trip(Vec::new()).1, []);
     }
 
     /// 100 of 10,000 nodes crash, and 2,500 others learn of each crash within a short time. An event takes 3
     /// bytes.
     #[test]
-    fn an_event_of_thousands_of_nodes_takes_three_bytes() {
+    fn large_batches_take_three_bytes_per_event() {
         let mut events = Vec::new();
         for node in 0..2_500_u32 {
             for victim in 0..100 {
-                // Ten events per packet, with some ten milliseconds between packets.
+                // Ten events per packet, with packets about 12 ms apart.
                 let us = u64::from(node * 37 % 20_000 + victim / 10 * 12_345);
                 events.push(timed(us, node * 4, Event::DeclaredDead(NodeId(victim * 97))));
             }
         }
-        let bytes: usize = events.chunks(EVENTS_MAX).map(|part| travel(part.to_vec()).0).sum();
+
+        let bytes: usize = events.chunks(EVENTS_MAX).map(|part| round_trip(part.to_vec()).0).sum();
         let count = events.len();
         assert!(bytes < 3 * count, "{bytes} bytes for {count} events");
     }
 
     #[test]
-    fn invalid_forms_are_rejected() {
+    fn malformed_encodings_are_rejected() {
         let encoding = |gap, index, since| EncodedEvents {
             begin_us: 5,
             kinds: vec![Event::LeaderLost],
@@ -152,6 +162,7 @@ mod tests {
                 NodeEvents { gap, events: vec![(index, since)] },
             ],
         };
+
         assert!(encoding(0, 0, 0).read().is_some());
         for wrong in [
             encoding(u32::MAX, 0, 0),

@@ -1,10 +1,12 @@
+//! Encoding of the nodes' membership views and version vectors.
+
 use std::iter;
 
 use rumormill_harness::Inspection;
 use rumormill_protocol::{NodeId, Status};
 use serde::{Deserialize, Serialize};
 
-/// The views of nodes. Neighbouring members with the same status are stored once.
+/// Node inspections with run-length encoded membership views.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct EncodedInspections(Vec<EncodedInspection>);
 
@@ -34,6 +36,7 @@ impl EncodedInspections {
                     None => views.push(EqualMembers { count: 1, status, generation }),
                 }
             }
+
             all.push(EncodedInspection {
                 node: inspection.node,
                 views,
@@ -43,18 +46,20 @@ impl EncodedInspections {
         Self(all)
     }
 
-    /// Returns what each node knows of all members and writers. `None` if the form is not valid: it must have at
-    /// most `nodes` nodes, each with exactly `members` members and `writers` writers.
+    /// Decodes the inspections. Returns `None` unless there are at most `nodes` of them, each with exactly
+    /// `members` members and `writers` writers.
     pub(crate) fn read(self, nodes: usize, members: usize, writers: usize) -> Option<Vec<Inspection>> {
         if self.0.len() > nodes {
             return None;
         }
+
         let mut inspections = Vec::new();
         for EncodedInspection { node, views, versions } in self.0 {
             let all: u64 = views.iter().map(|view| u64::from(view.count)).sum();
             if all != members as u64 || versions.len() != writers {
                 return None;
             }
+
             let mut statuses = Vec::new();
             let mut generations = Vec::new();
             for EqualMembers { count, status, generation } in views {
@@ -63,6 +68,7 @@ impl EncodedInspections {
             }
             inspections.push(Inspection { node, statuses, generations, versions });
         }
+
         Some(inspections)
     }
 }
@@ -72,12 +78,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn views_arrive_unchanged_and_invalid_forms_are_rejected() {
+    fn views_round_trip_and_wrong_dimensions_are_rejected() {
         let statuses =
             vec![Status::Alive, Status::Alive, Status::Dead, Status::Left, Status::Unknown, Status::Suspect];
         let generations = vec![0, 0, 0, 1, 0, 0];
         let inspection = Inspection { node: NodeId(4), statuses, generations, versions: vec![7, 9] };
         let all = [inspection.clone(), Inspection { node: NodeId(5), ..inspection }];
+
         assert_eq!(EncodedInspections::from_inspections(&all).read(2, 6, 2), Some(all.to_vec()));
         for (nodes, members, writers) in [(1, 6, 2), (2, 5, 2), (2, 7, 2), (2, 6, 1)] {
             assert_eq!(EncodedInspections::from_inspections(&all).read(nodes, members, writers), None);

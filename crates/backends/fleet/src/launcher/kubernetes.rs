@@ -1,10 +1,10 @@
-//! The pods of a run, and the commands that start them.
+//! Pod manifests and the `kubectl run` commands that create them.
 
 use serde_json::{Value, json};
 
 use super::{AgentCommand, PodTemplate, command};
 
-/// User ID of the pods' processes. The Containerfile has the same.
+/// The pods' user ID. Must match the Containerfile.
 const USER: u32 = 65_532;
 
 const DEFAULT_IMAGE: &str = concat!("rumormill:", env!("CARGO_PKG_VERSION"));
@@ -20,16 +20,17 @@ pub(super) const CONTAINER: &str = "agent";
 /// The label whose value is the name of the run.
 pub(super) const RUN_LABEL: &str = "app.kubernetes.io/instance";
 
-/// The pods of a run. Each has one agent. The template replaces the defaults, and the options that are set replace the template.
+/// Configuration for a run's pods, one per agent. Explicit options override the template, which overrides the
+/// defaults.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pods {
-    /// The beginning of the pods' names.
+    /// Prefix for pod names.
     pub name: String,
     /// Number of agents.
     pub agents: usize,
-    /// The namespace. `None` means that of the template or of kubectl's context.
+    /// The namespace. Defaults to the template's, then to the kubectl context's.
     pub namespace: Option<String>,
-    /// Container image with the program.
+    /// A container image that includes rumormill.
     pub image: Option<String>,
     /// CPU of each pod, such as 2 or 500m.
     pub cpu: Option<String>,
@@ -37,17 +38,16 @@ pub struct Pods {
     pub memory: Option<String>,
     /// The user's additions to each pod.
     pub template: PodTemplate,
-    /// The longest time until a pod runs, in seconds.
+    /// Pod startup timeout in seconds.
     pub start_seconds: u64,
 }
 
 impl Pods {
-    /// The name of a run. Pods of other runs can exist at the same time.
+    /// Returns a name that distinguishes this run's pods from those of concurrent runs.
     pub(super) fn run_name(&self, run: u32) -> String {
         format!("{}-{run:08x}", self.name)
     }
 
-    /// The option of kubectl that selects the namespace.
     pub(super) fn namespace_option(&self) -> Option<String> {
         self.namespace
             .as_deref()
@@ -61,7 +61,8 @@ impl Pods {
         let image =
             format!("--image={}", pod["spec"]["containers"][0]["image"].as_str().unwrap_or(DEFAULT_IMAGE));
         let pod = format!("--overrides={pod}");
-        // The coordinator gives up first, because it knows the reason.
+
+        // Let the coordinator time out first, because it can explain why.
         let timeout =
             format!("--pod-running-timeout={}s", self.start_seconds.saturating_add(TIMEOUT_MARGIN_SECONDS));
         let namespace = self.namespace_option();
@@ -73,6 +74,7 @@ impl Pods {
             &image,
             &pod,
         ]);
+
         let mut commands = Vec::new();
         for number in 1..=self.agents {
             let name = format!("{run}-{number}");
@@ -82,8 +84,7 @@ impl Pods {
         commands
     }
 
-    /// The parts of a pod that `kubectl run` has no options for.
-    /// Without a template, it meets the Pod Security level `restricted`.
+    /// Builds the `--overrides` for `kubectl run`. The defaults meet the `restricted` Pod Security level.
     fn pod(&self, agent: &[&str], run: &str) -> Value {
         let labels = json!({ "app.kubernetes.io/name": "rumormill-agent", RUN_LABEL: run });
         let amounts = json!({ "cpu": DEFAULT_CPU, "memory": DEFAULT_MEMORY });
@@ -91,7 +92,7 @@ impl Pods {
             "apiVersion": "v1",
             "spec": {
                 "automountServiceAccountToken": false,
-                // An agent has nothing to save.
+                // Agents keep no results, so they need no time to shut down.
                 "terminationGracePeriodSeconds": 1,
                 "securityContext": {
                     "runAsNonRoot": true,
@@ -118,7 +119,8 @@ impl Pods {
             },
         });
         self.template.apply(&mut pod);
-        // Kubernetes requests as much as the limits, unless the template asks for less.
+
+        // Explicit options override the template. Kubernetes defaults any unset request to its limit.
         let mut container = json!({ "command": agent, "stdin": true, "stdinOnce": true });
         if let Some(image) = &self.image {
             container["image"] = image.as_str().into();
@@ -172,16 +174,19 @@ mod tests {
             template: template.try_into().expect("a valid template"),
             start_seconds: 60,
         };
+
         assert_eq!(pods.namespace_option().as_deref(), Some("--namespace=lab"));
         let pod = pods.pod(&["rumormill", "agent"], "r-1");
         let labels = json!({ "team": "net", "app.kubernetes.io/name": "rumormill-agent", RUN_LABEL: "r-1" });
         assert_eq!(pod["metadata"], json!({ "labels": labels }));
+
         let spec = &pod["spec"];
         assert_eq!(spec["tolerations"], json!([{ "key": "dedicated", "operator": "Exists" }]));
         assert_eq!(
             (spec["securityContext"].get("runAsUser"), &spec["securityContext"]["runAsNonRoot"]),
             (None, &json!(true))
         );
+
         let agent = &spec["containers"][0];
         assert_eq!((&agent["image"], &agent["command"]), (&json!("ours"), &json!(["rumormill", "agent"])));
         assert_eq!(agent["resources"]["limits"], json!({ "cpu": "500m", "memory": "8Gi" }));

@@ -1,4 +1,4 @@
-//! Watches the pods of one run, and deletes them afterwards.
+//! Monitors a run's pods and deletes them afterward.
 
 use std::{
     io::{self, Read},
@@ -15,7 +15,7 @@ use tracing::info;
 use super::{Pods, cannot_start, kubernetes::RUN_LABEL};
 use crate::{pipe::kill_group, spawn};
 
-/// Reasons with which a container waits until somebody changes the cluster or the pod.
+/// Container waiting reasons that won't resolve without user intervention.
 const FATAL_REASONS: [&str; 6] = [
     "ImagePullBackOff",
     "ErrImageNeverPull",
@@ -25,41 +25,39 @@ const FATAL_REASONS: [&str; 6] = [
     "RunContainerError",
 ];
 
-/// Runs its arguments when its standard input ends, for at most 70 s. It needs its own process group, which `kill 0` ends.
+/// Waits for EOF on stdin, then runs its arguments for at most 70 s. It calls `kill 0`, so it needs its own
+/// process group.
 const AFTER_INPUT: &str =
     r#"read -r line; (sleep 70; kill -KILL 0) 2>/dev/null & "$@"; code=$?; trap "" TERM; kill 0; exit $code"#;
 
-/// The longest wait for kubectl to list the pods.
 const LIST_TIMEOUT: Duration = Duration::from_secs(5);
-/// The longest wait for kubectl to delete the pods.
 const DELETE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The longest wait for kubectl after Ctrl-C.
+/// Replaces the timeouts above after Ctrl-C.
 const INTERRUPTED_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Limit for the output of kubectl.
 const OUTPUT_BYTES_MAX: u64 = 64 << 20;
 
-/// The pods of one run. They are deleted with this value, and also if this process is killed.
-pub(crate) struct PodRun {
-    /// The options of kubectl that select the pods.
+/// A guard that deletes a run's pods when it is dropped, or when this process is killed.
+pub(crate) struct PodGuard {
+    /// The kubectl options that select the pods.
     selection: Vec<String>,
-    /// A process that deletes the pods when its standard input ends.
+    /// A process that deletes the pods when its stdin closes.
     cleaner: Child,
     interrupted: Interrupted,
     log: fn(&str),
 }
 
-/// The reason why a pod does not run.
+/// Why a pod isn't running.
 #[derive(Debug, PartialEq, Eq)]
 struct PodFailure {
     pod: String,
-    /// A word of Kubernetes, such as `ImagePullBackOff`.
+    /// A Kubernetes reason code, such as `ImagePullBackOff`.
     reason: String,
     message: String,
 }
 
-impl PodRun {
-    /// Call it before the pods are created. `log` receives a sentence if they cannot be deleted.
+impl PodGuard {
+    /// Must be called before the pods are created. Cleanup failures are reported to `log`.
     pub(crate) fn begin(
         pods: &Pods,
         run: u32,
@@ -68,6 +66,7 @@ impl PodRun {
     ) -> anyhow::Result<Self> {
         let mut selection = vec![format!("--selector={RUN_LABEL}={}", pods.run_name(run))];
         selection.extend(pods.namespace_option());
+
         let mut command = Command::new("sh");
         command
             .args(["-c", AFTER_INPUT, "sh", "kubectl", "delete", "pods", "--timeout=60s"])
@@ -82,28 +81,34 @@ impl PodRun {
         self.pod_failures().iter().any(|pod_failure| FATAL_REASONS.contains(&pod_failure.reason.as_str()))
     }
 
-    /// A sentence about the first pod that does not run.
+    /// Describes the most serious pod failure, with a hint if there is one.
     pub(crate) fn explanation(&self) -> Option<String> {
         let mut pod_failures = self.pod_failures();
         pod_failures.sort_by_key(|pod_failure| {
             (!FATAL_REASONS.contains(&pod_failure.reason.as_str()), pod_failure.reason == "ContainerCreating")
         });
         let PodFailure { pod, reason, message } = pod_failures.first()?;
-        let fix = match reason.as_str() {
+
+        let hint = match reason.as_str() {
             "ImagePullBackOff" | "ErrImagePull" | "ErrImageNeverPull" | "InvalidImageName" => {
-                ". Check --image. A private registry needs imagePullSecrets in --pod-template"
+                "\n\
+                 hint: check `--image`; a private registry needs `imagePullSecrets` in \
+                 `--pod-template`"
             }
-            "Unschedulable" => ". Lower --pod-cpu or --pod-memory, or give tolerations in --pod-template",
-            "OOMKilled" => ". Raise --pod-memory",
-            "ContainerCreating" => ". Raise --wait",
+            "Unschedulable" => {
+                "\nhint: lower `--pod-cpu` or `--pod-memory`, or add tolerations in `--pod-template`"
+            }
+            "OOMKilled" => "\nhint: raise `--pod-memory`",
+            "ContainerCreating" => "\nhint: raise `--wait`",
             _ => "",
         };
+
         let message =
             if message.is_empty() { String::new() } else { format!(" ({})", message.trim_end_matches('.')) };
-        Some(format!("The pod {pod} has the status {reason}{message}{fix}"))
+        Some(format!("pod {pod} has status {reason}{message}{hint}"))
     }
 
-    /// Empty if Kubernetes does not answer. The processes of the agents report that.
+    /// Returns nothing if Kubernetes is unreachable, which the agents' own kubectl processes report.
     fn pod_failures(&self) -> Vec<PodFailure> {
         let mut command = Command::new("kubectl");
         command.args(["get", "pods", "--output=json"]).args(&self.selection).process_group(0);
@@ -111,13 +116,14 @@ impl PodRun {
         else {
             return Vec::new();
         };
+
         let output = child.stdout.take().and_then(|output| self.read_within(output, LIST_TIMEOUT));
         kill_group(&mut child);
         let list: Value = serde_json::from_str(&output.unwrap_or_default()).unwrap_or_default();
         elements(&list["items"]).iter().filter_map(pod_failure).collect()
     }
 
-    /// The whole output of a child. `None` if it does not end in time.
+    /// Reads `output` to EOF, or returns `None` on timeout.
     fn read_within(&self, output: impl Read + Send + 'static, limit: Duration) -> Option<String> {
         let begun = Instant::now();
         let reader = spawn(move || io::read_to_string(output.take(OUTPUT_BYTES_MAX))).ok()?;
@@ -131,24 +137,23 @@ impl PodRun {
     }
 }
 
-impl Drop for PodRun {
+impl Drop for PodGuard {
     fn drop(&mut self) {
         info!("deleting the pods");
         drop(self.cleaner.stdin.take());
-        let complaint =
-            self.cleaner.stderr.take().and_then(|errors| self.read_within(errors, DELETE_TIMEOUT));
-        // Without kubectl there are no pods, and the shell ends with 127.
-        if complaint.is_none()
-            || !self.cleaner.wait().is_ok_and(|status| matches!(status.code(), Some(0 | 127)))
+        let stderr = self.cleaner.stderr.take().and_then(|errors| self.read_within(errors, DELETE_TIMEOUT));
+
+        // Exit code 127 means that kubectl isn't installed, so there are no pods to delete.
+        if stderr.is_none() || !self.cleaner.wait().is_ok_and(|status| matches!(status.code(), Some(0 | 127)))
         {
-            let why = complaint
+            let why = stderr
                 .as_deref()
                 .unwrap_or("kubectl is still deleting them")
                 .lines()
                 .last()
                 .unwrap_or_default();
             (self.log)(&format!(
-                "pods may be left, so run kubectl delete pods {}: {why}",
+                "some pods may remain ({why}); remove them with `kubectl delete pods {}`",
                 self.selection.join(" ")
             ));
         }
@@ -166,10 +171,12 @@ fn pod_failure(pod: &Value) -> Option<PodFailure> {
     states.extend(
         elements(&status["conditions"]).iter().filter(|condition| condition["type"] == "PodScheduled"),
     );
-    // An agent that ends by itself has printed its reason.
+
+    // An agent that exited on its own has already printed why.
     let state = states.into_iter().find(|state| {
         state["reason"].as_str().is_some_and(|reason| !["Completed", "Error"].contains(&reason))
     })?;
+
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     Some(PodFailure {
         pod: text(&pod["metadata"]["name"]),
@@ -189,9 +196,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_reason_comes_from_the_pod_its_container_or_the_scheduler() {
+    fn failure_reasons_are_read_from_the_pod_status() {
         let reason = |status| pod_failure(&json!({ "status": status })).map(|pod_failure| pod_failure.reason);
-        let container = |state| json!({ "containerStatuses": [{ "state": state }], "conditions": [{ "type": "PodScheduled" }] });
+        let scheduled = json!([{ "type": "PodScheduled" }]);
+        let container = |state| json!({ "containerStatuses": [{ "state": state }], "conditions": scheduled });
+
         for (status, expected) in [
             (container(json!({ "running": {} })), None),
             (container(json!({ "terminated": { "reason": "Completed" } })), None),

@@ -1,4 +1,4 @@
-//! The file of `--pod-template`.
+//! Parses and applies `--pod-template`.
 
 use std::str::FromStr;
 
@@ -7,8 +7,8 @@ use serde_json::{Map, Value, json};
 
 use super::{kubernetes::CONTAINER, yaml::yaml_as_json};
 
-/// Parts of a pod in YAML or JSON. They are merged into each pod as in a JSON merge patch (RFC 7386),
-/// but containers are merged by their names.
+/// A partial pod manifest in YAML or JSON. It is applied as a JSON merge patch (RFC 7386), except that
+/// containers are merged by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PodTemplate {
     /// The keys `metadata` and `spec`, without the containers, the name and the namespace.
@@ -21,7 +21,7 @@ impl FromStr for PodTemplate {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> anyhow::Result<Self> {
-        yaml_as_json(text).context("it is not valid YAML or JSON")?.try_into()
+        yaml_as_json(text).context("invalid YAML or JSON")?.try_into()
     }
 }
 
@@ -29,33 +29,35 @@ impl TryFrom<Value> for PodTemplate {
     type Error = anyhow::Error;
 
     fn try_from(pod: Value) -> anyhow::Result<Self> {
-        let Value::Object(mut patch) = pod else { bail!("it is no pod in YAML or JSON") };
+        let Value::Object(mut patch) = pod else { bail!("expected a pod manifest in YAML or JSON") };
         patch.remove("apiVersion");
-        ensure!(patch.remove("kind").is_none_or(|kind| kind == "Pod"), "its kind must be Pod");
+        ensure!(patch.remove("kind").is_none_or(|kind| kind == "Pod"), "`kind` must be `Pod`");
         for (key, value) in &patch {
             if !["metadata", "spec"].contains(&key.as_str()) {
                 bail!(
-                    "it has the key {key}, but a pod has only metadata and spec. Put keys such as tolerations below spec"
+                    "unknown key `{key}`\n\
+                     hint: expected `metadata` or `spec`; keys such as `tolerations` go under `spec`"
                 );
             }
-            ensure!(value.is_object(), "{key} must have keys");
+            ensure!(value.is_object(), "`{key}` must be a mapping");
         }
+
         let mut take = |part: &str, key: &str| patch.get_mut(part)?.as_object_mut()?.remove(key);
         take("metadata", "name");
         let namespace = take("metadata", "namespace")
             .map(serde_json::from_value)
             .transpose()
-            .context("its namespace is no name")?;
+            .context("`metadata.namespace` must be a string")?;
         let containers = take("spec", "containers")
             .map(serde_json::from_value)
             .transpose()
-            .context("spec.containers is no list of containers")?;
+            .context("`spec.containers` must be a list of containers")?;
         Ok(Self { patch, containers: containers.unwrap_or_default(), namespace })
     }
 }
 
 impl PodTemplate {
-    /// A template with these labels, and with these keys of the agent's container.
+    /// Builds a template from pod labels and fields of the agent container.
     pub(super) fn from_parts(labels: Value, container: Value) -> Self {
         let patch = Map::from_iter([("metadata".to_owned(), json!({ "labels": labels }))]);
         Self { patch, containers: container.as_object().cloned().into_iter().collect(), namespace: None }
@@ -65,7 +67,8 @@ impl PodTemplate {
         self.namespace.as_deref()
     }
 
-    /// Changes a pod whose first container is that of the agent. A container without a name means the agent's.
+    /// Patches `pod`, whose first container must be the agent's. Unnamed containers in the template refer to
+    /// that one.
     pub(super) fn apply(&self, pod: &mut Value) {
         merge(pod, &self.patch);
         let Some(containers) = pod["spec"]["containers"].as_array_mut() else { return };
@@ -97,19 +100,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_that_are_no_pod_are_refused() {
+    fn invalid_templates_are_rejected() {
         for (pod, part) in [
-            (json!({"tolerations": []}), "below spec"),
-            (json!({"kind": "Deployment"}), "must be Pod"),
-            (json!({"spec": 3}), "must have keys"),
-            (json!({"spec": {"containers": "agent"}}), "no list"),
-            (json!(["a"]), "no pod"),
+            (json!({"tolerations": []}), "`tolerations`"),
+            (json!({"kind": "Deployment"}), "`kind`"),
+            (json!({"spec": 3}), "`spec`"),
+            (json!({"spec": {"containers": "agent"}}), "`spec.containers`"),
         ] {
             assert!(
                 PodTemplate::try_from(pod).is_err_and(|error| error.to_string().contains(part)),
                 "{part}"
             );
         }
+
+        assert!(PodTemplate::try_from(json!(["a"])).is_err());
         assert!(PodTemplate::try_from(json!({"spec": {"nodeSelector": {"pool": "a"}}})).is_ok());
     }
 }

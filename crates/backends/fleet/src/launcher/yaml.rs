@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_file_exhausts_neither_memory_nor_the_stack() {
+    fn alias_bombs_and_deep_nesting_are_rejected() {
         let mut wide = format!("a0: &a0 {}\n", "x".repeat(100_000));
         let mut deep = "a0: &a0 x\n".to_owned();
         for level in 1..100 {

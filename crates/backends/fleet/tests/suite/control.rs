@@ -1,4 +1,4 @@
-//! Tests of coordinator and agents with simple clusters, connected by pipes. They cover clocks and lost agents.
+//! Tests the coordinator and agents over pipes with a stub cluster, covering clock offsets and lost agents.
 
 use std::{
     io,
@@ -9,8 +9,10 @@ use std::{
 };
 
 use anyhow::{Context, bail};
+use expect_test::expect;
 use rumormill_fleet::{
-    AgentError, AgentOptions, AgentPipe, AgentStart, FleetCluster, FleetSpec, Hosting, Launch, Setup, serve,
+    AgentError, AgentOptions, AgentPipe, AgentSetup, AgentSpawner, FleetCluster, FleetSpec, LaunchParams,
+    NodeHost, serve,
 };
 use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot, RemoteCluster,
@@ -23,7 +25,7 @@ use rumormill_scenario::Clock;
 use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
 
 /// Longer than any step takes, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const VERSION: &str = "rumormill under test";
 
@@ -40,7 +42,7 @@ fn scenario() -> String {
 }
 
 /// A cluster whose nodes only report the actions that they get, such as writes.
-struct Still {
+struct StubCluster {
     epoch: Instant,
     first: u32,
     nodes: u32,
@@ -50,7 +52,7 @@ struct Still {
     truth: mpsc::Sender<(NodeId, Instant)>,
 }
 
-impl Cluster for Still {
+impl Cluster for StubCluster {
     fn addresses(&self) -> Vec<SocketAddr> {
         Vec::new()
     }
@@ -75,8 +77,9 @@ impl Cluster for Still {
         let now = Instant::now();
         let at = Time::ZERO + (now - self.epoch);
         let dot = Dot { writer: node, counter: self.events.len() as u64 + 1 };
+
         match action {
-            Action::Restart { .. } => return Err(ClusterError::Lost("this".into())),
+            Action::Restart { .. } => return Err(ClusterError::WorkerExited("this".into())),
             Action::Crash => self.crashed[(node.0 - self.first) as usize] = true,
             Action::Command(Command::Put { number, .. }) => {
                 self.events.push(TimedEvent {
@@ -85,7 +88,7 @@ impl Cluster for Still {
                     event: Event::Wrote { number, dot },
                     delivery: None,
                 });
-                // Most tests do not receive writes.
+                // Most tests drop the receiver.
                 let _ = self.truth.send((node, now));
             }
             _ => {}
@@ -117,26 +120,26 @@ impl Cluster for Still {
     }
 }
 
-struct StillHosting {
-    setup: Option<Setup>,
-    refuses: bool,
+struct StubNodeHost {
+    setup: Option<AgentSetup>,
+    rejects: bool,
     protocols: Protocols,
     truth: mpsc::Sender<(NodeId, Instant)>,
 }
 
-impl Default for StillHosting {
+impl Default for StubNodeHost {
     fn default() -> Self {
-        Self { setup: None, refuses: false, protocols: protocols(), truth: mpsc::channel().0 }
+        Self { setup: None, rejects: false, protocols: protocols(), truth: mpsc::channel().0 }
     }
 }
 
-impl Hosting for StillHosting {
+impl NodeHost for StubNodeHost {
     fn protocols(&self) -> &Protocols {
         &self.protocols
     }
 
-    fn check(&self, _: &Setup, _: &Scenario) -> anyhow::Result<()> {
-        if self.refuses {
+    fn check(&self, _: &AgentSetup, _: &Scenario) -> anyhow::Result<()> {
+        if self.rejects {
             bail!("there is no room here");
         }
         Ok(())
@@ -144,7 +147,7 @@ impl Hosting for StillHosting {
 
     fn prepare(
         &mut self,
-        setup: &Setup,
+        setup: &AgentSetup,
         scenario: &Scenario,
         sockets: BoundSockets,
     ) -> anyhow::Result<Vec<SocketAddr>> {
@@ -156,20 +159,20 @@ impl Hosting for StillHosting {
             .collect())
     }
 
-    fn launch(&mut self, launch: Launch) -> anyhow::Result<Box<dyn Cluster>> {
+    fn launch(&mut self, launch: LaunchParams) -> anyhow::Result<Box<dyn Cluster>> {
         let ports: Vec<u16> = launch.address_book.iter().map(SocketAddr::port).collect();
         assert_eq!(ports, [1_000, 1_001, 1_002, 1_003, 1_004], "the address book has all nodes");
-        let Setup { first, nodes, .. } = self.setup.take().context("prepare comes first")?;
+        let AgentSetup { first, nodes, .. } = self.setup.take().context("prepare comes first")?;
         let crashed = vec![false; nodes as usize];
         let truth = self.truth.clone();
-        Ok(Box::new(Still { epoch: Instant::now(), first, nodes, events: Vec::new(), crashed, truth }))
+        Ok(Box::new(StubCluster { epoch: Instant::now(), first, nodes, events: Vec::new(), crashed, truth }))
     }
 }
 
 type Agent = JoinHandle<Result<(), AgentError>>;
 
 /// Starts an agent in a thread, and returns the coordinator's end of its connection.
-fn start(options: AgentOptions, mut hosting: StillHosting) -> (AgentPipe, Agent) {
+fn start(options: AgentOptions, mut hosting: StubNodeHost) -> (AgentPipe, Agent) {
     let (agent_input, input) = io::pipe().expect("a pipe");
     let (output, agent_output) = io::pipe().expect("a pipe");
     let agent = thread::spawn(move || serve(&options, &mut hosting, agent_input, agent_output));
@@ -177,14 +180,14 @@ fn start(options: AgentOptions, mut hosting: StillHosting) -> (AgentPipe, Agent)
 }
 
 fn options() -> AgentOptions {
-    AgentOptions { version: VERSION.into(), silence_max: PATIENCE, clock_ahead: Duration::ZERO }
+    AgentOptions { version: VERSION.into(), idle_timeout: TIMEOUT, clock_ahead: Duration::ZERO }
 }
 
-/// Waits for the end of an agent and returns its result.
+/// Waits for an agent to exit and returns its result.
 fn ended(agent: Agent) -> Result<(), AgentError> {
     let begun = Instant::now();
     while !agent.is_finished() {
-        assert!(begun.elapsed() < PATIENCE, "the agent did not end");
+        assert!(begun.elapsed() < TIMEOUT, "the agent did not end");
         thread::sleep(Duration::from_millis(1));
     }
     agent.join().expect("no panic")
@@ -199,14 +202,15 @@ fn launch(agents: Vec<AgentPipe>) -> Result<FleetCluster, ClusterError> {
         shards: 1,
         nodes: 5,
         host: None,
-        wait: PATIENCE,
+        wait: TIMEOUT,
         will_never_start: Box::new(|| false),
         interrupted: Arc::new(|| false),
         log: |_| {},
     };
-    let starts = agents.into_iter().map(Some).map(|mut pipe| AgentStart {
+
+    let starts = agents.into_iter().map(Some).map(|mut pipe| AgentSpawner {
         name: "here".into(),
-        is_login: false,
+        uses_ssh_login: false,
         start: Box::new(move || pipe.take().context("it starts once")),
     });
     FleetCluster::launch(starts.collect(), &spec, &mut |_| {})
@@ -217,7 +221,7 @@ fn events(fleet: &mut FleetCluster, number: usize) -> Vec<TimedEvent> {
     let begun = Instant::now();
     let mut events = Vec::new();
     while events.len() < number {
-        assert!(begun.elapsed() < PATIENCE, "only {} of {number} events come", events.len());
+        assert!(begun.elapsed() < TIMEOUT, "only {} of {number} events arrived", events.len());
         fleet.advance_to(fleet.now() + Duration::from_millis(10)).expect("the run continues");
         fleet.drain_events(&mut |event| events.push(event));
     }
@@ -229,15 +233,16 @@ fn put() -> Action {
 }
 
 #[test]
-fn an_agent_without_a_coordinator_ends() {
+fn an_agent_exits_when_it_loses_the_coordinator() {
     let begun = Instant::now();
-    let silence_max = Duration::from_secs(2);
-    let (silent, left_alone) = start(AgentOptions { silence_max, ..options() }, StillHosting::default());
-    let (closed, cut_off) = start(options(), StillHosting::default());
+    let idle_timeout = Duration::from_secs(2);
+    let (silent, abandoned) = start(AgentOptions { idle_timeout, ..options() }, StubNodeHost::default());
+    let (closed, disconnected) = start(options(), StubNodeHost::default());
+
     drop(closed);
-    assert!(matches!(ended(cut_off), Err(AgentError::Lost)));
-    assert!(matches!(ended(left_alone), Err(AgentError::Lost)));
-    assert!(begun.elapsed() >= silence_max);
+    assert!(matches!(ended(disconnected), Err(AgentError::Lost)));
+    assert!(matches!(ended(abandoned), Err(AgentError::Lost)));
+    assert!(begun.elapsed() >= idle_timeout);
     drop(silent);
 }
 
@@ -245,7 +250,7 @@ fn an_agent_without_a_coordinator_ends() {
 fn actions_on_a_fleet_take_effect_on_time() {
     let ahead = Duration::from_secs(7_200);
     let (pipes, agents): (Vec<_>, Vec<_>) = [Duration::ZERO, ahead]
-        .map(|clock_ahead| start(AgentOptions { clock_ahead, ..options() }, StillHosting::default()))
+        .map(|clock_ahead| start(AgentOptions { clock_ahead, ..options() }, StubNodeHost::default()))
         .into_iter()
         .unzip();
     let mut fleet = launch(pipes).expect("both agents connect");
@@ -254,12 +259,14 @@ fn actions_on_a_fleet_take_effect_on_time() {
 
     let due = fleet.clock() + Duration::from_millis(300);
     for node in 0..5 {
-        fleet.act_at(due, NodeId(node), put()).expect("the run continues");
+        fleet.schedule_action(due, NodeId(node), put()).expect("the run continues");
     }
     fleet.act(NodeId(4), Action::Crash).expect("the run continues");
+
     let mut events = events(&mut fleet, 5);
     events.sort_by_key(|event| event.node);
     assert_eq!(events.iter().map(|event| event.node.0).collect::<Vec<_>>(), [0, 1, 2, 3, 4]);
+
     let snapshot = fleet.snapshot().expect("the run continues");
     let report = fleet.fleet().expect("a fleet");
     let uncertainty = Duration::from_micros(report.time_uncertainty_us + 1);
@@ -270,6 +277,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
         assert!(event.at + uncertainty >= due, "{event:?} was due at {due:?}, {report:?}");
         assert!(event.at <= due + Duration::from_secs(2) + late, "{event:?} was due at {due:?}");
     }
+
     let crashed: Vec<_> = snapshot.nodes.iter().map(|node| node.crashed).collect();
     assert_eq!(crashed, [false, false, false, false, true]);
     assert!(snapshot.nodes.iter().all(|node| node.traffic_counters.packets == 7));
@@ -283,6 +291,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
         report.agents.iter().map(|agent| (agent.first_node, agent.nodes)).collect::<Vec<_>>(),
         [(0, 2), (2, 3)]
     );
+
     Box::new(fleet).shut_down();
     for agent in agents {
         ended(agent).expect("the run ended");
@@ -293,23 +302,26 @@ fn actions_on_a_fleet_take_effect_on_time() {
 /// 250 ms ahead. The corrected times must still be within the stated uncertainty.
 #[test]
 fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
-    // Maximum error of the start of a cluster's time. An agent reads two clocks to find this start.
-    const SAMPLE: Duration = Duration::from_micros(20);
-    let (truth, made) = mpsc::channel();
+    // An agent finds its cluster's time zero by reading two clocks, which adds up to this much error.
+    const ORIGIN_ERROR: Duration = Duration::from_micros(20);
+
+    let (truth, writes) = mpsc::channel();
     let (pipes, agents): (Vec<_>, Vec<_>) = [0, 250]
         .map(|ahead| {
             let options = AgentOptions { clock_ahead: Duration::from_millis(ahead), ..options() };
-            start(options, StillHosting { truth: truth.clone(), ..StillHosting::default() })
+            start(options, StubNodeHost { truth: truth.clone(), ..StubNodeHost::default() })
         })
         .into_iter()
         .unzip();
     let mut fleet = launch(pipes).expect("both agents connect");
+
     let mut seen = Vec::new();
     for round in 1..=8 {
         (0..5).for_each(|node| fleet.act(NodeId(node), put()).expect("the run continues"));
         seen.extend(events(&mut fleet, 5));
         assert_eq!(seen.len(), 5 * round);
     }
+
     let before = Instant::now();
     let now = fleet.clock();
     let after = Instant::now();
@@ -319,11 +331,12 @@ fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
         stated < Duration::from_millis(125),
         "the uncertainty must be smaller than the offset: {stated:?}"
     );
-    let allowed = stated + (after - before) + SAMPLE;
-    let mut made: Vec<_> = made.try_iter().collect();
+
+    let allowed = stated + (after - before) + ORIGIN_ERROR;
+    let mut writes: Vec<_> = writes.try_iter().collect();
     for event in seen {
-        let position = made.iter().position(|&(node, _)| node == event.node).expect("the write was made");
-        let (_, at) = made.remove(position);
+        let position = writes.iter().position(|&(node, _)| node == event.node).expect("the write was made");
+        let (_, at) = writes.remove(position);
         // Times are rounded to whole microseconds.
         let reported_age = (now - event.at).as_secs_f64();
         let true_age = (before - at).as_secs_f64();
@@ -332,11 +345,13 @@ fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
             "{event:?} is {reported_age} s old instead of {true_age} s"
         );
     }
+
     let offsets: Vec<_> = report.agents.iter().map(|agent| agent.clock[0].offset_us).collect();
     assert!(
         offsets[0].abs_diff(offsets[1]).abs_diff(250_000) < 100_000,
         "expected an offset of 250 ms: {offsets:?}"
     );
+
     Box::new(fleet).shut_down();
     for agent in agents {
         ended(agent).expect("the run ended");
@@ -347,29 +362,38 @@ fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
 fn agents_that_cannot_take_part_are_reported() {
     let reason = |options, hosting| {
         let (pipe, agent) = start(options, hosting);
-        let why = launch(vec![pipe]).err().expect("it cannot").to_string();
-        // It was told to end, or its connection has ended.
+        let why = launch(vec![pipe]).err().expect("launch should fail").to_string();
+        // The agent was either told to exit or disconnected.
         let _ = ended(agent);
         why
     };
-    let full = reason(options(), StillHosting { refuses: true, ..StillHosting::default() });
+
+    let full = reason(options(), StubNodeHost { rejects: true, ..StubNodeHost::default() });
     assert!(full.contains("there is no room here"), "{full}");
+
     let other =
-        reason(AgentOptions { version: "rumormill 9.9".into(), ..options() }, StillHosting::default());
-    assert!(other.contains("it is rumormill 9.9") && other.contains("must be the same build"), "{other}");
+        reason(AgentOptions { version: "rumormill 9.9".into(), ..options() }, StubNodeHost::default());
+    expect![[r#"
+        cannot start 1 of 1 agents: here: the agent is rumormill 9.9, but the coordinator is rumormill under test
+        hint: use the same build on all hosts"#]].assert_eq(&other);
 }
 
 #[test]
 fn a_fleet_still_answers_after_the_loss_of_an_agent() {
     let (pipes, agents): (Vec<_>, Vec<_>) =
-        [(), ()].map(|()| start(options(), StillHosting::default())).into_iter().unzip();
+        [(), ()].map(|()| start(options(), StubNodeHost::default())).into_iter().unzip();
     let mut fleet = launch(pipes).expect("both agents connect");
+
     // The first agent's cluster fails at its next action.
-    fleet.act(NodeId(0), Action::Restart { moves: 0 }).expect("the node exists");
-    assert_eq!(fleet.snapshot().expect("it has the last counters").nodes.len(), 5);
-    assert!(fleet.fleet().is_some_and(|report| report.agents[0].lost && !report.agents[1].lost));
+    fleet.act(NodeId(0), Action::Restart { address_changes: 0 }).expect("the node exists");
+    assert_eq!(fleet.snapshot().expect("last snapshot should be available").nodes.len(), 5);
+
+    let report = fleet.fleet().expect("a fleet");
+    assert!(report.agents[0].lost);
+    assert!(!report.agents[1].lost);
+
     Box::new(fleet).shut_down();
     for agent in agents {
-        ended(agent).expect("it was told to end");
+        ended(agent).expect("agent should exit cleanly");
     }
 }

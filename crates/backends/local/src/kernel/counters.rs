@@ -1,16 +1,15 @@
+//! Parsers for the interface, route and SNMP tables in `/proc/net`.
+
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use rumormill_harness::interface_counters;
 
-/// The loopback interface.
 pub(super) const LOOPBACK: &str = "lo";
 
 /// Length of the Ethernet header. All interfaces except loopback count it for each packet.
 const ETHERNET_HEADER_BYTES: u64 = 14;
 
-/// The name of the interface that carries packets from an address of this host. For IPv4 it comes from the
-/// kernel's routing table, and for IPv6 from its table of addresses. Loopback addresses use the loopback
-/// interface.
+/// Finds the interface for a local address, given the contents of `/proc/net/route` and `/proc/net/if_inet6`.
 pub(super) fn find_device(address: IpAddr, routes: &str, addresses: &str) -> Option<String> {
     if address.is_loopback() {
         return Some(LOOPBACK.into());
@@ -47,20 +46,19 @@ fn parse_address(text: &str) -> Option<u32> {
 
 /// Counters of a network interface since it came up.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Device {
+pub(super) struct InterfaceCounters {
     /// Without link-layer headers.
     pub(super) sent_bytes: u64,
-    /// Packets dropped on arrival because of a full queue. They reached no socket.
+    /// Packets dropped by a full receive queue before they reached a socket.
     pub(super) dropped: u64,
 }
 
-impl Device {
-    /// The sum of both counters.
+impl InterfaceCounters {
     pub(super) const fn plus(self, other: &Self) -> Self {
         Self { sent_bytes: self.sent_bytes + other.sent_bytes, dropped: self.dropped + other.dropped }
     }
 
-    /// Parses the kernel's table of interfaces.
+    /// Parses `/proc/net/dev`.
     pub(super) fn parse(name: &str, dev: &str) -> Option<Self> {
         let columns = interface_counters(name, dev)?;
         let dropped = columns[3];
@@ -72,8 +70,8 @@ impl Device {
     }
 }
 
-/// A counter in a table that has a line with names before each line with numbers. Both lines begin with the
-/// name of the protocol. 0 if the counter is missing.
+/// Reads a counter from `/proc/net/snmp`, where each protocol has a header line and a value line. Returns 0
+/// if it is missing.
 pub(super) fn counter(table: &str, protocol: &str, name: &str) -> u64 {
     let mut lines = table.lines().filter(|line| line.split_ascii_whitespace().next() == Some(protocol));
     let names = lines.next().unwrap_or_default();
@@ -82,7 +80,7 @@ pub(super) fn counter(table: &str, protocol: &str, name: &str) -> u64 {
     columns.find(|&(other, _)| other == name).and_then(|(_, number)| number.parse().ok()).unwrap_or(0)
 }
 
-/// A counter in a table that has a name and a number on each line. 0 if the counter is missing.
+/// Reads a counter from `/proc/net/snmp6`, which has one name and value per line. Returns 0 if it is missing.
 pub(super) fn counter_in_list(table: &str, name: &str) -> u64 {
     let mut columns = table.lines().map(str::split_ascii_whitespace);
     let number = columns.find_map(|mut columns| if columns.next()? == name { columns.next() } else { None });
@@ -97,15 +95,21 @@ mod tests {
     fn sent_bytes_are_read_with_or_without_a_space_after_the_name() {
         let dev = "\
 Inter-|   Receive                                                |  Transmit
- face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier compressed
+ face |bytes    packets errs drop fifo frame compressed multicast|\
+ bytes    packets errs drop fifo colls carrier compressed
   eth0: 9 9 9 9 9 9 9 9 900 9 9 9 9 9 9 9
-    lo:5431349459 5509908    0    7    0     0          0         0 5431349460 5509909    0    0    0     0       0          0
+    lo:5431349459 5509908    0    7    0     0          0         0 \
+    5431349460 5509909    0    0    0     0       0          0
 ";
-        let expected = Device { sent_bytes: 5_431_349_460, dropped: 7 };
-        assert_eq!(Device::parse("lo", dev), Some(expected));
-        let expected = Device { sent_bytes: 900 - 9 * 14, dropped: 9 };
-        assert_eq!(Device::parse("eth0", dev), Some(expected));
-        assert_eq!([Device::parse("eth", dev), Device::parse("lo", "lo: 1 2 3")], [None, None]);
+
+        let expected = InterfaceCounters { sent_bytes: 5_431_349_460, dropped: 7 };
+        assert_eq!(InterfaceCounters::parse("lo", dev), Some(expected));
+        let expected = InterfaceCounters { sent_bytes: 900 - 9 * 14, dropped: 9 };
+        assert_eq!(InterfaceCounters::parse("eth0", dev), Some(expected));
+        assert_eq!(
+            [InterfaceCounters::parse("eth", dev), InterfaceCounters::parse("lo", "lo: 1 2 3")],
+            [None, None]
+        );
     }
 
     #[test]
@@ -115,6 +119,7 @@ Inter-|   Receive                                                |  Transmit
                      eth0 00000000 010011AC 0003 0 0 0 00000000 0 0 0\n\
                      veth3 004D490A 00000000 0001 0 0 0 00FFFFFF 0 0 0\n";
         let device = |address: [u8; 4]| find_device(IpAddr::from(address), table, "");
+
         assert_eq!(device([127, 0, 0, 9]), Some("lo".into()));
         assert_eq!(find_device([127, 0, 0, 9].into(), "", ""), Some("lo".into()));
         if cfg!(target_endian = "little") {
@@ -135,7 +140,8 @@ Inter-|   Receive                                                |  Transmit
 
     #[test]
     fn counters_are_found_by_name() {
-        let snmp = "Tcp: RtoMin MaxConn OutSegs\nTcp: 200 -1 4599\nUdp: OutSegs\nUdp: 1\nTcpExt: OutSegs\nTcpExt: 7\n";
+        let snmp = "Tcp: RtoMin MaxConn OutSegs\nTcp: 200 -1 4599\nUdp: OutSegs\nUdp: 1\n\
+            TcpExt: OutSegs\nTcpExt: 7\n";
         assert_eq!(counter(snmp, "Tcp:", "OutSegs"), 4_599);
         assert_eq!(counter(snmp, "Tcp:", "InSegs"), 0);
         assert_eq!(counter("Tcp: OutSegs\n", "Tcp:", "OutSegs"), 0);

@@ -1,9 +1,11 @@
+//! Parses per-socket drop counts from `/proc/net/udp` and `/proc/net/udp6`.
+
 use std::{
     collections::BTreeSet,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 
-/// The packets that these sockets dropped because of a full buffer, from the kernel's tables for IPv4 and IPv6.
+/// Sums the drops of the sockets bound to `ours`.
 pub(super) fn drops(udp: &str, udp6: &str, ours: &BTreeSet<SocketAddr>) -> u64 {
     let lines = udp.lines().skip(1).chain(udp6.lines().skip(1));
     lines.filter_map(parse_line).filter(|(local, _)| ours.contains(local)).map(|(_, drops)| drops).sum()
@@ -19,6 +21,7 @@ fn parse_line(line: &str) -> Option<(SocketAddr, u64)> {
 fn address(text: &str) -> Option<SocketAddr> {
     let (ip, port) = text.split_once(':')?;
     let port = u16::from_str_radix(port, 16).ok()?;
+
     let word = |offset: usize| Some(u32::from_str_radix(ip.get(offset..offset + 8)?, 16).ok()?.to_ne_bytes());
     let ip = match ip.len() {
         8 => IpAddr::from(Ipv4Addr::from(word(0)?)),
@@ -31,6 +34,7 @@ fn address(text: &str) -> Option<SocketAddr> {
         }
         _ => return None,
     };
+
     Some(SocketAddr::new(ip, port))
 }
 

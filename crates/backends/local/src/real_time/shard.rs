@@ -1,4 +1,6 @@
-//! The loop that drives all nodes of one thread.
+//! The event loop of a real-time shard.
+//!
+//! A shard is a thread and the subset of nodes that it runs.
 
 use std::{
     collections::VecDeque,
@@ -21,42 +23,41 @@ use tokio::{
 
 use crate::{
     node::LocalNode,
-    port::Reader,
+    port::ReceiveMode,
     query::NodeQuery,
     shard_state::ShardState,
     shards::{ClusterContext, ShardCounters, ShardRequest},
     wakeups::Wakeups,
 };
 
-/// The longest time for which one turn of the loop wakes nodes, and for which it continues a survey.
+/// Time budget per loop iteration, once for waking nodes and once for queries.
 const TURN: Duration = Duration::from_millis(1);
 
-/// The longest time for which a loop that never sleeps does not look for new packets.
+/// A busy loop yields to tokio at least this often, so that new packets are noticed.
 const YIELD_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The number of nodes that may start to dial in one turn.
 const DIALERS_PER_TURN: usize = 8;
 
-/// A write that has waited for its shard longer than this is lost.
-/// So the queue of requests stays short, whatever the rate of writes.
+/// Writes queued for longer than this are shed, which bounds the request queue at any write rate.
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// A late shard loses new writes while more bytes than this wait in the connections of its nodes.
-/// Otherwise each connection would fill its own buffer of 16 MB.
+/// A lagging shard sheds new writes while its nodes' send backlog exceeds this. Otherwise, every connection
+/// would fill its own 16 MB buffer.
 const UNSENT_BYTES_MAX: usize = 16 << 20;
-/// The shortest time between two counts of these bytes.
+/// Minimum interval between backlog measurements.
 const UNSENT_COUNT_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Runs the nodes of a shard on this thread until `requests` closes. `ready` receives the result of the start.
+/// Runs a shard on this thread until `requests` closes. `ready` receives the startup result.
 pub(super) fn run(
     context: Arc<ClusterContext>,
     number: usize,
     requests: UnboundedReceiver<ShardRequest>,
     ready: &SyncSender<io::Result<()>>,
 ) {
-    // Sending fails only if the start was already cancelled.
+    // Sending fails only if startup was canceled.
     let outcome = Builder::new_current_thread().enable_io().enable_time().build().and_then(|runtime| {
-        // The loop shares its time itself, so tokio must not interrupt it after some sockets.
+        // The loop does its own time slicing, so opt out of tokio's cooperative budget.
         runtime.block_on(unconstrained(async {
             let shard = Shard::new(context, number)?;
             let _ = ready.send(Ok(()));
@@ -64,28 +65,29 @@ pub(super) fn run(
             Ok(())
         }))
     });
+
     if outcome.is_err() {
         let _ = ready.send(outcome);
     }
 }
 
-/// The nodes of one thread. One task drives all of them in turns.
+/// The nodes of one thread, all driven by a single task.
 ///
-/// Each turn begins with the requests of the cluster. So they never wait for all busy nodes.
+/// Each iteration handles the cluster's requests first, so they never queue behind every busy node.
 struct Shard {
     context: Arc<ClusterContext>,
     nodes: Vec<LocalNode>,
     state: ShardState,
     wakeups: Wakeups,
-    surveys: VecDeque<Box<dyn NodeQuery>>,
-    /// The number of nodes that the first survey has visited.
-    surveyed: usize,
+    queries: VecDeque<Box<dyn NodeQuery>>,
+    /// Number of nodes that the front query has visited.
+    visited: usize,
     unsent: UnsentCount,
-    /// Writes that the shard did not pass to their nodes, because it was overloaded.
-    lost_writes: u64,
+    /// Writes dropped because the shard was overloaded.
+    shed_writes: u64,
 }
 
-/// The bytes that waited in the connections of all nodes at one time.
+/// A cached measurement of the shard's send backlog.
 #[derive(Clone, Copy, Default)]
 struct UnsentCount {
     at: Time,
@@ -98,9 +100,11 @@ impl Shard {
         let mut nodes = Vec::new();
         for (index, id) in context.members(number).enumerate() {
             nodes.push(
-                context.node(id, Reader::polled(context.socket(id).clone(), wakeups.socket_waker(index))?),
+                context
+                    .node(id, ReceiveMode::polled(context.socket(id).clone(), wakeups.socket_waker(index))?),
             );
         }
+
         let state = ShardState::new(context.boot_goal);
         let unsent = UnsentCount::default();
         Ok(Self {
@@ -108,10 +112,10 @@ impl Shard {
             nodes,
             state,
             wakeups,
-            surveys: VecDeque::new(),
-            surveyed: 0,
+            queries: VecDeque::new(),
+            visited: 0,
             unsent,
-            lost_writes: 0,
+            shed_writes: 0,
         })
     }
 
@@ -123,22 +127,26 @@ impl Shard {
         let epoch = Instant::from(self.context.template.epoch);
         let mut alarm = pin!(sleep_until(epoch));
         let mut yielded_at = Time::ZERO;
+
         while self.handle_waiting(&mut requests) {
             self.turn();
             let now = self.now();
-            // tokio asks the kernel for readable sockets only while this task waits.
-            // With many requests, the `select!` below never waits.
+
+            // tokio only polls for I/O when this task yields, and under a steady stream of requests the
+            // `select!` below never does.
             if self.has_work() || now.since(yielded_at) >= YIELD_INTERVAL {
                 yielded_at = now;
                 yield_now().await;
                 continue;
             }
+
             let next_beat = now + StallMonitor::EVERY;
             let deadline = self.wakeups.next_deadline().map_or(next_beat, |timer| timer.min(next_beat));
             let wake_at = epoch + (deadline - Time::ZERO);
             if wake_at != alarm.deadline() {
                 alarm.as_mut().reset(wake_at);
             }
+
             tokio::select! {
                 biased;
                 () = poll_fn(|task| self.wakeups.poll_sockets(task)) => {}
@@ -149,11 +157,12 @@ impl Shard {
                 },
             }
         }
-        tracing::debug!(nodes = self.nodes.len(), lost_writes = self.lost_writes, "a thread ends");
+
+        tracing::debug!(nodes = self.nodes.len(), shed_writes = self.shed_writes, "shard stopped");
     }
 
-    /// Handles only the requests that wait now, so that new requests cannot starve the nodes.
-    /// Returns whether the cluster still exists.
+    /// Handles only the requests already queued, so that new ones can't starve the nodes. Returns `false`
+    /// once the cluster is gone.
     fn handle_waiting(&mut self, requests: &mut UnboundedReceiver<ShardRequest>) -> bool {
         for _ in 0..=requests.len() {
             match requests.try_recv() {
@@ -169,6 +178,7 @@ impl Shard {
         let began = self.now();
         self.state.stall_monitor.beat(began);
         self.wakeups.collect(began);
+
         let mut now = began;
         while now < began + TURN
             && let Some(index) = self.wakeups.pop()
@@ -177,15 +187,16 @@ impl Shard {
             self.finish(index);
             now = self.now();
         }
+
         self.dial();
         self.continue_query();
     }
 
     fn has_work(&self) -> bool {
-        self.wakeups.has_queued_nodes() || self.state.has_next_dialer() || !self.surveys.is_empty()
+        self.wakeups.has_queued_nodes() || self.state.has_next_dialer() || !self.queries.is_empty()
     }
 
-    /// Sends the last packets of a node that has acted, and sets its timer.
+    /// Flushes a node's packets and rearms its timer.
     fn finish(&mut self, index: usize) {
         let deadline = self.nodes[index].finish(&mut self.state);
         self.wakeups.set_deadline(index, deadline);
@@ -199,7 +210,7 @@ impl Shard {
                 let _ = reply.send(std::mem::take(&mut self.state.events));
             }
             ShardRequest::Counters(reply) => {
-                // This includes a stall that has just ended.
+                // Update the stall monitor first, to include a stall that has just ended.
                 let now = self.now();
                 self.state.stall_monitor.beat(now);
                 let stalls = self.state.stall_monitor.stalls().to_vec();
@@ -211,17 +222,18 @@ impl Shard {
                     ..ShardCounters::default()
                 });
             }
-            ShardRequest::NodeQuery(node_query) => self.surveys.push_back(node_query),
+            ShardRequest::NodeQuery(node_query) => self.queries.push_back(node_query),
         }
     }
 
     fn act(&mut self, index: usize, action: Action, sent_at: Time) {
         let now = self.now();
         if is_scheduled_write(&action) && (now.since(sent_at) > WRITE_WAIT_MAX || self.is_congested(now)) {
-            self.lost_writes += 1;
+            self.shed_writes += 1;
             return;
         }
-        // After a fault, a node may read its socket again.
+
+        // A fault action may let the node read its socket again.
         if !matches!(action, Action::Command(_)) {
             self.wakeups.push(index);
         }
@@ -229,8 +241,8 @@ impl Shard {
         self.finish(index);
     }
 
-    /// Whether messages pile up because the thread is too slow.
-    /// Messages also wait for slow links and paused peers, but the thread is not late in those cases.
+    /// Whether messages are piling up because this thread is too slow. Slow links and paused peers also cause
+    /// a backlog, but no timer lag.
     fn is_congested(&mut self, now: Time) -> bool {
         if !self.state.is_late() {
             return false;
@@ -242,7 +254,7 @@ impl Shard {
         self.unsent.bytes > UNSENT_BYTES_MAX
     }
 
-    /// Lets some nodes dial while dials are allowed. The node that has waited longest is first.
+    /// Lets throttled nodes dial in FIFO order while the limit allows.
     fn dial(&mut self) {
         for _ in 0..DIALERS_PER_TURN {
             if !self.state.may_dial() {
@@ -256,26 +268,29 @@ impl Shard {
     }
 
     fn continue_query(&mut self) {
-        let Some(mut node_query) = self.surveys.pop_front() else { return };
+        let Some(mut node_query) = self.queries.pop_front() else { return };
+
         let end = self.now() + TURN;
-        while let Some(node) = self.nodes.get(self.surveyed) {
+        while let Some(node) = self.nodes.get(self.visited) {
             let now = self.now();
             node_query.visit(now, node);
-            self.surveyed += 1;
+            self.visited += 1;
             if now >= end {
-                self.surveys.push_front(node_query);
+                self.queries.push_front(node_query);
                 return;
             }
         }
-        self.surveyed = 0;
+
+        self.visited = 0;
         node_query.finish();
     }
 }
 
-/// Whether an action is a write of the workload. The initial writes of a node belong to its start, and are never lost.
+/// Whether `action` is a workload write. Initial writes are part of a node's startup and are never shed.
 const fn is_scheduled_write(action: &Action) -> bool {
     matches!(
         action,
-        Action::Command(Command::Put { number, .. } | Command::Delete { number, .. }) if *number != INITIAL_WRITE
+        Action::Command(Command::Put { number, .. } | Command::Delete { number, .. })
+            if *number != INITIAL_WRITE
     )
 }

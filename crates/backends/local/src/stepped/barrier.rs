@@ -1,4 +1,6 @@
-//! The meeting point of all threads between two steps.
+//! Synchronizes the shard threads between steps.
+//!
+//! The stepped clock is a virtual clock that advances only when all nodes are idle.
 
 use std::sync::{
     Condvar, Mutex, MutexGuard, PoisonError,
@@ -9,29 +11,29 @@ use rumormill_protocol::Time;
 
 use super::NEVER;
 
-/// Number of checks before a waiting thread goes to sleep. Most waits are shorter than a wake-up.
+/// Spin iterations before blocking. Most waits are shorter than a thread wakeup.
 const SPINS: u32 = 4_000;
 
 /// A barrier at which the threads agree on the time of the next step.
 pub(super) struct Barrier {
     threads: usize,
     state: Mutex<BarrierState>,
-    /// The number of finished meetings. It changes only while `state` is locked.
+    /// Number of completed rounds. Only modified while `state` is locked.
     round: AtomicU64,
     wake: Condvar,
 }
 
 struct BarrierState {
     arrived: usize,
-    /// The earliest time of the threads that have arrived.
+    /// The earliest time proposed in the current round.
     earliest: Time,
-    /// The outcome of the last meeting.
+    /// The result of the previous round.
     agreed: Time,
-    /// Whether a thread has left for good.
+    /// Whether a thread has exited.
     is_closed: bool,
 }
 
-/// Closes the barrier when its thread ends, also by a panic.
+/// Closes the barrier when its thread exits or panics.
 pub(super) struct Guard<'a>(&'a Barrier);
 
 impl Barrier {
@@ -44,19 +46,20 @@ impl Barrier {
         Guard(self)
     }
 
-    /// Waits for all threads, and returns the earliest of their times. `None` if a thread has left.
+    /// Waits for all threads and returns the earliest proposed time, or `None` if the barrier is closed.
     pub(super) fn earliest(&self, time: Time) -> Option<Time> {
         let round = self.arrive(time);
         let is_running = || self.round.load(Ordering::Acquire) == round;
         for _ in (0..SPINS).take_while(|_| is_running()) {
             std::hint::spin_loop();
         }
+
         let state = self.wake.wait_while(self.lock(), |state| is_running() && !state.is_closed);
         let state = state.unwrap_or_else(PoisonError::into_inner);
         (!state.is_closed).then_some(state.agreed)
     }
 
-    /// Joins the present meeting, and returns its number. The last thread ends it.
+    /// Joins the current round and returns its number. The last thread to arrive completes it.
     fn arrive(&self, time: Time) -> u64 {
         let mut state = self.lock();
         state.earliest = state.earliest.min(time);
@@ -64,6 +67,7 @@ impl Barrier {
         if state.arrived > 0 {
             return self.round.load(Ordering::Acquire);
         }
+
         state.agreed = std::mem::replace(&mut state.earliest, NEVER);
         let round = self.round.fetch_add(1, Ordering::Release);
         drop(state);

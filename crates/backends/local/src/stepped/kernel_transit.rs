@@ -1,6 +1,7 @@
-//! Passes packets through the kernel, and accounts for each one: it was read, or it was dropped.
+//! Passes packets through the kernel, accounting for each one as either received or dropped.
 //!
-//! The thread of the receiver sends a packet from the socket of its sender, and reads it immediately. So no buffer fills up.
+//! The receiving shard sends each packet from the sender's socket and reads it back immediately, so no buffer
+//! fills up.
 
 use std::{
     net::SocketAddr,
@@ -13,54 +14,54 @@ use bytes::BytesMut;
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{
-    batch::{GsoBatch, Inbox, SLOTS, SendOutcome},
-    port::WAITING_MAX,
+    batch::{GsoBatch, RECEIVE_BATCH_SIZE, ReceiveBuffers, SendOutcome},
+    port::BUFFERED_PACKETS_MAX,
     shards::ClusterContext,
 };
 
-/// The most room that one packet takes in a socket buffer, with the kernel's overhead.
+/// Maximum socket buffer space per packet, including kernel overhead.
 const BUFFERED_PACKET_BYTES: usize = 4_096;
 
-/// The most packets of one shard in the kernel. Its queue in front of all sockets has 1,000 places for each core.
+/// Maximum packets per shard in the kernel, whose backlog queue holds 1,000 per core.
 const UNREAD_MAX: usize = 48;
 
-/// A packet counts as dropped if it has not arrived after this timeout. Each drop halves the timeout,
-/// so that a firewall cannot stop the run. A packet that arrives too late restores the full timeout.
+/// A packet counts as dropped after this long. Each drop halves the timeout, so that a firewall can't stall
+/// the run, and a late arrival resets it.
 const DROP_TIMEOUT_MAX: Duration = Duration::from_secs(1);
 const DROP_TIMEOUT_MIN: Duration = Duration::from_millis(1);
 
-/// The interval at which a socket is polled for a packet that the kernel still has.
+/// How often to poll for a packet that is still in the kernel.
 const POLL_INTERVAL: Duration = Duration::from_micros(50);
 
-/// The way of a packet through the modelled network. Ways sort by their time of arrival.
+/// A packet's arrival time and endpoints, ordered by arrival time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Transit {
+pub(super) struct PacketRoute {
     pub(super) arrives_at: Time,
     pub(super) to: NodeId,
     pub(super) from: NodeId,
 }
 
-/// A packet that has come out of a socket.
+/// A packet read from a socket.
 pub(super) struct Arrival {
-    pub(super) transit: Transit,
+    pub(super) transit: PacketRoute,
     pub(super) source: SocketAddr,
     pub(super) packet: BytesMut,
 }
 
-/// The packets between the sockets of all nodes and the sockets of one shard.
+/// Moves packets from any node's socket to the sockets of one shard.
 pub(super) struct KernelTransit {
     context: Arc<ClusterContext>,
     gso_batch: GsoBatch,
-    inbox: Inbox,
+    inbox: ReceiveBuffers,
     /// The number of packets that fit into each buffer of the kernel.
-    room: usize,
-    /// The packets that the kernel has, in the order of sending.
-    unread: Vec<Transit>,
+    capacity: usize,
+    /// Packets still in the kernel, in send order.
+    unread: Vec<PacketRoute>,
     timeout: Duration,
     arrivals: Vec<Arrival>,
-    /// The kernel's answers that change the counters of a sender.
+    /// Send results that affect a sender's counters.
     pub(super) send_outcomes: Vec<(NodeId, SendOutcome)>,
-    /// Packets that the kernel took and did not deliver, or that found no room at a paused node.
+    /// Packets that the kernel accepted but never delivered, or that overflowed a paused node's queue.
     pub(super) missing_packets: u64,
     /// The bytes that the kernel has accepted, as it counts them: a GSO batch has only one header.
     pub(super) sent_wire_bytes: u64,
@@ -71,8 +72,8 @@ impl KernelTransit {
         Self {
             context,
             gso_batch: GsoBatch::default(),
-            inbox: Inbox::new(),
-            room: (buffer_bytes / BUFFERED_PACKET_BYTES).clamp(1, UNREAD_MAX),
+            inbox: ReceiveBuffers::new(),
+            capacity: (buffer_bytes / BUFFERED_PACKET_BYTES).clamp(1, UNREAD_MAX),
             unread: Vec::new(),
             timeout: DROP_TIMEOUT_MAX,
             arrivals: Vec::new(),
@@ -82,38 +83,41 @@ impl KernelTransit {
         }
     }
 
-    /// Sends packets that have the same way.
-    pub(super) fn send<'a>(&mut self, transit: Transit, packets: impl Iterator<Item = &'a [u8]>) {
+    /// Sends packets that share their endpoints and arrival time.
+    pub(super) fn send<'a>(&mut self, transit: PacketRoute, packets: impl Iterator<Item = &'a [u8]>) {
         let destination = self.context.socket(transit.to).address;
         for packet in packets {
             let sender = self.context.socket(transit.from);
-            if self.gso_batch.packets() == self.room || !self.gso_batch.has_room(sender, destination, packet)
+            if self.gso_batch.packets() == self.capacity
+                || !self.gso_batch.has_room(sender, destination, packet)
             {
-                self.hand_over(transit);
+                self.send_gso_batch(transit);
             }
             self.gso_batch.push(destination, packet);
         }
-        self.hand_over(transit);
+        self.send_gso_batch(transit);
     }
 
-    /// Waits until the kernel has no packet. Returns the packets that have arrived, in the order of their ways.
+    /// Waits for outstanding packets and returns all arrivals, sorted by [`PacketRoute`].
     pub(super) fn finish(&mut self) -> Vec<Arrival> {
         self.await_unread();
         self.arrivals.sort_by_key(|arrival| arrival.transit);
         std::mem::take(&mut self.arrivals)
     }
 
-    fn hand_over(&mut self, transit: Transit) {
+    fn send_gso_batch(&mut self, transit: PacketRoute) {
         let packets = self.gso_batch.packets();
-        if self.unread.len() + packets > self.room {
+        if self.unread.len() + packets > self.capacity {
             self.await_unread();
         }
+
         let wire_bytes = self.gso_batch.payload_bytes() as u64 + self.context.network.ip.header_bytes();
-        let Some(departure) = self.gso_batch.send_batch(self.context.socket(transit.from)) else { return };
-        let is_accepted = matches!(departure, SendOutcome::Accepted { .. });
+        let Some(outcome) = self.gso_batch.send_batch(self.context.socket(transit.from)) else { return };
+        let is_accepted = matches!(outcome, SendOutcome::Accepted { .. });
         if packets > 1 || !is_accepted {
-            self.send_outcomes.push((transit.from, departure));
+            self.send_outcomes.push((transit.from, outcome));
         }
+
         if is_accepted {
             self.sent_wire_bytes += wire_bytes;
             self.unread.extend(std::iter::repeat_n(transit, packets));
@@ -121,34 +125,40 @@ impl KernelTransit {
         }
     }
 
-    /// Empties the socket at the end of a way. Packets of other programs get its time.
-    fn read(&mut self, transit: Transit) {
+    /// Drains the destination socket. Packets from outside the cluster inherit the arrival time of `transit`.
+    fn read(&mut self, transit: PacketRoute) {
         let context = &self.context;
-        self.inbox.read(context.socket(transit.to), WAITING_MAX / SLOTS, |source, packet| {
-            let is_sent =
-                |sent: &Transit| sent.to == transit.to && context.socket(sent.from).address == source;
-            if let Some(position) = self.unread.iter().position(is_sent) {
-                self.arrivals.push(Arrival { transit: self.unread.remove(position), source, packet });
-            } else if context.numbers.contains_key(&source) {
-                // This packet already counts as dropped.
-                self.timeout = DROP_TIMEOUT_MAX;
-            } else {
-                self.arrivals.push(Arrival { transit, source, packet });
-            }
-        });
+        self.inbox.read(
+            context.socket(transit.to),
+            BUFFERED_PACKETS_MAX / RECEIVE_BATCH_SIZE,
+            |source, packet| {
+                let is_sent =
+                    |sent: &PacketRoute| sent.to == transit.to && context.socket(sent.from).address == source;
+                if let Some(position) = self.unread.iter().position(is_sent) {
+                    self.arrivals.push(Arrival { transit: self.unread.remove(position), source, packet });
+                } else if context.node_ids.contains_key(&source) {
+                    // A late packet, already counted as dropped.
+                    self.timeout = DROP_TIMEOUT_MAX;
+                } else {
+                    self.arrivals.push(Arrival { transit, source, packet });
+                }
+            },
+        );
     }
 
-    /// Reads the packets that the kernel did not deliver within the call that sent them.
+    /// Waits for packets that the kernel didn't deliver synchronously.
     fn await_unread(&mut self) {
         if self.unread.is_empty() {
             return;
         }
+
         poll_until(self.timeout, || {
-            let mut ways = self.unread.clone();
-            ways.dedup();
-            ways.into_iter().for_each(|transit| self.read(transit));
+            let mut transits = self.unread.clone();
+            transits.dedup();
+            transits.into_iter().for_each(|transit| self.read(transit));
             self.unread.is_empty()
         });
+
         if !self.unread.is_empty() {
             self.missing_packets += self.unread.drain(..).count() as u64;
             self.timeout = (self.timeout / 2).max(DROP_TIMEOUT_MIN);
@@ -156,7 +166,8 @@ impl KernelTransit {
     }
 }
 
-/// Calls `is_done` until it returns true. The last call comes after `timeout`, even if this process stands still in between.
+/// Polls `is_done` until it returns `true` or `timeout` expires. It always polls once more after the
+/// deadline, in case this process was stalled.
 fn poll_until(timeout: Duration, mut is_done: impl FnMut() -> bool) {
     let began = Instant::now();
     loop {

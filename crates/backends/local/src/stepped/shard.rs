@@ -1,4 +1,6 @@
-//! The steps of one shard. Each packet and each timer has its exact time, so a step adds nothing to a latency.
+//! One shard under the stepped clock. Packets and timers keep their exact times, so stepping adds no latency.
+//!
+//! The stepped clock is a virtual clock that advances only when all nodes are idle.
 
 use std::{
     collections::BTreeMap,
@@ -11,28 +13,28 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{
     NEVER,
-    kernel_transit::{Arrival, KernelTransit, Transit},
+    kernel_transit::{Arrival, KernelTransit, PacketRoute},
 };
 use crate::{
     batch::SendOutcome,
     kernel::ledger,
     node::LocalNode,
-    port::Reader,
+    port::ReceiveMode,
     shard_state::ShardState,
     shards::{ClusterContext, ShardCounters, ShardRequest},
     wakeups::Wakeups,
 };
 
-/// The most dials of the whole cluster at its start. This limits the memory of the handshakes, and the duration of one step.
+/// Cluster-wide limit on concurrent dials at startup, which bounds handshake memory and the work per step.
 const FIRST_DIALS_MAX: usize = 2_048;
 
-/// A packet in the modelled network.
-type Packet = (Transit, Box<[u8]>);
+/// A packet in the modeled network.
+type Packet = (PacketRoute, Box<[u8]>);
 
-/// The packets to the nodes of one shard, until it begins its next step.
+/// Packets addressed to a shard, collected at the start of its next step.
 pub(super) type Mailbox = Mutex<Vec<Packet>>;
 
-/// The nodes of one shard, with the packets on the way to them.
+/// A shard's nodes and the packets in flight to them.
 pub(super) struct SteppedShard {
     context: Arc<ClusterContext>,
     number: usize,
@@ -41,10 +43,10 @@ pub(super) struct SteppedShard {
     wakeups: Wakeups,
     /// The mailboxes of all shards.
     mail: Arc<[Mailbox]>,
-    /// The first arrival of the packets that this shard has sent since its last step began.
+    /// Earliest arrival among the packets that this shard has sent since its last step began.
     posted_at: Time,
-    /// Packets with the same way are in the order of sending.
-    in_flight: BTreeMap<Transit, Vec<Box<[u8]>>>,
+    /// Packets with the same key are in send order.
+    in_flight: BTreeMap<PacketRoute, Vec<Box<[u8]>>>,
     kernel_transit: KernelTransit,
     cpu_time: Duration,
 }
@@ -57,10 +59,12 @@ impl SteppedShard {
         buffer_bytes: usize,
     ) -> Self {
         let nodes: Vec<_> =
-            context.members(number).map(|id| context.node(id, Reader::Fed(Vec::new()))).collect();
+            context.members(number).map(|id| context.node(id, ReceiveMode::FedByShard(Vec::new()))).collect();
+
         let mut state = ShardState::new(context.boot_goal);
         state.lag = None;
         state.dials_max = FIRST_DIALS_MAX.div_ceil(context.shards);
+
         Self {
             number,
             state,
@@ -75,19 +79,20 @@ impl SteppedShard {
         }
     }
 
-    /// The time of the next timer or packet that this shard knows of. The packet can be one to another shard.
+    /// Returns the time of the next timer or packet, including packets posted to other shards.
     pub(super) fn next_at(&self) -> Time {
         let arrival = self.in_flight.keys().next().map(|transit| transit.arrives_at);
         self.wakeups.next_deadline().into_iter().chain(arrival).fold(self.posted_at, Time::min)
     }
 
-    /// Handles all packets and timers before `end`. Each shard must make each step.
+    /// Handles all packets and timers before `end`. Every shard must run every step.
     pub(super) fn run_step(&mut self, end: Time) {
         self.posted_at = NEVER;
         let mail = std::mem::take(&mut *lock(&self.mail[self.number]));
         for (transit, packet) in mail {
             self.in_flight.entry(transit).or_default().push(packet);
         }
+
         if self.next_at() < end {
             self.count_cpu_time(|shard| {
                 let arrivals = shard.pass_through_kernel(end);
@@ -97,7 +102,7 @@ impl SteppedShard {
     }
 
     pub(super) fn handle(&mut self, now: Time, request: ShardRequest) {
-        // The cluster keeps each receiver until this call returns.
+        // Replies can't fail, because the cluster holds the receiver until this call returns.
         match request {
             ShardRequest::Act { index, action, .. } => {
                 self.count_cpu_time(|shard| shard.act(now, index, action));
@@ -122,12 +127,12 @@ impl SteppedShard {
         }
     }
 
-    /// The kernel's answers to the packets of any node, since the last call.
+    /// Takes the accumulated send results, which may belong to nodes on any shard.
     pub(super) fn take_send_outcomes(&mut self) -> Vec<(NodeId, SendOutcome)> {
         std::mem::take(&mut self.kernel_transit.send_outcomes)
     }
 
-    /// The bytes that the modelled network has not yet passed to the kernel for this shard.
+    /// The bytes that the modeled network has not yet passed to the kernel for this shard.
     fn in_flight_wire_bytes(&self) -> u64 {
         let mail = lock(&self.mail[self.number]);
         let packets = mail.iter().map(|(_, packet)| packet).chain(self.in_flight.values().flatten());
@@ -161,12 +166,14 @@ impl SteppedShard {
             if now >= end {
                 return;
             }
+
+            // Queue all packets that arrive at `now` before waking any node.
             while let Some(Arrival { transit, source, packet }) =
                 arrivals.next_if(|next| next.transit.arrives_at == now)
             {
-                let index = self.context.place(transit.to).index;
+                let index = self.context.locate(transit.to).index;
                 let node = &mut self.nodes[index];
-                if node.reads() {
+                if node.wakes_on_packets() {
                     self.wakeups.push(index);
                 } else if node.port.is_full() {
                     self.kernel_transit.missing_packets += 1;
@@ -174,6 +181,7 @@ impl SteppedShard {
                 }
                 node.port.feed(source, packet);
             }
+
             self.wakeups.collect(now);
             while let Some(index) = self.wakeups.pop() {
                 self.nodes[index].wake(now, &mut self.state);
@@ -188,7 +196,7 @@ impl SteppedShard {
         self.finish(now, index);
     }
 
-    /// Lets the nodes dial that have waited at the start. After them, no dial waits.
+    /// Lets throttled nodes dial. Once the startup backlog has cleared, the limit is lifted for good.
     fn dial(&mut self, now: Time) {
         while self.state.may_dial() {
             let Some(index) = self.state.dialers.pop_front() else {
@@ -200,14 +208,16 @@ impl SteppedShard {
         }
     }
 
-    /// Posts the packets of a node that has acted, and sets its timer.
+    /// Posts a node's outgoing packets and rearms its timer.
     fn finish(&mut self, now: Time, index: usize) {
         let node = &mut self.nodes[index];
         let from = node.lifecycle.node();
         while let Some((arrives_at, to, packet)) = node.port.take_in_flight(&mut self.state.gso_batch) {
             self.posted_at = self.posted_at.min(arrives_at);
-            lock(&self.mail[self.context.place(to).shard]).push((Transit { arrives_at, to, from }, packet));
+            lock(&self.mail[self.context.locate(to).shard])
+                .push((PacketRoute { arrives_at, to, from }, packet));
         }
+
         let deadline = node.finish(&mut self.state);
         self.wakeups.set_deadline(index, deadline.map(|deadline| deadline.max(now)));
     }

@@ -1,6 +1,7 @@
-//! A test protocol. Each node sends greetings with its generation to the next nodes in rounds, and all nodes
-//! record what they receive. A write to a node without friends causes a panic. A delete keeps the thread busy
-//! for a while.
+//! A test protocol in which each node periodically sends its generation to the next few nodes and logs
+//! everything it receives.
+//!
+//! Two commands inject failures: a put makes a node without neighbors panic, and a delete blocks its thread.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -9,17 +10,17 @@ use std::{
 };
 
 use rumormill_protocol::{
-    Cause, Channel, Command, DecodeError, Dot, Event, LinkEvent, NodeId, Output, Protocol, Sizes, Start,
-    Status, Time, View, Wire,
+    Channel, Command, ConnectionEvent, DecodeError, Dot, Event, MessageCategory, MessageSizes, NodeId,
+    Output, Protocol, StartParams, Status, Time, View, Wire,
 };
 
-/// Number of other nodes that a node greets.
-pub(crate) const FRIENDS: u32 = 3;
+/// Number of nodes that each node sends heartbeats to.
+pub(crate) const NEIGHBORS: u32 = 3;
 const ROUND: Duration = Duration::from_millis(20);
-/// Duration of a delete.
+/// How long a delete blocks the thread.
 pub(crate) const BUSY: Duration = Duration::from_millis(700);
 
-/// The received messages of all nodes, in order.
+/// Every node's messages and link events, in arrival order.
 #[derive(Clone, Default)]
 pub(crate) struct InputLog(Arc<Mutex<Vec<Entry>>>);
 
@@ -32,21 +33,21 @@ pub(crate) struct Entry {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Input {
-    Link(LinkEvent),
-    Greeting(Greeting),
+    Link(ConnectionEvent),
+    Heartbeat(Heartbeat),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Greeting(pub(crate) Vec<u8>);
+pub(crate) struct Heartbeat(pub(crate) Vec<u8>);
 
-pub(crate) struct Chatter {
+pub(crate) struct HeartbeatProtocol {
     me: NodeId,
     generation: u32,
     inputs: InputLog,
-    /// The last generation of each peer that sent a greeting.
+    /// The last generation of each peer that sent a heartbeat.
     generations: BTreeMap<NodeId, u32>,
-    outputs: VecDeque<Output<Greeting>>,
-    friends: Vec<NodeId>,
+    outputs: VecDeque<Output<Heartbeat>>,
+    neighbors: Vec<NodeId>,
     next_round: Option<Time>,
     rounds: u64,
 }
@@ -63,63 +64,65 @@ impl InputLog {
     }
 }
 
-impl Chatter {
+impl HeartbeatProtocol {
     fn write(&self, from: NodeId, input: Input) {
         self.inputs.entries().push(Entry { at: self.me, from, input });
     }
 }
 
-impl Protocol for Chatter {
+impl Protocol for HeartbeatProtocol {
     type Config = InputLog;
-    type Message = Greeting;
+    type Message = Heartbeat;
 
-    fn new(inputs: &InputLog, start: &Start, _: Time) -> Self {
+    fn new(inputs: &InputLog, start: &StartParams, _: Time) -> Self {
         Self {
             me: start.me,
             generation: start.generation,
             inputs: inputs.clone(),
             generations: BTreeMap::new(),
             outputs: VecDeque::new(),
-            friends: Vec::new(),
+            neighbors: Vec::new(),
             next_round: None,
             rounds: 0,
         }
     }
 
-    fn handle_message(&mut self, _: Time, from: NodeId, message: Greeting) {
+    fn handle_message(&mut self, _: Time, from: NodeId, message: Heartbeat) {
         self.generations.insert(from, message.0.first().copied().map_or(0, u32::from));
-        self.write(from, Input::Greeting(message));
+        self.write(from, Input::Heartbeat(message));
     }
 
-    fn handle_link(&mut self, _: Time, peer: NodeId, link: LinkEvent) {
+    fn handle_connection_event(&mut self, _: Time, peer: NodeId, link: ConnectionEvent) {
         self.write(peer, Input::Link(link));
     }
 
     fn handle_timeout(&mut self, now: Time) {
-        assert!(!self.friends.is_empty(), "a write to a node without friends causes a panic");
+        assert!(!self.neighbors.is_empty(), "a write to a node without neighbors causes a panic");
+
         self.next_round = Some(now + ROUND);
         self.rounds += 1;
         self.outputs.push_back(Output::Event(Event::Wrote {
             number: self.rounds,
             dot: Dot { writer: self.me, counter: self.rounds },
         }));
-        for &to in &self.friends {
+
+        for &to in &self.neighbors {
             let channel = if self.rounds.is_multiple_of(2) { Channel::Stream } else { Channel::Datagram };
-            let message = Greeting(vec![self.generation as u8; 100]);
-            self.outputs.push_back(Output::Send { to, channel, cause: Cause::Probe, message });
+            let message = Heartbeat(vec![self.generation as u8; 100]);
+            self.outputs.push_back(Output::Send { to, channel, category: MessageCategory::Probe, message });
         }
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
         match command {
-            Command::Warm(boot) => {
-                let nodes = boot.roster.len() as u32;
-                self.friends = (1..=FRIENDS).map(|step| NodeId((self.me.0 + step) % nodes)).collect();
-                self.outputs.extend(self.friends.iter().map(|&friend| Output::Connect(friend)));
+            Command::WarmBoot(boot) => {
+                let nodes = boot.members.len() as u32;
+                self.neighbors = (1..=NEIGHBORS).map(|step| NodeId((self.me.0 + step) % nodes)).collect();
+                self.outputs.extend(self.neighbors.iter().map(|&neighbor| Output::Pin(neighbor)));
                 self.next_round = Some(now);
             }
             Command::Leave => {
-                self.friends.clear();
+                self.neighbors.clear();
                 self.next_round = None;
             }
             Command::Put { .. } => self.next_round = Some(now + ROUND / 2),
@@ -128,7 +131,7 @@ impl Protocol for Chatter {
         }
     }
 
-    fn poll_output(&mut self) -> Option<Output<Greeting>> {
+    fn poll_output(&mut self) -> Option<Output<Heartbeat>> {
         self.outputs.pop_front()
     }
 
@@ -141,9 +144,9 @@ impl Protocol for Chatter {
     }
 }
 
-impl View for Chatter {
+impl View for HeartbeatProtocol {
     fn status(&self, member: NodeId) -> Status {
-        if self.friends.contains(&member) { Status::Alive } else { Status::Unknown }
+        if self.neighbors.contains(&member) { Status::Alive } else { Status::Unknown }
     }
 
     fn generation_of(&self, member: NodeId) -> u32 {
@@ -151,7 +154,7 @@ impl View for Chatter {
     }
 
     fn alive(&self) -> usize {
-        1 + self.friends.len()
+        1 + self.neighbors.len()
     }
 
     fn version(&self, writer: NodeId) -> u64 {
@@ -159,10 +162,10 @@ impl View for Chatter {
     }
 }
 
-impl Wire for Greeting {
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+impl Wire for Heartbeat {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         out.extend_from_slice(&self.0);
-        Sizes { payload: self.0.len(), compressed: self.0.len() }
+        MessageSizes { payload: self.0.len(), compressed: self.0.len() }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {

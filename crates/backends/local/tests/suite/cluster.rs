@@ -1,4 +1,4 @@
-//! Tests with real nodes on loopback. They do not depend on the speed of the machine.
+//! Tests of real nodes on loopback. They must pass regardless of machine speed.
 
 use std::{
     net::UdpSocket,
@@ -9,44 +9,54 @@ use std::{
 use rumormill_harness::{Action, Cluster, ClusterError, CounterSnapshot};
 use rumormill_local::{BoundSockets, LocalCluster, NodeAssignment};
 use rumormill_net::{NetworkConfig, frame, server_name, tls::real::Authority};
-use rumormill_protocol::{Cause, Command, Event, IpVersion, LinkEvent, NodeId, Status, Time};
+use rumormill_protocol::{Command, ConnectionEvent, Event, IpVersion, MessageCategory, NodeId, Status, Time};
 use rumormill_scenario::Clock;
 
-use crate::chatter::{BUSY, FRIENDS, Greeting, Input, InputLog};
+use crate::chatter::{BUSY, Heartbeat, Input, InputLog, NEIGHBORS};
 use crate::outsider;
-use crate::support::{CLOCKS, command_all, is_greeting, launch, run_until, snapshot, spec, warm};
+use crate::support::{CLOCKS, command_all, is_heartbeat, launch, run_until, snapshot, spec, warm};
 
 #[test]
 fn ten_nodes_boot_and_exchange_messages() {
     let inputs = InputLog::default();
     let mut cluster = launch(Clock::Real, 10, &inputs);
     assert!(inputs.entries().is_empty(), "nodes send nothing before they are started");
+
     let capabilities = cluster.capabilities();
-    assert!(capabilities.is_real_time() && capabilities.crypto_provider.is_some());
-    assert!(
-        capabilities.socket_receive_buffer_bytes > Some(0) && capabilities.socket_send_buffer_bytes > Some(0)
-    );
+    assert!(capabilities.is_real_time());
+    assert!(capabilities.crypto_provider.is_some());
+    assert!(capabilities.socket_receive_buffer_bytes > Some(0));
+    assert!(capabilities.socket_send_buffer_bytes > Some(0));
+
     warm(&mut cluster);
-    run_until(&mut cluster, |cluster| snapshot(cluster).nodes.iter().all(|node| node.links_pending == 0));
-    // On a slow machine, nodes drop greetings until they are connected. This snapshot has their number.
+    run_until(&mut cluster, |cluster| {
+        snapshot(cluster).nodes.iter().all(|node| node.pending_connections == 0)
+    });
+    // On a slow machine, nodes drop heartbeats until they are connected, so take a baseline.
     let connected = snapshot(&mut cluster);
     run_until(&mut cluster, |_| {
-        (0..10).all(|node| (1..=FRIENDS).all(|step| inputs.count((node + step) % 10, node, is_greeting) >= 5))
+        (0..10)
+            .all(|node| (1..=NEIGHBORS).all(|step| inputs.count((node + step) % 10, node, is_heartbeat) >= 5))
     });
+
     let now = snapshot(&mut cluster);
     for (node, before) in now.nodes.iter().zip(&connected.nodes) {
-        assert_eq!((node.links_up, node.links_pending, node.alive), (2 * FRIENDS as usize, 0, 4));
-        assert!(!node.crashed);
-        assert!(node.traffic_counters.messages[Cause::Probe.index()] >= 15);
         assert_eq!(
-            node.traffic_counters.compressed[Cause::Probe.index()],
-            100 * node.traffic_counters.messages[Cause::Probe.index()]
+            (node.open_connections, node.pending_connections, node.alive),
+            (2 * NEIGHBORS as usize, 0, 4)
+        );
+        assert!(!node.crashed);
+        assert!(node.traffic_counters.messages[MessageCategory::Probe.index()] >= 15);
+        assert_eq!(
+            node.traffic_counters.compressed[MessageCategory::Probe.index()],
+            100 * node.traffic_counters.messages[MessageCategory::Probe.index()]
         );
         assert_eq!(node.traffic_counters.stray_packets, 0);
         assert_eq!(node.messages_dropped, before.messages_dropped);
-        assert_eq!((node.traffic_counters.lost_packets, node.traffic_counters.copied_packets), (0, 0));
+        assert_eq!((node.traffic_counters.lost_packets, node.traffic_counters.duplicated_packets), (0, 0));
     }
     assert!(now.lag.count() >= 50);
+
     let mut events = vec![Vec::new(); 10];
     cluster.drain_events(&mut |timed| match timed.event {
         Event::Wrote { dot, .. } => events[timed.node.index()].push((timed.at, dot)),
@@ -61,11 +71,13 @@ fn ten_nodes_boot_and_exchange_messages() {
                 .all(|((_, dot), counter)| dot.counter == counter && dot.writer.index() == node)
         );
     }
+
     let views = cluster.inspect(&[NodeId(0), NodeId(5)], &[NodeId(4)]).expect("the cluster runs");
     assert_eq!(views.len(), 10);
     assert_eq!((views[4].node, &views[4].statuses), (NodeId(4), &vec![Status::Unknown, Status::Alive]));
     assert_eq!(views[4].generations, [0, 0]);
-    assert!(views[4].versions[0] >= 5 && views[5].versions[0] == 0);
+    assert!(views[4].versions[0] >= 5);
+    assert_eq!(views[5].versions[0], 0);
     Box::new(cluster).shut_down();
 }
 
@@ -77,6 +89,7 @@ fn nodes_receive_all_sent_packets() {
         warm(&mut cluster);
         run_until(&mut cluster, |_| inputs.entries().len() > 500);
         command_all(&mut cluster, &Command::Leave);
+
         let totals = |snapshot: &CounterSnapshot| {
             let sum = |count: fn(&rumormill_harness::NodeSnapshot) -> u64| {
                 snapshot.nodes.iter().map(count).sum::<u64>()
@@ -92,7 +105,8 @@ fn nodes_receive_all_sent_packets() {
             let lost = sum(|node| node.traffic_counters.send_errors) + snapshot.kernel_drops;
             (sent, received, lost)
         };
-        // Wait until all acknowledgements have arrived, which takes about 25 ms. The idle timeout is later.
+
+        // The last acknowledgments arrive after about 25 ms, well before the idle timeout.
         run_until(&mut cluster, |cluster| {
             let (sent, received, lost) = totals(&snapshot(cluster));
             assert_eq!(lost, 0, "a few packets fit into every buffer");
@@ -106,26 +120,30 @@ fn a_crashed_node_sends_nothing() {
     let inputs = InputLog::default();
     let mut cluster = launch(Clock::Stepped, 5, &inputs);
     warm(&mut cluster);
-    run_until(&mut cluster, |_| (1..=FRIENDS).all(|step| inputs.count(step, 0, is_greeting) > 0));
+    run_until(&mut cluster, |_| (1..=NEIGHBORS).all(|step| inputs.count(step, 0, is_heartbeat) > 0));
+
     cluster.act(NodeId(0), Action::Crash).expect("the cluster runs");
     let crashed = snapshot(&mut cluster).nodes[0].clone();
     assert!(crashed.crashed);
+
     let ended = |peer| {
         let entries = inputs.entries();
         let mut links = entries.iter().filter(|entry| entry.at == NodeId(peer) && entry.from == NodeId(0));
         links
-            .rfind(|entry| !is_greeting(&entry.input))
-            .is_some_and(|entry| entry.input != Input::Link(LinkEvent::Up))
+            .rfind(|entry| !is_heartbeat(&entry.input))
+            .is_some_and(|entry| entry.input != Input::Link(ConnectionEvent::Up))
     };
     run_until(&mut cluster, |_| (1..5).all(ended));
+
     let now = snapshot(&mut cluster);
     assert_eq!(now.nodes[0].traffic_counters, crashed.traffic_counters);
-    assert_eq!(now.nodes[0].links_up, 0);
+    assert_eq!(now.nodes[0].open_connections, 0);
     assert_eq!(cluster.inspect(&[], &[]).expect("the cluster runs").len(), 4);
-    let greetings = || (1..5).map(|peer| inputs.count(peer, 0, is_greeting)).sum::<usize>();
-    let before = greetings();
+
+    let heartbeats = || (1..5).map(|peer| inputs.count(peer, 0, is_heartbeat)).sum::<usize>();
+    let before = heartbeats();
     cluster.advance_to(cluster.now() + Duration::from_millis(200)).expect("the cluster runs");
-    assert_eq!(greetings(), before);
+    assert_eq!(heartbeats(), before);
 }
 
 #[test]
@@ -136,7 +154,7 @@ fn a_panic_in_a_node_is_reported() {
         cluster.act(NodeId(2), Action::Command(put)).expect("the cluster runs");
         let lost =
             cluster.advance_to(cluster.now() + Duration::from_secs(60)).expect_err("the shard has ended");
-        assert!(matches!(lost, ClusterError::Lost(_)), "{lost}");
+        assert!(matches!(lost, ClusterError::WorkerExited(_)), "{lost}");
         assert!(cluster.snapshot().is_err());
     }
 }
@@ -144,40 +162,43 @@ fn a_panic_in_a_node_is_reported() {
 #[test]
 fn invalid_packets_are_counted_and_ignored() {
     let inputs = InputLog::default();
-    let (mut cluster, [socket, ..]) = among_sockets(&inputs);
+    let (mut cluster, [socket, ..]) = node_with_raw_peers(&inputs);
     let garbage: [&[u8]; 4] = [&[], &[0; 1], &[0xff; 1_200], &[0x40; 2_000]];
     for bytes in garbage {
         socket.send_to(bytes, cluster.contacts()[0].address).expect("loopback is available");
     }
+
     run_until(&mut cluster, |cluster| snapshot(cluster).nodes[0].traffic_counters.stray_packets == 4);
     let node = &snapshot(&mut cluster).nodes[0];
-    assert_eq!((node.links_up, node.traffic_counters.handshakes_failed), (0, 0));
+    assert_eq!((node.open_connections, node.traffic_counters.handshakes_failed), (0, 0));
     assert!(inputs.entries().is_empty());
 }
 
 #[test]
-fn a_client_without_a_valid_certificate_is_refused() {
+fn a_client_without_a_valid_certificate_is_rejected() {
     let inputs = InputLog::default();
     let (mut cluster, sockets) = started(&inputs);
     let address = cluster.contacts()[0].address;
-    let other_run = Authority::new().expect("the cryptography works");
-    let credentials = other_run.credentials(NodeId(7)).expect("the cryptography works");
+    let other_run = Authority::new().expect("TLS setup should succeed");
+    let credentials = other_run.credentials(NodeId(7)).expect("TLS setup should succeed");
     let clients = [outsider::without_certificate(), outsider::self_signed(NodeId(7)), credentials.client];
     let failures = clients.len() as u64;
+
     runtime().block_on(async {
         for (socket, crypto) in sockets.into_iter().zip(clients) {
             let endpoint = outsider::endpoint(socket, crypto);
             let connecting = endpoint.connect(address, &server_name(NodeId(0))).expect("a valid name");
-            // The client may consider itself connected until the refusal arrives.
+            // The client may consider itself connected until the rejection arrives.
             if let Ok(connection) = connecting.await {
                 connection.closed().await;
             }
         }
     });
+
     run_until(&mut cluster, |cluster| {
         snapshot(cluster).nodes[0].traffic_counters.handshakes_failed == failures
     });
-    assert_eq!(snapshot(&mut cluster).nodes[0].links_up, 0);
+    assert_eq!(snapshot(&mut cluster).nodes[0].open_connections, 0);
     assert!(inputs.entries().is_empty());
 }
 
@@ -186,7 +207,8 @@ fn a_quinn_endpoint_with_a_certificate_of_the_run_connects() {
     let inputs = InputLog::default();
     let (cluster, [.., socket]) = started(&inputs);
     let address = cluster.contacts()[0].address;
-    let credentials = cluster.authority().credentials(NodeId(7)).expect("the cryptography works");
+    let credentials = cluster.authority().credentials(NodeId(7)).expect("TLS setup should succeed");
+
     let input = |input: Input| {
         let inputs = &inputs;
         async move {
@@ -197,18 +219,21 @@ fn a_quinn_endpoint_with_a_certificate_of_the_run_connects() {
             }
         }
     };
+
     runtime().block_on(async {
         let endpoint = outsider::endpoint(socket, credentials.client);
         let connecting = endpoint.connect(address, &server_name(NodeId(0))).expect("a valid name");
         let connection = connecting.await.expect("the node accepts the certificate");
-        input(Input::Link(LinkEvent::Up)).await;
+        input(Input::Link(ConnectionEvent::Up)).await;
+
         let mut stream = connection.open_uni().await.expect("the node allows a stream");
         stream.write_all(&frame(&[3; 5_000])).await.expect("the node reads");
         connection.send_datagram(vec![4; 100].into()).expect("the node takes datagrams");
-        input(Input::Greeting(Greeting(vec![3; 5_000]))).await;
-        input(Input::Greeting(Greeting(vec![4; 100]))).await;
+        input(Input::Heartbeat(Heartbeat(vec![3; 5_000]))).await;
+        input(Input::Heartbeat(Heartbeat(vec![4; 100]))).await;
+
         connection.close(0u32.into(), b"");
-        input(Input::Link(LinkEvent::Down)).await;
+        input(Input::Link(ConnectionEvent::Down)).await;
     });
     assert_eq!(inputs.entries().len(), 4);
 }
@@ -216,8 +241,9 @@ fn a_quinn_endpoint_with_a_certificate_of_the_run_connects() {
 #[test]
 fn a_node_refuses_connections_before_its_start() {
     let inputs = InputLog::default();
-    let (cluster, [.., socket]) = among_sockets(&inputs);
-    let credentials = cluster.authority().credentials(NodeId(7)).expect("the cryptography works");
+    let (cluster, [.., socket]) = node_with_raw_peers(&inputs);
+    let credentials = cluster.authority().credentials(NodeId(7)).expect("TLS setup should succeed");
+
     runtime().block_on(async {
         let endpoint = outsider::endpoint(socket, credentials.client);
         let address = cluster.contacts()[0].address;
@@ -229,9 +255,10 @@ fn a_node_refuses_connections_before_its_start() {
 }
 
 #[test]
-fn a_stranger_gets_no_answer_even_with_a_certificate() {
+fn an_unknown_address_is_ignored_even_with_a_certificate() {
     let (mut cluster, _sockets) = started(&InputLog::default());
-    let credentials = cluster.authority().credentials(NodeId(7)).expect("the cryptography works");
+    let credentials = cluster.authority().credentials(NodeId(7)).expect("TLS setup should succeed");
+
     runtime().block_on(async {
         let endpoint =
             outsider::endpoint(UdpSocket::bind("127.0.0.1:0").expect("a free port"), credentials.client);
@@ -239,23 +266,25 @@ fn a_stranger_gets_no_answer_even_with_a_certificate() {
             endpoint.connect(cluster.contacts()[0].address, &server_name(NodeId(0))).expect("a valid name");
         assert!(tokio::time::timeout(Duration::from_secs(1), connecting).await.is_err());
     });
+
     run_until(&mut cluster, |cluster| snapshot(cluster).nodes[0].traffic_counters.foreign_packets > 0);
     let counters = &snapshot(&mut cluster).nodes[0].traffic_counters;
     assert_eq!((counters.packets, counters.packets_received), (0, 0));
 }
 
-/// The first node of a cluster, and the sockets of the nodes 1 to 7.
-fn among_sockets(inputs: &InputLog) -> (LocalCluster, [UdpSocket; 7]) {
+/// Launches node 0 of a cluster in which nodes 1 to 7 are plain sockets.
+fn node_with_raw_peers(inputs: &InputLog) -> (LocalCluster, [UdpSocket; 7]) {
     let others = [(); 7].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a free port"));
     let sockets = BoundSockets::bind(1, [127, 0, 0, 1].into(), None).expect("a free port");
     let mut address_book = sockets.addresses().to_vec();
-    address_book.extend(others.iter().map(|socket| socket.local_addr().expect("it is bound")));
+    address_book.extend(others.iter().map(|socket| socket.local_addr().expect("socket should be bound")));
     let assignment = NodeAssignment {
         first: NodeId(0),
         sockets,
-        authority: Authority::new().expect("the cryptography works"),
+        authority: Authority::new().expect("TLS setup should succeed"),
         address_book,
     };
+
     (
         LocalCluster::launch_assigned(spec(Clock::Real, NetworkConfig::default(), 1, inputs), assignment)
             .expect("one node fits"),
@@ -265,9 +294,9 @@ fn among_sockets(inputs: &InputLog) -> (LocalCluster, [UdpSocket; 7]) {
 
 /// A cluster with one node that has started and knows no other node.
 fn started(inputs: &InputLog) -> (LocalCluster, [UdpSocket; 7]) {
-    let (mut cluster, sockets) = among_sockets(inputs);
+    let (mut cluster, sockets) = node_with_raw_peers(inputs);
     cluster.act(NodeId(0), Action::Command(Command::Join { seeds: Vec::new() })).expect("the cluster runs");
-    // The answer comes after the command was executed.
+    // Requests are handled in order, so this waits for the command.
     snapshot(&mut cluster);
     (cluster, sockets)
 }
@@ -284,6 +313,7 @@ fn a_busy_thread_is_reported_as_a_stall() {
     cluster
         .act(NodeId(0), Action::Command(Command::Delete { number: 1, key: "key".into() }))
         .expect("the cluster runs");
+
     let stalls = snapshot(&mut cluster).stalls;
     assert!(
         stalls.iter().any(|stall| stall.lasted >= BUSY && stall.began + stall.lasted >= begun + BUSY),
@@ -292,7 +322,7 @@ fn a_busy_thread_is_reported_as_a_stall() {
 }
 
 #[test]
-fn an_overloaded_shard_loses_writes_and_still_answers() {
+fn an_overloaded_shard_sheds_writes_and_stays_responsive() {
     let inputs = InputLog::default();
     let mut cluster = launch(Clock::Real, 1, &inputs);
     let begun = Instant::now();
@@ -302,6 +332,7 @@ fn an_overloaded_shard_loses_writes_and_still_answers() {
         let delete = Command::Delete { number: number.into(), key: "key".into() };
         cluster.act(NodeId(0), Action::Command(delete)).expect("the cluster runs");
     }
+
     cluster.act(NodeId(0), Action::Crash).expect("the cluster runs");
     assert!(snapshot(&mut cluster).nodes[0].crashed, "other actions are never lost");
     assert!(begun.elapsed() < BUSY * writes / 10);

@@ -1,4 +1,4 @@
-//! Tests of faults and modelled networks with real nodes. They do not depend on the speed of the machine.
+//! Tests of faults and network models with real nodes. They must pass regardless of machine speed.
 
 use std::{
     io::{self, Write},
@@ -10,11 +10,11 @@ use std::{
 use rumormill_harness::{Action, ClockRate, Cluster, Impairment};
 use rumormill_local::LocalCluster;
 use rumormill_net::{NetworkConfig, TrafficCounters};
-use rumormill_protocol::{Command, IpVersion, LinkEvent, NodeId, WarmBoot};
+use rumormill_protocol::{Command, ConnectionEvent, IpVersion, NodeId, WarmBoot};
 use rumormill_scenario::Clock;
 
-use crate::chatter::{FRIENDS, Greeting, Input, InputLog};
-use crate::support::{CLOCKS, command_all, is_greeting, launch, launch_on, run_until, snapshot, warm};
+use crate::chatter::{Heartbeat, Input, InputLog, NEIGHBORS};
+use crate::support::{CLOCKS, command_all, is_heartbeat, launch, launch_on, run_until, snapshot, warm};
 
 const ZERO: NodeId = NodeId(0);
 
@@ -24,10 +24,10 @@ fn act(cluster: &mut LocalCluster, node: NodeId, action: Action) {
 
 fn warm_again(cluster: &mut LocalCluster, node: NodeId) {
     let boot = WarmBoot::new(cluster.contacts(), Vec::new());
-    act(cluster, node, Action::Command(Command::Warm(Arc::new(boot))));
+    act(cluster, node, Action::Command(Command::WarmBoot(Arc::new(boot))));
 }
 
-fn rest(cluster: &mut LocalCluster, duration: Duration) {
+fn advance(cluster: &mut LocalCluster, duration: Duration) {
     cluster.advance_to(cluster.now() + duration).expect("the cluster runs");
 }
 
@@ -35,16 +35,16 @@ fn traffic_counters(cluster: &mut LocalCluster, node: NodeId) -> TrafficCounters
     snapshot(cluster).nodes[node.index()].traffic_counters.clone()
 }
 
-/// Number of greetings at one node from this generation of another.
-fn greetings(inputs: &InputLog, at: u32, from: u32, generation: u8) -> usize {
-    inputs.count(at, from, |input| *input == Input::Greeting(Greeting(vec![generation; 100])))
+/// Counts the heartbeats that node `at` received from one generation of node `from`.
+fn heartbeats(inputs: &InputLog, at: u32, from: u32, generation: u8) -> usize {
+    inputs.count(at, from, |input| *input == Input::Heartbeat(Heartbeat(vec![generation; 100])))
 }
 
-/// A cluster in which node 0 has sent greetings to its friends.
-fn acquainted(clock: Clock, nodes: usize, inputs: &InputLog) -> LocalCluster {
+/// Launches a cluster and runs it until node 0's neighbors have heard from it.
+fn connected_cluster(clock: Clock, nodes: usize, inputs: &InputLog) -> LocalCluster {
     let mut cluster = launch(clock, nodes, inputs);
     warm(&mut cluster);
-    run_until(&mut cluster, |_| (1..=FRIENDS).all(|friend| inputs.count(friend, 0, is_greeting) > 2));
+    run_until(&mut cluster, |_| (1..=NEIGHBORS).all(|neighbor| inputs.count(neighbor, 0, is_heartbeat) > 2));
     cluster
 }
 
@@ -52,30 +52,37 @@ fn acquainted(clock: Clock, nodes: usize, inputs: &InputLog) -> LocalCluster {
 fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
     for clock in CLOCKS {
         let inputs = InputLog::default();
-        let mut cluster = acquainted(clock, 5, &inputs);
+        let mut cluster = connected_cluster(clock, 5, &inputs);
         let mut before = traffic_counters(&mut cluster, ZERO);
+
         for (generation, crash_first) in [(1, false), (2, true)] {
             if crash_first {
                 act(&mut cluster, ZERO, Action::Crash);
                 assert!(snapshot(&mut cluster).nodes[0].crashed);
             }
-            act(&mut cluster, ZERO, Action::Restart { moves: 0 });
+            act(&mut cluster, ZERO, Action::Restart { address_changes: 0 });
             let restarted = snapshot(&mut cluster).nodes[0].clone();
             assert!(!restarted.crashed);
             assert_eq!(restarted.alive, 1, "a restarted node knows only itself");
             assert!(
-                (1..5).all(|peer| greetings(&inputs, peer, 0, generation) == 0),
+                (1..5).all(|peer| heartbeats(&inputs, peer, 0, generation) == 0),
                 "a restarted node is idle"
             );
+
             warm_again(&mut cluster, ZERO);
             run_until(&mut cluster, |_| {
-                (1..=FRIENDS).all(|friend| greetings(&inputs, friend, 0, generation) > 2)
+                (1..=NEIGHBORS).all(|neighbor| heartbeats(&inputs, neighbor, 0, generation) > 2)
             });
             let after = traffic_counters(&mut cluster, ZERO);
-            assert!(after.dials >= before.dials + u64::from(FRIENDS));
+            assert!(after.dials >= before.dials + u64::from(NEIGHBORS));
             before = after;
-            for friend in 1..=FRIENDS {
-                assert_eq!(turns(&inputs, friend, generation), (1, 1), "friend {friend}, life {generation}");
+
+            for neighbor in 1..=NEIGHBORS {
+                assert_eq!(
+                    link_transitions(&inputs, neighbor, generation),
+                    (1, 1),
+                    "neighbor {neighbor}, generation {generation}"
+                );
             }
             let views = cluster.inspect(&[ZERO, NodeId(4)], &[ZERO]).expect("the cluster runs");
             assert_eq!(views[1].generations, [u32::from(generation), 0]);
@@ -83,25 +90,29 @@ fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
     }
 }
 
-/// Whether a `Down` event came between the last greeting of the previous generation and the first of this
-/// one. The second value is whether an `Up` event followed it. Both values are 0 or 1.
-fn turns(inputs: &InputLog, at: u32, generation: u8) -> (usize, usize) {
+/// Returns whether the link went down between two generations' heartbeats, and whether it then came up again,
+/// each as 0 or 1.
+fn link_transitions(inputs: &InputLog, at: u32, generation: u8) -> (usize, usize) {
     let entries = inputs.entries();
     let received: Vec<_> = entries
         .iter()
         .filter(|entry| entry.at == NodeId(at) && entry.from == ZERO)
         .map(|entry| &entry.input)
         .collect();
-    let greeting = |generation: u8| Input::Greeting(Greeting(vec![generation; 100]));
+
+    let heartbeat = |generation: u8| Input::Heartbeat(Heartbeat(vec![generation; 100]));
     let last = received
         .iter()
-        .rposition(|input| **input == greeting(generation - 1))
-        .expect("the greeting was received");
-    let first =
-        received.iter().position(|input| **input == greeting(generation)).expect("the greeting was received");
+        .rposition(|input| **input == heartbeat(generation - 1))
+        .expect("the heartbeat was received");
+    let first = received
+        .iter()
+        .position(|input| **input == heartbeat(generation))
+        .expect("the heartbeat was received");
+
     let between = &received[last..first];
-    let down = between.iter().position(|input| **input == Input::Link(LinkEvent::Down));
-    let up = between.iter().rposition(|input| **input == Input::Link(LinkEvent::Up));
+    let down = between.iter().position(|input| **input == Input::Link(ConnectionEvent::Down));
+    let up = between.iter().rposition(|input| **input == Input::Link(ConnectionEvent::Up));
     (usize::from(down.is_some()), usize::from(up > down))
 }
 
@@ -109,25 +120,28 @@ fn turns(inputs: &InputLog, at: u32, generation: u8) -> (usize, usize) {
 fn a_paused_node_handles_waiting_packets_afterwards() {
     for clock in CLOCKS {
         let inputs = InputLog::default();
-        let mut cluster = acquainted(clock, 5, &inputs);
-        run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > 2);
+        let mut cluster = connected_cluster(clock, 5, &inputs);
+        run_until(&mut cluster, |_| inputs.count(0, 2, is_heartbeat) > 2);
+
         act(&mut cluster, ZERO, Action::Pause);
         act(&mut cluster, ZERO, Action::Command(Command::Leave));
-        let still = snapshot(&mut cluster).nodes[0].clone();
-        let received = inputs.count(0, 2, is_greeting);
-        rest(&mut cluster, Duration::from_millis(300));
+        let paused = snapshot(&mut cluster).nodes[0].clone();
+        let received = inputs.count(0, 2, is_heartbeat);
+        advance(&mut cluster, Duration::from_millis(300));
         for peer in 1..5 {
             act(&mut cluster, NodeId(peer), Action::Command(Command::Leave));
         }
+
         let now = snapshot(&mut cluster).nodes[0].clone();
         assert_eq!(
             (&now.traffic_counters, now.alive, now.crashed),
-            (&still.traffic_counters, 1 + FRIENDS as usize, false)
+            (&paused.traffic_counters, 1 + NEIGHBORS as usize, false)
         );
-        assert_eq!(inputs.count(0, 2, is_greeting), received);
-        // No node sends greetings any more. So later messages were sent during the pause.
+        assert_eq!(inputs.count(0, 2, is_heartbeat), received);
+
+        // All peers have stopped sending, so anything received now was sent during the pause.
         act(&mut cluster, ZERO, Action::Resume);
-        run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > received);
+        run_until(&mut cluster, |_| inputs.count(0, 2, is_heartbeat) > received);
         assert_eq!(snapshot(&mut cluster).nodes[0].alive, 1, "the leave command was executed");
     }
 }
@@ -135,34 +149,38 @@ fn a_paused_node_handles_waiting_packets_afterwards() {
 #[test]
 fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
     let inputs = InputLog::default();
-    let mut cluster = acquainted(Clock::Stepped, 5, &inputs);
+    let mut cluster = connected_cluster(Clock::Stepped, 5, &inputs);
     act(&mut cluster, ZERO, Action::ClockRate(ClockRate::from_fraction(0.1)));
+
     let before = traffic_counters(&mut cluster, ZERO);
     let begun = cluster.now();
-    rest(&mut cluster, Duration::from_millis(500));
+    advance(&mut cluster, Duration::from_millis(500));
     let sent = traffic_counters(&mut cluster, ZERO).since(&before).messages.iter().sum::<u64>();
     // One round per 20 ms of its own clock, and one round that was already due.
     let rounds = ((cluster.now() - begun).as_millis() / 10).div_ceil(20) as u64 + 1;
-    assert!(sent <= rounds * u64::from(FRIENDS), "{sent} messages in {rounds} rounds");
+    assert!(sent <= rounds * u64::from(NEIGHBORS), "{sent} messages in {rounds} rounds");
+
     act(&mut cluster, ZERO, Action::ClockRate(ClockRate::from_fraction(1.0)));
-    let received = inputs.count(1, 0, is_greeting);
-    run_until(&mut cluster, |_| inputs.count(1, 0, is_greeting) > received + 10);
+    let received = inputs.count(1, 0, is_heartbeat);
+    run_until(&mut cluster, |_| inputs.count(1, 0, is_heartbeat) > received + 10);
 }
 
 #[test]
 fn waiting_packets_of_a_blocked_node_are_delivered_afterwards() {
     for clock in CLOCKS {
         let inputs = InputLog::default();
-        let mut cluster = acquainted(clock, 5, &inputs);
-        run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > 2);
-        act(&mut cluster, ZERO, Action::Block { reading: Duration::ZERO });
-        rest(&mut cluster, Duration::from_millis(100));
-        let received = [inputs.count(0, 2, is_greeting), inputs.count(2, 0, is_greeting)];
-        rest(&mut cluster, Duration::from_millis(300));
-        assert_eq!([inputs.count(0, 2, is_greeting), inputs.count(2, 0, is_greeting)], received);
+        let mut cluster = connected_cluster(clock, 5, &inputs);
+        run_until(&mut cluster, |_| inputs.count(0, 2, is_heartbeat) > 2);
+
+        act(&mut cluster, ZERO, Action::Block { read_time_per_packet: Duration::ZERO });
+        advance(&mut cluster, Duration::from_millis(100));
+        let received = [inputs.count(0, 2, is_heartbeat), inputs.count(2, 0, is_heartbeat)];
+        advance(&mut cluster, Duration::from_millis(300));
+        assert_eq!([inputs.count(0, 2, is_heartbeat), inputs.count(2, 0, is_heartbeat)], received);
+
         act(&mut cluster, ZERO, Action::Unblock);
         run_until(&mut cluster, |_| {
-            inputs.count(0, 2, is_greeting) > received[0] && inputs.count(2, 0, is_greeting) > received[1]
+            inputs.count(0, 2, is_heartbeat) > received[0] && inputs.count(2, 0, is_heartbeat) > received[1]
         });
     }
 }
@@ -171,45 +189,51 @@ fn waiting_packets_of_a_blocked_node_are_delivered_afterwards() {
 fn a_node_may_crash_or_restart_while_it_is_paused() {
     for clock in CLOCKS {
         let inputs = InputLog::default();
-        let mut cluster = acquainted(clock, 5, &inputs);
+        let mut cluster = connected_cluster(clock, 5, &inputs);
+
         act(&mut cluster, ZERO, Action::Pause);
         act(&mut cluster, ZERO, Action::Crash);
         act(&mut cluster, ZERO, Action::Resume);
         let crashed = snapshot(&mut cluster).nodes[0].clone();
         assert!(crashed.crashed);
-        act(&mut cluster, ZERO, Action::Restart { moves: 0 });
+
+        act(&mut cluster, ZERO, Action::Restart { address_changes: 0 });
         act(&mut cluster, ZERO, Action::Pause);
-        act(&mut cluster, ZERO, Action::Restart { moves: 0 });
+        act(&mut cluster, ZERO, Action::Restart { address_changes: 0 });
         warm_again(&mut cluster, ZERO);
-        run_until(&mut cluster, |_| greetings(&inputs, 1, 0, 2) > 0);
-        assert_eq!(greetings(&inputs, 1, 0, 1), 0);
+        run_until(&mut cluster, |_| heartbeats(&inputs, 1, 0, 2) > 0);
+        assert_eq!(heartbeats(&inputs, 1, 0, 1), 0);
     }
 }
 
 #[test]
 fn a_one_way_partition_blocks_one_direction() {
     let inputs = InputLog::default();
-    let mut cluster = acquainted(Clock::Stepped, 4, &inputs);
-    run_until(&mut cluster, |_| inputs.count(0, 1, is_greeting) > 2);
+    let mut cluster = connected_cluster(Clock::Stepped, 4, &inputs);
+    run_until(&mut cluster, |_| inputs.count(0, 1, is_heartbeat) > 2);
+
     let impairment = Impairment {
         toward: Some(Arc::new([NodeId(1)].into_iter().collect())),
         loss: 1.0,
         ..Impairment::default()
     };
     act(&mut cluster, ZERO, Action::Impair { fault: 7, impairment });
-    let count = |at, from| inputs.count(at, from, is_greeting);
-    let back = count(0, 1);
-    let aside = count(2, 0);
-    run_until(&mut cluster, |_| count(0, 1) >= back + 5 && count(2, 0) >= aside + 5);
-    let forth = count(1, 0);
-    let aside = count(2, 0);
-    run_until(&mut cluster, |_| count(2, 0) >= aside + 10);
-    assert_eq!(count(1, 0), forth);
+
+    let count = |at, from| inputs.count(at, from, is_heartbeat);
+    let reverse = count(0, 1);
+    let unaffected = count(2, 0);
+    run_until(&mut cluster, |_| count(0, 1) >= reverse + 5 && count(2, 0) >= unaffected + 5);
+    let blocked = count(1, 0);
+    let unaffected = count(2, 0);
+    run_until(&mut cluster, |_| count(2, 0) >= unaffected + 10);
+    assert_eq!(count(1, 0), blocked);
+
     let nodes = snapshot(&mut cluster).nodes;
     assert!(nodes[0].traffic_counters.lost_packets >= 10);
     assert!(nodes[1..].iter().all(|node| node.traffic_counters.lost_packets == 0));
+
     act(&mut cluster, ZERO, Action::Heal { fault: 7 });
-    run_until(&mut cluster, |_| count(1, 0) > forth);
+    run_until(&mut cluster, |_| count(1, 0) > blocked);
 }
 
 #[test]
@@ -222,8 +246,8 @@ fn the_first_message_takes_three_times_the_latency() {
         warm(&mut cluster);
         run_until(&mut cluster, |_| !inputs.entries().is_empty());
         assert!(cluster.now() - begun >= 2 * latency, "a connection takes a round trip");
-        run_until(&mut cluster, |_| inputs.entries().iter().any(|entry| is_greeting(&entry.input)));
-        assert!(cluster.now() - begun >= 3 * latency, "a message takes one more way");
+        run_until(&mut cluster, |_| inputs.entries().iter().any(|entry| is_heartbeat(&entry.input)));
+        assert!(cluster.now() - begun >= 3 * latency, "a message takes another one-way trip");
     }
 }
 
@@ -238,10 +262,12 @@ fn packets_that_were_not_lost_are_received() {
             duplicate: 0.05,
             ..NetworkConfig::default()
         };
+
         let mut cluster = launch_on(clock, network, 5, &inputs);
         warm(&mut cluster);
         run_until(&mut cluster, |_| inputs.entries().len() > 500);
         command_all(&mut cluster, &Command::Leave);
+
         run_until(&mut cluster, |cluster| {
             let snapshot = snapshot(cluster);
             let mut sum = TrafficCounters::default();
@@ -251,8 +277,9 @@ fn packets_that_were_not_lost_are_received() {
                 (0, 0),
                 "a few packets fit into every buffer"
             );
-            assert!(sum.lost_packets > 0 && sum.copied_packets > 0);
-            sum.packets + sum.copied_packets == sum.packets_received + sum.lost_packets
+            assert!(sum.lost_packets > 0);
+            assert!(sum.duplicated_packets > 0);
+            sum.packets + sum.duplicated_packets == sum.packets_received + sum.lost_packets
                 && sum.kernel_bytes(IpVersion::V4) == sum.wire_bytes_received
         });
     }
@@ -267,18 +294,26 @@ fn the_interface_carries_at_least_what_the_nodes_sent() {
             io::stderr().write_all(line.as_bytes()).expect("standard error is open");
             continue;
         }
+
         let inputs = InputLog::default();
         let mut cluster =
             launch_on(Clock::Real, NetworkConfig { ip, ..NetworkConfig::default() }, 5, &inputs);
         assert!(cluster.contacts().iter().all(|contact| contact.address.ip() == ip.loopback()));
         let before = snapshot(&mut cluster).interface.expect("Linux has counters for the interface");
+
         warm(&mut cluster);
-        run_until(&mut cluster, |_| inputs.entries().len() > 200);
+        let delivered = || inputs.entries().iter().filter(|entry| is_heartbeat(&entry.input)).count() as u64;
+        run_until(&mut cluster, |_| delivered() > 200);
+
+        // The nodes keep sending, so read the lower bound first. It doesn't rely on their counters.
+        let payload_bytes = 100 * delivered();
         let now = snapshot(&mut cluster);
         let after = now.interface.expect("the counters were readable before");
         let sent: u64 = now.nodes.iter().map(|node| node.traffic_counters.kernel_bytes(ip)).sum();
         let offloaded: u64 = now.nodes.iter().map(|node| node.traffic_counters.offloaded_packets).sum();
         let counted = after.wire_bytes - before.wire_bytes + offloaded * ip.header_bytes();
-        assert!(counted >= sent, "{sent} bytes on {ip}");
+
+        assert!(sent >= payload_bytes, "{ip}: the nodes counted {sent} bytes but delivered {payload_bytes}");
+        assert!(counted >= sent, "{ip}: the nodes counted {sent} bytes, the interface only {counted}");
     }
 }

@@ -1,4 +1,4 @@
-//! The integration tests of `local`. They are one program, because each program takes time to link.
+//! Integration tests, combined into one binary to save link time.
 
 mod chatter;
 mod cluster;

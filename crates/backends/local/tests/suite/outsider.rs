@@ -33,7 +33,7 @@ pub(crate) fn self_signed(node: NodeId) -> Arc<dyn ClientConfig> {
     let params = CertificateParams::new([server_name(node)]).expect("a valid name");
     let chain = vec![params.self_signed(&key).expect("valid parameters").der().clone()];
     let secret = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
-    client(|config| config.with_client_auth_cert(chain, secret).expect("the key fits"))
+    client(|config| config.with_client_auth_cert(chain, secret).expect("key should match the certificate"))
 }
 
 type Builder = rustls::ConfigBuilder<rustls::ClientConfig, rustls::client::WantsClientCert>;
@@ -47,7 +47,7 @@ fn client(finish: impl FnOnce(Builder) -> rustls::ClientConfig) -> Arc<dyn Clien
         .with_custom_certificate_verifier(Arc::new(AnyCertificate(provider)));
     let mut config = finish(builder);
     config.alpn_protocols = vec![ALPN.to_vec()];
-    Arc::new(QuicClientConfig::try_from(config).expect("AES-128-GCM is there"))
+    Arc::new(QuicClientConfig::try_from(config).expect("ring supports AES-128-GCM"))
 }
 
 /// Accepts every server certificate.

@@ -1,4 +1,6 @@
 //! Tests of the stepped clock.
+//!
+//! The stepped clock is a virtual clock that advances only when all nodes are idle.
 
 use std::{net::UdpSocket, time::Duration};
 
@@ -32,7 +34,7 @@ fn a_handshake_takes_exactly_one_round_trip() {
 }
 
 #[test]
-fn neither_threads_nor_the_ends_of_steps_change_the_traffic() {
+fn traffic_is_independent_of_thread_count_and_step_boundaries() {
     let network = NetworkConfig {
         latency: Duration::from_millis(2),
         jitter: Duration::from_millis(5),
@@ -40,6 +42,7 @@ fn neither_threads_nor_the_ends_of_steps_change_the_traffic() {
         duplicate: 0.03,
         ..NetworkConfig::default()
     };
+
     let traffic = |shards, slice_ms| {
         let spec = LocalSpec { shards, ..spec(Clock::Stepped, network.clone(), 9, &InputLog::default()) };
         let mut cluster = LocalCluster::launch(spec).expect("every machine can run a few nodes");
@@ -49,6 +52,7 @@ fn neither_threads_nor_the_ends_of_steps_change_the_traffic() {
         }
         Vec::from_iter(snapshot(&mut cluster).nodes.into_iter().map(|node| node.traffic_counters))
     };
+
     let alone = traffic(1, 700);
     assert!(alone.iter().all(|sent| sent.packets > 50));
     assert_eq!(traffic(2, 7), alone);
@@ -56,7 +60,7 @@ fn neither_threads_nor_the_ends_of_steps_change_the_traffic() {
 }
 
 #[test]
-fn packets_of_other_programs_are_counted_with_the_next_packet_of_a_node() {
+fn stray_packets_are_counted_on_the_next_socket_read() {
     let mut cluster = launch(Clock::Stepped, 5, &InputLog::default());
     warm(&mut cluster);
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
@@ -70,19 +74,22 @@ fn packets_of_other_programs_are_counted_with_the_next_packet_of_a_node() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn packets_that_find_a_flooded_socket_count_as_dropped() {
+fn socket_buffer_overflows_count_as_drops() {
     let mut cluster = launch(Clock::Stepped, 5, &InputLog::default());
     warm(&mut cluster);
     advance(&mut cluster, Duration::from_millis(100));
+
     cluster.act(NodeId(0), Action::Pause).expect("the cluster runs");
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
     for _ in 0..10_000 {
         socket.send_to(&[0], cluster.addresses()[0]).expect("loopback is available");
     }
+
     let before = snapshot(&mut cluster).kernel_drops;
     advance(&mut cluster, Duration::from_millis(100));
     let after = snapshot(&mut cluster).kernel_drops;
     assert!(after > before, "{before} and {after}");
+
     cluster.act(NodeId(0), Action::Resume).expect("the cluster runs");
     advance(&mut cluster, Duration::from_millis(100));
     assert_eq!(snapshot(&mut cluster).kernel_drops, after);

@@ -11,12 +11,12 @@ use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, WarmBoot, make_nodes};
 use rumormill_scenario::Clock;
 
-use crate::chatter::{Chatter, Input, InputLog};
+use crate::chatter::{HeartbeatProtocol, Input, InputLog};
 
-/// Both clocks, for tests of the code in which they differ.
+/// Both clocks, for testing code paths that differ between them.
 pub(crate) const CLOCKS: [Clock; 2] = [Clock::Real, Clock::Stepped];
 
-/// Nodes on two threads, with the default latency of the clock.
+/// Launches nodes on two threads, with the clock's default latency.
 pub(crate) fn launch(clock: Clock, nodes: usize, inputs: &InputLog) -> LocalCluster {
     let latency = Duration::from_millis((clock == Clock::Stepped).into());
     launch_on(clock, NetworkConfig { latency, ..NetworkConfig::default() }, nodes, inputs)
@@ -38,7 +38,7 @@ pub(crate) fn spec(clock: Clock, network: NetworkConfig, nodes: usize, inputs: &
         shards: 2,
         idle_timeout,
         network,
-        ..LocalSpec::new(nodes, 1, make_nodes::<Chatter>(inputs.clone()))
+        ..LocalSpec::new(nodes, 1, make_nodes::<HeartbeatProtocol>(inputs.clone()))
     }
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn command_all(cluster: &mut LocalCluster, command: &Command) {
 
 pub(crate) fn warm(cluster: &mut LocalCluster) {
     let boot = WarmBoot::new(cluster.contacts(), Vec::new());
-    command_all(cluster, &Command::Warm(Arc::new(boot)));
+    command_all(cluster, &Command::WarmBoot(Arc::new(boot)));
 }
 
 pub(crate) fn snapshot(cluster: &mut LocalCluster) -> CounterSnapshot {
@@ -66,6 +66,6 @@ pub(crate) fn run_until(cluster: &mut LocalCluster, mut done: impl FnMut(&mut Lo
     }
 }
 
-pub(crate) fn is_greeting(input: &Input) -> bool {
-    matches!(input, Input::Greeting(_))
+pub(crate) fn is_heartbeat(input: &Input) -> bool {
+    matches!(input, Input::Heartbeat(_))
 }

@@ -1,4 +1,6 @@
-//! The startup: first the namespaces of all nodes, then their programs, one after the other.
+//! Cluster startup: creates all namespaces, then starts the programs at a staggered pace.
+//!
+//! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
 use std::{
     collections::VecDeque,
@@ -22,64 +24,68 @@ use crate::{
     log::{LogLine, LogReader},
     machine::ProgramTicks,
     node::{ProgramNode, RunContext},
-    process::Groups,
-    spec::{Spec, UnexpectedExits},
+    process::ProcessGroups,
+    spec::{ProgramClusterSpec, UnexpectedExits},
     suspicions::Suspicions,
     switch::PacketSwitch,
     watchdog::Watchdog,
     work_dir::WorkDir,
 };
 
-/// Maximum number of nodes of the boot that start at the same time. The next one starts when one of them
-/// accepts connections.
+/// Maximum number of nodes that are started but not yet ready during boot.
 const STARTING_MAX: usize = 4;
 
-/// Time over which the nodes of the boot start, one after the other. Nodes that start together would all
-/// probe at the same time. The value is the longest probe interval of memberlist's profiles.
+/// Starts are spread over this time so that the nodes don't probe in lockstep. It is the longest probe
+/// interval among memberlist's profiles.
 const BOOT_SPREAD: Duration = Duration::from_secs(5);
 
-/// If a smaller share of the memory that was available at the start is left, the boot ends. Otherwise the
-/// kernel would kill any process.
+/// The boot aborts when available memory falls below this fraction of its initial value, before the OOM
+/// killer picks an arbitrary process.
 const MEMORY_LEFT_FRACTION_MIN: f64 = 0.05;
 
 /// Starts that are late by more than this delay the later ones.
 const CATCH_UP_MAX: Duration = Duration::from_millis(100);
 
 impl ProgramCluster {
-    pub(crate) fn launch(spec: Spec) -> Result<Self, ClusterError> {
+    pub(crate) fn launch(spec: ProgramClusterSpec) -> Result<Self, ClusterError> {
         let (hosts, devices) = VirtualHost::all(spec.nodes, spec.congestion_control, &spec.interrupted)
             .map_err(|error| ClusterError::Programs(error.to_string()))?;
         if (spec.interrupted)() {
             return Err(ClusterError::Interrupted);
         }
+
         fs::create_dir_all(&spec.logs)
-            .map_err(|error| ClusterError::system("make the directory of the logs", error))?;
-        let home =
-            WorkDir::new().map_err(|error| ClusterError::system("make the directory of programs", error))?;
-        info!(logs = %spec.logs.display(), home = %home.path().display(), "the programs can start");
+            .map_err(|error| ClusterError::system("cannot create the log directory", error))?;
+        let work_dir = WorkDir::new()
+            .map_err(|error| ClusterError::system("cannot create the working directory", error))?;
+        info!(logs = %spec.logs.display(), work_dir = %work_dir.path().display(), "created directories");
+
         let epoch = Instant::now();
-        let groups = Groups::default();
+        let groups = ProcessGroups::default();
         let network = Arc::new(spec.network);
         let switch = PacketSwitch::start(epoch, devices, &network, spec.seed)
-            .map_err(|error| ClusterError::system("start the switch", error))?;
+            .map_err(|error| ClusterError::system("cannot start the switch", error))?;
         let watchdog = Watchdog::start(spec.time_limit, groups.clone())
-            .map_err(|error| ClusterError::system("start the watchdog", error))?;
+            .map_err(|error| ClusterError::system("cannot start the watchdog", error))?;
+
         let (line_sender, lines): (Sender<LogLine>, _) = channel();
         let ids = (0..spec.nodes as u32).map(NodeId);
         let names = ids.clone().zip(&hosts);
         let names = names.flat_map(|(id, host)| [(host.name.clone(), id), (host.address.to_string(), id)]);
         let names = names.collect();
+
         let context = RunContext {
             epoch,
             reader: LogReader::new(epoch, &spec.recipe, &spec.logs, line_sender.clone()),
             recipe: spec.recipe,
             hosts,
-            home,
+            work_dir,
             lines: line_sender,
             groups,
-            expected: AtomicUsize::new(spec.nodes),
+            expected_nodes: AtomicUsize::new(spec.nodes),
             is_measuring: AtomicBool::new(false),
         };
+
         Ok(Self {
             context: Arc::new(context),
             nodes: ids.map(|id| ProgramNode::new(id, spec.nodes)).collect(),
@@ -95,7 +101,7 @@ impl ProgramCluster {
             stall_monitor: StallMonitor::default(),
             reaped_at: epoch,
             has_booted: false,
-            endings: UnexpectedExits::default(),
+            unexpected_exits: UnexpectedExits::default(),
             ticks_at_start: ProgramTicks::default(),
             memory_at_start_bytes: Resources::current().memory_available_bytes,
             watchdog,
@@ -111,17 +117,20 @@ impl ProgramCluster {
             if !self.has_booted && self.is_memory_full() {
                 let started = self.running_nodes().count();
                 return Err(ClusterError::Programs(format!(
-                    "the memory of this machine was full after {started} nodes had started: run fewer nodes, and see \
-                     rumormill check --program"
+                    "ran out of memory after starting {started} nodes\n\
+                     hint: use fewer nodes; `rumormill check --program NAME` estimates how many fit"
                 )));
             }
+
             self.waiting.pop_front();
-            // A late start does not delay the next one, but many late nodes do not start together.
+            // Catch up on small delays, but avoid a burst of starts after a long one.
             let planned = self.next_start.max(Instant::now() - CATCH_UP_MAX);
             self.next_start = planned + BOOT_SPREAD / self.nodes.len() as u32;
-            self.switch.plug(id.index(), true);
+
+            self.switch.set_connected(id.index(), true);
             let node = &mut self.nodes[id.index()];
-            node.start(&self.context).map_err(|error| ClusterError::system("start a program", error))?;
+            node.start(&self.context)
+                .map_err(|error| ClusterError::system("cannot start a program", error))?;
         }
         Ok(())
     }
@@ -133,7 +142,6 @@ impl ProgramCluster {
             .is_some_and(|(left, first)| (left as f64) < first as f64 * MEMORY_LEFT_FRACTION_MIN)
     }
 
-    /// Whether the next node of the boot may start.
     fn may_boot_next(&self) -> bool {
         let starting = self.running_nodes().filter(|node| !node.is_ready).count();
         // Other nodes can only join after the first one has started.

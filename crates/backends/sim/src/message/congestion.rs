@@ -1,17 +1,17 @@
-//! Finds results that QUIC's congestion control would change. The model of messages has none.
+//! Flags results that congestion control would change, since message fidelity doesn't model it.
 
 use rumormill_metrics::{Problem, VariantResult};
 use rumormill_net::MAX_PACKET_BYTES;
 use rumormill_scenario::Scenario;
 
-/// A result gets a warning if the mean node sends more than this share of the limit of one connection. Messages come
-/// in bursts, and can all use the same connection.
+/// Warn when the mean per-node bandwidth exceeds this fraction of one connection's throughput limit.
+/// The margin allows for bursts that all use the same connection.
 const WARNING_FRACTION: f64 = 0.25;
 
-/// The warning, if the loss of the network would limit the connections.
+/// Returns a warning if packet loss would throttle real connections.
 ///
-/// A connection carries √(3 / (2 · loss)) packets per round trip (Mathis and others, "The macroscopic behavior of the
-/// TCP congestion avoidance algorithm", 1997).
+/// A connection carries √(3 / (2 · loss)) packets per round trip (Mathis et al., "The macroscopic
+/// behavior of the TCP congestion avoidance algorithm", 1997).
 pub(crate) fn warning(scenario: &Scenario, result: &VariantResult) -> Option<Problem> {
     let round_trip_seconds = 2.0 * scenario.latency_max().as_secs_f64();
     let window_bytes = f64::from(MAX_PACKET_BYTES) * (1.5 / scenario.network.loss).sqrt();
@@ -21,13 +21,13 @@ pub(crate) fn warning(scenario: &Scenario, result: &VariantResult) -> Option<Pro
         .then_some(Problem::NoCongestionControl { limit_bytes_per_second, sent_bytes_per_second })
 }
 
-/// The sentence for a result whose writes had to catch up after a cut.
-pub(crate) fn omission(scenario: &Scenario) -> Option<String> {
+/// Returns a caveat for scenarios in which writes catch up after a partition heals.
+pub(crate) fn limitation(scenario: &Scenario) -> Option<String> {
     let has_healed_partition =
         scenario.faults.iter().any(|fault| fault.kind.is_partition() && fault.duration.is_some());
     (has_healed_partition && scenario.has_writes()).then(|| {
-        "This simulation has no congestion control. After a cut, real QUIC can need some seconds longer for the missed writes. \
-         --fidelity quic shows this."
+        "This simulation doesn't model congestion control, so real QUIC may take a few seconds longer to \
+         catch up after a partition. Use `--fidelity quic` to measure this."
             .to_owned()
     })
 }

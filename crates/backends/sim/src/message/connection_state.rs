@@ -1,3 +1,5 @@
+//! Per-connection state of the QUIC model: acknowledgments, reordering and retransmission.
+
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,
@@ -7,25 +9,25 @@ use rumormill_net::PACKETS_IN_FLIGHT_MAX;
 use rumormill_protocol::{Channel, NodeId, Time};
 
 use super::{
-    connections::{OutgoingMessage, Stage},
+    connections::{HandshakeState, OutgoingMessage},
     cost::{self, QuicTimeouts},
     dedup::Dedup,
 };
 use crate::simulated::FlightSize;
 
-/// Maximum number of stream flights that arrived too early on one connection. With more, the connection is
-/// closed. Real nodes have no more packets in flight.
-const EARLY_MAX: usize = PACKETS_IN_FLIGHT_MAX;
+/// Maximum number of out-of-order stream flights to buffer before closing the connection. Real nodes
+/// never have more packets than this in flight.
+const OUT_OF_ORDER_MAX: usize = PACKETS_IN_FLIGHT_MAX;
 
-/// The modelled state of one end of a connection.
+/// The modeled state of one end of a connection.
 #[derive(Debug)]
 pub(crate) struct ConnectionState<M> {
     pub(super) peer: NodeId,
-    pub(super) stage: Stage,
-    /// When a client without an answer repeats its first flight, unless the connection policy has given up.
-    pub(super) hello_at: Time,
-    /// Start of the idle time: the last packet from the peer, or the first packet that was sent after it (RFC
-    /// 9000, section 10.1).
+    pub(super) stage: HandshakeState,
+    /// When the client retransmits its first flight if the server hasn't responded.
+    pub(super) initial_retry_at: Time,
+    /// Start of the idle timer: the last packet received, or the first one sent after it (RFC 9000,
+    /// section 10.1).
     pub(super) idle_since: Time,
     /// Whether this end has sent anything since the peer's last packet.
     pub(super) sent_since: bool,
@@ -40,29 +42,28 @@ pub(crate) struct ConnectionState<M> {
     pub(super) offset: u64,
     /// Lost data on the stream, with everything that follows it.
     pub(super) stall: Option<Box<Retransmission<M>>>,
-    /// Bytes that were lost at the peer's downlink, and wait to be sent again.
+    /// Bytes dropped at the peer's downlink and awaiting retransmission.
     pub(super) lost_bytes: usize,
     received_flights: Dedup,
     /// The sequence number of the next stream flight.
     expected: u32,
-    early: BTreeMap<u32, Vec<M>>,
+    out_of_order: BTreeMap<u32, Vec<M>>,
     acks: Acks,
 }
 
-/// The state of acknowledgements at one end.
+/// The state of acknowledgments at one end.
 #[derive(Debug)]
 struct Acks {
     /// Number of received packets.
     arrived: u64,
-    /// Number of received packets that still need an acknowledgement. `owed_since` is the arrival of the
-    /// first.
-    owed: u32,
-    owed_since: Time,
+    /// Number of unacknowledged packets. The first of them arrived at `pending_since`.
+    pending: u32,
+    pending_since: Time,
     /// Time of the last received packet.
-    heard_at: Time,
-    /// Time of the last sent packet that needs an acknowledgement.
+    received_at: Time,
+    /// When the last ack-eliciting packet was sent.
     sent_at: Time,
-    /// Time of the last sent acknowledgement.
+    /// Time of the last sent acknowledgment.
     acked_at: Time,
     /// Time of the last [`FlightContent::Ack`](super::flight::FlightContent::Ack).
     keep_alive_at: Time,
@@ -72,9 +73,9 @@ struct Acks {
 #[derive(Debug)]
 pub(super) struct Retransmission<M> {
     pub(super) retransmit_at: Time,
-    /// When the data was sent first.
+    /// When the data was first sent.
     pub(super) since: Time,
-    /// Whether the sender knows of the loss at `retransmit_at`, and sends the data. Otherwise it only sends probes then.
+    /// Whether the sender will have detected the loss by `retransmit_at`. If not, it only sends probes.
     pub(super) is_detected: bool,
     /// Number of failed retransmissions and probes.
     pub(super) failures: u32,
@@ -90,21 +91,21 @@ pub(super) struct Retransmission<M> {
 
 /// The result of an incoming flight.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Arrived<M> {
+pub(super) enum ReorderOutcome<M> {
     /// Messages that the protocol can receive now.
     Messages(Vec<M>),
     /// The flight is a duplicate.
     Duplicate,
-    /// Too many flights arrived too early.
+    /// The reorder buffer is full.
     Overflow,
 }
 
 impl<M> ConnectionState<M> {
-    pub(super) fn new(peer: NodeId, stage: Stage, now: Time) -> Self {
+    pub(super) fn new(peer: NodeId, stage: HandshakeState, now: Time) -> Self {
         Self {
             peer,
             stage,
-            hello_at: now + cost::INITIAL_TIMEOUT,
+            initial_retry_at: now + cost::INITIAL_TIMEOUT,
             idle_since: now,
             sent_since: false,
             confirms_handshake: false,
@@ -116,12 +117,12 @@ impl<M> ConnectionState<M> {
             lost_bytes: 0,
             received_flights: Dedup::default(),
             expected: 1,
-            early: BTreeMap::new(),
+            out_of_order: BTreeMap::new(),
             acks: Acks {
                 arrived: 0,
-                owed: 0,
-                owed_since: now,
-                heard_at: now,
+                pending: 0,
+                pending_since: now,
+                received_at: now,
                 sent_at: now,
                 acked_at: now,
                 keep_alive_at: now,
@@ -133,10 +134,10 @@ impl<M> ConnectionState<M> {
     pub(super) fn record_activity(&mut self, now: Time) {
         self.idle_since = now;
         self.sent_since = false;
-        self.acks.heard_at = now;
+        self.acks.received_at = now;
     }
 
-    /// Records a sent packet that needs an acknowledgement.
+    /// Records that an ack-eliciting packet was sent.
     pub(super) const fn record_sent(&mut self, now: Time) {
         if !self.sent_since {
             self.sent_since = true;
@@ -145,118 +146,125 @@ impl<M> ConnectionState<M> {
         self.acks.sent_at = now;
     }
 
-    /// Records received packets that need an acknowledgement. If earlier ones have been acknowledged by a
-    /// separate packet in the meantime, returns its size.
+    /// Records the arrival of ack-eliciting packets. If a delayed ACK for earlier packets fell due in
+    /// the meantime, returns its size.
     pub(super) fn record_received(&mut self, now: Time, packets: u32, ack_delay: Duration) -> Option<usize> {
         let before = self.overdue_ack_bytes(now, ack_delay);
         if before.is_some() {
             self.record_separate_ack(ack_delay);
         }
-        if self.acks.owed == 0 {
-            self.acks.owed_since = now;
+
+        if self.acks.pending == 0 {
+            self.acks.pending_since = now;
         }
-        self.acks.owed += packets;
+        self.acks.pending += packets;
         self.acks.arrived += u64::from(packets);
         before
     }
 
-    /// Whether an acknowledgement must be sent immediately. This is the case for every second packet.
+    /// Whether an ACK is due immediately, as it is after every second packet.
     pub(super) const fn acknowledges_now(&self) -> bool {
-        self.acks.owed >= 2
+        self.acks.pending >= 2
     }
 
-    /// Whether the next acknowledgement must be delivered, and not only counted. The idle timeout would otherwise end
-    /// a connection that is used in only one direction. The peer survives the loss of two such acknowledgements.
+    /// Whether the next ACK must be delivered rather than elided, so that a connection with one-way
+    /// traffic doesn't time out. The interval tolerates the loss of two such ACKs.
     pub(super) fn needs_keep_alive(&self, now: Time, idle_timeout: Duration) -> bool {
-        self.acks.owed > 0 && now.since(self.acks.sent_at.max(self.acks.keep_alive_at)) > idle_timeout / 4
+        self.acks.pending > 0 && now.since(self.acks.sent_at.max(self.acks.keep_alive_at)) > idle_timeout / 4
     }
 
-    /// Like [`send_separate_ack`](Self::send_separate_ack), for an acknowledgement that travels.
+    /// Like [`send_separate_ack`](Self::send_separate_ack), for an ACK that is actually delivered.
     pub(super) fn send_keep_alive(&mut self, now: Time) -> usize {
         self.acks.keep_alive_at = now;
         self.send_separate_ack(now)
     }
 
-    /// The size of the separate acknowledgement packet that was due by `now`, because nothing else was sent
-    /// in time.
+    /// The size of the ACK-only packet that fell due by `now` because there was nothing to piggyback on.
     pub(super) fn overdue_ack_bytes(&self, now: Time, ack_delay: Duration) -> Option<usize> {
-        let is_overdue = self.acks.owed > 0 && now.since(self.acks.owed_since) > ack_delay;
+        let is_overdue = self.acks.pending > 0 && now.since(self.acks.pending_since) > ack_delay;
         is_overdue.then(|| cost::ack_packet(self.acks.arrived, ack_delay))
     }
 
-    /// Records that the overdue acknowledgement was sent separately.
+    /// Records that the overdue acknowledgment was sent separately.
     pub(super) fn record_separate_ack(&mut self, ack_delay: Duration) {
-        self.acks.owed = 0;
-        self.acks.acked_at = self.acks.owed_since + ack_delay;
+        self.acks.pending = 0;
+        self.acks.acked_at = self.acks.pending_since + ack_delay;
     }
 
     /// Acknowledges all received packets in a separate packet. Returns its size.
     pub(super) fn send_separate_ack(&mut self, now: Time) -> usize {
-        let bytes = cost::ack_packet(self.acks.arrived, now.since(self.acks.heard_at));
-        self.acks.owed = 0;
+        let bytes = cost::ack_packet(self.acks.arrived, now.since(self.acks.received_at));
+        self.acks.pending = 0;
         self.acks.acked_at = now;
         bytes
     }
 
-    /// Returns the size of the ACK frame in a packet that is sent now, and clears the owed acknowledgements. Like
-    /// quinn, an endpoint acknowledges all received packets, including pure acknowledgements. It skips this if it
-    /// owes none, and its last ACK frame is too recent to have been acknowledged itself.
+    /// Returns the size of the ACK frame for a packet sent now, and clears the pending acknowledgments.
+    ///
+    /// Like quinn, we acknowledge even ACK-only packets, unless nothing is pending and our last ACK
+    /// frame is too recent to have been acknowledged itself.
     pub(super) fn take_ack_frame(&mut self, now: Time, timeouts: &QuicTimeouts) -> usize {
-        // The first message of a server leaves with the end of the handshake, and crosses the first message of the client.
+        // The server's first message leaves as the handshake completes, so it crosses the client's in
+        // flight.
         let crosses = self.confirms_handshake && !self.acknowledges_now();
         let acks = &mut self.acks;
-        if (acks.owed == 0 || crosses) && now < acks.acked_at + timeouts.bundling {
+        if (acks.pending == 0 || crosses) && now < acks.acked_at + timeouts.ack_bundling_delay {
             return 0;
         }
+
         // A packet from the peer within one round trip cannot acknowledge our last packet. The peer
         // acknowledges it separately.
         let peer_ack_at = acks.sent_at + timeouts.ack_round_trip;
-        let has_peer_ack = acks.heard_at < acks.sent_at + timeouts.round_trip && peer_ack_at <= now;
-        let newest = if has_peer_ack { acks.heard_at.max(peer_ack_at) } else { acks.heard_at };
-        acks.owed = 0;
+        let has_peer_ack = acks.received_at < acks.sent_at + timeouts.round_trip && peer_ack_at <= now;
+        let newest = if has_peer_ack { acks.received_at.max(peer_ack_at) } else { acks.received_at };
+
+        acks.pending = 0;
         acks.acked_at = now;
         cost::ack_frame(acks.arrived, now.since(newest))
     }
 
-    /// Sorts an incoming flight. Duplicates are ignored, and stream flights are delivered in order.
+    /// Deduplicates an incoming flight and returns the messages that can be delivered in order.
     pub(super) fn reorder(
         &mut self,
         number: u32,
         datagrams: usize,
         sequence: u32,
         mut messages: Vec<M>,
-    ) -> Arrived<M> {
+    ) -> ReorderOutcome<M> {
         let is_new = self.received_flights.insert(number);
         if messages.len() == datagrams {
-            return if is_new { Arrived::Messages(messages) } else { Arrived::Duplicate };
+            return if is_new { ReorderOutcome::Messages(messages) } else { ReorderOutcome::Duplicate };
         }
+
         // Stream data is accepted however late it is.
-        if sequence < self.expected || self.early.contains_key(&sequence) {
-            return Arrived::Duplicate;
+        if sequence < self.expected || self.out_of_order.contains_key(&sequence) {
+            return ReorderOutcome::Duplicate;
         }
         let mut ordered = messages.split_off(datagrams);
         if !is_new {
             messages.clear();
         }
+
         if sequence != self.expected {
-            if self.early.len() >= EARLY_MAX {
-                return Arrived::Overflow;
+            if self.out_of_order.len() >= OUT_OF_ORDER_MAX {
+                return ReorderOutcome::Overflow;
             }
-            self.early.insert(sequence, ordered);
-            return Arrived::Messages(messages);
+            self.out_of_order.insert(sequence, ordered);
+            return ReorderOutcome::Messages(messages);
         }
+
         messages.append(&mut ordered);
         self.expected += 1;
-        while let Some(mut next) = self.early.remove(&self.expected) {
+        while let Some(mut next) = self.out_of_order.remove(&self.expected) {
             messages.append(&mut next);
             self.expected += 1;
         }
-        Arrived::Messages(messages)
+        ReorderOutcome::Messages(messages)
     }
 }
 
 impl OutgoingMessage {
-    /// Whether the message is sent as a datagram. It must be intended as one and fit into a packet.
+    /// Whether the message goes in a DATAGRAM frame. Oversized datagrams fall back to the stream.
     pub(super) const fn is_datagram(&self) -> bool {
         matches!(self.channel, Channel::Datagram)
             && cost::datagram_frame(self.sizes.compressed) <= cost::FRAME_CAPACITY_BYTES - cost::ACK_FRAME_MAX
@@ -269,18 +277,18 @@ mod tests {
 
     use super::*;
 
-    const ACK_DELAY: Duration = rumormill_protocol::LinkConfig::DEFAULT_ACK_DELAY;
+    const ACK_DELAY: Duration = rumormill_protocol::PoolConfig::DEFAULT_ACK_DELAY;
 
     const NOW: Time = Time(1_000_000_000);
 
-    fn end() -> ConnectionState<u32> {
-        ConnectionState::new(NodeId(1), Stage::Up, NOW)
+    fn conn() -> ConnectionState<u32> {
+        ConnectionState::new(NodeId(1), HandshakeState::Up, NOW)
     }
 
     #[test]
-    fn duplicates_are_ignored_and_late_parcels_are_accepted() {
-        let mut end = end();
-        let mut take = |number| end.reorder(number, 1, 0, vec![number]) != Arrived::Duplicate;
+    fn duplicates_are_ignored_and_late_flights_are_accepted() {
+        let mut conn = conn();
+        let mut take = |number| conn.reorder(number, 1, 0, vec![number]) != ReorderOutcome::Duplicate;
         let taken = [1, 3, 2, 2, 3, 1, 70, 7, 5, 200, 136, 135, 199, 199].map(&mut take);
         let new = [true, true, true, false, false, false, true, true, false, true, true, false, true, false];
         assert_eq!(taken, new);
@@ -288,52 +296,54 @@ mod tests {
 
     #[test]
     fn stream_messages_arrive_in_order_and_datagrams_do_not_wait() {
-        let mut end = end();
-        assert_eq!(end.reorder(2, 1, 2, vec![20, 21]), Arrived::Messages(vec![20]));
-        assert_eq!(end.reorder(3, 0, 3, vec![31]), Arrived::Messages(vec![]));
-        assert_eq!(end.reorder(1, 0, 1, vec![11]), Arrived::Messages(vec![11, 21, 31]));
-        assert_eq!(end.reorder(4, 0, 4, vec![41]), Arrived::Messages(vec![41]));
-        assert_eq!(end.reorder(4, 0, 4, vec![41]), Arrived::Duplicate);
-        for number in 0..EARLY_MAX as u32 {
-            assert_eq!(end.reorder(10 + number, 0, 10 + number, vec![0]), Arrived::Messages(vec![]));
+        let mut conn = conn();
+        assert_eq!(conn.reorder(2, 1, 2, vec![20, 21]), ReorderOutcome::Messages(vec![20]));
+        assert_eq!(conn.reorder(3, 0, 3, vec![31]), ReorderOutcome::Messages(vec![]));
+        assert_eq!(conn.reorder(1, 0, 1, vec![11]), ReorderOutcome::Messages(vec![11, 21, 31]));
+        assert_eq!(conn.reorder(4, 0, 4, vec![41]), ReorderOutcome::Messages(vec![41]));
+        assert_eq!(conn.reorder(4, 0, 4, vec![41]), ReorderOutcome::Duplicate);
+        for number in 0..OUT_OF_ORDER_MAX as u32 {
+            assert_eq!(conn.reorder(10 + number, 0, 10 + number, vec![0]), ReorderOutcome::Messages(vec![]));
         }
-        assert_eq!(end.reorder(99, 0, 20_000, vec![0]), Arrived::Overflow);
+        assert_eq!(conn.reorder(99, 0, 20_000, vec![0]), ReorderOutcome::Overflow);
     }
 
     #[test]
-    fn a_stream_parcel_arrives_however_late_it_is() {
-        let mut end = end();
+    fn a_stream_flight_arrives_however_late_it_is() {
+        let mut conn = conn();
         for number in 2..500 {
-            assert_eq!(end.reorder(number, 0, number, vec![number]), Arrived::Messages(vec![]));
+            assert_eq!(conn.reorder(number, 0, number, vec![number]), ReorderOutcome::Messages(vec![]));
         }
-        assert_eq!(end.reorder(2, 0, 2, vec![2]), Arrived::Duplicate, "held already");
+        assert_eq!(conn.reorder(2, 0, 2, vec![2]), ReorderOutcome::Duplicate, "already buffered");
         assert_eq!(
-            end.reorder(1, 1, 1, vec![0, 1]),
-            Arrived::Messages((1..500).collect()),
+            conn.reorder(1, 1, 1, vec![0, 1]),
+            ReorderOutcome::Messages((1..500).collect()),
             "a datagram is too late"
         );
-        assert_eq!(end.reorder(1, 1, 1, vec![0, 1]), Arrived::Duplicate);
+        assert_eq!(conn.reorder(1, 1, 1, vec![0, 1]), ReorderOutcome::Duplicate);
     }
 
     #[test]
     fn one_packet_is_acknowledged_after_the_delay_and_a_second_one_immediately() {
-        let mut end = end();
-        assert_eq!(end.record_received(NOW, 1, ACK_DELAY), None);
-        assert!(!end.acknowledges_now());
+        let mut conn = conn();
+        assert_eq!(conn.record_received(NOW, 1, ACK_DELAY), None);
+        assert!(!conn.acknowledges_now());
+
         let later = NOW + ACK_DELAY + Duration::from_millis(1);
-        assert_eq!(end.overdue_ack_bytes(NOW + ACK_DELAY, ACK_DELAY), None);
+        assert_eq!(conn.overdue_ack_bytes(NOW + ACK_DELAY, ACK_DELAY), None);
         // 26 bytes of packet overhead, and 6 bytes of ACK frame: type, packet number, 25 ms in two bytes,
         // number of ranges, first range.
         assert_eq!(
-            end.record_received(later, 1, ACK_DELAY),
+            conn.record_received(later, 1, ACK_DELAY),
             Some(26 + 6),
             "the first was acknowledged separately"
         );
-        assert_eq!(end.record_received(later, 1, ACK_DELAY), None);
-        assert!(end.acknowledges_now());
-        end.record_activity(later);
-        assert_eq!(end.send_separate_ack(later), 26 + 5);
-        assert_eq!(end.overdue_ack_bytes(later + 2 * ACK_DELAY, ACK_DELAY), None);
+
+        assert_eq!(conn.record_received(later, 1, ACK_DELAY), None);
+        assert!(conn.acknowledges_now());
+        conn.record_activity(later);
+        assert_eq!(conn.send_separate_ack(later), 26 + 5);
+        assert_eq!(conn.overdue_ack_bytes(later + 2 * ACK_DELAY, ACK_DELAY), None);
     }
 
     #[test]
@@ -343,18 +353,21 @@ mod tests {
             NetworkConfig { latency: ms(1), ..NetworkConfig::default() }.path(NodeId(0), NodeId(1)),
             ACK_DELAY,
         );
-        let mut end = end();
+
+        let mut conn = conn();
         let mut now = NOW + ms(100);
-        end.record_activity(now);
-        assert_eq!(end.record_received(now, 1, ACK_DELAY), None);
-        assert_eq!(end.take_ack_frame(now, &timeouts), 5, "at once");
-        end.record_sent(now);
+        conn.record_activity(now);
+        assert_eq!(conn.record_received(now, 1, ACK_DELAY), None);
+        assert_eq!(conn.take_ack_frame(now, &timeouts), 5, "at once");
+        conn.record_sent(now);
+
         now += ms(27);
-        assert_eq!(end.take_ack_frame(now, &timeouts), 0, "the last ACK frame is 27 ms old");
+        assert_eq!(conn.take_ack_frame(now, &timeouts), 0, "the last ACK frame is 27 ms old");
         now += ms(100);
-        assert_eq!(end.take_ack_frame(now, &timeouts), 6, "the peer's acknowledgement arrived 100 ms ago");
-        end.record_activity(now);
-        assert_eq!(end.record_received(now, 2, ACK_DELAY), None);
-        assert_eq!(end.take_ack_frame(now, &timeouts), 5, "two packets are acknowledged immediately");
+        assert_eq!(conn.take_ack_frame(now, &timeouts), 6, "the peer's acknowledgment arrived 100 ms ago");
+
+        conn.record_activity(now);
+        assert_eq!(conn.record_received(now, 2, ACK_DELAY), None);
+        assert_eq!(conn.take_ack_frame(now, &timeouts), 5, "two packets are acknowledged immediately");
     }
 }

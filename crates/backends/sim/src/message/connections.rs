@@ -1,23 +1,24 @@
 //! Opens and closes a [`MessageNode`]'s connections as its protocol and the connection policy request.
 
-use rumormill_net::{CloseReason, LinkAction};
-use rumormill_protocol::{BoxedMessage, Cause, Channel, LinkEvent, NodeId, Output, Sizes, Time};
+use rumormill_net::{CloseReason, PoolAction};
+use rumormill_protocol::{
+    BoxedMessage, Channel, ConnectionEvent, MessageCategory, MessageSizes, NodeId, Output, Time,
+};
 
 use super::{connection_state::ConnectionState, cost, node::MessageNode};
 use crate::{connection_id::ConnectionId, simulated::FlightSize};
 
-/// One in this many messages is encoded to check its declared size. Long messages are checked less often,
-/// because compressing them takes long. Checking one in a thousand of them took a fifth of the time in runs
-/// with full state.
+/// One in this many messages is encoded to verify its declared size. Large messages are sampled less
+/// often, because compressing them at this rate took a fifth of the time in full-state runs.
 const CHECKED_ONE_IN: u64 = 1_024;
 const LONG_CHECKED_ONE_IN: u64 = 16 * CHECKED_ONE_IN;
 const LONG_BYTES: usize = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
-    /// The client waits for the server. The connection policy has a time limit.
+pub(super) enum HandshakeState {
+    /// The client is waiting for the server. The connection policy enforces the timeout.
     Dialing,
-    /// The server waits for the client's answer until this time.
+    /// The server is waiting for the client to finish the handshake by this deadline.
     Accepted(Time),
     /// Established.
     Up,
@@ -25,46 +26,47 @@ pub(super) enum Stage {
 
 /// A packet that opens or closes a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Control {
-    Hello,
-    Welcome,
+pub(super) enum ControlPacket {
+    Initial,
+    ServerHandshake,
     Refusal,
-    Confirm,
+    ClientHandshake,
     Close,
     /// The sender does not know the connection.
-    Unknown,
+    StatelessReset,
 }
 
 /// A message as the protocol sends it.
 #[derive(Debug)]
 pub(super) struct OutgoingMessage {
     pub(super) channel: Channel,
-    pub(super) cause: Cause,
-    pub(super) sizes: Sizes,
+    pub(super) category: MessageCategory,
+    pub(super) sizes: MessageSizes,
     pub(super) message: BoxedMessage,
 }
 
-/// The requests of the protocol and of the connection policy.
+/// Requests from the protocol and the connection policy.
 impl MessageNode {
     /// Executes all requests of the protocol.
-    pub(super) fn serve_protocol(&mut self, now: Time) {
+    pub(super) fn handle_protocol_outputs(&mut self, now: Time) {
         while let Some(output) = self.requests.pop_front().or_else(|| self.protocol.poll_output()) {
             match output {
-                Output::Connect(peer) => self.links.pin(now, peer),
-                Output::Disconnect(peer) => self.links.unpin(now, peer),
-                Output::Release(peer) => self.links.release(peer),
-                Output::Introduce { id, address } => self.directory.introduce(id, address),
-                Output::Send { to, channel, cause, message } => {
+                Output::Pin(peer) => self.links.pin(now, peer),
+                Output::Unpin(peer) => self.links.unpin(now, peer),
+                Output::Close(peer) => self.links.close_if_unpinned(peer),
+                Output::SetAddress { id, address } => self.directory.set_address(id, address),
+                Output::Send { to, channel, category, message } => {
                     assert!(to != self.me, "a protocol must not send to itself");
-                    if cause == Cause::Probe {
-                        self.traffic_counters.checks += 1;
+                    if category == MessageCategory::Probe {
+                        self.traffic_counters.probes += 1;
                     }
+
                     let sizes = message.sizes();
                     self.check_declared_size(&message, sizes.payload);
-                    let queued = OutgoingMessage { channel, cause, sizes, message };
+                    let queued = OutgoingMessage { channel, category, sizes, message };
                     match self.links.use_connection(now, to) {
-                        Some(connection_id) => self.hand_over(connection_id, queued),
-                        None => self.links.wait(now, to, sizes.compressed, queued),
+                        Some(connection_id) => self.queue_message(connection_id, queued),
+                        None => self.links.enqueue(now, to, sizes.compressed, queued),
                     }
                 }
                 Output::Event(event) => self.events.push_back(event),
@@ -73,21 +75,21 @@ impl MessageNode {
     }
 
     /// Executes the actions of the connection policy. Returns whether there were any.
-    pub(super) fn serve_links(&mut self, now: Time) -> bool {
+    pub(super) fn handle_link_actions(&mut self, now: Time) -> bool {
         let mut any = false;
         while let Some(action) = self.links.poll_action() {
             any = true;
             match action {
-                LinkAction::Dial(peer) => self.dial(now, peer),
-                LinkAction::Close(connection_id, reason) => self.close(now, connection_id, reason),
-                LinkAction::Notify(peer, link) => {
-                    if link == LinkEvent::Up {
+                PoolAction::Dial(peer) => self.dial(now, peer),
+                PoolAction::Close(connection_id, reason) => self.close(now, connection_id, reason),
+                PoolAction::Notify(peer, link) => {
+                    if link == ConnectionEvent::Up {
                         while let Some(connection_id) = self.links.use_connection(now, peer) {
-                            let Some(queued) = self.links.pop_waiting(peer) else { break };
-                            self.hand_over(connection_id, queued);
+                            let Some(queued) = self.links.pop_queued(peer) else { break };
+                            self.queue_message(connection_id, queued);
                         }
                     }
-                    self.protocol.handle_link(now, peer, link);
+                    self.protocol.handle_connection_event(now, peer, link);
                 }
             }
         }
@@ -95,21 +97,21 @@ impl MessageNode {
     }
 
     /// Queues a message on an open connection.
-    fn hand_over(&mut self, connection_id: ConnectionId, message: OutgoingMessage) {
-        let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        if end.outgoing.is_empty() {
+    fn queue_message(&mut self, connection_id: ConnectionId, message: OutgoingMessage) {
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return };
+        if conn.outgoing.is_empty() {
             self.dirty.push(connection_id);
         }
-        end.outgoing.push(message);
+        conn.outgoing.push(message);
     }
 
-    /// Encodes some messages to check their declared size.
+    /// Encodes a sample of messages to verify their declared size.
     fn check_declared_size(&mut self, message: &BoxedMessage, payload: usize) {
         self.messages += 1;
         let one_in = if payload < LONG_BYTES { CHECKED_ONE_IN } else { LONG_CHECKED_ONE_IN };
         if self.messages.is_multiple_of(one_in) {
             let encoded = message.encode(&mut Vec::new()).payload;
-            assert_eq!(encoded, payload, "the declared size of a message must be right");
+            assert_eq!(encoded, payload, "declared message size differs from the encoded size");
         }
     }
 
@@ -118,65 +120,75 @@ impl MessageNode {
     }
 }
 
-/// The life of a connection.
+/// Connection lifecycle.
 impl MessageNode {
     fn dial(&mut self, now: Time, peer: NodeId) {
-        if self.directory.address(peer).is_none() || self.ends.len() >= self.model.links.connections {
+        if self.directory.address(peer).is_none() || self.connections.len() >= self.model.links.connections {
             self.links.dial_failed(now, peer);
             return;
         }
+
         self.dials += 1;
         self.traffic_counters.dials += 1;
         let connection_id = ConnectionId::new(self.me, self.generation, self.dials);
-        self.ends.insert(connection_id, ConnectionState::new(peer, Stage::Dialing, now));
+        self.connections.insert(connection_id, ConnectionState::new(peer, HandshakeState::Dialing, now));
         self.links.dialing(peer, connection_id);
-        self.queue_control(now, peer, connection_id, Control::Hello);
+        self.queue_control(now, peer, connection_id, ControlPacket::Initial);
     }
 
     pub(super) fn accept(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) {
-        let answer = match self.ends.get(&connection_id).map(|end| end.stage) {
-            Some(Stage::Accepted(_)) => Control::Welcome,
+        let control = match self.connections.get(&connection_id).map(|conn| conn.stage) {
+            Some(HandshakeState::Accepted(_)) => ControlPacket::ServerHandshake,
             // The connection is past its handshake, so this request is a duplicate.
             Some(_) => return,
-            None if !self.started || self.ends.len() >= self.model.links.connections => Control::Refusal,
+            None if !self.started || self.connections.len() >= self.model.links.connections => {
+                ControlPacket::Refusal
+            }
             None => {
                 let deadline = now + self.model.links.dial_timeout;
-                self.ends.insert(connection_id, ConnectionState::new(from, Stage::Accepted(deadline), now));
+                self.connections.insert(
+                    connection_id,
+                    ConnectionState::new(from, HandshakeState::Accepted(deadline), now),
+                );
                 self.wake_by(deadline);
-                Control::Welcome
+                ControlPacket::ServerHandshake
             }
         };
-        self.queue_control(now, from, connection_id, answer);
+
+        self.queue_control(now, from, connection_id, control);
     }
 
-    /// The server has accepted a connection. Returns false for a duplicate of its answer.
-    pub(super) fn handle_welcome(&mut self, now: Time, connection_id: ConnectionId) -> bool {
-        let Some(end) = self.ends.get_mut(&connection_id) else { return false };
-        end.record_activity(now);
-        if end.stage != Stage::Dialing {
+    /// Handles the server's handshake flight. Returns `false` if it is a duplicate.
+    pub(super) fn handle_server_handshake(&mut self, now: Time, connection_id: ConnectionId) -> bool {
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return false };
+        conn.record_activity(now);
+        if conn.stage != HandshakeState::Dialing {
             return false;
         }
-        end.stage = Stage::Up;
-        let peer = end.peer;
-        self.queue_control(now, peer, connection_id, Control::Confirm);
+
+        conn.stage = HandshakeState::Up;
+        let peer = conn.peer;
+        self.queue_control(now, peer, connection_id, ControlPacket::ClientHandshake);
         self.links.connected(now, peer, connection_id, self.me);
         true
     }
 
-    /// Handles data that requires an established connection. Returns whether the connection is established now.
+    /// Completes the server's handshake when data arrives. Returns whether the connection is established.
     pub(super) fn establish(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) -> bool {
-        let Some(end) = self.ends.get_mut(&connection_id) else {
-            self.queue_control(now, from, connection_id, Control::Unknown);
+        let Some(conn) = self.connections.get_mut(&connection_id) else {
+            self.queue_control(now, from, connection_id, ControlPacket::StatelessReset);
             return false;
         };
-        end.record_activity(now);
-        match end.stage {
-            Stage::Up => return true,
-            // This data has overtaken the server's answer.
-            Stage::Dialing => return false,
-            Stage::Accepted(_) => end.stage = Stage::Up,
+
+        conn.record_activity(now);
+        match conn.stage {
+            HandshakeState::Up => return true,
+            // The data overtook the server's handshake flight.
+            HandshakeState::Dialing => return false,
+            HandshakeState::Accepted(_) => conn.stage = HandshakeState::Up,
         }
-        end.confirms_handshake = true;
+
+        conn.confirms_handshake = true;
         self.links.connected(now, from, connection_id, from);
 
         let FlightSize { packets, bytes } = cost::HANDSHAKE_DONE;
@@ -185,59 +197,59 @@ impl MessageNode {
         self.wake_by(now + self.model.idle_timeout);
 
         // The protocol must learn about the connection before it receives messages on it.
-        self.serve_links(now);
-        self.ends.contains_key(&connection_id)
+        self.handle_link_actions(now);
+        self.connections.contains_key(&connection_id)
     }
 
     /// Handles a connection that the peer has closed or does not know.
-    pub(super) fn end_lost(&mut self, now: Time, connection_id: ConnectionId) {
-        let Some(end) = self.forget(now, connection_id) else { return };
-        match end.stage {
-            Stage::Up => self.links.lost(now, end.peer, connection_id),
-            Stage::Dialing => {
+    pub(super) fn connection_lost(&mut self, now: Time, connection_id: ConnectionId) {
+        let Some(conn) = self.forget(now, connection_id) else { return };
+        match conn.stage {
+            HandshakeState::Up => self.links.disconnected(now, conn.peer, connection_id),
+            HandshakeState::Dialing => {
                 self.traffic_counters.handshakes_failed += 1;
-                self.links.dial_failed(now, end.peer);
+                self.links.dial_failed(now, conn.peer);
             }
-            Stage::Accepted(_) => self.traffic_counters.handshakes_failed += 1,
+            HandshakeState::Accepted(_) => self.traffic_counters.handshakes_failed += 1,
         }
     }
 
     /// Closes a connection. The connection policy has removed it or will do so next.
     fn close(&mut self, now: Time, connection_id: ConnectionId, reason: CloseReason) {
-        let Some(end) = self.forget(now, connection_id) else { return };
-        if end.stage != Stage::Up {
+        let Some(conn) = self.forget(now, connection_id) else { return };
+        if conn.stage != HandshakeState::Up {
             self.traffic_counters.handshakes_failed += 1;
         }
         if reason == CloseReason::Overflow {
             self.traffic_counters.overflows += 1;
         }
-        self.queue_control(now, end.peer, connection_id, Control::Close);
+        self.queue_control(now, conn.peer, connection_id, ControlPacket::Close);
     }
 
-    /// Closes an established connection that cannot go on, and tells the connection policy.
+    /// Closes an established connection after a fatal error and notifies the connection policy.
     pub(super) fn abort(&mut self, now: Time, connection_id: ConnectionId, reason: CloseReason) {
-        if let Some(peer) = self.ends.get(&connection_id).map(|end| end.peer) {
+        if let Some(peer) = self.connections.get(&connection_id).map(|conn| conn.peer) {
             self.close(now, connection_id, reason);
-            self.links.lost(now, peer, connection_id);
+            self.links.disconnected(now, peer, connection_id);
         }
     }
 
-    fn queue_control(&mut self, now: Time, to: NodeId, connection_id: ConnectionId, control: Control) {
+    fn queue_control(&mut self, now: Time, to: NodeId, connection_id: ConnectionId, control: ControlPacket) {
         match control {
-            // Packets for the previous generation go to its old address, where nobody answers after a move.
-            Control::Unknown if self.has_moved => return,
-            Control::Hello => self.wake_by(now + cost::INITIAL_TIMEOUT),
+            // The packet went to the previous generation's address, so nothing is there to send a reset.
+            ControlPacket::StatelessReset if self.has_changed_port => return,
+            ControlPacket::Initial => self.wake_by(now + cost::INITIAL_TIMEOUT),
             _ => {}
         }
-        self.answers.push((to, connection_id, control));
+        self.pending_control.push((to, connection_id, control));
     }
 
     fn forget(&mut self, now: Time, connection_id: ConnectionId) -> Option<ConnectionState<BoxedMessage>> {
-        let end = self.ends.remove(&connection_id)?;
+        let conn = self.connections.remove(&connection_id)?;
         // Acknowledgments that were already due still count.
-        if let Some(bytes) = end.overdue_ack_bytes(now, self.model.links.ack_delay) {
-            self.acks.push((end.peer, bytes));
+        if let Some(bytes) = conn.overdue_ack_bytes(now, self.model.links.ack_delay) {
+            self.acks.push((conn.peer, bytes));
         }
-        Some(end)
+        Some(conn)
     }
 }

@@ -1,6 +1,7 @@
-//! Models the size and number of QUIC packets. The values are those of quinn-proto with our transport
-//! settings: connection IDs of 8 bytes, AES-128-GCM, and packets of at most 1,200 bytes.
-//! `tests/suite/fidelity.rs` compares the model with QUIC's state machines.
+//! Packet sizes and timeouts of the QUIC model.
+//!
+//! The values match quinn-proto with our transport settings: 8-byte connection IDs, AES-128-GCM and
+//! packets of up to 1,200 bytes. `tests/suite/fidelity.rs` checks the model against real QUIC.
 
 use std::time::Duration;
 
@@ -11,13 +12,13 @@ use crate::simulated::FlightSize;
 
 /// Size of a short header (flags, connection ID, packet number) and the AEAD tag.
 pub(super) const PACKET_OVERHEAD_BYTES: usize = 1 + 8 + 1 + 16;
-/// Additional packets per lost packet, besides its retransmission. The sender misses the acknowledgement and
-/// sends two probes, which the peer acknowledges (RFC 9002, section 6.2.4). Acknowledgements are lost as
+/// Additional packets per lost packet, besides its retransmission. The sender misses the acknowledgment and
+/// sends two probes, which the peer acknowledges (RFC 9002, section 6.2.4). Acknowledgments are lost as
 /// often as other packets.
 pub(super) const PACKETS_PER_LOSS: usize = 2 * (PROBES + 1);
-/// The bytes that a connection with little traffic can send without an acknowledgement (RFC 9002, section 7.2).
+/// Initial congestion window (RFC 9002, section 7.2).
 pub(super) const INITIAL_WINDOW_BYTES: usize = 10 * MAX_PACKET_BYTES as usize;
-/// The probes that a sender sends after a timeout.
+/// Number of probe packets sent after a probe timeout.
 pub(super) const PROBES: usize = 2;
 /// Size of a probe packet.
 pub(super) const PROBE_PACKET_BYTES: usize = PACKET_OVERHEAD_BYTES + 3;
@@ -25,27 +26,26 @@ pub(super) const PROBE_PACKET_BYTES: usize = PACKET_OVERHEAD_BYTES + 3;
 pub(super) const CLOSE_PACKET_BYTES: usize = PACKET_OVERHEAD_BYTES + 5;
 /// Size of a stateless reset.
 pub(super) const RESET_PACKET_BYTES: usize = 43;
-/// The client's first flight. It is padded.
+/// The client's padded Initial packet.
 pub(super) const CLIENT_INITIAL: FlightSize = FlightSize { packets: 1, bytes: 1_200 };
-/// The server's flight: its hello and most of its handshake, and the rest.
+/// The server's hello and handshake, which spill into a second packet.
 pub(super) const SERVER_HANDSHAKE: FlightSize = FlightSize { packets: 2, bytes: 1_200 + 138 };
-/// The client's second flight: acknowledgements and its certificate, and the rest.
+/// The client's ACKs and certificate, which spill into a second packet.
 pub(super) const CLIENT_HANDSHAKE: FlightSize = FlightSize { packets: 2, bytes: 1_200 + 168 };
-/// The part of `CLIENT_HANDSHAKE` that counts as handshake, which is the first packet. The client completes the
-/// handshake with the second one.
+/// The part of `CLIENT_HANDSHAKE` that counts as handshake traffic. By the second packet, the client
+/// considers the handshake complete.
 pub(super) const CLIENT_HANDSHAKE_FIRST_PACKET_BYTES: usize = 1_200;
 /// The server's confirmation that the handshake is done.
 pub(super) const HANDSHAKE_DONE: FlightSize = FlightSize { packets: 1, bytes: 34 };
-/// The refusal of a connection.
 pub(super) const CONNECTION_REFUSED: FlightSize = FlightSize { packets: 1, bytes: 49 };
 
-/// Time until the client repeats its first flight: three times QUIC's initial round trip of 333 ms (RFC 9002,
-/// section 6.2.2).
+/// Time until the client retransmits its first flight: three times QUIC's initial round trip of 333 ms
+/// (RFC 9002, section 6.2.2).
 pub(super) const INITIAL_TIMEOUT: Duration = Duration::from_millis(999);
 
 /// Space for frames in a packet.
 pub(super) const FRAME_CAPACITY_BYTES: usize = MAX_PACKET_BYTES as usize - PACKET_OVERHEAD_BYTES;
-/// Maximum size of a modelled ACK frame. It has one range, and four bytes each for packet number and delay.
+/// Maximum size of a modeled ACK frame. It has one range, and four bytes each for packet number and delay.
 pub(super) const ACK_FRAME_MAX: usize = 1 + 4 + 4 + 1 + 1;
 
 /// Size of an ACK frame with one range: type, largest packet number, delay, number of ranges, first range.
@@ -87,7 +87,7 @@ pub(super) const fn stream_packets(offset: u64, bytes: usize, ack_frame: usize) 
 
 /// Maximum number of times that a timeout is doubled.
 pub(super) const BACK_OFF_MAX: u32 = 6;
-/// A short probe timeout is doubled more often, until it has this length.
+/// Short probe timeouts keep doubling past `BACK_OFF_MAX`, up to this duration.
 const BACK_OFF_UNTIL: Duration = Duration::from_millis(1_792);
 
 /// QUIC's timeouts between two nodes.
@@ -95,18 +95,19 @@ const BACK_OFF_UNTIL: Duration = Duration::from_millis(1_792);
 pub(super) struct QuicTimeouts {
     /// Minimum round trip.
     pub(super) round_trip: Duration,
-    /// Time after which an acknowledgement has arrived, if the peer sends nothing else.
+    /// Time after which an acknowledgment has arrived, if the peer sends nothing else.
     pub(super) ack_round_trip: Duration,
     /// Time after which an endpoint includes another ACK frame in its packets: a round trip, the peer's ACK
     /// delay and the timer granularity.
-    pub(super) bundling: Duration,
-    /// Time after which a sender without acknowledgement sends again (RFC 9002, section 6.2.1).
+    pub(super) ack_bundling_delay: Duration,
+    /// The probe timeout, or PTO (RFC 9002, section 6.2.1).
     pub(super) probe_timeout: Duration,
 }
 
 impl QuicTimeouts {
     pub(super) fn for_path(path: Path, ack_delay: Duration) -> Self {
         const GRANULARITY: Duration = Duration::from_millis(1);
+
         let round_trip = 2 * path.latency;
         let mean = round_trip + path.jitter;
         // The mean deviation of the sum of two uniformly distributed times is a third of the width of one.
@@ -114,21 +115,22 @@ impl QuicTimeouts {
         Self {
             round_trip,
             ack_round_trip: mean + ack_delay,
-            bundling: mean + ack_delay + GRANULARITY,
+            ack_bundling_delay: mean + ack_delay + GRANULARITY,
             probe_timeout: mean + variation + ack_delay,
         }
     }
 
-    /// The time until the next probes, after this number of timeouts without an answer (RFC 9002, section 6.2.1).
+    /// The delay before the next probes after `failures` consecutive timeouts (RFC 9002, section 6.2.1).
     pub(super) fn until_probes(&self, failures: u32) -> Duration {
-        /// The limit of quinn.
+        /// The same cap as in quinn.
         const DOUBLINGS_MAX: u32 = 16;
         self.probe_timeout * (1 << failures.min(DOUBLINGS_MAX))
     }
 
-    /// For packets that a full queue has dropped: the time until a sender tries again after this number of failures.
-    /// QUIC doubles it without a limit, but sends again as soon as any acknowledgement arrives. The limit stands for
-    /// these acknowledgements.
+    /// The retry delay for packets that a full queue has dropped `failures` times.
+    ///
+    /// QUIC's backoff is unbounded but resets as soon as any ACK arrives. The cap approximates those
+    /// resets.
     pub(super) fn backed_off(&self, failures: u32) -> Duration {
         let longest = (self.probe_timeout * (1 << BACK_OFF_MAX)).max(BACK_OFF_UNTIL);
         (self.probe_timeout * (1 << failures.min(2 * BACK_OFF_MAX))).min(longest)

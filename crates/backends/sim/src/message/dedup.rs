@@ -1,4 +1,6 @@
-//! Detects flights that arrive twice.
+//! Duplicate detection for flights.
+//!
+//! A flight is a group of packets to one peer that is simulated as a single event.
 
 /// A sliding window over the numbers of the received flights. Numbers start at 1.
 ///
@@ -20,10 +22,12 @@ impl Dedup {
             self.highest = number;
             return true;
         }
+
         let behind = self.highest - number;
         if behind == 0 || behind > u64::BITS {
             return false;
         }
+
         let bit = 1 << (behind - 1);
         let is_new = self.window & bit == 0;
         self.window |= bit;
@@ -39,8 +43,10 @@ mod tests {
     fn a_duplicate_is_detected_after_a_jump_of_any_size() {
         for jump in 2..100 {
             let mut dedup = Dedup::default();
-            assert!(dedup.insert(1) && dedup.insert(1 + jump));
-            assert!(!dedup.insert(1) && !dedup.insert(1 + jump), "{jump}");
+            assert!(dedup.insert(1));
+            assert!(dedup.insert(1 + jump));
+            assert!(!dedup.insert(1), "{jump}");
+            assert!(!dedup.insert(1 + jump), "{jump}");
             assert_eq!(dedup.insert(2), jump <= 65, "a late flight counts only inside the window");
         }
     }

@@ -1,11 +1,15 @@
+//! Flights, the unit of transfer at message fidelity.
+//!
+//! A flight is a group of packets to one peer that is simulated as a single event.
+
 use std::time::Duration;
 
 use rumormill_protocol::BoxedMessage;
 
 use super::cost;
-use crate::{connection_id::ConnectionId, simulated::Volume};
+use crate::{connection_id::ConnectionId, simulated::TrafficVolume};
 
-/// A transfer between two nodes. It consists of one or several QUIC packets.
+/// One or more QUIC packets that travel between two nodes as a single event.
 #[derive(Clone, Debug)]
 pub(crate) struct MessageFlight {
     pub(super) connection_id: ConnectionId,
@@ -15,9 +19,9 @@ pub(crate) struct MessageFlight {
 #[derive(Clone, Debug)]
 pub(super) enum FlightContent {
     /// The client's first flight, with the destination port.
-    Hello { port: u16 },
+    Initial { port: u16 },
     /// The server accepts the connection.
-    Welcome,
+    ServerHandshake,
     /// The server refuses the connection.
     Refusal,
     /// Messages on an established connection. The client's second flight is such a flight without messages.
@@ -26,32 +30,32 @@ pub(super) enum FlightContent {
         number: u32,
         /// Number of QUIC packets.
         packets: u32,
-        /// Number of messages that are datagrams. They are first.
+        /// How many of the leading `messages` are datagrams.
         datagrams: u32,
-        /// Number of this flight among those with stream messages.
+        /// Sequence number among the flights that carry stream messages.
         sequence: u32,
-        /// How often this flight was lost at the receiver.
+        /// How many times the receiver has dropped this flight.
         failures: u32,
         /// How long losses have delayed its messages.
         delayed: Duration,
         messages: Vec<BoxedMessage>,
     },
-    /// Only an acknowledgement. Most of them are counted and not simulated. This one keeps a connection from being idle.
+    /// An ACK-only packet that keeps the connection alive. All other ACK-only packets are elided.
     Ack,
-    /// A packet whose acknowledgement reveals the loss of earlier ones.
+    /// A packet whose acknowledgment reveals the loss of earlier ones.
     Probe,
-    /// The receiver's downlink or CPU had no room for a flight. Its sender gets the stream messages back.
+    /// Returns stream messages to their sender after the receiver's downlink or CPU queue overflowed.
     Lost(LostFlight),
     /// The sender has closed the connection.
     Close,
     /// The sender does not know the connection.
-    Unknown,
+    StatelessReset,
 }
 
-/// Stream messages of a flight that the sender must send again.
+/// Stream messages that must be retransmitted.
 #[derive(Clone, Debug)]
 pub(super) struct LostFlight {
-    pub(super) volume: Volume,
+    pub(super) volume: TrafficVolume,
     /// See [`FlightContent::Data`].
     pub(super) sequence: u32,
     pub(super) messages: Vec<BoxedMessage>,
@@ -64,11 +68,11 @@ impl FlightContent {
     /// The number of QUIC packets.
     pub(super) const fn packets(&self) -> usize {
         match self {
-            Self::Hello { .. } => cost::CLIENT_INITIAL.packets,
-            Self::Welcome => cost::SERVER_HANDSHAKE.packets,
+            Self::Initial { .. } => cost::CLIENT_INITIAL.packets,
+            Self::ServerHandshake => cost::SERVER_HANDSHAKE.packets,
             Self::Data { packets: 0, .. } => cost::CLIENT_HANDSHAKE.packets,
             Self::Data { packets, .. } => *packets as usize,
-            Self::Ack | Self::Probe | Self::Refusal | Self::Close | Self::Unknown => 1,
+            Self::Ack | Self::Probe | Self::Refusal | Self::Close | Self::StatelessReset => 1,
             Self::Lost(_) => 0,
         }
     }

@@ -1,3 +1,5 @@
+//! A node whose QUIC transport is modeled at the level of whole messages.
+
 use std::{
     collections::{BTreeMap, VecDeque},
     net::SocketAddr,
@@ -6,28 +8,28 @@ use std::{
 };
 
 use rumormill_net::{
-    CloseReason, Directory, Generation, Links, NetworkConfig, NodeGeneration, TrafficCounters,
+    CloseReason, ConnectionPool, Generation, NetworkConfig, NodeGeneration, PeerAddresses, TrafficCounters,
 };
 use rumormill_protocol::{
-    AnyNode, BoxedMessage, Command, DelayQueue, Event, LinkConfig, MakeNode, NodeId, Output, Time, View,
+    AnyNode, BoxedMessage, Command, DelayQueue, Event, MakeNode, NodeId, Output, PoolConfig, Time, View,
 };
 
 use super::{
-    connection_state::{Arrived, ConnectionState},
-    connections::{Control, OutgoingMessage, Stage},
+    connection_state::{ConnectionState, ReorderOutcome},
+    connections::{ControlPacket, HandshakeState, OutgoingMessage},
     cost::{self, BACK_OFF_MAX, QuicTimeouts},
     flight::{FlightContent, LostFlight, MessageFlight},
 };
 use crate::{
     connection_id::ConnectionId,
     elided::{ElidedCounters, ElidedPackets},
-    simulated::{Outbox, Simulated, Volume},
+    simulated::{Outbox, SimTransport, TrafficVolume},
 };
 
-/// The usual longest queue of a downlink.
+/// Default maximum queueing delay of a downlink.
 const QUEUE_MAX: Duration = Duration::from_secs(1);
 
-/// The data to create simulated nodes. All nodes share it.
+/// Shared configuration from which simulated nodes are created.
 pub struct Template {
     pub(crate) seed: u64,
     pub(crate) make: MakeNode,
@@ -36,13 +38,13 @@ pub struct Template {
 }
 
 impl Template {
-    /// Needs the seed of the run, the nodes' settings, the addresses of all nodes by number, the connection
-    /// policy with QUIC's idle timeout, and the network.
+    /// Creates a template. `address_book` is indexed by node ID, and `idle_timeout` is QUIC's idle
+    /// timeout.
     pub fn new(
         seed: u64,
         make: MakeNode,
         address_book: Arc<[SocketAddr]>,
-        links: LinkConfig,
+        links: PoolConfig,
         idle_timeout: Duration,
         network: NetworkConfig,
     ) -> Self {
@@ -51,6 +53,7 @@ impl Template {
             Some(zones) => zones.paths().iter().copied().map(for_path).collect(),
             None => vec![for_path(network.path(NodeId(0), NodeId(0)))],
         };
+
         let links = Arc::new(links);
         let network = Arc::new(network);
         let elided_counters = Arc::new(ElidedCounters::new(Arc::clone(&network), address_book.len()));
@@ -59,13 +62,13 @@ impl Template {
     }
 }
 
-/// Properties of connections between simulated nodes. All nodes share them.
+/// Connection parameters shared by all nodes.
 pub(crate) struct QuicModel {
-    pub(crate) links: Arc<LinkConfig>,
+    pub(crate) links: Arc<PoolConfig>,
     pub(super) idle_timeout: Duration,
     pub(crate) network: Arc<NetworkConfig>,
     pub(crate) elided_counters: Arc<ElidedCounters>,
-    /// By zone of this node and of the peer. One entry without zones.
+    /// A matrix indexed by source and destination zone, or a single entry if there are no zones.
     timeouts: Vec<QuicTimeouts>,
 }
 
@@ -76,8 +79,7 @@ impl QuicModel {
         &self.timeouts[zones.map_or(0, |zones| zones.zone(from) * zones.count() + zones.zone(to))]
     }
 
-    /// Counts a packet that contains only acknowledgements. It is not simulated, so it counts as received
-    /// immediately.
+    /// Counts an ACK-only packet. It is elided, so it counts as received immediately.
     fn count_ack(&self, traffic_counters: &mut TrafficCounters, to: NodeId, bytes: usize) {
         self.network.count(traffic_counters, to, 1, bytes as u64);
         traffic_counters.packets_received += 1;
@@ -85,36 +87,36 @@ impl QuicModel {
     }
 }
 
-/// Transfers whole messages. It models QUIC's handshakes, packets, acknowledgements and retransmissions. It does not
-/// model congestion control and flow control.
+/// A node that transfers whole messages. It models QUIC's handshakes, framing, acknowledgments and
+/// retransmissions, but not congestion control or flow control.
 pub(crate) struct MessageNode {
     pub(super) me: NodeId,
     pub(super) generation: u32,
     pub(super) protocol: Box<dyn AnyNode>,
     /// Whether the node was started. Before that it refuses connections.
     pub(super) started: bool,
-    pub(super) links: Links<ConnectionId, OutgoingMessage>,
-    pub(super) directory: Directory,
-    pub(super) ends: BTreeMap<ConnectionId, ConnectionState<BoxedMessage>>,
-    /// Requests of the protocol that are carried out after the current packet.
+    pub(super) links: ConnectionPool<ConnectionId, OutgoingMessage>,
+    pub(super) directory: PeerAddresses,
+    pub(super) connections: BTreeMap<ConnectionId, ConnectionState<BoxedMessage>>,
+    /// Protocol outputs deferred until the next `transmit`.
     pub(super) requests: VecDeque<Output<BoxedMessage>>,
     pub(super) events: VecDeque<Event>,
     pub(super) traffic_counters: TrafficCounters,
     pub(super) dials: u64,
-    /// The next timeout of any end, or an earlier time.
+    /// A lower bound on the next timeout of any connection.
     pub(super) wake: Option<Time>,
     pub(super) model: Arc<QuicModel>,
     pub(super) elided: ElidedPackets,
-    /// The UDP port of the node, and whether it had another one in an earlier generation.
     port: u16,
-    pub(super) has_moved: bool,
-    /// Connections with something to send, such as messages or acknowledgements. A connection can be listed several times.
+    /// Whether an earlier generation used a different port.
+    pub(super) has_changed_port: bool,
+    /// Connections with messages or ACKs to send. May contain duplicates.
     pub(super) dirty: Vec<ConnectionId>,
     /// Handshake and closing packets to send.
-    pub(super) answers: Vec<(NodeId, ConnectionId, Control)>,
-    /// Separate acknowledgement packets to send: the receiver and the size of each packet.
+    pub(super) pending_control: Vec<(NodeId, ConnectionId, ControlPacket)>,
+    /// Pending ACK-only packets, as receiver and size.
     pub(super) acks: Vec<(NodeId, usize)>,
-    /// Flights that were lost at their receiver, by the time of their retransmission.
+    /// Flights dropped at their receiver, ordered by retransmission time.
     pub(super) lost: DelayQueue<(ConnectionId, LostFlight)>,
     /// Number of messages so far.
     pub(super) messages: u64,
@@ -131,9 +133,9 @@ impl NodeGeneration for MessageNode {
             generation: generation.number,
             protocol: template.make.node(&start, now),
             started: false,
-            links: Links::new(me, Arc::clone(&template.model.links)),
-            directory: Directory::new(template.address_book.clone()),
-            ends: BTreeMap::new(),
+            links: ConnectionPool::new(me, Arc::clone(&template.model.links)),
+            directory: PeerAddresses::new(template.address_book.clone()),
+            connections: BTreeMap::new(),
             requests: VecDeque::new(),
             events: VecDeque::new(),
             traffic_counters: TrafficCounters::default(),
@@ -142,9 +144,9 @@ impl NodeGeneration for MessageNode {
             model: Arc::clone(&template.model),
             elided: ElidedPackets::new(&template.model.elided_counters),
             port: start.address.port(),
-            has_moved: generation.moves > 0,
+            has_changed_port: generation.address_changes > 0,
             dirty: Vec::new(),
-            answers: Vec::new(),
+            pending_control: Vec::new(),
             acks: Vec::new(),
             lost: DelayQueue::new(),
             messages: 0,
@@ -156,17 +158,18 @@ impl NodeGeneration for MessageNode {
             self.protocol.handle_timeout(now);
         }
         self.links.handle_timeout(now);
+
         if self.wake.take_if(|wake| *wake <= now).is_some() {
-            let connection_ids: Vec<ConnectionId> = self.ends.keys().copied().collect();
+            let connection_ids: Vec<ConnectionId> = self.connections.keys().copied().collect();
             for connection_id in connection_ids {
-                self.expire_end(now, connection_id);
+                self.handle_connection_timeout(now, connection_id);
             }
-            self.serve_links(now);
+            self.handle_link_actions(now);
         }
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
-        self.started |= matches!(command, Command::Warm(_) | Command::Join { .. });
+        self.started |= matches!(command, Command::WarmBoot(_) | Command::Join { .. });
         self.directory.learn(&command);
         self.protocol.handle_command(now, command);
     }
@@ -183,18 +186,18 @@ impl NodeGeneration for MessageNode {
 
     fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters) {
         sent.add(&self.traffic_counters);
-        for end in self.ends.values() {
-            if let Some(bytes) = end.overdue_ack_bytes(now, self.model.links.ack_delay) {
-                self.model.count_ack(sent, end.peer, bytes);
+        for conn in self.connections.values() {
+            if let Some(bytes) = conn.overdue_ack_bytes(now, self.model.links.ack_delay) {
+                self.model.count_ack(sent, conn.peer, bytes);
             }
         }
     }
 
-    fn links_up(&self) -> usize {
+    fn open_connections(&self) -> usize {
         self.links.up()
     }
 
-    fn links_pending(&self) -> usize {
+    fn pending_connections(&self) -> usize {
         self.links.pending()
     }
 
@@ -207,7 +210,7 @@ impl NodeGeneration for MessageNode {
     }
 }
 
-impl Simulated for MessageNode {
+impl SimTransport for MessageNode {
     type Packet = MessageFlight;
 
     const SIMULATES_EVERY_PACKET: bool = false;
@@ -220,8 +223,8 @@ impl Simulated for MessageNode {
         Some(&mut self.elided)
     }
 
-    fn volume(flight: &Self::Packet) -> Option<Volume> {
-        matches!(flight.content, FlightContent::Lost(_)).then_some(Volume::NONE)
+    fn volume(flight: &Self::Packet) -> Option<TrafficVolume> {
+        matches!(flight.content, FlightContent::Lost(_)).then_some(TrafficVolume::NONE)
     }
 
     fn delayed_by_losses(flight: &Self::Packet) -> Duration {
@@ -231,11 +234,12 @@ impl Simulated for MessageNode {
         }
     }
 
-    fn loss_notification(flight: Self::Packet, volume: Volume) -> Option<Self::Packet> {
+    fn loss_notification(flight: Self::Packet, volume: TrafficVolume) -> Option<Self::Packet> {
         let FlightContent::Data { datagrams, sequence, failures, delayed, mut messages, .. } = flight.content
         else {
             return None;
         };
+
         let messages = messages.split_off(datagrams as usize);
         let lost = LostFlight { volume, sequence, messages, failures: failures + 1, delayed };
         (!lost.messages.is_empty()).then(|| MessageFlight {
@@ -249,36 +253,38 @@ impl Simulated for MessageNode {
         let connection_id = flight.connection_id;
         match flight.content {
             // No node listens at the address of the previous generation.
-            FlightContent::Hello { port } if port != self.port => {}
-            FlightContent::Hello { .. } => self.accept(now, from, connection_id),
-            FlightContent::Welcome => {
-                if self.handle_welcome(now, connection_id) {
+            FlightContent::Initial { port } if port != self.port => {}
+            FlightContent::Initial { .. } => self.accept(now, from, connection_id),
+            FlightContent::ServerHandshake => {
+                if self.handle_server_handshake(now, connection_id) {
                     self.wake_by(now + self.model.idle_timeout);
                 }
             }
             FlightContent::Ack | FlightContent::Probe => {
-                if let Some(end) = self.ends.get_mut(&connection_id) {
-                    end.record_activity(now);
+                if let Some(conn) = self.connections.get_mut(&connection_id) {
+                    conn.record_activity(now);
                 }
             }
             FlightContent::Lost(mut flight) => {
                 flight.delayed += self.model.timeouts(self.me, from).round_trip;
-                // QUIC sends less after each loss. So the flight waits for 0, 1, 3, 7, … times the longest queue.
+                // Approximate congestion backoff by waiting 0, 1, 3, 7, … times the maximum queueing
+                // delay.
                 let wait = QUEUE_MAX * ((1 << (flight.failures - 1).min(BACK_OFF_MAX)) - 1);
                 self.retransmit_after(now, wait, connection_id, flight);
             }
-            FlightContent::Refusal | FlightContent::Close | FlightContent::Unknown => {
-                self.end_lost(now, connection_id);
+            FlightContent::Refusal | FlightContent::Close | FlightContent::StatelessReset => {
+                self.connection_lost(now, connection_id);
             }
             FlightContent::Data { number, packets, datagrams, sequence, messages, .. } => {
                 if self.establish(now, from, connection_id) {
-                    self.receive_flight(now, connection_id, packets, |end| {
-                        end.reorder(number, datagrams as usize, sequence, messages)
+                    self.receive_flight(now, connection_id, packets, |conn| {
+                        conn.reorder(number, datagrams as usize, sequence, messages)
                     });
                 }
             }
         }
-        self.serve_links(now);
+
+        self.handle_link_actions(now);
     }
 
     fn buffer_outputs(&mut self) {
@@ -296,14 +302,15 @@ impl Simulated for MessageNode {
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>) {
         loop {
-            self.serve_protocol(now);
-            if !self.serve_links(now) {
+            self.handle_protocol_outputs(now);
+            if !self.handle_link_actions(now) {
                 break;
             }
         }
+
         self.send_all(now, outbox);
         // A stream may have overflowed during sending, which closed its connection.
-        if self.serve_links(now) {
+        if self.handle_link_actions(now) {
             self.transmit(now, outbox);
         }
     }
@@ -315,52 +322,56 @@ impl MessageNode {
         now: Time,
         connection_id: ConnectionId,
         packets: u32,
-        sort: impl FnOnce(&mut ConnectionState<BoxedMessage>) -> Arrived<BoxedMessage>,
+        reorder: impl FnOnce(&mut ConnectionState<BoxedMessage>) -> ReorderOutcome<BoxedMessage>,
     ) {
-        let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        let peer = end.peer;
-        let messages = match sort(end) {
-            Arrived::Duplicate => return,
-            Arrived::Overflow => {
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return };
+        let peer = conn.peer;
+        let messages = match reorder(conn) {
+            ReorderOutcome::Duplicate => return,
+            ReorderOutcome::Overflow => {
                 return self.abort(now, connection_id, CloseReason::Violation);
             }
-            Arrived::Messages(messages) => messages,
+            ReorderOutcome::Messages(messages) => messages,
         };
-        self.acks
-            .extend(end.record_received(now, packets, self.model.links.ack_delay).map(|bytes| (peer, bytes)));
-        if end.acknowledges_now() || end.needs_keep_alive(now, self.model.idle_timeout) {
+
+        self.acks.extend(
+            conn.record_received(now, packets, self.model.links.ack_delay).map(|bytes| (peer, bytes)),
+        );
+        if conn.acknowledges_now() || conn.needs_keep_alive(now, self.model.idle_timeout) {
             self.dirty.push(connection_id);
         }
+
         if !messages.is_empty() {
-            self.links.received(now, peer);
+            self.links.mark_active(now, peer);
         }
         for message in messages {
             self.protocol.handle_message(now, peer, message);
         }
     }
 
-    fn expire_end(&mut self, now: Time, connection_id: ConnectionId) {
-        let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        let peer = end.peer;
-        match end.stage {
-            Stage::Dialing => {
-                if end.hello_at <= now {
-                    end.hello_at = now + 2 * cost::INITIAL_TIMEOUT;
-                    // A client without an answer sends two packets (RFC 9002, section 6.2.4).
-                    self.answers.extend([(peer, connection_id, Control::Hello); 2]);
+    fn handle_connection_timeout(&mut self, now: Time, connection_id: ConnectionId) {
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return };
+        let peer = conn.peer;
+        match conn.stage {
+            HandshakeState::Dialing => {
+                if conn.initial_retry_at <= now {
+                    conn.initial_retry_at = now + 2 * cost::INITIAL_TIMEOUT;
+                    // A probe timeout sends two packets (RFC 9002, section 6.2.4).
+                    self.pending_control.extend([(peer, connection_id, ControlPacket::Initial); 2]);
                 }
-                let next = end.hello_at;
+                let next = conn.initial_retry_at;
                 self.wake_by(next);
             }
-            Stage::Accepted(deadline) if deadline <= now => self.end_lost(now, connection_id),
-            Stage::Accepted(deadline) => self.wake_by(deadline),
-            Stage::Up => {
-                let idle_at = end.idle_since + self.model.idle_timeout;
+            HandshakeState::Accepted(deadline) if deadline <= now => self.connection_lost(now, connection_id),
+            HandshakeState::Accepted(deadline) => self.wake_by(deadline),
+            HandshakeState::Up => {
+                let idle_at = conn.idle_since + self.model.idle_timeout;
                 if idle_at <= now {
-                    self.end_lost(now, connection_id);
+                    self.connection_lost(now, connection_id);
                     return;
                 }
-                let retransmit_at = end.stall.as_ref().map(|stall| stall.retransmit_at);
+
+                let retransmit_at = conn.stall.as_ref().map(|stall| stall.retransmit_at);
                 if retransmit_at.is_some_and(|retransmit_at| retransmit_at <= now) {
                     self.dirty.push(connection_id);
                 }

@@ -1,3 +1,7 @@
+//! The send path of a [`MessageNode`]: packetization, loss detection and retransmission.
+//!
+//! A flight is a group of packets to one peer that is simulated as a single event.
+
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_net::CloseReason;
@@ -5,17 +9,17 @@ use rumormill_protocol::{BACKLOG_BYTES, NodeId, Time};
 
 use super::{
     connection_state::Retransmission,
-    connections::{Control, OutgoingMessage, Stage},
+    connections::{ControlPacket, HandshakeState, OutgoingMessage},
     cost,
     flight::{FlightContent, LostFlight, MessageFlight},
     node::MessageNode,
 };
 use crate::{
     connection_id::ConnectionId,
-    simulated::{FlightSize, Outbox, Undelivered, Volume},
+    simulated::{FlightSize, Outbox, TrafficVolume, UndeliveredFlight},
 };
 
-/// Messages that are sent together. Datagrams are first.
+/// A batch of messages to send on one connection.
 struct Flush {
     /// The messages, with datagrams first.
     messages: Vec<OutgoingMessage>,
@@ -24,32 +28,36 @@ struct Flush {
 }
 
 impl MessageNode {
-    /// Sends everything that waits.
+    /// Sends everything that is pending.
     pub(super) fn send_all(&mut self, now: Time, outbox: &mut Outbox<'_, MessageFlight>) {
-        // Handshake packets are first, because the peer must know the connection before its messages arrive.
-        for (to, connection_id, answer) in std::mem::take(&mut self.answers) {
-            self.send_control(to, connection_id, answer, outbox);
+        // Handshake packets go first, so that the peer knows a connection before its messages arrive.
+        for (to, connection_id, control) in std::mem::take(&mut self.pending_control) {
+            self.send_control(to, connection_id, control, outbox);
         }
+
         while let Some((connection_id, flight)) = self.lost.pop_due(now) {
             self.retransmit(now, connection_id, flight, outbox);
         }
+
         let mut dirty = std::mem::take(&mut self.dirty);
         for connection_id in dirty.drain(..) {
             self.flush(now, connection_id, outbox);
         }
         self.dirty = dirty;
+
         for (to, bytes) in self.acks.drain(..) {
-            if outbox.occupy(to, bytes) {
+            if outbox.consume_capacity(to, bytes) {
                 self.traffic_counters.packets += 1;
                 self.traffic_counters.quic_bytes += bytes as u64;
                 self.traffic_counters.ack_bytes += bytes as u64;
                 self.elided.receive(to, 1, bytes as u64);
             }
         }
+
         outbox.interleave();
     }
 
-    /// Sends a flight that was lost at its receiver again after `wait`. Closes the connection if too many wait.
+    /// Schedules a dropped flight for retransmission, or closes the connection if its backlog overflows.
     pub(super) fn retransmit_after(
         &mut self,
         now: Time,
@@ -58,16 +66,16 @@ impl MessageNode {
         mut flight: LostFlight,
     ) {
         flight.delayed += wait;
-        let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        end.lost_bytes += flight.volume.bytes as usize;
-        if end.lost_bytes > BACKLOG_BYTES {
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return };
+        conn.lost_bytes += flight.volume.bytes as usize;
+        if conn.lost_bytes > BACKLOG_BYTES {
             self.abort(now, connection_id, CloseReason::Overflow);
         } else {
             self.lost.push(now + wait, (connection_id, flight));
         }
     }
 
-    /// Sends a flight again that was lost at its receiver.
+    /// Retransmits a flight that its receiver dropped.
     fn retransmit(
         &mut self,
         now: Time,
@@ -75,23 +83,29 @@ impl MessageNode {
         flight: LostFlight,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
-        let Some(end) = self.ends.get_mut(&connection_id) else { return };
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return };
         let LostFlight { volume, sequence, messages, failures, delayed } = flight;
-        let Volume { packets, bytes } = volume;
-        end.lost_bytes -= bytes as usize;
-        end.number += 1;
-        end.record_sent(now);
+        let TrafficVolume { packets, bytes } = volume;
+
+        conn.lost_bytes -= bytes as usize;
+        conn.number += 1;
+        conn.record_sent(now);
         self.traffic_counters.packets += u64::from(packets);
         self.traffic_counters.quic_bytes += u64::from(bytes);
-        let number = end.number;
+
+        let number = conn.number;
         let content =
             FlightContent::Data { number, packets, datagrams: 0, sequence, failures, delayed, messages };
-        let sent =
-            outbox.send(end.peer, packets as usize, bytes as usize, MessageFlight { connection_id, content });
-        if let Err(Undelivered { flight, .. }) = sent
+        let sent = outbox.send(
+            conn.peer,
+            packets as usize,
+            bytes as usize,
+            MessageFlight { connection_id, content },
+        );
+        if let Err(UndeliveredFlight { flight, .. }) = sent
             && let FlightContent::Data { messages, .. } = flight.content
         {
-            let wait = self.model.timeouts(self.me, end.peer).backed_off(failures);
+            let wait = self.model.timeouts(self.me, conn.peer).backed_off(failures);
             let failures = failures + 1;
             let flight = LostFlight { volume, sequence, messages, failures, delayed };
             self.retransmit_after(now, wait, connection_id, flight);
@@ -102,21 +116,21 @@ impl MessageNode {
         &mut self,
         to: NodeId,
         connection_id: ConnectionId,
-        answer: Control,
+        control: ControlPacket,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
         let mut is_handshake = true;
-        let (FlightSize { packets, bytes }, content) = match answer {
-            Control::Hello => {
+        let (FlightSize { packets, bytes }, content) = match control {
+            ControlPacket::Initial => {
                 let Some(address) = self.directory.address(to) else { return };
-                (cost::CLIENT_INITIAL, FlightContent::Hello { port: address.port() })
+                (cost::CLIENT_INITIAL, FlightContent::Initial { port: address.port() })
             }
-            Control::Welcome => (cost::SERVER_HANDSHAKE, FlightContent::Welcome),
-            Control::Refusal => (cost::CONNECTION_REFUSED, FlightContent::Refusal),
-            Control::Confirm => {
-                let Some(end) = self.ends.get_mut(&connection_id) else { return };
-                end.number += 1;
-                let number = end.number;
+            ControlPacket::ServerHandshake => (cost::SERVER_HANDSHAKE, FlightContent::ServerHandshake),
+            ControlPacket::Refusal => (cost::CONNECTION_REFUSED, FlightContent::Refusal),
+            ControlPacket::ClientHandshake => {
+                let Some(conn) = self.connections.get_mut(&connection_id) else { return };
+                conn.number += 1;
+                let number = conn.number;
                 let messages = Vec::new();
                 (
                     cost::CLIENT_HANDSHAKE,
@@ -131,20 +145,21 @@ impl MessageNode {
                     },
                 )
             }
-            Control::Close => {
+            ControlPacket::Close => {
                 is_handshake = false;
                 (FlightSize::one_packet(cost::CLOSE_PACKET_BYTES), FlightContent::Close)
             }
-            Control::Unknown => {
+            ControlPacket::StatelessReset => {
                 is_handshake = false;
-                (FlightSize::one_packet(cost::RESET_PACKET_BYTES), FlightContent::Unknown)
+                (FlightSize::one_packet(cost::RESET_PACKET_BYTES), FlightContent::StatelessReset)
             }
         };
+
         let sent = bytes as u64;
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += sent;
         if is_handshake {
-            self.traffic_counters.handshake_bytes += if answer == Control::Confirm {
+            self.traffic_counters.handshake_bytes += if control == ControlPacket::ClientHandshake {
                 cost::CLIENT_HANDSHAKE_FIRST_PACKET_BYTES as u64
             } else {
                 sent
@@ -152,22 +167,27 @@ impl MessageNode {
         } else {
             self.traffic_counters.close_bytes += sent;
         }
-        // The client repeats lost handshake packets after a timeout.
+
+        // The client retransmits lost handshake packets after a timeout.
         let _ = outbox.send(to, packets, bytes, MessageFlight { connection_id, content });
     }
 
-    /// Sends the waiting data of one end: acknowledgements, datagrams and stream messages.
+    /// Sends a connection's pending ACKs, datagrams and stream messages.
     fn flush(&mut self, now: Time, connection_id: ConnectionId, outbox: &mut Outbox<'_, MessageFlight>) {
-        let Some(end) = self.ends.get_mut(&connection_id).filter(|end| end.stage == Stage::Up) else {
+        let Some(conn) =
+            self.connections.get_mut(&connection_id).filter(|conn| conn.stage == HandshakeState::Up)
+        else {
             return;
         };
-        let mut flush = Flush::from_messages(std::mem::take(&mut end.outgoing));
+
+        let mut flush = Flush::from_messages(std::mem::take(&mut conn.outgoing));
         let ack_delay = self.model.links.ack_delay;
-        if let Some(bytes) = end.overdue_ack_bytes(now, ack_delay) {
-            end.record_separate_ack(ack_delay);
-            self.acks.push((end.peer, bytes));
+        if let Some(bytes) = conn.overdue_ack_bytes(now, ack_delay) {
+            conn.record_separate_ack(ack_delay);
+            self.acks.push((conn.peer, bytes));
         }
-        if end.stall.is_some() {
+
+        if conn.stall.is_some() {
             self.detect_loss(now, connection_id, !flush.is_empty(), outbox);
             let mut stream = flush.messages.split_off(flush.datagrams);
             if !self.continue_stall(now, connection_id, &mut stream, outbox) {
@@ -175,6 +195,7 @@ impl MessageNode {
             }
             flush.messages.append(&mut stream);
         }
+
         self.send_now(now, connection_id, flush, outbox);
     }
 
@@ -185,28 +206,29 @@ impl MessageNode {
         flush: Flush,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
-        let Some(end) = self.ends.get_mut(&connection_id) else { return };
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return };
         if flush.is_empty() {
-            if end.needs_keep_alive(now, self.model.idle_timeout) {
-                let bytes = end.send_keep_alive(now);
+            if conn.needs_keep_alive(now, self.model.idle_timeout) {
+                let bytes = conn.send_keep_alive(now);
                 self.traffic_counters.packets += 1;
                 self.traffic_counters.quic_bytes += bytes as u64;
                 self.traffic_counters.ack_bytes += bytes as u64;
-                // Nobody repeats a lost acknowledgement.
+                // ACKs are never retransmitted.
                 let _ = outbox.send(
-                    end.peer,
+                    conn.peer,
                     1,
                     bytes,
                     MessageFlight { connection_id, content: FlightContent::Ack },
                 );
-            } else if end.acknowledges_now() {
-                self.acks.push((end.peer, end.send_separate_ack(now)));
+            } else if conn.acknowledges_now() {
+                self.acks.push((conn.peer, conn.send_separate_ack(now)));
             }
             return;
         }
-        let mut ack_frame = end.take_ack_frame(now, self.model.timeouts(self.me, end.peer));
-        end.record_sent(now);
-        let frames = ack_frame + flush.frames(end.offset);
+
+        let mut ack_frame = conn.take_ack_frame(now, self.model.timeouts(self.me, conn.peer));
+        conn.record_sent(now);
+        let frames = ack_frame + flush.frames(conn.offset);
         if frames <= cost::FRAME_CAPACITY_BYTES {
             self.send_flight(
                 now,
@@ -217,6 +239,8 @@ impl MessageNode {
             );
             return;
         }
+
+        // The batch needs several packets, so datagrams and stream data travel separately.
         let mut datagrams = flush.messages;
         let stream = Flush { messages: datagrams.split_off(flush.datagrams), datagrams: 0 };
         for messages in pack_datagrams(datagrams, ack_frame) {
@@ -228,8 +252,9 @@ impl MessageNode {
         if stream.is_empty() {
             return;
         }
-        let Some(end) = self.ends.get(&connection_id) else { return };
-        let size = cost::stream_packets(end.offset, stream.stream_bytes(), ack_frame);
+
+        let Some(conn) = self.connections.get(&connection_id) else { return };
+        let size = cost::stream_packets(conn.offset, stream.stream_bytes(), ack_frame);
         self.send_flight(now, connection_id, stream, size, outbox);
     }
 
@@ -241,44 +266,49 @@ impl MessageNode {
         FlightSize { packets, bytes }: FlightSize,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
-        let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        end.number += 1;
-        end.offset += flush.stream_bytes() as u64;
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return };
+        conn.number += 1;
+        conn.offset += flush.stream_bytes() as u64;
         for queued in &flush.messages {
-            self.traffic_counters.message(queued.cause, queued.sizes);
+            self.traffic_counters.message(queued.category, queued.sizes);
         }
+
         let datagrams = flush.datagrams;
         let has_stream = datagrams < flush.messages.len();
-        end.sequence = end.sequence.wrapping_add(u32::from(has_stream));
+        conn.sequence = conn.sequence.wrapping_add(u32::from(has_stream));
         let content = FlightContent::Data {
-            number: end.number,
-            packets: packets as u32 + u32::from(std::mem::take(&mut end.confirms_handshake)),
+            number: conn.number,
+            packets: packets as u32 + u32::from(std::mem::take(&mut conn.confirms_handshake)),
             datagrams: datagrams as u32,
-            sequence: end.sequence,
+            sequence: conn.sequence,
             failures: 0,
             delayed: Duration::ZERO,
             messages: flush.messages.into_iter().map(|queued| queued.message).collect(),
         };
+
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += bytes as u64;
-        let sent = outbox.send(end.peer, packets, bytes, MessageFlight { connection_id, content });
-        let Err(Undelivered { lost, uplink_drops, flight }) = sent else { return };
-        let timeouts = self.model.timeouts(self.me, end.peer);
-        // The acknowledgement of another packet of the flight reveals the loss.
+        let sent = outbox.send(conn.peer, packets, bytes, MessageFlight { connection_id, content });
+        let Err(UndeliveredFlight { lost, uplink_drops, flight }) = sent else { return };
+
+        let timeouts = self.model.timeouts(self.me, conn.peer);
+        // If part of the flight arrived, its ACK reveals the loss.
         let is_revealed = uplink_drops == 0 && lost < packets;
         let retransmit_at = now + if is_revealed { timeouts.ack_round_trip } else { timeouts.probe_timeout };
         let is_detected = is_revealed || uplink_drops > 0;
+
         // If the rate limit dropped the packets, it would also drop probes. `detect_loss` sends some of them.
         let simulated_probes = if has_stream && !is_detected { cost::PROBES } else { 0 };
         let probes = ((lost - uplink_drops) * cost::PACKETS_PER_LOSS - simulated_probes) as u64;
         let probe_bytes = probes * cost::PROBE_PACKET_BYTES as u64;
-        self.elided.send(&mut self.traffic_counters, end.peer, probes, probe_bytes);
+        self.elided.send(&mut self.traffic_counters, conn.peer, probes, probe_bytes);
+
         let FlightContent::Data { mut messages, .. } = flight.content else { return };
         if !has_stream {
             return;
         }
         let messages = messages.split_off(datagrams);
-        end.stall = Some(Box::new(Retransmission {
+        conn.stall = Some(Box::new(Retransmission {
             retransmit_at,
             since: now,
             is_detected,
@@ -292,9 +322,10 @@ impl MessageNode {
         self.wake_by(retransmit_at);
     }
 
-    /// Sends probes for a stalled stream. quinn repeats data only after the acknowledgement of a later packet has
-    /// revealed its loss (RFC 9002, section 6.1). Such a packet follows a timeout, or has new messages for which the
-    /// congestion window has room.
+    /// Sends probes for a stalled stream.
+    ///
+    /// quinn only retransmits data once a later packet has been acknowledged (RFC 9002, section 6.1).
+    /// That packet is either a timeout probe or carries new messages that fit in the congestion window.
     fn detect_loss(
         &mut self,
         now: Time,
@@ -302,8 +333,9 @@ impl MessageNode {
         has_messages: bool,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
-        let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        let Some(stall) = end.stall.as_mut().filter(|stall| !stall.is_detected) else { return };
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return };
+        let Some(stall) = conn.stall.as_mut().filter(|stall| !stall.is_detected) else { return };
+
         let is_timeout = stall.retransmit_at <= now;
         let in_flight_bytes =
             stall.lost.bytes + stall.queued_bytes + stall.queued.len() * cost::PROBE_PACKET_BYTES;
@@ -311,23 +343,25 @@ impl MessageNode {
         if !is_timeout && !sends_messages {
             return;
         }
+
         for _ in 0..if is_timeout { cost::PROBES } else { 1 } {
             self.traffic_counters.packets += 1;
             self.traffic_counters.quic_bytes += cost::PROBE_PACKET_BYTES as u64;
             let probe = MessageFlight { connection_id, content: FlightContent::Probe };
-            stall.is_detected |= outbox.send(end.peer, 1, cost::PROBE_PACKET_BYTES, probe).is_ok();
+            stall.is_detected |= outbox.send(conn.peer, 1, cost::PROBE_PACKET_BYTES, probe).is_ok();
         }
+
         stall.failures = if stall.is_detected { 0 } else { stall.failures + u32::from(is_timeout) };
-        let timeouts = self.model.timeouts(self.me, end.peer);
+        let timeouts = self.model.timeouts(self.me, conn.peer);
         let retransmit_at =
             now + if stall.is_detected { timeouts.round_trip } else { timeouts.until_probes(stall.failures) };
         stall.retransmit_at = retransmit_at;
-        end.record_sent(now);
+        conn.record_sent(now);
         self.wake_by(retransmit_at);
     }
 
-    /// Queues messages for a stalled stream, and retransmits lost data if it is time. Returns whether there
-    /// is room.
+    /// Queues messages behind a stalled stream and retransmits the lost data when due. Returns `false`
+    /// if the backlog overflows.
     fn continue_stall(
         &mut self,
         now: Time,
@@ -335,43 +369,49 @@ impl MessageNode {
         messages: &mut Vec<OutgoingMessage>,
         outbox: &mut Outbox<'_, MessageFlight>,
     ) -> bool {
-        let Some(end) = self.ends.get_mut(&connection_id) else { return true };
-        let Some(mut stall) = end.stall.take() else { return true };
+        let Some(conn) = self.connections.get_mut(&connection_id) else { return true };
+        let Some(mut stall) = conn.stall.take() else { return true };
+
         stall.queued_bytes += messages.iter().map(|queued| queued.sizes.compressed).sum::<usize>();
         stall.queued.extend(messages.drain(..));
         if stall.queued_bytes > BACKLOG_BYTES {
             return false;
         }
+
         if stall.retransmit_at > now {
-            end.stall = Some(stall);
+            conn.stall = Some(stall);
             return true;
         }
+
         let FlightSize { packets, bytes } = stall.lost;
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += bytes as u64;
-        end.number += 1;
-        end.record_sent(now);
+        conn.number += 1;
+        conn.record_sent(now);
+
         let content = FlightContent::Data {
-            number: end.number,
+            number: conn.number,
             packets: stall.packets,
             datagrams: 0,
-            sequence: end.sequence,
+            sequence: conn.sequence,
             failures: 0,
             delayed: now - stall.since,
             messages: std::mem::take(&mut stall.messages),
         };
-        match outbox.send(end.peer, packets, bytes, MessageFlight { connection_id, content }) {
-            // The messages after the lost flight are next.
+
+        match outbox.send(conn.peer, packets, bytes, MessageFlight { connection_id, content }) {
+            // Release the messages that were queued behind the lost flight.
             Ok(()) => messages.extend(stall.queued),
-            Err(Undelivered { lost, uplink_drops, flight }) => {
+            Err(UndeliveredFlight { lost, uplink_drops, flight }) => {
                 let FlightContent::Data { messages, .. } = flight.content else { return true };
                 stall.is_detected = uplink_drops > 0;
                 stall.failures += u32::from(stall.is_detected);
-                stall.retransmit_at = now + self.model.timeouts(self.me, end.peer).backed_off(stall.failures);
+                stall.retransmit_at =
+                    now + self.model.timeouts(self.me, conn.peer).backed_off(stall.failures);
                 stall.lost = FlightSize { packets: lost, bytes: bytes / packets * lost };
                 stall.messages = messages;
                 let retransmit_at = stall.retransmit_at;
-                end.stall = Some(stall);
+                conn.stall = Some(stall);
                 self.wake_by(retransmit_at);
             }
         }
@@ -407,17 +447,17 @@ impl Flush {
     }
 }
 
-/// Distributes datagrams over packets in order. The first packet also has an ACK frame.
+/// Packs datagrams into packets in order, leaving space for an ACK frame in the first.
 fn pack_datagrams(messages: Vec<OutgoingMessage>, ack_frame: usize) -> Vec<Vec<OutgoingMessage>> {
     let mut packets: Vec<Vec<OutgoingMessage>> = Vec::new();
-    let mut room = 0;
+    let mut remaining = 0;
     for queued in messages {
         let size = cost::datagram_frame(queued.sizes.compressed);
-        if size > room {
-            room = cost::FRAME_CAPACITY_BYTES - if packets.is_empty() { ack_frame } else { 0 };
+        if size > remaining {
+            remaining = cost::FRAME_CAPACITY_BYTES - if packets.is_empty() { ack_frame } else { 0 };
             packets.push(Vec::new());
         }
-        room -= size;
+        remaining -= size;
         if let Some(packet) = packets.last_mut() {
             packet.push(queued);
         }

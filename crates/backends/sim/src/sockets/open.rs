@@ -1,22 +1,22 @@
-//! Connections that stay open, for protocols with [`Transport::Tcp`](rumormill_protocol::Transport::Tcp).
+//! Persistent connections, for protocols with [`Transport::Tcp`](rumormill_protocol::Transport::Tcp).
 
-use rumormill_protocol::{LinkEvent, NodeId, Time};
+use rumormill_protocol::{ConnectionEvent, NodeId, Time};
 
 use super::{FlightContent, SocketNode};
 use crate::{connection_id::ConnectionId, tcp};
 
-/// The connection of a sender to a receiver. Each new connection replaces the previous one.
+/// Identifies a one-way connection to a peer. Each new connection replaces the previous one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Connection {
-    /// How often the sender has closed a connection to the receiver.
+    /// Number of earlier connections that the sender has closed.
     closed: u32,
     /// The generation of the receiver.
     pub(super) receiver: u32,
 }
 
-/// The connection to a member that this node has opened or closed, or that has restarted.
+/// Connection state for a peer whose initial connection has been closed or replaced.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Open {
+pub(super) struct PeerConnection {
     pub(super) connection: Connection,
     /// The handshake in progress.
     dial: Option<ConnectionId>,
@@ -28,11 +28,12 @@ impl SocketNode {
         self.open.get(&to).map(|open| open.connection).unwrap_or_default()
     }
 
-    /// Whether a message or handshake still belongs to the connection to a member. `None` for segments of other connections.
+    /// Whether `content` belongs to the current connection to `to`, or `None` if it isn't tied to a
+    /// persistent connection.
     pub(super) fn is_current(&self, to: NodeId, content: &FlightContent) -> Option<bool> {
         match content {
             FlightContent::Message(connection, _) => Some(*connection == self.connection(to)),
-            FlightContent::Hello(connection_id) => Some(self.open.get(&to)?.dial == Some(*connection_id)),
+            FlightContent::Syn(connection_id) => Some(self.open.get(&to)?.dial == Some(*connection_id)),
             _ => None,
         }
     }
@@ -42,11 +43,11 @@ impl SocketNode {
         self.traffic_counters.dials += 1;
         let connection_id = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
         self.open.entry(peer).or_default().dial = Some(connection_id);
-        self.push_segments(now, peer, FlightContent::Hello(connection_id), 1, tcp::HELLO_BYTES);
+        self.push_segments(now, peer, FlightContent::Syn(connection_id), 1, tcp::SYN_OPTIONS_BYTES);
     }
 
-    /// The peer has accepted a connection, or refused it.
-    pub(super) fn handle_answer(
+    /// Completes a dial. `generation` is the peer's, or `None` if it refused the connection.
+    pub(super) fn handle_dial_result(
         &mut self,
         now: Time,
         peer: NodeId,
@@ -57,15 +58,16 @@ impl SocketNode {
         if open.dial.take_if(|dial| *dial == connection_id).is_none() {
             return;
         }
+
         let link = if let Some(generation) = generation {
             open.connection.receiver = generation;
             tcp::count_segments(&mut self.elided, &mut self.traffic_counters, peer, tcp::HANDSHAKE_ACK);
-            LinkEvent::Up
+            ConnectionEvent::Up
         } else {
             self.traffic_counters.handshakes_failed += 1;
-            LinkEvent::DialFailed
+            ConnectionEvent::DialFailed
         };
-        self.protocol.handle_link(now, peer, link);
+        self.protocol.handle_connection_event(now, peer, link);
     }
 
     /// Closes the connection to a member. Messages that have not arrived are lost.

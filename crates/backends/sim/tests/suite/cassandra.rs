@@ -1,4 +1,4 @@
-//! Simulated Cassandra nodes, compared with the rules of Cassandra's source and with real nodes.
+//! Checks the Cassandra model against Cassandra's source and measurements of real nodes.
 
 use rumormill_metrics::VariantResult;
 
@@ -9,9 +9,9 @@ use crate::{
 
 fn measure(settings: &[&str]) -> VariantResult {
     let mut builder = registry().builder();
-    let usual =
+    let baseline =
         ["protocol=cassandra", "on=sim", "cluster.nodes=12", "phases.warm_up=30s", "phases.measure=60s"];
-    for setting in usual.iter().chain(settings) {
+    for setting in baseline.iter().chain(settings) {
         builder.set(setting).expect("a valid setting");
     }
     simulate(builder).variants.remove(0)
@@ -22,46 +22,47 @@ fn with_fault(fault: &str, settings: &[&str]) -> VariantResult {
     measure(&[&[fault.as_str()], settings].concat())
 }
 
-/// A member is dead after threshold / log10(e) mean intervals of about 1 s. These are 18.4 intervals with the default of 8.
+/// Conviction takes threshold / log10(e) mean intervals of about 1 s, or 18.4 with the default of 8.
 #[test]
 fn detection_takes_2_3_heartbeats_for_each_step_of_the_threshold() {
     for threshold in [5.0, 8.0, 12.0] {
         let setting = format!("node.phi_convict_threshold={threshold}");
         let detection = with_fault(r#"kind = "crash", nodes = 2"#, &[&setting]).detection;
         let fraction = detection.half_dead_us.p50 as f64 / 1e6 / (threshold * std::f64::consts::LN_10);
-        assert!((0.85..1.25).contains(&fraction) && detection.undetected == 0, "{threshold}: {fraction}");
+        assert!((0.85..1.25).contains(&fraction), "{threshold}: {fraction}");
+        assert_eq!(detection.undetected, 0, "{threshold}: {fraction}");
     }
 }
 
-/// The paused node has no heartbeats of others either. It logs "Not marking nodes down due to local pause".
+/// The paused node misses heartbeats too, but logs "Not marking nodes down due to local pause".
 #[test]
-fn only_a_long_pause_kills_a_node_and_this_node_blames_nobody() {
-    for (pause, deaths) in [("12s", 0), ("30s", 1)] {
+fn only_a_long_pause_convicts_a_node_and_it_convicts_no_others() {
+    for (pause, expected) in [("12s", 0), ("30s", 1)] {
         let result = with_fault(&format!(r#"kind = "pause", nodes = 1, for = "{pause}""#), &[ONE_ZONE]);
         assert_eq!(
             (result.detection.false_positives, false_positive_pairs(&result)),
-            (deaths, deaths * 11),
+            (expected, expected * 11),
             "{pause}"
         );
     }
 }
 
-/// Heartbeats of all members still arrive through others.
+/// Heartbeats still arrive indirectly.
 #[test]
-fn a_cut_between_two_nodes_kills_none() {
+fn a_partition_between_two_nodes_causes_no_false_positives() {
     let result = with_fault(r#"kind = "partition", between = [[4], [5]], for = "50s""#, &[ONE_ZONE]);
     assert_eq!(false_positive_pairs(&result), 0);
 }
 
-/// Three real nodes of Cassandra 5.0 with one seed node sent 6.9 packets and 1.63 kB per second each.
+/// Three real Cassandra 5.0 nodes with one seed each sent 6.9 packets and 1.63 kB per second.
 #[test]
-fn each_message_has_its_own_acknowledgement_and_most_have_the_tokens() {
+fn bandwidth_matches_real_nodes_and_grows_with_tokens() {
     let bandwidth =
         |settings: &[&str]| measure(&[&["cluster.nodes=3", "cluster.seeds=1"], settings].concat()).bandwidth;
-    let usual = bandwidth(&[]);
-    let bytes = usual.wire_bytes_per_node_per_second.mean;
+    let baseline = bandwidth(&[]);
+    let bytes = baseline.wire_bytes_per_node_per_second.mean;
     assert!((1_300.0..2_000.0).contains(&bytes), "{bytes}");
-    assert!((6.5..7.5).contains(&usual.packets_per_node_per_second), "{usual:?}");
+    assert!((6.5..7.5).contains(&baseline.packets_per_node_per_second), "{baseline:?}");
     let old_default = bandwidth(&["node.num_tokens=256"]).wire_bytes_per_node_per_second.mean;
     assert!(old_default > 4.0 * bytes, "{old_default}");
 }

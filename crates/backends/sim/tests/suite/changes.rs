@@ -1,9 +1,9 @@
-//! Runs with one difference.
+//! Counterfactual reruns with one fault, write or packet changed.
 
-use rumormill_harness::{Change, Silent};
+use rumormill_harness::{Change, NoProgress};
 use rumormill_metrics as measure;
 use rumormill_protocol::{NodeId, Time};
-use rumormill_sim::simulated;
+use rumormill_sim::build_experiment;
 
 use crate::simulated::registry;
 
@@ -20,23 +20,23 @@ fn run(settings: &[&str], changes: &[Change]) -> measure::VariantResult {
         builder.set(setting).expect("a valid setting");
     }
     let scenario = builder.finish().expect("a valid scenario");
-    let experiment = simulated(scenario, &registry).expect("it can run");
-    experiment.variants[0].changed(changes).measure(&mut Silent).expect("it runs").variant
+    let experiment = build_experiment(scenario, &registry).expect("a supported scenario");
+    experiment.variants[0].with_changes(changes).measure(&mut NoProgress).expect("the run succeeds").variant
 }
 
 #[test]
-fn a_run_without_its_only_fault_is_a_run_without_faults() {
-    let without = Change::Fault { number: 0, spares: None };
-    let spared = Change::Fault { number: 0, spares: Some(NodeId(3)) };
-    let usual = run(&[], &[]).event_hash;
+fn removing_the_only_fault_matches_a_fault_free_run() {
+    let without = Change::Fault { number: 0, exempt_node: None };
+    let spared = Change::Fault { number: 0, exempt_node: Some(NodeId(3)) };
+    let baseline = run(&[], &[]).event_hash;
     assert_eq!(
         [run(&[PARTITION], &[without]).event_hash, run(&[PARTITION], &[spared]).event_hash],
-        [usual.clone(), usual]
+        [baseline.clone(), baseline]
     );
 }
 
 #[test]
-fn a_write_that_is_never_made_does_not_change_the_others() {
+fn removing_a_write_does_not_affect_the_others() {
     let first = r#"{at = "8s", node = 1}"#;
     let second = r#"{at = "9s", node = 2}"#;
     let without = Change::Write { number: 0, later: None };
@@ -46,13 +46,13 @@ fn a_write_that_is_never_made_does_not_change_the_others() {
 
 #[test]
 fn a_node_that_reaches_the_others_through_a_partition_is_not_declared_dead() {
-    let deaths = |changes: &[Change]| run(&[PARTITION], changes).faults[0].declared_dead;
+    let declared_dead = |changes: &[Change]| run(&[PARTITION], changes).faults[0].declared_dead;
     let mut open = Vec::new();
     for other in (0..NODES).filter(|other| *other != 3) {
         for (from, to) in [(3, other), (other, 3)].map(|(from, to)| (NodeId(from), NodeId(to))) {
             open.push(Change::Packets { from, to, sent: Time::ZERO..Time(u64::MAX), arrive: true });
         }
     }
-    assert!(deaths(&[]) > 0);
-    assert_eq!(deaths(&open), 0);
+    assert!(declared_dead(&[]) > 0);
+    assert_eq!(declared_dead(&open), 0);
 }

@@ -1,5 +1,4 @@
-//! Runs simulated QUIC with TLS and with the stand-in for TLS. Both must give the same packets on any number
-//! of shards.
+//! Real TLS and null encryption must produce the same packets, regardless of shard count.
 
 use std::{
     sync::Arc,
@@ -14,7 +13,7 @@ use rumormill_net::{
     transport,
 };
 use rumormill_node::Node;
-use rumormill_protocol::{Command, Key, LinkConfig, NodeId, WarmBoot, make_nodes};
+use rumormill_protocol::{Command, Key, NodeId, PoolConfig, WarmBoot, make_nodes};
 use rumormill_sim::{Threads, address, quic_cluster};
 
 const NODES: usize = 40;
@@ -30,12 +29,13 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
     let latency = Duration::from_millis(20);
     let jitter = Duration::from_millis(10);
     let network = NetworkConfig { latency, jitter, loss, ..NetworkConfig::default() };
-    let authority = Authority::seeded(seed).expect("the cryptography works");
+    let authority = Authority::seeded(seed).expect("TLS setup should succeed");
+
     let template = QuicTemplate {
         seed,
         make: make_nodes::<Node>(Arc::default()),
-        links: LinkConfig::default(),
-        transport: transport(Duration::from_secs(30), LinkConfig::DEFAULT_ACK_DELAY),
+        links: PoolConfig::default(),
+        transport: transport(Duration::from_secs(30), PoolConfig::DEFAULT_ACK_DELAY),
         epoch: Instant::now(),
         endpoint: match crypto {
             Crypto::Null => null::endpoint_config(),
@@ -44,7 +44,7 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
         credentials: match crypto {
             Crypto::Null => Box::new(null::credentials),
             Crypto::Real => {
-                Box::new(move |node| authority.credentials(node).expect("the cryptography works"))
+                Box::new(move |node| authority.credentials(node).expect("TLS setup should succeed"))
             }
         },
         identify: match crypto {
@@ -57,12 +57,13 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
 }
 
 /// Runs a cluster for 20 s, with boot, joins, writes, crashes and a restart.
-fn live(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> CounterSnapshot {
+fn run(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> CounterSnapshot {
     let cluster = &mut *cluster(crypto, seed, shards, loss);
     let warm = Arc::new(WarmBoot::new(cluster.contacts()[..NODES - 1].to_vec(), Vec::new()));
     for node in 0..NODES - 1 {
-        act(cluster, node, Action::Command(Command::Warm(warm.clone())));
+        act(cluster, node, Action::Command(Command::WarmBoot(warm.clone())));
     }
+
     let seeds = cluster.contacts()[..SEED_NODES].to_vec();
     advance(cluster, 2);
     act(cluster, NODES - 1, Action::Command(Command::Join { seeds: seeds.clone() }));
@@ -71,14 +72,16 @@ fn live(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> CounterSnapshot 
         act(cluster, node, Action::Command(put));
         advance(cluster, 1);
     }
+
     act(cluster, 7, Action::Crash);
     act(cluster, 8, Action::Pause);
     // The restart follows immediately, so that packets for the previous generation reach the new one.
-    act(cluster, 9, Action::Restart { moves: 0 });
+    act(cluster, 9, Action::Restart { address_changes: 0 });
     act(cluster, 9, Action::Command(Command::Join { seeds: seeds.clone() }));
     advance(cluster, 3);
+
     act(cluster, 8, Action::Resume);
-    act(cluster, 7, Action::Restart { moves: 0 });
+    act(cluster, 7, Action::Restart { address_changes: 0 });
     act(cluster, 7, Action::Command(Command::Join { seeds }));
     advance(cluster, 5);
     cluster.snapshot().expect("a simulation cannot fail")
@@ -103,11 +106,11 @@ fn hashes(snapshot: &CounterSnapshot) -> (&str, &str) {
 #[test]
 fn packets_are_the_same_with_and_without_tls_on_any_number_of_shards() {
     for (seed, loss) in [(1, 0.01), (2, 0.05)] {
-        let real = live(Crypto::Real, seed, 1, loss);
-        let links: usize = real.nodes.iter().map(|node| node.links_up).sum();
-        assert!(links > 4 * NODES, "the cluster must have booted: {links} ends");
+        let real = run(Crypto::Real, seed, 1, loss);
+        let links: usize = real.nodes.iter().map(|node| node.open_connections).sum();
+        assert!(links > 4 * NODES, "the cluster must have booted: {links} connection endpoints");
         for (crypto, shards) in [(Crypto::Null, 1), (Crypto::Null, 2), (Crypto::Null, 3), (Crypto::Real, 2)] {
-            let other = live(crypto, seed, shards, loss);
+            let other = run(crypto, seed, shards, loss);
             assert_eq!(hashes(&other), hashes(&real), "{crypto:?}, seed {seed}, {shards} shards");
         }
     }
@@ -115,7 +118,7 @@ fn packets_are_the_same_with_and_without_tls_on_any_number_of_shards() {
 
 #[test]
 fn different_seeds_give_different_runs() {
-    let first = live(Crypto::Null, 1, 1, 0.01);
-    let second = live(Crypto::Null, 2, 1, 0.01);
+    let first = run(Crypto::Null, 1, 1, 0.01);
+    let second = run(Crypto::Null, 2, 1, 0.01);
     assert_ne!(hashes(&first).0, hashes(&second).0);
 }

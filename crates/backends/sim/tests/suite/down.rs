@@ -1,11 +1,11 @@
-//! A node that is down sends nothing, but its goodbye gets out.
+//! Nodes that are down send nothing, but a graceful leave still gets out.
 
-use rumormill_harness::Silent;
-use rumormill_sim::simulated;
+use rumormill_harness::NoProgress;
+use rumormill_sim::build_experiment;
 
 use crate::simulated::{registry, simulate};
 
-/// The bytes of each of 12 nodes in a minute. Nodes 8 to 11 have gone down 20 s before it.
+/// Bytes sent by each of 12 nodes in one minute, starting 20 s after nodes 8 to 11 went down.
 fn sent_bytes(protocol: &str, kind: &str) -> Vec<u64> {
     let registry = registry();
     let mut builder = registry.builder();
@@ -21,8 +21,10 @@ fn sent_bytes(protocol: &str, kind: &str) -> Vec<u64> {
     ] {
         builder.set(setting).expect("a valid setting");
     }
-    let experiment = simulated(builder.finish().expect("a valid scenario"), &registry).expect("it can run");
-    let (_, record) = experiment.measure(0, &registry, &mut Silent).expect("the run ends");
+
+    let experiment = build_experiment(builder.finish().expect("a valid scenario"), &registry)
+        .expect("a supported scenario");
+    let (_, record) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
     record.nodes.iter().map(|node| node.sent_wire_bytes).collect()
 }
 
@@ -38,19 +40,21 @@ fn a_node_that_is_down_sends_nothing_in_any_protocol() {
 }
 
 #[test]
-fn a_paused_node_says_goodbye_before_it_ends() {
+fn a_paused_node_announces_its_leave_before_exiting() {
     let mut builder = registry().builder();
     for setting in [
         "on=sim",
         "protocol=all-to-all",
         "cluster.nodes=6",
-        // Nobody declares a silent member dead within the run.
+        // Long enough that no failure is detected during the run.
         "node.protocol_period=20s",
         "phases.measure=20s",
         "phases.cool_down=0s",
-        r#"fault=[{at = "1s", kind = "pause", for = "12s", nodes = [4]}, {at = "2s", kind = "leave", nodes = [4]}]"#,
+        r#"fault=[{at = "1s", kind = "pause", for = "12s", nodes = [4]},
+                  {at = "2s", kind = "leave", nodes = [4]}]"#,
     ] {
         builder.set(setting).expect("a valid setting");
     }
+
     assert_eq!(simulate(builder).variants[0].membership.phantom_pairs, 0);
 }

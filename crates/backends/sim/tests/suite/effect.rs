@@ -1,7 +1,7 @@
-//! Each key that changes nothing is named in the result.
+//! Every setting either has an effect or is reported as unused.
 
 use rumormill_metrics::{Diagnostic, MachineUsage, VariantResult, Verdict};
-use rumormill_sim::simulated;
+use rumormill_sim::build_experiment;
 
 use crate::simulated::{registry, simulate};
 
@@ -18,7 +18,7 @@ const COMMON: [&str; 9] = [
     "phases.cool_down=3s",
 ];
 
-/// Keys with another value than the default.
+/// Non-default values to try.
 const CHANGES: [&str; 18] = [
     "price_per_gb=1",
     "fidelity=quic",
@@ -57,14 +57,14 @@ fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<Diagnost
 #[test]
 fn no_key_is_ignored_silently() {
     for protocol in ["rumormill", "memberlist", "cassandra", "foca"] {
-        let (usual, _) = measure(protocol, None);
+        let (baseline, _) = measure(protocol, None);
         for change in CHANGES {
             let (variant, warnings) = measure(protocol, Some(change));
             let key = change.split('=').next().expect("a key");
             let is_named = warnings
                 .iter()
                 .any(|warning| warning.code == "settings-without-effect" && warning.text.contains(key));
-            assert!(variant != usual || is_named, "{protocol} ignores {key}: {warnings:?}");
+            assert!(variant != baseline || is_named, "{protocol} ignores {key}: {warnings:?}");
         }
     }
 }
@@ -77,7 +77,7 @@ fn only_a_protocol_with_consensus_accepts_proposals() {
         for setting in ["on=sim", "workload.proposals_per_second=1", &format!("protocol={protocol}")] {
             builder.set(setting).expect("a valid setting");
         }
-        let rejected = simulated(builder.finish().expect("a valid scenario"), &registry).err();
+        let rejected = build_experiment(builder.finish().expect("a valid scenario"), &registry).err();
         assert_eq!(rejected.is_none(), protocol == "rumormill", "{protocol}: {rejected:?}");
     }
 }

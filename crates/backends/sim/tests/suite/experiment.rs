@@ -9,7 +9,7 @@ use rumormill_sim::Sim;
 use crate::simulated::registry;
 
 #[test]
-fn presets_set_nothing_without_effect() {
+fn presets_have_no_unused_settings() {
     let registry = registry();
     for preset in presets() {
         let mut builder = registry.builder();
@@ -17,8 +17,8 @@ fn presets_set_nothing_without_effect() {
         for point in builder.into_matrix().expect("a valid scenario").points {
             let factory = registry.named("protocol", &point.scenario.protocol).expect("a protocol");
             let sim = Arc::new(Sim::from_settings(&point.scenario.run));
-            let idle = Variant::new(point.scenario, factory, sim).settings_without_effect(&registry);
-            assert_eq!(idle, [""; 0], "{preset}");
+            let unused = Variant::new(point.scenario, factory, sim).unused_settings(&registry);
+            assert_eq!(unused, [""; 0], "{preset}");
         }
     }
 }

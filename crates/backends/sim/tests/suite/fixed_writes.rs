@@ -11,7 +11,7 @@ fn measure(text: &str) -> VariantResult {
     simulate(builder).variants.remove(0)
 }
 
-/// 3 values of 8 KiB for each of 8 peers are 1.57 Mbit, which take 0.79 s at 2 Mbit/s.
+/// Sending three 8 KiB values to 8 peers is 1.57 Mbit, which takes 0.79 s at 2 Mbit/s.
 #[test]
 fn a_writer_sends_all_its_values_over_one_uplink() {
     let variant = measure(
@@ -22,6 +22,7 @@ fn a_writer_sends_all_its_values_over_one_uplink() {
         network = { rate = "2mbit", latency = "50ms" }
         "#,
     );
+
     let times = &variant.convergence.t100_us;
     assert_eq!((variant.convergence.writes, variant.convergence.undelivered_writes), (3, 0));
     assert!((786_000..975_000).contains(&times.max), "{times:?}");
@@ -42,9 +43,9 @@ fn all_protocols_spread_the_writes_of_one_node() {
     }
 }
 
-/// After a partition, nodes send the waiting writes in one burst. It must not count as traffic without faults.
+/// When a partition heals, nodes send their backlog in one burst.
 #[test]
-fn the_repair_after_a_partition_is_no_traffic_without_faults() {
+fn catch_up_traffic_is_excluded_from_fault_free_bandwidth() {
     let write: String = (0..120).map(|second| format!("{{ at = \"{second}s\" }},")).collect();
     let common = format!(
         r#"
@@ -56,9 +57,10 @@ fn the_repair_after_a_partition_is_no_traffic_without_faults() {
         phases = {{ warm_up = "20s", measure = "2m" }}
         "#
     );
-    let usual = measure(&common).bandwidth.wire_bytes_per_node_per_second.mean;
+
+    let baseline = measure(&common).bandwidth.wire_bytes_per_node_per_second.mean;
     let partition = r#"fault = [{ kind = "partition", nodes = "40%", at = "10s", for = "30s" }]"#;
     let bandwidth = measure(&format!("{partition}\n{common}")).bandwidth;
-    let rate = bandwidth.fault_free_wire_bytes_per_node_per_second.expect("most parts have no fault");
-    assert!((rate / usual - 1.0).abs() < 0.15, "{rate} instead of {usual}");
+    let rate = bandwidth.fault_free_wire_bytes_per_node_per_second.expect("most of the run is fault-free");
+    assert!((rate / baseline - 1.0).abs() < 0.15, "{rate} instead of {baseline}");
 }

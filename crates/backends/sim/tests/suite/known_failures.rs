@@ -1,13 +1,14 @@
-//! Effects of faults that are known from real systems, in virtual time.
+//! Reproduces failure modes that are known from real systems.
 
 use rumormill_metrics::VariantResult;
 
 use crate::simulated::{registry, simulate};
 
-/// A setting with which a result counts pairs of nodes.
+/// Puts all nodes in one zone, which enables the per-zone pair counts.
 pub(crate) const ONE_ZONE: &str = r#"zones=[{name = "all", nodes = "100%"}]"#;
 
-/// The pairs of an observer and a live node that it declared dead, also across a partition. The scenario needs [`ONE_ZONE`].
+/// Counts (observer, live node) pairs where the node was declared dead, even across a partition.
+/// Requires [`ONE_ZONE`].
 pub(crate) fn false_positive_pairs(variant: &VariantResult) -> u64 {
     variant.detection.by_zone["all"].false_positive_pairs.values().sum()
 }
@@ -21,16 +22,16 @@ fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     let fault = format!("fault=[{{at = \"5s\", {fault}}}]");
-    let usual = ["on=sim", "cluster.nodes=12", "phases.measure=60s", &protocol, &fault];
-    for setting in usual.iter().chain(settings) {
+    let baseline = ["on=sim", "cluster.nodes=12", "phases.measure=60s", &protocol, &fault];
+    for setting in baseline.iter().chain(settings) {
         builder.set(setting).expect("a valid setting");
     }
     simulate(builder).variants.remove(0)
 }
 
-/// A Serf agent that says goodbye is no failure, and becomes a member again when it joins.
+/// Serf doesn't treat a graceful leave as a failure, and lets the agent rejoin.
 #[test]
-fn a_node_that_leaves_for_some_time_is_no_failure_and_is_known_again() {
+fn a_graceful_leave_is_not_a_failure_and_allows_a_rejoin() {
     for protocol in ["rumormill", "memberlist"] {
         let variant = measure(protocol, r#"kind = "leave", for = "20s", nodes = [3, 7]"#);
         let detection = &variant.detection;
@@ -41,24 +42,27 @@ fn a_node_that_leaves_for_some_time_is_no_failure_and_is_known_again() {
     }
 }
 
-/// memberlist also pings a silent node over TCP. If only this ping is answered, Serf warns of a wrong network
-/// configuration and does not suspect the node.
+/// memberlist falls back to a TCP ping. If only that one is acked, it warns about a misconfigured
+/// network instead of suspecting the node.
 #[test]
-fn memberlist_suspects_nobody_if_a_firewall_passes_only_tcp() {
-    let asks_others = |variant: &VariantResult| {
+fn memberlist_raises_no_suspicion_if_a_firewall_blocks_udp() {
+    let probes_indirectly = |variant: &VariantResult| {
         variant.bandwidth.by_cause_bytes_per_node_per_second.get("indirect").is_some_and(|bytes| *bytes > 0.0)
     };
     let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], max_udp_bytes = 0"#);
     assert_eq!((variant.detection.false_suspicions, variant.detection.false_positives), (0, 0));
-    assert!(asks_others(&variant), "pings over UDP fail");
+    assert!(probes_indirectly(&variant), "pings over UDP fail");
+
     // memberlist limits its UDP packets to 1400 bytes.
     let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], max_udp_bytes = 1400"#);
-    assert!(!asks_others(&variant));
+    assert!(!probes_indirectly(&variant));
+
     let variant = measure("memberlist", r#"kind = "partition", for = "40s", nodes = [3]"#);
     assert_eq!(variant.faults[0].declared_dead, 1);
 }
 
-/// memberlist forgets dead members, so something has to reconnect to them or rejoin. Serf reconnects every 30 s.
+/// memberlist forgets dead members, so something has to reconnect to them or rejoin. Serf reconnects
+/// every 30 s.
 #[test]
 fn a_partition_of_five_minutes_heals_only_if_nodes_reconnect() {
     for (setting, heals) in [
@@ -73,7 +77,7 @@ fn a_partition_of_five_minutes_heals_only_if_nodes_reconnect() {
     }
 }
 
-/// The `generation` tag saturates at 9 restarts, which must not look like a restart that nobody noticed.
+/// The generation tag saturates at 9 restarts, which must not look like an undetected restart.
 #[test]
 fn all_nodes_know_a_node_after_its_twelfth_restart() {
     let fault = r#"kind = "restart", nodes = [2], for = "2s", every = "10s", repeat_for = "115s""#;
@@ -84,7 +88,8 @@ fn all_nodes_know_a_node_after_its_twelfth_restart() {
     }
 }
 
-/// The kernel resets the connections of a killed process and refuses new ones, whereas a dead host stays silent.
+/// The kernel resets the connections of a killed process and refuses new ones, whereas a dead host
+/// stays silent.
 #[test]
 fn only_a_live_host_refuses_connections_to_a_killed_process() {
     let failed_dials = |host| {
@@ -97,18 +102,18 @@ fn only_a_live_host_refuses_connections_to_a_killed_process() {
     assert!(failed_dials("up") > 0);
 }
 
-/// Indirect probes are in SWIM for this case: the link fails, but the node lives.
+/// This is the case that SWIM's indirect probes are designed for.
 #[test]
-fn nobody_dies_if_one_node_does_not_reach_one_other() {
+fn a_single_failed_link_causes_no_false_positives() {
     let fault = r#"kind = "partition", for = "40s", between = [[3], [7]], direction = "out""#;
     for protocol in ["rumormill", "memberlist"] {
         assert_eq!(measure(protocol, fault).detection.false_positives, 0, "{protocol}");
     }
 }
 
-/// Its acks are lost, and so are its refutations.
+/// The node's acks are lost, and so are its refutations.
 #[test]
-fn all_others_declare_a_node_dead_that_receives_but_cannot_send() {
+fn a_node_that_cannot_send_is_declared_dead_by_all_others() {
     let fault = r#"kind = "partition", for = "40s", nodes = [3], direction = "out""#;
     for protocol in ["rumormill", "memberlist"] {
         assert!(false_positive_pairs(&measure_with(protocol, fault, &[ONE_ZONE])) >= 11, "{protocol}");
@@ -117,7 +122,7 @@ fn all_others_declare_a_node_dead_that_receives_but_cannot_send() {
 
 /// Serf's documentation requires the same key on all agents. Without a keyring, an agent has only one key.
 #[test]
-fn nodes_with_different_keys_declare_each_other_dead_if_the_change_takes_long() {
+fn a_slow_key_rotation_causes_false_positives() {
     for protocol in ["rumormill", "memberlist"] {
         let change = |over| {
             let variant = measure(protocol, &format!(r#"kind = "rekey", nodes = "100%", over = "{over}""#));

@@ -1,8 +1,8 @@
-//! All integration tests are in one program, because that builds faster.
+//! Integration tests, combined into one binary to save link time.
 
 mod cassandra;
 mod changes;
-mod content;
+mod consistency;
 mod crypto;
 mod determinism;
 mod down;

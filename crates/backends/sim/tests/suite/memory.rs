@@ -1,4 +1,4 @@
-//! The estimates of memory.
+//! Memory estimates.
 
 use rumormill_harness::NodeFactory;
 use rumormill_scenario::Scenario;
@@ -39,15 +39,17 @@ fn the_estimate_matches_measurements() {
 }
 
 #[test]
-fn a_refusal_names_a_number_of_nodes_that_fits() {
-    for (protocol, fits) in [("memberlist", "about 34000 nodes fit"), ("rumormill", "about 690000 nodes fit")]
-    {
+fn the_memory_error_suggests_a_cluster_size_that_fits() {
+    for (protocol, fits) in [("memberlist", 34_000), ("rumormill", 690_000)] {
         let (mut scenario, sim) =
             scenario(&[&format!("protocol={protocol}"), "cluster.nodes=1000000", "on=sim"]);
-        let sentence =
-            sim.check_memory(&scenario, &factory(protocol), 16e9).expect_err("too many").to_string();
-        assert!(sentence.ends_with(fits), "{sentence}");
-        scenario.plan.nodes = fits.split(' ').nth(1).and_then(|nodes| nodes.parse().ok()).expect("a number");
+        let message = sim
+            .check_memory(&scenario, &factory(protocol), 16e9)
+            .expect_err("capacity should be exceeded")
+            .to_string();
+        assert!(message.contains(&format!(" {fits} ")), "{message}");
+
+        scenario.plan.nodes = fits;
         assert_eq!(sim.check_memory(&scenario, &factory(protocol), 16e9), Ok(()));
     }
 }

@@ -1,4 +1,4 @@
-//! Helpers for clusters of our own node in virtual time, with both fidelities.
+//! Helpers for simulating rumormill nodes at either fidelity.
 
 use std::{
     sync::Arc,
@@ -8,7 +8,7 @@ use std::{
 use rumormill_harness::{Action, Cluster, NodeSnapshot, TimedEvent};
 use rumormill_net::{NetworkConfig, Path, QuicTemplate, Zones, tls::null, transport};
 use rumormill_node::{Config, Node, SharedCache, SyncStrategy};
-use rumormill_protocol::{Command, IpVersion, LinkConfig, NodeId, WarmBoot, make_nodes};
+use rumormill_protocol::{Command, IpVersion, NodeId, PoolConfig, WarmBoot, make_nodes};
 use rumormill_sim::{Template, Threads, address, cluster, quic_cluster};
 
 /// The level of detail of the simulation.
@@ -37,12 +37,12 @@ impl Plan {
         Self { nodes, seed: 1, shards: 1, compact: true, fidelity, network, node: Config::default() }
     }
 
-    /// Creates a cluster after a warm boot without any state.
+    /// Creates and warm-boots a cluster with empty state.
     pub(crate) fn boot(&self) -> Box<dyn Cluster> {
         let mut cluster = self.make();
         let warm = Arc::new(WarmBoot::new(cluster.contacts(), Vec::new()));
         for node in 0..self.nodes {
-            act(cluster.as_mut(), node, Action::Command(Command::Warm(warm.clone())));
+            act(cluster.as_mut(), node, Action::Command(Command::WarmBoot(warm.clone())));
         }
         cluster
     }
@@ -50,14 +50,15 @@ impl Plan {
     /// Creates a cluster whose nodes wait for commands.
     pub(crate) fn make(&self) -> Box<dyn Cluster> {
         let Self { nodes, seed, shards, network, .. } = self.clone();
-        let pool = self.compact.then(|| Arc::new(SharedCache::default()));
-        let config = Arc::new(Config { pool, ..self.node.clone() });
-        let links = LinkConfig::default();
+        let shared_cache = self.compact.then(|| Arc::new(SharedCache::default()));
+        let config = Arc::new(Config { shared_cache, ..self.node.clone() });
+        let links = PoolConfig::default();
         let idle_timeout = Duration::from_secs(30);
         let ack_delay = links.ack_delay;
         let address_book = (0..nodes as u32).map(|number| address(network.ip, NodeId(number))).collect();
         let make = make_nodes::<Node>(config);
         let threads = Threads::Exactly(shards);
+
         match self.fidelity {
             Fidelity::Message => {
                 cluster(nodes, threads, Template::new(seed, make, address_book, links, idle_timeout, network))
@@ -80,13 +81,12 @@ impl Plan {
     }
 }
 
-/// Executes an action on a node.
 pub(crate) fn act(cluster: &mut dyn Cluster, node: usize, action: Action) {
     cluster.act(NodeId(node as u32), action).expect("a simulation cannot fail");
 }
 
 /// Runs the cluster for this many seconds, and returns its events.
-pub(crate) fn live(cluster: &mut dyn Cluster, seconds: f64) -> Vec<TimedEvent> {
+pub(crate) fn run_for(cluster: &mut dyn Cluster, seconds: f64) -> Vec<TimedEvent> {
     let until = cluster.now() + Duration::from_secs_f64(seconds);
     cluster.advance_to(until).expect("a simulation cannot fail");
     let mut events = Vec::new();
@@ -113,17 +113,16 @@ pub(crate) fn zones(nodes: usize) -> Arc<Zones> {
     Arc::new(Zones::new(zone_of_nodes, vec![vec![near, far], vec![far, near]]))
 }
 
-/// Checks that the bytes to all zones add up to all bytes on the wire.
-pub(crate) fn bytes_to_all_zones_are_all_bytes(cluster: &mut dyn Cluster, ip: IpVersion) {
+/// Asserts that each node's per-zone byte counts add up to its total.
+pub(crate) fn assert_zone_bytes_add_up(cluster: &mut dyn Cluster, ip: IpVersion) {
     let mut to_zones = [0; 2];
-    for NodeSnapshot { traffic_counters, .. } in cluster.snapshot().expect("simulated clusters go on").nodes {
+    for NodeSnapshot { traffic_counters, .. } in cluster.snapshot().expect("a simulation cannot fail").nodes {
         assert_eq!(traffic_counters.wire_bytes_to_zones.iter().sum::<u64>(), traffic_counters.wire_bytes(ip));
         to_zones.iter_mut().zip(&traffic_counters.wire_bytes_to_zones).for_each(|(all, bytes)| *all += bytes);
     }
     assert!(to_zones.iter().all(|bytes| *bytes > 0));
 }
 
-/// The hash of all events.
 pub(crate) fn event_hash(cluster: &mut dyn Cluster) -> String {
     cluster.snapshot().expect("a simulation cannot fail").event_hash.expect("simulated runs have a hash")
 }

@@ -1,8 +1,8 @@
-//! The CPU of simulated nodes, and the busiest links.
+//! CPU and link utilization of simulated nodes.
 
 use std::sync::Arc;
 
-use rumormill_harness::{Silent, Variant};
+use rumormill_harness::{NoProgress, Variant};
 use rumormill_metrics::VariantResult;
 use rumormill_sim::Sim;
 
@@ -20,14 +20,18 @@ const TRANSPORTS: [&[&str]; 4] = [
 fn measure_on(shards: usize, settings: &[&str], more: &[&str]) -> VariantResult {
     let registry = registry();
     let mut builder = registry.builder();
-    let usual = ["on=sim", "cluster.nodes=10", "phases.measure=5s", "workload.writes_per_second=20"];
-    for setting in usual.iter().chain(settings).chain(more) {
+    let baseline = ["on=sim", "cluster.nodes=10", "phases.measure=5s", "workload.writes_per_second=20"];
+    for setting in baseline.iter().chain(settings).chain(more) {
         builder.set(setting).expect("a valid setting");
     }
+
     let scenario = builder.finish().expect("a valid scenario");
     let factory = registry.named("protocol", &scenario.protocol).expect("a protocol");
     let backend = Sim { shards: Some(shards), ..Sim::from_settings(&scenario.run) };
-    Variant::new(scenario, factory, Arc::new(backend)).measure(&mut Silent).expect("the run ends").variant
+    Variant::new(scenario, factory, Arc::new(backend))
+        .measure(&mut NoProgress)
+        .expect("the run succeeds")
+        .variant
 }
 
 fn measure(settings: &[&str], more: &[&str]) -> VariantResult {
@@ -42,7 +46,7 @@ fn a_scenario_without_limits_has_no_busiest_node() {
 }
 
 #[test]
-fn a_cpu_works_for_each_sent_and_each_received_packet() {
+fn sent_and_received_packets_both_cost_cpu_time() {
     for transport in TRANSPORTS {
         let variant = measure(transport, &["cluster.cpu_per_packet=1ms"]);
         let cpu = variant.utilization.cpu.expect("nodes have a CPU");
@@ -61,14 +65,15 @@ fn the_server_of_central_is_the_busiest_node() {
     let utilization = variant.utilization;
     for busiest in [utilization.uplink, utilization.downlink, utilization.cpu] {
         let busiest = busiest.expect("the resource has a limit");
-        assert!(busiest.node == 0 && busiest.imbalance > 1.5, "{utilization:?}");
+        assert_eq!(busiest.node, 0, "{utilization:?}");
+        assert!(busiest.imbalance > 1.5, "{utilization:?}");
     }
     let expected = variant.bandwidth.wire_bytes_per_node_per_second.max * 8.0 / 1e6;
     assert!(utilization.uplink.is_some_and(|uplink| (uplink.fraction - expected).abs() < 1e-6));
 }
 
 #[test]
-fn a_path_between_zones_is_a_link_of_its_own() {
+fn cross_zone_links_have_separate_utilization() {
     let zones = r#"zones=[{name="a", nodes="50%"}, {name="b", nodes="50%"}]"#;
     let path = r#"network.between=[{zones=["a", "b"], rate="100kbit"}]"#;
     let variant = measure(&["protocol=all-to-all", "network.rate=1gbit"], &[zones, path]);
@@ -77,8 +82,9 @@ fn a_path_between_zones_is_a_link_of_its_own() {
 }
 
 #[test]
-fn an_overloaded_cpu_is_full_and_drops_the_same_packets_with_any_number_of_shards() {
-    let faults = r#"fault=[{kind="pause", at="1s", for="1s", nodes=[3]}, {kind="restart", at="2s", for="500ms", nodes=[4]}]"#;
+fn an_overloaded_cpu_drops_the_same_packets_for_any_shard_count() {
+    let faults = r#"fault=[{kind="pause", at="1s", for="1s", nodes=[3]},
+        {kind="restart", at="2s", for="500ms", nodes=[4]}]"#;
     for transport in TRANSPORTS {
         let mut more = vec![
             "cluster.cpu_per_packet=20ms",
@@ -90,6 +96,7 @@ fn an_overloaded_cpu_is_full_and_drops_the_same_packets_with_any_number_of_shard
             // Cassandra batches a second of writes, so only large ones need many packets.
             more.push("workload.write_bytes=2000");
         }
+
         let variant = measure(transport, &more);
         let utilization = variant.utilization;
         assert!(utilization.cpu.is_some_and(|cpu| cpu.fraction > 0.9), "{transport:?}: {utilization:?}");

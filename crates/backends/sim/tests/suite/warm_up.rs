@@ -6,13 +6,12 @@ use rumormill_metrics::Detection;
 
 use crate::simulated::{registry, simulate};
 
-/// Without a real difference, all runs of one side are below all runs of the other side in 1 of 6,435 comparisons.
+/// With 8 seeds, two samples from the same distribution fail to overlap only once in 6,435 comparisons.
 const SEEDS: RangeInclusive<u64> = 1..=8;
 
 const CRASH: &str = r#"fault=[{at = "1s", kind = "crash", nodes = [7]}]"#;
 const PAUSE: &str = r#"fault=[{at = "1s", kind = "pause", nodes = [7], for = "15s"}]"#;
 
-/// A metric with its name.
 type NamedMetric = (&'static str, fn(&Detection) -> u64);
 
 const METRICS: [NamedMetric; 4] = [
@@ -26,14 +25,16 @@ fn measure(protocol: &str, seed: u64, settings: &[&str]) -> Detection {
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     let seed = format!("seed={seed}");
-    let usual = ["on=sim", "cluster.nodes=12", "phases.measure=30s", "phases.cool_down=1m", &protocol, &seed];
-    for setting in usual.iter().chain(settings) {
+    let baseline =
+        ["on=sim", "cluster.nodes=12", "phases.measure=30s", "phases.cool_down=1m", &protocol, &seed];
+    for setting in baseline.iter().chain(settings) {
         builder.set(setting).expect("a valid setting");
     }
     simulate(builder).variants.remove(0).detection
 }
 
-/// The metrics in which all runs after the default warm-up are below or above all runs after 10 minutes, with their values.
+/// Describes each metric whose range after the default warm-up doesn't overlap its range after 10
+/// minutes.
 fn differences(protocol: &str, fault: &str) -> Vec<String> {
     let mut young = Vec::new();
     let mut old = Vec::new();
@@ -41,6 +42,7 @@ fn differences(protocol: &str, fault: &str) -> Vec<String> {
     for seed in SEEDS {
         young.push(measure(protocol, seed, &[fault]));
         old.push(measure(protocol, seed, &[fault, "phases.warm_up=10m"]));
+
         found.clear();
         for (name, metric) in METRICS {
             let young: Vec<u64> = young.iter().map(metric).collect();
@@ -49,17 +51,18 @@ fn differences(protocol: &str, fault: &str) -> Vec<String> {
                 found.push(format!("{protocol}, {name}: {young:?} and {old:?}"));
             }
         }
-        // Further seeds cannot separate values that overlap.
+        // Once the ranges overlap, running more seeds can't separate them.
         if found.is_empty() {
             break;
         }
     }
+
     found
 }
 
-/// No protocol warns of a young detector after a warm boot. So each one must agree.
+/// A warm boot never triggers the detector warm-up warning, so this must hold for every protocol.
 #[test]
-fn each_protocol_detects_alike_after_the_default_warm_up_and_after_ten_minutes() {
+fn detection_is_the_same_after_the_default_warm_up_and_after_ten_minutes() {
     let registry = registry();
     let found: Vec<String> = thread::scope(|scope| {
         let mut threads = Vec::new();
@@ -71,16 +74,16 @@ fn each_protocol_detects_alike_after_the_default_warm_up_and_after_ten_minutes()
     assert!(found.is_empty(), "{found:#?}");
 }
 
-/// The mean time until half of the nodes know of a crash.
+/// Mean time until half of the nodes have detected a crash.
 fn mean_detection_us(protocol: &str, settings: &[&str]) -> f64 {
     let settings = [&[CRASH], settings].concat();
     let sum_us: u64 = SEEDS.map(|seed| measure(protocol, seed, &settings).half_dead_us.max).sum();
     sum_us as f64 / SEEDS.count() as f64
 }
 
-/// Nodes that join begin with empty windows, so they have only intervals that they have measured.
+/// Joining nodes start with empty arrival windows, so all of their samples are measured.
 #[test]
-fn a_warm_boot_gives_phi_the_intervals_that_joined_nodes_measure() {
+fn phi_intervals_match_after_warm_boot_and_after_joining() {
     for (protocol, settings) in
         [("cassandra", &["node.fd_max_interval=2s"][..]), ("cassandra", &["node.fd_max_interval=1day"])]
     {
@@ -91,12 +94,12 @@ fn a_warm_boot_gives_phi_the_intervals_that_joined_nodes_measure() {
     }
 }
 
-/// Cassandra waits for 18.4 intervals, which are 21 s.
-/// So gossip has 6 s to bring a heartbeat to all, and seldom needs longer.
-/// A window with few intervals has a random mean, so one of the 29 observers would nearly always be too early.
+/// Cassandra waits 18.4 intervals (21 s), which leaves gossip 6 s to spread the next heartbeat, and
+/// that is usually enough. With too few samples, the mean would be so noisy that one of the 29
+/// observers nearly always convicted early.
 #[test]
-fn a_pause_of_15_seconds_is_seldom_a_death_among_30_cassandra_nodes() {
-    let deaths: u64 =
+fn a_15_second_pause_rarely_causes_a_false_positive_in_cassandra() {
+    let false_positives: u64 =
         SEEDS.map(|seed| measure("cassandra", seed, &[PAUSE, "cluster.nodes=30"]).false_positives).sum();
-    assert!(deaths <= 4, "{deaths} in 8 runs");
+    assert!(false_positives <= 4, "{false_positives} in 8 runs");
 }

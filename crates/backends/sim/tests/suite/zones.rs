@@ -6,29 +6,29 @@ use rand::{RngExt, seq::SliceRandom};
 use rumormill_harness::{Action, Cluster};
 use rumormill_net::{Path, Zones};
 use rumormill_node::{Config, NodeSettings};
-use rumormill_protocol::{Command, Dot, Event, NodeId, generator};
+use rumormill_protocol::{Command, Dot, Event, NodeId, seeded_rng};
 
-use crate::support::{Fidelity, Plan, act, live};
+use crate::support::{Fidelity, Plan, act, run_for};
 
-/// Time for a write after the crash. Partners that have crashed are found by then, and new ones are connected.
+/// How long a write gets to spread after the crash, which is enough to replace crashed neighbors.
 const SECONDS: f64 = 20.0;
 
 #[test]
-fn a_crash_of_half_a_zone_isolates_nobody() {
+fn crashing_half_a_zone_isolates_no_node() {
     for seed in 0..1_000 {
-        let mut random = generator(seed);
+        let mut random = seeded_rng(seed);
         let nodes = random.random_range(12..=60);
         let zones: Vec<u8> = (0..nodes).map(|_| random.random_range(0..3)).collect();
         let node = Config { zones: Some(zones.as_slice().into()), ..Config::from(&NodeSettings::default()) };
         let mut cluster = Plan { seed, node, ..Plan::new(nodes, Fidelity::Message) }.boot();
         let cluster = cluster.as_mut();
-        live(cluster, 3.0);
+        run_for(cluster, 3.0);
 
-        let mut hit: Vec<usize> = (0..nodes).filter(|node| zones[*node] == 0).collect();
-        hit.shuffle(&mut random);
-        hit.truncate(hit.len().div_ceil(2));
-        hit.iter().for_each(|node| act(cluster, *node, Action::Crash));
-        let up: Vec<usize> = (0..nodes).filter(|node| !hit.contains(node)).collect();
+        let mut crashed: Vec<usize> = (0..nodes).filter(|node| zones[*node] == 0).collect();
+        crashed.shuffle(&mut random);
+        crashed.truncate(crashed.len().div_ceil(2));
+        crashed.iter().for_each(|node| act(cluster, *node, Action::Crash));
+        let up: Vec<usize> = (0..nodes).filter(|node| !crashed.contains(node)).collect();
         // A node of each zone writes.
         let writers: BTreeSet<usize> =
             (0..3).filter_map(|zone| up.iter().copied().find(|node| zones[*node] == zone)).collect();
@@ -37,22 +37,22 @@ fn a_crash_of_half_a_zone_isolates_nobody() {
             act(cluster, *writer, Action::Command(put));
         }
 
-        let events = live(cluster, SECONDS);
+        let events = run_for(cluster, SECONDS);
         for writer in writers.iter().map(|writer| NodeId(*writer as u32)) {
             let write = Event::Applied(Dot { writer, counter: 1 });
-            let had = events.iter().filter(|timed| timed.event == write).count();
-            assert_eq!(had, up.len() - 1, "seed {seed}: nodes that have the write of {writer}");
+            let receivers = events.iter().filter(|timed| timed.event == write).count();
+            assert_eq!(receivers, up.len() - 1, "seed {seed}: nodes that have the write of {writer}");
         }
-        let is_false =
+        let is_false_positive =
             |event: Event| matches!(event, Event::DeclaredDead(member) if up.contains(&member.index()));
         assert!(
-            !events.iter().any(|timed| is_false(timed.event)),
+            !events.iter().any(|timed| is_false_positive(timed.event)),
             "seed {seed}: a live node was declared dead"
         );
     }
 }
 
-/// Bytes that leave the zones of their senders in a minute with a write per second.
+/// Cross-zone bytes in one minute, at one write per second.
 fn bytes_between_zones(is_aware: bool) -> u64 {
     let zone_by_node: Vec<u8> = (0..300).map(|node| (node % 3) as u8).collect();
     let path = Path {
@@ -65,6 +65,7 @@ fn bytes_between_zones(is_aware: bool) -> u64 {
     let node = Config { zones, ..Config::from(&NodeSettings::default()) };
     let mut plan = Plan { node, ..Plan::new(zone_by_node.len(), Fidelity::Message) };
     plan.network.zones = Some(Arc::new(Zones::new(zone_by_node.clone(), vec![vec![path; 3]; 3])));
+
     let sent = |cluster: &mut dyn Cluster| -> u64 {
         let nodes = cluster.snapshot().expect("a simulation cannot fail").nodes;
         let to_others = |(node, zone): (usize, &u8)| {
@@ -73,14 +74,16 @@ fn bytes_between_zones(is_aware: bool) -> u64 {
         };
         zone_by_node.iter().enumerate().map(to_others).sum()
     };
+
     let mut cluster = plan.boot();
     let cluster = cluster.as_mut();
-    live(cluster, 20.0);
+    run_for(cluster, 20.0);
     let before = sent(cluster);
+
     for writer in 0..60 {
         let put = Command::Put { number: 1, key: "key".into(), value: [7; 100].as_slice().into() };
         act(cluster, writer, Action::Command(put));
-        live(cluster, 1.0);
+        run_for(cluster, 1.0);
     }
     sent(cluster) - before
 }
@@ -89,5 +92,5 @@ fn bytes_between_zones(is_aware: bool) -> u64 {
 fn zone_aware_nodes_save_two_thirds_of_the_bytes_between_zones() {
     let plain = bytes_between_zones(false);
     let aware = bytes_between_zones(true);
-    assert!(3 * aware <= plain, "{aware} B and not {plain} B");
+    assert!(3 * aware <= plain, "{aware} B vs. {plain} B");
 }

@@ -1,30 +1,31 @@
-//! The warnings before an experiment, and the result of each of its runs.
+//! Preflight warnings, and running a single variant of an experiment.
 
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_metrics::{Environment, METHOD_VERSION, Problem, Record, RunResult, SCHEMA_VERSION};
+use rumormill_metrics::{Environment, METHOD_VERSION, Problem, RawData, RunResult, SCHEMA_VERSION};
 use rumormill_protocol::{text::list, units};
-use rumormill_scenario::{Clock, Scenario, changed};
+use rumormill_scenario::{Clock, Scenario, changed_settings};
 
 use crate::{Error, Experiment, MeasuredVariant, Progress, Registry, busy_fraction, environment};
 
-/// Share of the CPU that other programs can use before the start without a warning.
+/// Warn if other processes use more than this fraction of the CPU before the run.
 const BUSY_BEFORE_START_FRACTION: f64 = 0.25;
 
-/// A comparison names faster ways if a variant takes longer than this.
+/// Suggest faster alternatives if a variant is expected to take longer than this.
 const LONG_VARIANT: Duration = Duration::from_secs(600);
 
 impl Experiment {
     /// Warns about unused settings, very long runs and a busy machine, while the user can still cancel.
     pub fn warn(&self, registry: &Registry, progress: &mut dyn Progress) {
         let name = &self.scenario.name;
-        if let Some(problem) = self.no_effect_warning(registry) {
+        if let Some(problem) = self.unused_settings_warning(registry) {
             progress.notify(&format!("{name}: {problem}"));
         }
-        if let Some(sentence) = self.long_variants_warning() {
-            progress.notify(&format!("{name}: {sentence}"));
+        if let Some(warning) = self.long_variants_warning() {
+            progress.notify(&format!("{name}: {warning}"));
         }
+
         let mut scenarios = self.variants.iter().map(|variant| &variant.scenario);
         let needs_this_machine =
             scenarios.any(|scenario| scenario.clock() == Some(Clock::Real) && !scenario.run.on.has_hosts());
@@ -32,14 +33,14 @@ impl Experiment {
             && let Some(fraction) = busy_fraction().filter(|&fraction| fraction > BUSY_BEFORE_START_FRACTION)
         {
             progress.notify(&format!(
-                "{name}: other programs use {} of this machine's CPU, which can make the measured times invalid. \
-                 Stop them, or use --clock stepped or --on sim.",
+                "{name}: Other processes are using {} of this machine's CPU, which can invalidate \
+                 latency measurements. Stop them, or use --clock stepped or --on sim.",
                 units::percent(fraction)
             ));
         }
     }
 
-    /// The sentences about the variants of a comparison that take long with real nodes.
+    /// Describes the sync strategies that will be slow to measure with real nodes, if any.
     fn long_variants_warning(&self) -> Option<String> {
         if !self.compares_strategies() {
             return None;
@@ -52,6 +53,7 @@ impl Experiment {
                 others.push(variant.name);
                 continue;
             }
+
             let duration = variant.backend.wall_time(variant);
             if duration > LONG_VARIANT {
                 let whole_minutes = Duration::from_secs(duration.as_secs() / 60 * 60);
@@ -60,22 +62,23 @@ impl Experiment {
                 others.push(variant.name);
             }
         }
+
         let fewer = if others.is_empty() {
-            "choose fewer with --sync".to_owned()
+            "select fewer strategies with --sync".to_owned()
         } else {
             format!("run only --sync {}", others.join(","))
         };
         (!long.is_empty())
-            .then(|| format!("With real nodes, {}. Simulate all with --on sim, or {fewer}.", list(&long)))
+            .then(|| format!("With real nodes, {}. Simulate them with --on sim, or {fewer}.", list(&long)))
     }
 
-    /// The warning about settings without an effect. `None` if there are none.
-    pub fn no_effect_warning(&self, registry: &Registry) -> Option<Problem> {
-        let settings = self.settings_without_effect(registry);
+    /// Returns a warning if the user set any keys that affect none of the variants.
+    pub fn unused_settings_warning(&self, registry: &Registry) -> Option<Problem> {
+        let settings = self.unused_settings(registry);
         (!settings.is_empty()).then_some(Problem::SettingsWithoutEffect { settings })
     }
 
-    /// Measures the variant with this index, and returns its result with the recorded data.
+    /// Measures the variant at `index`, returning its result and the raw data behind it.
     ///
     /// # Errors
     /// If its cluster can't start or continue.
@@ -84,10 +87,10 @@ impl Experiment {
         index: usize,
         registry: &Registry,
         progress: &mut dyn Progress,
-    ) -> Result<(RunResult, Record), Error> {
+    ) -> Result<(RunResult, RawData), Error> {
         let subject = &self.variants[index];
-        let MeasuredVariant { mut variant, record, capabilities } = subject.measure(progress)?;
-        if let Some(problem) = self.no_effect_warning(registry) {
+        let MeasuredVariant { mut variant, raw_data, capabilities } = subject.measure(progress)?;
+        if let Some(problem) = self.unused_settings_warning(registry) {
             variant.verdict.add(problem);
         }
 
@@ -98,7 +101,7 @@ impl Experiment {
             ..environment()
         };
 
-        // Thresholds judge the aggregate of all runs, so they stay out of a single run's scenario.
+        // Thresholds apply to the aggregate of all runs, so they stay out of a single run's scenario.
         let scenario = Scenario { thresholds: Vec::new(), ..subject.scenario.clone() };
         let scenario_toml = Self { scenario, variants: vec![subject.clone()] }.scenario_toml();
 
@@ -109,12 +112,12 @@ impl Experiment {
             seed: self.scenario.run.seed,
             backend: subject.backend.name(),
             scenario: self.scenario.name.clone(),
-            changed_settings: Some(changed(&scenario_toml, registry.protocols())),
+            changed_settings: Some(changed_settings(&scenario_toml, registry.protocols())),
             scenario_toml: Some(scenario_toml),
             environment,
             verdict: variant.verdict.clone(),
             variants: vec![variant],
         };
-        Ok((result, record))
+        Ok((result, raw_data))
     }
 }

@@ -1,24 +1,25 @@
-//! The share of this machine that runs may use.
+//! How much of this machine's resources runs may use.
 
 use std::{sync::OnceLock, thread};
 
 use super::Resources;
 
-/// File descriptors for everything except nodes: standard streams, runtimes and files.
+/// File descriptors reserved for standard streams, runtimes and files.
 pub const SPARE_DESCRIPTORS: u64 = 64;
 
-/// The usable share of the available memory. The rest is a reserve, because the need is an estimate.
+/// The fraction of available memory that runs may use. The rest is headroom for estimation error.
 pub const MEMORY_FRACTION: f64 = 0.9;
 
-/// The number of simulations at the same time, if the user chose it.
+/// The user's override for the number of parallel runs.
 static JOBS: OnceLock<usize> = OnceLock::new();
 
-/// Sets the number of simulations at the same time for the whole process. Only the first call has an effect.
+/// Sets the process-wide number of parallel runs. Only the first call has an effect.
 pub fn set_jobs(jobs: usize) {
     JOBS.get_or_init(|| jobs.max(1));
 }
 
-/// The number of simulations that can run at the same time if each needs this memory, at least 1.
+/// How many runs of `memory_bytes` each can execute in parallel (at least 1), unless overridden by
+/// [`set_jobs`].
 pub fn max_parallel_runs(memory_bytes: f64) -> usize {
     if let Some(&jobs) = JOBS.get() {
         return jobs;

@@ -1,30 +1,36 @@
+//! Detects when multithreading slows a run down.
+
 use std::time::Duration;
 
-/// The time between two decisions. With a shorter time, a single preemption could decide.
-const JUDGED_AFTER: Duration = Duration::from_millis(250);
+/// The measurement window, which is long enough that a single preemption can't dominate it.
+const WINDOW: Duration = Duration::from_millis(250);
 
-/// Threads are worth their cost if together they work at least this much longer than one thread could.
-const GAIN_MIN: f64 = 1.25;
+/// The minimum effective parallelism at which extra threads are worth their overhead.
+const SPEEDUP_MIN: f64 = 1.25;
 
-/// Finds out whether the threads of a run spend their time waiting for each other. That happens if other programs need the
-/// cores: the operating system then stops one thread after the other, and the others wait for it.
+/// Detects when a run's threads spend most of their time waiting for each other.
+///
+/// This happens when other processes compete for the cores: whenever the OS preempts one thread, all the
+/// others have to wait for it.
 #[derive(Debug, Default)]
-pub struct Contention {
+pub struct ContentionDetector {
     elapsed: Duration,
-    /// The sum over all threads.
+    /// Time spent waiting in the current window, summed over all threads.
     waited: Duration,
 }
 
-impl Contention {
-    /// Adds a time in which the threads together waited this long. Returns whether one thread would be faster.
-    pub fn add(&mut self, threads: usize, elapsed: Duration, waited: Duration) -> bool {
+impl ContentionDetector {
+    /// Records an interval and the total time that threads spent waiting in it. Returns `true` if a single
+    /// thread would be faster.
+    pub fn record_and_check(&mut self, threads: usize, elapsed: Duration, waited: Duration) -> bool {
         self.elapsed += elapsed;
         self.waited += waited;
-        if self.elapsed < JUDGED_AFTER {
+        if self.elapsed < WINDOW {
             return false;
         }
+
         let Self { elapsed, waited } = std::mem::take(self);
-        threads as f64 - waited.as_secs_f64() / elapsed.as_secs_f64() < GAIN_MIN
+        threads as f64 - waited.as_secs_f64() / elapsed.as_secs_f64() < SPEEDUP_MIN
     }
 }
 
@@ -33,13 +39,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_thread_continues_if_two_wait_for_most_of_the_time() {
-        let part = JUDGED_AFTER / 2;
-        // Each thread waits for 20 % of the time, and then for 45 %.
+    fn long_waits_count_as_contention() {
+        let part = WINDOW / 2;
+        // Each thread waits 20% of the time in the first case and 45% in the second.
         for (waited, is_contended) in [(part.mul_f64(0.4), false), (part.mul_f64(0.9), true)] {
-            let mut contention = Contention::default();
-            assert!(!contention.add(2, part, waited), "it is too early to judge");
-            assert_eq!(contention.add(2, part, waited), is_contended);
+            let mut contention = ContentionDetector::default();
+            assert!(!contention.record_and_check(2, part, waited), "the window is not complete yet");
+            assert_eq!(contention.record_and_check(2, part, waited), is_contended);
         }
     }
 }

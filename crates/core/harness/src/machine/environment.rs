@@ -1,3 +1,5 @@
+//! Build and machine details recorded with each result.
+
 use std::{
     env::consts::{ARCH, OS},
     fs, thread,
@@ -7,14 +9,13 @@ use rumormill_metrics::Environment;
 
 use super::{descriptor_limit, proc, quota::QuotaReading};
 
-/// Describes this program and its machine. The binary fills in the commit. The cluster fills in socket
-/// buffers and the crypto provider.
+/// Describes this build and machine. The caller fills in the commit, socket buffer sizes and crypto provider.
 pub fn environment() -> Environment {
     Environment {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: unknown(),
         rustc: env!("RUMORMILL_RUSTC").to_owned(),
-        optimized: env!("RUMORMILL_OPTIMISED") == "true",
+        optimized: env!("RUMORMILL_OPTIMIZED") == "true",
         os: format!("{OS} {ARCH}"),
         kernel: read("/proc/sys/kernel/osrelease").map_or_else(unknown, |release| release.trim().to_owned()),
         cpu_model: read("/proc/cpuinfo")
@@ -46,14 +47,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_build_knows_its_compiler() {
+    fn compiler_version_is_recorded() {
         assert!(environment().rustc.starts_with("rustc "), "{:?}", environment().rustc);
     }
 
     #[test]
-    fn linux_says_what_the_machine_is() {
+    fn machine_is_detected_on_linux() {
         let environment = environment();
-        assert!(environment.cores > 0 && environment.memory_bytes > 1 << 20, "{environment:?}");
+        assert!(environment.cores > 0, "{environment:?}");
+        assert!(environment.memory_bytes > 1 << 20, "{environment:?}");
         assert!(environment.kernel.starts_with(|first: char| first.is_ascii_digit()), "{environment:?}");
     }
 }

@@ -1,5 +1,4 @@
-//! An advisory lock on a directory. The operating system releases it when the process ends, even after
-//! SIGKILL.
+//! An advisory directory lock, which the OS releases when the process exits, even on `SIGKILL`.
 
 use std::{fs::File, io, os::unix::fs::MetadataExt, path::Path};
 
@@ -17,22 +16,22 @@ pub struct Lock {
 
 impl Lock {
     /// Locks a directory. Returns `None` if another process holds the lock.
-    pub fn take(path: &Path) -> io::Result<Option<Self>> {
+    pub fn try_acquire(path: &Path) -> io::Result<Option<Self>> {
         let directory = File::open(path)?;
         match flock(&directory, FlockOperation::NonBlockingLockExclusive) {
             Err(Errno::WOULDBLOCK) => Ok(None),
-            // Some network file systems cannot lock a directory. Runs are not protected from each other there.
+            // Some network file systems can't lock directories, so carry on unprotected.
             locked => Ok(Some(Self { directory, is_held: locked.is_ok() })),
         }
     }
 
-    /// Whether the file system has locked the directory. Otherwise another process can use it too.
+    /// Whether the lock is in effect, which it isn't on file systems that don't support locking.
     pub fn is_held(&self) -> bool {
         self.is_held
     }
 
     /// Whether the path still refers to the locked directory. The previous holder may have removed it.
-    pub fn is_on(&self, path: &Path) -> io::Result<bool> {
+    pub fn matches_path(&self, path: &Path) -> io::Result<bool> {
         let locked = self.directory.metadata()?;
         let named = path.metadata()?;
         Ok((locked.dev(), locked.ino()) == (named.dev(), named.ino()))

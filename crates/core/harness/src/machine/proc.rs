@@ -18,7 +18,7 @@ pub(super) fn cpu_model(cpuinfo: &str) -> Option<&str> {
     })
 }
 
-/// The number of ports in the kernel's range, both ends included.
+/// The size of the inclusive range in `ip_local_port_range`.
 pub(super) fn ports(range: &str) -> Option<u64> {
     let mut ends = range.split_whitespace().map(str::parse::<u64>);
     let low = ends.next()?.ok()?;
@@ -37,32 +37,31 @@ pub(super) fn allowed_cores(status: &str) -> Option<Vec<usize>> {
     Some(cores)
 }
 
-/// Microseconds in which at least one task waited for memory since boot, from `/proc/pressure/memory`.
+/// Total microseconds for which at least one task stalled on memory, from `/proc/pressure/memory`.
 pub(super) fn stalled_us(pressure: &str) -> Option<u64> {
     let some = pressure.lines().find_map(|line| line.strip_prefix("some "))?;
     some.split_whitespace().find_map(|word| word.strip_prefix("total="))?.parse().ok()
 }
 
-/// The counters of a network interface in `/proc/net/dev`: first 8 for received packets, then 8 for sent ones.
-/// Each half begins with bytes, packets, errors and drops.
+/// Parses an interface's line in `/proc/net/dev` into 8 receive counters followed by 8 transmit counters.
+/// Each half starts with bytes, packets, errors and drops.
 pub fn interface_counters(interface: &str, dev: &str) -> Option<[u64; 16]> {
     let line = dev.lines().find_map(|line| line.trim_start().strip_prefix(interface)?.strip_prefix(':'))?;
     let counters: Result<Vec<u64>, _> = line.split_ascii_whitespace().map(str::parse).collect();
     counters.ok()?.first_chunk().copied()
 }
 
-/// CPU time of some cores since boot, summed, in clock ticks.
+/// CPU time since boot in clock ticks, summed over a set of cores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CpuTicks {
-    /// Time in which a task ran, or the hypervisor gave the core to another virtual machine.
+    /// Non-idle time, including time stolen by the hypervisor.
     pub(super) busy: u64,
-    /// Total time.
     pub(super) total: u64,
 }
 
 impl CpuTicks {
-    /// Reads the lines of these cores in `/proc/stat`: user, nice, system, idle, iowait, irq, softirq and
-    /// steal. Ignores the guest columns, because user time includes them.
+    /// Sums the `/proc/stat` lines for `cores`. The guest columns are ignored because user time already
+    /// includes them.
     pub(super) fn parse(stat: &str, cores: &[usize]) -> Option<Self> {
         let mut sum: Option<Self> = None;
         for line in stat.lines() {
@@ -72,12 +71,14 @@ impl CpuTicks {
             if !core.parse().is_ok_and(|core| cores.contains(&core)) {
                 continue;
             }
+
             let ticks = numbers.split_whitespace().map(str::parse).collect::<Result<Vec<u64>, _>>().ok()?;
             let [user, nice, system, idle, iowait, irq, softirq, steal] = *ticks.first_chunk::<8>()?;
             let busy = user + nice + system + irq + softirq + steal;
             let before = sum.unwrap_or(Self { busy: 0, total: 0 });
             sum = Some(Self { busy: before.busy + busy, total: before.total + busy + idle + iowait });
         }
+
         sum
     }
 }
@@ -88,7 +89,9 @@ mod tests {
 
     #[test]
     fn idle_and_iowait_are_not_busy_and_guest_time_counts_once() {
-        let stat = "cpu  1 1 1 1 1 1 1 1 1 1\ncpu0 1000 200 30 50000 600 7 8 9 400 100\ncpu12 1 2 3 4 5 6 7 8 9 10\n";
+        let stat = "cpu  1 1 1 1 1 1 1 1 1 1\n\
+                    cpu0 1000 200 30 50000 600 7 8 9 400 100\n\
+                    cpu12 1 2 3 4 5 6 7 8 9 10\n";
         let busy = 1_000 + 200 + 30 + 7 + 8 + 9;
         assert_eq!(CpuTicks::parse(stat, &[0]), Some(CpuTicks { busy, total: busy + 50_600 }));
         let both = CpuTicks { busy: busy + 27, total: busy + 50_600 + 36 };
@@ -96,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_hold_no_ticks() {
+    fn malformed_or_unrelated_lines_yield_no_ticks() {
         for text in [
             "",
             "cpu0 1 2 3 4 5 6 7",
@@ -120,14 +123,15 @@ mod tests {
     }
 
     #[test]
-    fn the_port_range_of_the_kernel_is_read_with_both_ends() {
+    fn port_range_is_inclusive() {
         assert_eq!(ports("32768\t60999\n"), Some(28_232));
         assert_eq!(ports("32768"), None);
     }
 
     #[test]
-    fn memory_stalls_come_from_the_line_some() {
-        let pressure = "full avg10=0.00 avg60=0.00 avg300=0.00 total=7\nsome avg10=0.00 avg60=0.00 avg300=0.00 total=42\n";
+    fn parses_memory_pressure_stall_time() {
+        let pressure = "full avg10=0.00 avg60=0.00 avg300=0.00 total=7\n\
+                        some avg10=0.00 avg60=0.00 avg300=0.00 total=42\n";
         assert_eq!(stalled_us(pressure), Some(42));
         assert_eq!(stalled_us(""), None);
     }
@@ -143,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_processor_names_the_model() {
+    fn cpu_model_comes_from_first_processor() {
         let cpuinfo = "processor\t: 0\nmodel\t\t: 167\nmodel name\t: Some CPU @ 2: GHz\n\nprocessor\t: 1\n";
         assert_eq!(cpu_model(cpuinfo), Some("Some CPU @ 2: GHz"));
         assert_eq!(cpu_model("Hardware : none"), None);

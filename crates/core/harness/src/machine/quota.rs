@@ -1,4 +1,4 @@
-//! The limit of CPU time that the control groups of this process set, in cgroup v1 or v2.
+//! CPU quotas and throttling statistics from cgroup v1 or v2.
 
 use std::{fs, path::Path};
 
@@ -6,7 +6,7 @@ use rumormill_metrics::CpuQuota;
 
 use super::{cores, proc};
 
-/// The tightest limit, with the counters of its group.
+/// The tightest CPU quota on this process, with that cgroup's throttling counters.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct QuotaReading {
     pub(super) cores: f64,
@@ -16,12 +16,12 @@ pub(super) struct QuotaReading {
 }
 
 impl QuotaReading {
-    /// `None` without a limit.
+    /// Returns `None` if there is no quota.
     pub(super) fn take() -> Option<Self> {
         Self::read(Path::new("/sys/fs/cgroup"), &fs::read_to_string("/proc/self/cgroup").ok()?)
     }
 
-    /// Finds the tightest limit of these groups and their parents. `groups` has the format of `/proc/self/cgroup`.
+    /// Finds the tightest quota among `groups` (the contents of `/proc/self/cgroup`) and their ancestors.
     fn read(mount: &Path, groups: &str) -> Option<Self> {
         let mut readings = Vec::new();
         for line in groups.lines() {
@@ -31,11 +31,16 @@ impl QuotaReading {
                 Some(controllers) if controllers.split(',').any(|name| name == "cpu") => mount.join("cpu"),
                 _ => continue,
             };
+
             let group = root.join(columns.next().unwrap_or_default().trim_start_matches('/'));
             readings.extend(
-                group.ancestors().take_while(|above| above.starts_with(&root)).filter_map(Self::read_group),
+                group
+                    .ancestors()
+                    .take_while(|ancestor| ancestor.starts_with(&root))
+                    .filter_map(Self::read_group),
             );
         }
+
         readings.into_iter().min_by(|left, right| left.cores.total_cmp(&right.cores))
     }
 
@@ -47,6 +52,7 @@ impl QuotaReading {
         let mut numbers = limit.split_whitespace().map(|word| word.parse::<u64>().ok().filter(|&us| us > 0));
         let quota_us = numbers.next()??;
         let period_us = numbers.next()??;
+
         let stat = file("cpu.stat").unwrap_or_default();
         let throttled_us = proc::field(&stat, "throttled_usec")
             .or_else(|| Some(proc::field(&stat, "throttled_time")? / 1_000));
@@ -58,7 +64,7 @@ impl QuotaReading {
         })
     }
 
-    /// The limit, and its effect since an earlier reading.
+    /// The quota and the throttling since an earlier reading.
     pub(super) fn since(self, earlier: Self) -> CpuQuota {
         let periods = self.periods.saturating_sub(earlier.periods);
         CpuQuota {
@@ -70,7 +76,7 @@ impl QuotaReading {
     }
 }
 
-/// The CPU time that this process may use, in cores. The limit of a container can make it a fraction, such as 0.5 or 1.9.
+/// The number of cores available to this process, which may be fractional under a container's CPU quota.
 pub fn usable_cores() -> f64 {
     let Some(quota) = QuotaReading::take() else { return cores() as f64 };
     let allowed =
@@ -86,14 +92,15 @@ mod tests {
         let mount = tempfile::tempdir().expect("a temporary directory");
         for (name, text) in files {
             let file = mount.path().join(name);
-            fs::create_dir_all(file.parent().expect("it is below the mount")).expect("it can be written");
-            fs::write(file, text).expect("it can be written");
+            fs::create_dir_all(file.parent().expect("the file has a parent directory"))
+                .expect("the temporary directory is writable");
+            fs::write(file, text).expect("the temporary directory is writable");
         }
         QuotaReading::read(mount.path(), groups)
     }
 
     #[test]
-    fn the_tightest_limit_of_all_parents_is_a_fraction() {
+    fn tightest_ancestor_quota_applies() {
         let stat = "usage_usec 7\nnr_periods 209\nnr_throttled 204\nthrottled_usec 9500000\n";
         let files = [
             ("pod/cpu.max", "50000 100000\n"),
@@ -102,6 +109,7 @@ mod tests {
         ];
         let now = read(&files, "0::/pod/agent\n").expect("there is a limit");
         let start = QuotaReading { periods: 9, throttled_periods: 4, throttled_us: 500_000, ..now };
+
         assert_eq!(
             now.since(start),
             CpuQuota { cores: 0.5, throttled_fraction: 1.0, throttled_seconds: 9.0 }
@@ -110,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_container_of_cgroup_v1_sees_its_group_at_the_root() {
+    fn cgroup_v1_container_finds_its_quota_at_the_root() {
         let groups = "5:cpuset:/\n4:cpu,cpuacct:/docker/1f\n";
         let period = ("cpu/cpu.cfs_period_us", "100000\n");
         let files =

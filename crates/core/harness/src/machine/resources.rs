@@ -1,3 +1,5 @@
+//! Machine resources for preflight checks.
+
 use std::{
     fs,
     net::{Ipv6Addr, UdpSocket},
@@ -6,25 +8,24 @@ use std::{
 
 use super::{descriptor_limit, proc, usable_cores};
 
-/// The resources of this machine for real nodes. Values that cannot be read are `None` and are not checked.
+/// The resources available for running real nodes. Values that can't be read are `None` and go unchecked.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Resources {
-    /// The maximum number of file descriptors of this process. `u64::MAX` means unlimited.
+    /// The hard limit on open files, where `u64::MAX` means unlimited.
     pub descriptors: Option<u64>,
     /// The number of ephemeral ports on one address.
     pub ports: Option<u64>,
     /// Whether a socket can be bound to the IPv6 loopback address.
     pub ipv6: Option<bool>,
-    /// The largest receive buffer that the system grants a socket, in bytes.
+    /// The maximum socket receive buffer size (`net.core.rmem_max`).
     pub receive_buffer_max_bytes: Option<u64>,
-    /// The largest send buffer that the system grants a socket, in bytes.
+    /// The maximum socket send buffer size (`net.core.wmem_max`).
     pub send_buffer_max_bytes: Option<u64>,
-    /// Memory that this process can still use without swapping, in bytes. The limit can come from the machine
-    /// or from a control group.
+    /// How much more memory this process can use without swapping or exceeding a cgroup limit.
     pub memory_available_bytes: Option<u64>,
     /// Memory that is currently swapped out, in bytes.
     pub swapped_out_bytes: Option<u64>,
-    /// The cores that this process may use. The limit of a container can make it a fraction.
+    /// The available cores, which may be fractional under a container's CPU quota.
     pub cores: f64,
     /// The clock source that the kernel uses.
     pub clock_source: Option<String>,
@@ -55,17 +56,16 @@ impl Resources {
     }
 }
 
-/// Memory that this process can still use, in bytes: the smaller of what the machine and the control groups
-/// allow.
+/// The machine's available memory or the cgroup headroom, whichever is smaller.
 pub(super) fn memory_available_bytes() -> Option<u64> {
     let machine = read("/proc/meminfo").and_then(|meminfo| proc::field(&meminfo, "MemAvailable"));
-    let group = read("/proc/self/cgroup").and_then(|groups| left_in_groups(&groups));
+    let group = read("/proc/self/cgroup").and_then(|groups| min_cgroup_headroom(&groups));
     machine.map(|kib| kib * 1_024).into_iter().chain(group).min()
 }
 
-/// The memory that the control groups of this process leave, in bytes. Limits of parent groups apply as well.
-/// The kernel can free the file cache, so that memory does not count as used.
-fn left_in_groups(groups: &str) -> Option<u64> {
+/// The smallest memory headroom among this process's cgroups and their ancestors, in bytes. The page cache is
+/// reclaimable, so it counts as free.
+fn min_cgroup_headroom(groups: &str) -> Option<u64> {
     groups
         .lines()
         .filter_map(|line| {
@@ -82,15 +82,16 @@ fn left_in_groups(groups: &str) -> Option<u64> {
                 ),
                 _ => return None,
             };
+
             let group = Path::new(root).join(path);
             let above = group.ancestors().take_while(|above| above.starts_with(root));
-            above.filter_map(|group| left_in_group(group, limit, used, cache)).min()
+            above.filter_map(|group| cgroup_headroom(group, limit, used, cache)).min()
         })
         .min()
 }
 
-/// The memory that one control group leaves, from the files with its limit and its use.
-fn left_in_group(group: &Path, limit: &str, used: &str, cache: [&str; 2]) -> Option<u64> {
+/// One cgroup's memory headroom. `limit` and `used` are file names.
+fn cgroup_headroom(group: &Path, limit: &str, used: &str, cache: [&str; 2]) -> Option<u64> {
     // Without a limit, the file contains "max" or a number larger than any memory.
     let limit = read_number(group.join(limit).to_str()?)?;
     let used = read_number(group.join(used).to_str()?)?;
@@ -98,7 +99,7 @@ fn left_in_group(group: &Path, limit: &str, used: &str, cache: [&str; 2]) -> Opt
     Some(limit.saturating_sub(used.saturating_sub(file_cache_bytes(&stat, cache))))
 }
 
-/// The sum of these fields of a control group's `memory.stat`.
+/// Sums `fields` in a cgroup's `memory.stat`.
 fn file_cache_bytes(stat: &str, fields: [&str; 2]) -> u64 {
     fields.into_iter().filter_map(|name| proc::field(stat, name)).sum()
 }
@@ -122,7 +123,8 @@ mod tests {
     #[test]
     fn resources_can_be_read_on_linux() {
         let here = Resources::current();
-        assert!(here.cores > 0.0 && here.ports.is_some_and(|ports| ports > 0), "{here:?}");
+        assert!(here.cores > 0.0, "{here:?}");
+        assert!(here.ports.is_some_and(|ports| ports > 0), "{here:?}");
         assert!(here.memory_available_bytes.is_some_and(|bytes| bytes > 1 << 20), "{here:?}");
         assert!(here.descriptors.is_some_and(|descriptors| descriptors >= 64), "{here:?}");
     }
@@ -136,12 +138,12 @@ mod tests {
 
     #[test]
     fn missing_control_groups_set_no_limit() {
-        let [named, root] =
-            ["0::/none/such\n4:memory:/none/such\n3:cpuset:/\n", "0::/\n4:memory:/\n"].map(left_in_groups);
+        let [named, root] = ["0::/none/such\n4:memory:/none/such\n3:cpuset:/\n", "0::/\n4:memory:/\n"]
+            .map(min_cgroup_headroom);
         // Memory use changes between the two reads.
-        let apart = named.zip(root).map(|(named, root)| named.abs_diff(root));
+        let difference = named.zip(root).map(|(named, root)| named.abs_diff(root));
         assert_eq!(named.is_some(), root.is_some());
-        assert!(apart.is_none_or(|bytes| bytes < 1 << 30), "{named:?}, {root:?}");
-        assert_eq!(left_in_groups(""), None);
+        assert!(difference.is_none_or(|bytes| bytes < 1 << 30), "{named:?}, {root:?}");
+        assert_eq!(min_cgroup_headroom(""), None);
     }
 }

@@ -1,16 +1,18 @@
+//! Detects periods in which a thread didn't get to run.
+
 use std::time::Duration;
 
 use rumormill_metrics::Stall;
 use rumormill_protocol::Time;
 
-/// The shortest stall that is recorded. It has to be longer than [`StallMonitor::EVERY`].
+/// The shortest stall worth recording. It must exceed [`StallMonitor::EVERY`].
 const STALL_MIN: Duration = Duration::from_millis(100);
 
-/// The maximum number of recorded stalls per thread. A run with so many is saturated anyway.
+/// Caps the stalls recorded per thread. A run that reaches it is saturated anyway.
 const STALLS_MAX: usize = 8_192;
 
-/// Finds stalls of one thread, which must call [`beat`](Self::beat) regularly. Typical causes are a stopped
-/// process, a suspended machine, or too few cores.
+/// Detects stalls as gaps in a thread's heartbeat. Typical causes are a stopped process, a suspended machine
+/// or too few cores.
 #[derive(Debug, Default)]
 pub struct StallMonitor {
     last: Option<Time>,
@@ -21,14 +23,14 @@ impl StallMonitor {
     /// The interval at which to call [`beat`](Self::beat).
     pub const EVERY: Duration = Duration::from_millis(50);
 
-    /// Reports that the thread runs at `now`.
+    /// Records a heartbeat.
     pub fn beat(&mut self, now: Time) {
         let Some(began) = self.last.replace(now) else { return };
-        self.note(Stall { began, lasted: now - began });
+        self.record(Stall { began, lasted: now - began });
     }
 
     /// Records a stall found by other means, if it is long enough.
-    pub fn note(&mut self, stall: Stall) {
+    pub fn record(&mut self, stall: Stall) {
         if stall.lasted >= STALL_MIN && self.stalls.len() < STALLS_MAX {
             self.stalls.push(stall);
         }
@@ -49,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_late_beat_is_a_stall() {
+    fn only_late_heartbeats_are_recorded_as_stalls() {
         let mut stall_monitor = StallMonitor::default();
         for ms in [1_000, 1_050, 1_149, 6_200, 6_250] {
             stall_monitor.beat(at(ms));
@@ -61,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn each_late_beat_of_a_busy_thread_is_a_short_stall() {
+    fn consecutive_late_heartbeats_are_separate_stalls() {
         let mut stall_monitor = StallMonitor::default();
         (0..20).for_each(|beat| stall_monitor.beat(at(110 * beat)));
         assert_eq!(stall_monitor.stalls().len(), 19);

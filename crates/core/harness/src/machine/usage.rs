@@ -1,3 +1,5 @@
+//! Measures CPU and memory usage over an interval.
+
 use std::{
     fs, thread,
     time::{Duration, Instant},
@@ -12,10 +14,10 @@ use super::{
     resources::memory_available_bytes,
 };
 
-/// The time for which [`busy_fraction`] measures.
+/// How long [`busy_fraction`] samples for.
 const BUSY_SAMPLE_TIME: Duration = Duration::from_millis(250);
 
-/// Measures the resources that a phase uses. The peak memory is that of the process since any meter last started.
+/// Measures a phase's resource usage. Peak memory is process-wide and is reset whenever any meter starts.
 #[derive(Debug)]
 pub struct UsageMeter {
     began_at: Instant,
@@ -25,19 +27,19 @@ pub struct UsageMeter {
 }
 
 impl UsageMeter {
-    /// Starts the measurement of this process.
+    /// Starts measuring the whole process.
     pub fn start() -> Self {
-        // "5" resets the peak memory (proc(5)). If the kernel refuses, the peak is that of the whole process.
+        // Writing "5" resets the peak RSS (see proc(5)). If that fails, we report the lifetime peak.
         let _ = fs::write("/proc/self/clear_refs", "5");
         Self { began_at: Instant::now(), thread_cpu_time: None, at_start: Reading::take() }
     }
 
-    /// Starts the measurement of this thread. Only the CPU time is that of the thread.
+    /// Like [`start`](Self::start), but counts only the calling thread's CPU time.
     pub(crate) fn for_thread() -> Self {
         Self { thread_cpu_time: Some(thread_cpu_time()), ..Self::start() }
     }
 
-    /// Ends the measurement, and returns the resources used since [`UsageMeter::start`].
+    /// Returns the resources used since [`UsageMeter::start`].
     pub fn stop(self) -> MachineUsage {
         let mut usage = self.at_start.usage_until(&Reading::take(), self.began_at.elapsed());
         if let Some(before) = self.thread_cpu_time {
@@ -47,28 +49,27 @@ impl UsageMeter {
     }
 }
 
-/// The share of this machine's CPU that other programs use now.
-/// The measurement takes a quarter of a second. `None` if it cannot be read.
+/// The fraction of the CPU that other processes are using, if it can be read. Blocks for 250 ms.
 pub fn busy_fraction() -> Option<f64> {
-    let mut gauge = Gauge::start();
+    let mut gauge = UsageSampler::start();
     thread::sleep(BUSY_SAMPLE_TIME);
     gauge.take_report().other_cpu_fraction
 }
 
-/// Measures the resources used between two reports. Independent of [`UsageMeter`].
+/// Samples resource usage periodically, without interfering with a [`UsageMeter`].
 #[derive(Debug)]
-pub struct Gauge {
+pub struct UsageSampler {
     at: Instant,
     last: Reading,
 }
 
-impl Gauge {
-    /// Starts the measurement.
+impl UsageSampler {
+    /// Starts the first interval.
     pub fn start() -> Self {
         Self { at: Instant::now(), last: Reading::take() }
     }
 
-    /// Resources used since the last update. The memory peak is that of the current phase.
+    /// Returns the usage since the previous call. Peak memory covers the whole current phase.
     pub fn take_report(&mut self) -> MachineUsage {
         let now = Self::start();
         let report = self.last.usage_until(&now.last, now.at - self.at);
@@ -77,15 +78,15 @@ impl Gauge {
     }
 }
 
-/// Counters of the kernel, which only increase.
+/// A snapshot of the kernel's cumulative counters.
 #[derive(Clone, Debug)]
 struct Reading {
     cpu_seconds: f64,
-    /// Time of the cores that this process may use.
+    /// Covers only the cores that this process may use.
     machine: Option<CpuTicks>,
     swapped_in: Option<u64>,
     memory_stalled_us: Option<u64>,
-    /// Not a counter but a current value.
+    /// An instantaneous value, unlike the other fields.
     memory_available_bytes: Option<u64>,
     quota: Option<QuotaReading>,
 }
@@ -115,16 +116,17 @@ impl Reading {
             self.machine.zip(now.machine).and_then(|(then, now)| fractions(then, now, cpu_seconds));
         let stalled = self.memory_stalled_us.zip(now.memory_stalled_us);
         let available = [self.memory_available_bytes, now.memory_available_bytes].into_iter().flatten().min();
-        // A control group can limit CPU time while the cores are idle. So compare with the granted time as
-        // well.
+
+        // A cgroup quota can throttle us while the cores are idle, so also measure utilization against it.
         let granted = usable_cores() * wall.as_secs_f64();
         let granted_fraction = if granted > 0.0 { (cpu_seconds / granted).min(1.0) } else { 0.0 };
+
         MachineUsage {
             wall_seconds: wall.as_secs_f64(),
             cpu_seconds,
             nodes_cpu_seconds: None,
             machine_busy_fraction: fractions.map(|(busy, _)| busy.max(granted_fraction)),
-            other_cpu_fraction: fractions.map(|(_, foreign)| foreign),
+            other_cpu_fraction: fractions.map(|(_, other)| other),
             swapped_in_pages: self.swapped_in.zip(now.swapped_in).map(|(then, now)| now.saturating_sub(then)),
             memory_stalled_fraction: stalled
                 .map(|(then, now)| now.saturating_sub(then) as f64 / 1e6 / wall.as_secs_f64())
@@ -136,8 +138,7 @@ impl Reading {
     }
 }
 
-/// The busy share of some cores, and the share used by other processes. `None` if the time is shorter than a
-/// tick of the kernel.
+/// Returns total CPU utilization and the part due to other processes, or `None` if no tick has elapsed.
 fn fractions(then: CpuTicks, now: CpuTicks, own_cpu_seconds: f64) -> Option<(f64, f64)> {
     let total = now.total.checked_sub(then.total).filter(|&total| total > 0)? as f64;
     let busy = now.busy.saturating_sub(then.busy) as f64 / total;
@@ -161,21 +162,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn work_costs_cpu_and_no_more_than_the_cores_have() {
+    fn cpu_time_is_positive_and_bounded_by_the_core_count() {
         let meter = UsageMeter::start();
         let mut sum = 0u64;
         for number in 0..20_000_000u64 {
             sum = black_box(sum.wrapping_add(number));
         }
         let report = meter.stop();
-        // Other tests of this process run on the other cores meanwhile.
+        // Other tests may be running on the remaining cores.
         let cores = thread::available_parallelism().map_or(1, usize::from) as f64;
         assert!(report.cpu_seconds > 0.0, "{report:?}");
         assert!(report.cpu_seconds <= cores * report.wall_seconds + 0.1, "{report:?}");
     }
 
     #[test]
-    fn the_peak_is_that_of_the_phase() {
+    fn peak_memory_is_reset_for_each_phase() {
         let used = {
             let meter = UsageMeter::start();
             let block = black_box(vec![1u8; 64 << 20]);
@@ -184,12 +185,13 @@ mod tests {
             report.peak_rss_bytes
         };
         assert!(used >= 64 << 20, "{used}");
+
         let after = UsageMeter::start().stop().peak_rss_bytes;
-        assert!(after > 0 && after < used, "{after} after {used}");
+        assert!((1..used).contains(&after), "peak of {after} after a peak of {used}");
     }
 
     #[test]
-    fn what_is_not_ours_is_foreign() {
+    fn remaining_cpu_time_is_attributed_to_other_processes() {
         let ticks = ticks_per_second();
         let then = CpuTicks { busy: 500, total: 10_000 };
         let now = CpuTicks { busy: 700, total: 10_400 };

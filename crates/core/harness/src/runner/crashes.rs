@@ -1,63 +1,68 @@
-//! The second phase of a run: some nodes crash at once, without writes.
+//! The crash round: a final phase without writes that crashes several nodes to measure detection latency.
 
 use std::time::Duration;
 
-use rumormill_metrics::{Record, Recorder, TrafficWindow, VariantResult};
-use rumormill_protocol::{NodeId, Unreported};
+use rumormill_metrics::{RawData, Recorder, TrafficWindow, VariantResult};
+use rumormill_protocol::{NodeId, UnreportedData};
 use rumormill_scenario::Scenario;
 
 use super::{BootedCluster, COLLECT_INTERVAL, Run, was_interrupted};
 use crate::{ClusterError, Phase, dispatch::Dispatcher, stop::Abort};
 
-/// The length of a window of idle traffic, in protocol periods.
+/// How many protocol periods to measure the idle traffic baseline for.
 const IDLE_PERIODS: u32 = 4;
 
-/// The protocol periods after the last detection that still belong to a crash.
-/// Nodes pass on the news, and replace their dead partners.
+/// How many protocol periods after the last detection still count toward a crash's cost, while nodes gossip
+/// the failure and replace their dead neighbors.
 const AFTERMATH_PERIODS: u32 = 2;
 
-/// A remote cluster reports its traffic once in this time.
+/// The interval at which remote clusters report traffic.
 const WINDOW_MIN: Duration = Duration::from_secs(1);
 
 impl BootedCluster<'_> {
-    /// Runs the crash round of the scenario that was just [measured](Self::measure), and adds its detection
-    /// to the result. Nodes that report no deaths skip it. No measurement can follow.
+    /// Runs the crash round for the scenario just [measured](Self::measure) and adds its detection metrics to
+    /// the result. It is skipped if the nodes don't report failures. No measurement may follow it.
     pub(crate) fn measure_crashes(
         &mut self,
         scenario: &Scenario,
         variant: &mut VariantResult,
-        record: &mut Record,
+        raw_data: &mut RawData,
     ) -> Result<(), ClusterError> {
         let victims = scenario.crash_round_victims();
-        if victims.is_empty() || self.is_interrupted || variant.lacks(Unreported::Deaths) {
+        if victims.is_empty() || self.is_interrupted || variant.lacks(UnreportedData::Deaths) {
             return Ok(());
         }
+
         let quiet = without_workload(scenario);
         let warm_up_at = self.warm_up_at;
         self.state.at = warm_up_at;
         let recorder = Recorder::new(&quiet, &self.state);
         let mut run = self.run(&quiet, recorder);
+
         run.ticker.begin(Phase::Crashes, run.cluster.now(), None);
         let snapshot = run.take_snapshot()?;
-        run.recorder.begin_measured(snapshot);
-        // Agents measure their usage only by a timetable. Their lag still shows an overload.
+        run.recorder.begin_measured_phase(snapshot);
+        // Agents only measure usage on a prearranged schedule, so reuse the last figures. An overload still
+        // shows up as lag.
         if run.cluster.remote().is_some() {
             run.machine_usage = variant.load;
         } else {
             run.begin_usage();
         }
+
         let outcome = run.run_round(&victims);
         let bytes_per_crash = outcome.as_ref().ok().copied().flatten();
         let is_interrupted = was_interrupted(outcome.map(drop))?;
+
         let mut ending = run.end(is_interrupted)?;
-        // The age of the failure detector counts from the warm-up.
+        // The failure detector's age is measured from the warm-up.
         ending.timeline.insert(0, (Phase::WarmUp, warm_up_at));
-        run.recorder.finish_crashes(&ending, bytes_per_crash, variant, record);
+        run.recorder.finish_crashes(&ending, bytes_per_crash, variant, raw_data);
         Ok(())
     }
 }
 
-/// The scenario without writes and proposals. Its measured phase lasts until the end of the round.
+/// Removes writes and proposals, and extends the measured phase to cover the crash round.
 fn without_workload(scenario: &Scenario) -> Scenario {
     let mut quiet = Scenario { writes: Vec::new(), stages: Vec::new(), ..scenario.clone() };
     quiet.workload.writes_per_second = 0.0;
@@ -67,7 +72,7 @@ fn without_workload(scenario: &Scenario) -> Scenario {
 }
 
 impl Run<'_, '_> {
-    /// Runs the round, and returns the bytes that one crash costs each live node.
+    /// Runs the round and returns its cost in bytes per crash per live node.
     fn run_round(&mut self, victims: &[NodeId]) -> Result<Option<u64>, Abort> {
         let idle = self.idle_traffic()?;
         self.catch_up()?;
@@ -76,7 +81,7 @@ impl Run<'_, '_> {
         Ok(window.bytes_per_crash(victims.len(), &idle))
     }
 
-    /// Crashes nodes, and waits until all others know it.
+    /// Crashes `victims` and waits for all other nodes to detect it.
     fn crash(&mut self, victims: &[NodeId]) -> Result<(), Abort> {
         let at = self.cluster.earliest_action();
         for &node in victims {
@@ -87,14 +92,14 @@ impl Run<'_, '_> {
 
         let deadline = self.cluster.now() + self.scenario.phases.cool_down;
         while self.cluster.now() < deadline
-            && !(self.sent_transitions.is_empty() && self.recorder.are_crashes_known())
+            && !(self.sent_transitions.is_empty() && self.recorder.all_crashes_detected())
         {
             self.advance(self.cluster.now() + COLLECT_INTERVAL)?;
         }
         self.advance_periods(AFTERMATH_PERIODS)
     }
 
-    /// Runs the cluster until a window of its traffic has no values, for at most `phases.cool_down`. Returns that window.
+    /// Returns the first traffic window in which no values were sent, giving up after `phases.cool_down`.
     fn idle_traffic(&mut self) -> Result<TrafficWindow, Abort> {
         let deadline = self.cluster.now() + self.scenario.phases.cool_down;
         loop {
@@ -107,10 +112,10 @@ impl Run<'_, '_> {
     }
 
     fn advance_periods(&mut self, periods: u32) -> Result<(), Abort> {
-        self.advance(self.cluster.now() + WINDOW_MIN.max(self.scenario.node.traits.period * periods))
+        self.advance(self.cluster.now() + WINDOW_MIN.max(self.scenario.node.capabilities.period * periods))
     }
 
-    /// The traffic of this many live nodes while `work` runs.
+    /// Measures the traffic of `nodes` live nodes while `work` runs.
     fn traffic_during(
         &mut self,
         nodes: usize,
@@ -123,6 +128,7 @@ impl Run<'_, '_> {
         while self.cluster.sample_time() == began {
             self.advance(self.cluster.now() + COLLECT_INTERVAL)?;
         }
+
         let seconds = (self.cluster.sample_time() - began).as_secs_f64();
         Ok(TrafficWindow::new(
             &self.cluster.sample_progress()?.sent.since(&before),

@@ -1,4 +1,4 @@
-//! Sends the schedule to a remote cluster far ahead, so that an outage of a connection delays no action.
+//! Sends actions to a remote cluster well in advance, so that a control connection outage can't delay them.
 
 use std::time::Duration;
 
@@ -12,29 +12,30 @@ use crate::{
     stop::Abort,
 };
 
-/// Memory limit for the writes that wait in all agents.
+/// The memory budget for writes queued across all agents.
 const WAITING_BYTES_MAX: f64 = 256e6;
-/// Memory of a waiting write, without its value.
+/// The memory overhead of a queued write, excluding its value.
 const BYTES_PER_WRITE: usize = 200;
 
-/// Actions leave at least this far ahead, even if that needs more memory.
+/// The minimum lead time, which takes precedence over the memory budget.
 const LEAD_MIN: Duration = Duration::from_secs(6);
 
-/// A batch of actions ends when it has this many steps and covers this time. So the first actions do not wait for all others.
+/// A batch is flushed once it reaches both limits, so that early actions aren't held up by later ones.
 const BATCH_STEPS: usize = 2_048;
 const BATCH_TIME: Duration = Duration::from_secs(1);
 
-/// The reports are up to date if they are at most this old, besides the latency.
+/// Reports older than this, plus the round-trip time, indicate an outage.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(2);
 
 impl Run<'_, '_> {
-    /// Waits for the reports of a remote cluster until `stop`.
-    /// Meanwhile the actions keep leaving, so a slow agent delays no other one.
+    /// Waits for all reports up to `stop` while continuing to send actions, so that one slow agent doesn't
+    /// starve the others.
     pub(super) fn send_ahead_until_reported(&mut self, stop: Time) -> Result<(), Abort> {
         let lead = lead(self.scenario);
-        // The distance to the reports limits the queues of a connection that is too slow.
+        // Limit how far we run ahead of the reports, which bounds the queues on a slow connection.
         let last =
             (stop + 2 * lead).min(self.measurement_schedule.measured.end + self.scenario.phases.cool_down);
+
         loop {
             let horizon = (self.cluster.earliest_action() + lead).min(last);
             self.send_batch(horizon)?;
@@ -45,7 +46,7 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Waits for the end of an outage, and records its time. Actions that depend on the reports can follow.
+    /// Waits out any outage and processes its backlog, so that the next actions can rely on current reports.
     pub(super) fn catch_up(&mut self) -> Result<(), Abort> {
         self.cluster.await_connections();
         let now = self.cluster.now();
@@ -70,6 +71,7 @@ impl Run<'_, '_> {
             let Some(Dispatch { at, actions, note }) = self.dispatcher.pop(due, clock, self.values) else {
                 continue;
             };
+
             match note {
                 RecorderNote::Request(request) => self.sent_requests.push_back((at, request)),
                 RecorderNote::Transition(transition) => self.sent_transitions.push_back((at, transition)),
@@ -77,11 +79,12 @@ impl Run<'_, '_> {
             }
             self.act_on_all(at, actions)?;
         }
+
         Ok(())
     }
 }
 
-/// How far ahead the actions leave.
+/// How far in advance to send actions.
 fn lead(scenario: &Scenario) -> Duration {
     let bytes_per_second =
         scenario.peak_writes_per_second() * (scenario.workload.write_bytes + BYTES_PER_WRITE) as f64;

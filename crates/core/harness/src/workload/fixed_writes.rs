@@ -1,26 +1,28 @@
+//! Writes that a scenario schedules at explicit times.
+
 use std::collections::VecDeque;
 
-use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
+use rumormill_protocol::{NodeId, Random, RandomStream, Time, derive_seed, seeded_rng};
 use rumormill_scenario::Scenario;
 
 use super::{StepGenerator, Writers, WrittenValues, key, keys::Keys};
 use crate::schedule::ScheduledStep;
 
-/// Writes at fixed times. All writes of one moment have different keys, so that none replaces another.
+/// Simultaneous writes use distinct private keys, so that none supersedes another.
 pub(super) struct FixedWriteGenerator {
     random: Random,
     keys: Keys,
     batches: VecDeque<PendingWrites>,
 }
 
-/// Writes of one node at the same time that are still to come.
+/// The remainder of a batch of simultaneous writes by one node.
 struct PendingWrites {
     at: Time,
     /// `None` means a random node.
     writer: Option<NodeId>,
     count: usize,
     bytes: usize,
-    /// The number of the next key.
+    /// The index of the next key.
     key: u32,
 }
 
@@ -32,6 +34,7 @@ impl FixedWriteGenerator {
             if !writers.any_at(at) {
                 continue;
             }
+
             let before = batches.back().filter(|before| before.at == at);
             batches.push_back(PendingWrites {
                 at,
@@ -41,7 +44,8 @@ impl FixedWriteGenerator {
                 key: before.map_or(0, |before| before.key + before.count as u32),
             });
         }
-        let random = generator(stream(scenario.run.seed, Purpose::FixedWrites, None));
+
+        let random = seeded_rng(derive_seed(scenario.run.seed, RandomStream::FixedWrites, None));
         Self { random, keys: Keys::new(scenario), batches }
     }
 }
@@ -57,6 +61,7 @@ impl StepGenerator for FixedWriteGenerator {
         let writer = *batch.writer.get_or_insert_with(|| writers.draw(&mut self.random, batch.at));
         let key = self.keys.draw_shared(&mut self.random).unwrap_or_else(|| key(batch.key));
         let value = Some(values.next(&mut self.random, batch.bytes));
+
         batch.count -= 1;
         batch.key += 1;
         if batch.count == 0 {

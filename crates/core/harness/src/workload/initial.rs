@@ -1,7 +1,10 @@
-//! The keys with which nodes start, and the writes of the cluster before a warm boot.
+//! Each node's initial keys, and the synthetic write history behind a warm boot, in which the cluster starts
+//! already converged.
 
 use rand_distr::Poisson;
-use rumormill_protocol::{Dot, Entry, Key, NodeId, Purpose, RngExt, Tag, generator, stream};
+use rumormill_protocol::{
+    Dot, Entry, Key, NodeId, RandomStream, RngExt, WriteMetadata, derive_seed, seeded_rng,
+};
 use rumormill_scenario::{Boot, Scenario};
 
 use super::{
@@ -9,17 +12,18 @@ use super::{
     values::{ValueSource, first_number, random_value},
 };
 
-/// The key of `cluster.constant_bytes`.
+/// The key that holds the `cluster.constant_bytes` value.
 const CONSTANT_KEY: &str = "c";
 
-/// The highest number of replaced writes of one node. A restarted node continues with the counter 2³², which must be higher.
-const REPLACED_MAX: f64 = 2e9;
+/// Caps a node's write history to keep it below 2³², where a restarted node's counter resumes.
+const SUPERSEDED_MAX: f64 = 2e9;
 
-/// The initial keys of a node that joins, in the order of its writes.
+/// A joining node's initial entries, in write order.
 pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
     let Some(first) = first_number(scenario, writer) else { return Vec::new() };
     let cluster = &scenario.cluster;
-    let mut random = generator(stream(scenario.run.seed, Purpose::Workload, Some(writer)));
+    let mut random = seeded_rng(derive_seed(scenario.run.seed, RandomStream::Workload, Some(writer)));
+
     let mut pairs = Vec::new();
     if cluster.constant_bytes > 0 {
         pairs.push((CONSTANT_KEY.into(), random_value(&mut random, cluster.constant_bytes)));
@@ -28,8 +32,13 @@ pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
     for number in 0..cluster.keys_per_node as u32 {
         pairs.push((key(number), source.value(first + u64::from(number), &mut random, cluster.value_bytes)));
     }
-    let entry =
-        |(counter, (key, value))| Entry { dot: Dot { writer, counter }, key, value, tag: Tag::default() };
+
+    let entry = |(counter, (key, value))| Entry {
+        dot: Dot { writer, counter },
+        key,
+        value,
+        metadata: WriteMetadata::default(),
+    };
     (1..).zip(pairs).map(entry).collect()
 }
 
@@ -39,39 +48,41 @@ pub(crate) fn initial_keys(scenario: &Scenario) -> impl Iterator<Item = Key> {
     (0..scenario.cluster.keys_per_node as u32).map(key).chain(constant)
 }
 
-/// The keys of a node in a warm boot. Their counters follow those of the replaced writes.
+/// A node's entries in a warm boot, with counters offset by its write history.
 pub(crate) fn warm_entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
-    let replaced = replaced_writes(scenario, writer);
+    let superseded = superseded_writes(scenario, writer);
     let mut entries = entries(scenario, writer);
     for entry in entries.iter_mut().filter(|entry| &*entry.key != CONSTANT_KEY) {
-        entry.dot.counter += replaced;
+        entry.dot.counter += superseded;
     }
     entries
 }
 
-/// The counter of a node's last initial write. 0 if it has none.
+/// The counter of a node's last initial write, or 0 if it has none.
 pub(crate) fn initial_version(scenario: &Scenario, writer: NodeId) -> u64 {
     if scenario.owner_index(writer).is_none() {
         return 0;
     }
     let cluster = &scenario.cluster;
-    cluster.keys_per_node as u64 + u64::from(cluster.constant_bytes > 0) + replaced_writes(scenario, writer)
+    cluster.keys_per_node as u64 + u64::from(cluster.constant_bytes > 0) + superseded_writes(scenario, writer)
 }
 
-/// The number of a node's writes before a warm boot that later ones have replaced. They show only in its version.
+/// How many of a node's writes were superseded before a warm boot. They are visible only in its version.
 ///
-/// The cluster has made the writes of the scenario for `cluster.age`, and at least one per second.
-/// Each write had a random writer, so the number has a Poisson distribution.
-fn replaced_writes(scenario: &Scenario, writer: NodeId) -> u64 {
+/// We pretend that the cluster has run for `cluster.age` at the scenario's write rate, or one write per
+/// second if that is higher. With writers chosen at random, each one's count is Poisson distributed.
+fn superseded_writes(scenario: &Scenario, writer: NodeId) -> u64 {
     let cluster = &scenario.cluster;
     let writers = scenario.writers.nodes();
-    let has_history =
-        scenario.node.traits.boots_with_history && cluster.boot == Boot::Warm && !cluster.age.is_zero();
+    let has_history = scenario.node.capabilities.preloads_write_history
+        && cluster.boot == Boot::Warm
+        && !cluster.age.is_zero();
     if !has_history || cluster.keys_per_node == 0 || writers.binary_search(&writer).is_err() {
         return 0;
     }
+
     let writes = scenario.workload.writes_per_second.max(1.0) * cluster.age.as_secs_f64();
-    let mean = (writes / writers.len() as f64).min(REPLACED_MAX);
+    let mean = (writes / writers.len() as f64).min(SUPERSEDED_MAX);
     let per_writer = Poisson::new(mean).expect("the mean is above 0 and finite");
-    generator(stream(scenario.run.seed, Purpose::History, Some(writer))).sample(per_writer) as u64
+    seeded_rng(derive_seed(scenario.run.seed, RandomStream::History, Some(writer))).sample(per_writer) as u64
 }

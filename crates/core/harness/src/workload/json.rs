@@ -1,27 +1,27 @@
-//! Values that look like the records of a service registry, as JSON of an exact size.
+//! Generates JSON values of an exact size that resemble service registry records.
 //!
-//! zstd shortens these values about as much as two public samples of real gossip state.
-//! Each sample was measured with zstd at level 1, in pages of 64 KiB, with one minified record on each line.
+//! They are tuned to compress about as well as two public samples of real gossip state, measured with zstd
+//! level 1 on 64 KiB pages with one minified record per line:
 //!
-//! - zstd saves **73 %** of the 1,995 contact records of Solana's testnet, from `getClusterNodes` in June 2021.
-//!   The sample is `spec/fixtures/vcr_cassettes/get_cluster_nodes.yml` in
-//!   <https://github.com/Block-Logic/solana-rpc-ruby>, at commit `c498ba26783e`.
-//! - zstd saves **84 %** of the 259 records in the address book of an Axelar node, which Tendermint's peer exchange
-//!   fills. The sample is `addrbook.json` in <https://github.com/SecorD0/Axelar>, at commit `d73fe00e80d1`.
+//! - zstd saves **73%** on 1,995 contact records from Solana's testnet (`getClusterNodes`, June 2021). See
+//!   `spec/fixtures/vcr_cassettes/get_cluster_nodes.yml` in <https://github.com/Block-Logic/solana-rpc-ruby>
+//!   at commit `c498ba26783e`.
+//! - zstd saves **84%** on the 259 records in an Axelar node's address book, which is filled by Tendermint's
+//!   peer exchange. See `addrbook.json` in <https://github.com/SecorD0/Axelar> at commit `d73fe00e80d1`.
 
 use rand::RngExt;
 use rumormill_protocol::Random;
 
-/// The size of a record that has only an id. A smaller value is a number.
+/// The size of a record with only an ID. Smaller values are generated as plain numbers.
 const RECORD_BYTES_MIN: usize = r#"{"id":"0123456789abcdef","tags":""}"#.len();
-/// A larger value is an array of records.
+/// Larger values are generated as arrays of records.
 const RECORD_BYTES_MAX: usize = 256;
 
-/// 1 January 2026 in Unix time. All records were updated on this day.
+/// January 1, 2026 in Unix time. All update timestamps fall on this day.
 const EPOCH_MS: u64 = 1_767_225_600_000;
 const DAY_MS: u64 = 86_400_000;
 
-/// The names and ports of the services.
+/// Service names and ports.
 const SERVICES: [(&str, u16); 8] = [
     ("api", 8080),
     ("auth", 8443),
@@ -58,7 +58,7 @@ fn array(random: &mut Random, bytes: usize) -> String {
     text
 }
 
-/// One instance of a service. The record has each field that fits, and its tags are cut to fill the rest.
+/// Generates one service instance with as many fields as fit, padded to size with truncated tags.
 fn record(random: &mut Random, bytes: usize) -> String {
     const TAGS_START: &str = r#""tags":""#;
     const END: &str = r#""}"#;
@@ -83,6 +83,7 @@ fn record(random: &mut Random, bytes: usize) -> String {
             text.push_str(&field);
         }
     }
+
     text.push_str(TAGS_START);
     text.push_str(&tags(random, service));
     assert!(text.len() + END.len() >= bytes, "the tags are too short for {bytes} B");
@@ -91,8 +92,8 @@ fn record(random: &mut Random, bytes: usize) -> String {
     text
 }
 
-/// Enough tags for the largest record.
-/// Constant and random tags alternate, so zstd saves about the same share wherever the text is cut.
+/// Generates enough tags for the largest record. Constant and random tags alternate, so the compression ratio
+/// is about the same wherever they are truncated.
 fn tags(random: &mut Random, service: &str) -> String {
     let zone = pick(random, &ZONES);
     let minor = random.random_range(0..20_u8);
@@ -101,6 +102,7 @@ fn tags(random: &mut Random, service: &str) -> String {
     let commit = random.random_range(0..1_u64 << 48);
     let started_ms = EPOCH_MS - random.random_range(0..30 * DAY_MS);
     let revision = random.random_range(0..100_000_u32);
+
     format!(
         "version=1.{minor}.{patch},zone={zone},node=worker-{node:08x},env=production,commit={commit:012x},\
          protocol=tcp,started={started_ms},health=passing,revision={revision},team={service},weight=100"
@@ -113,7 +115,7 @@ fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::generator;
+    use rumormill_protocol::seeded_rng;
     use serde_json::Value;
 
     use super::*;
@@ -122,7 +124,7 @@ mod tests {
     const SOLANA_SAVING: f64 = 0.734;
     const AXELAR_SAVING: f64 = 0.838;
 
-    /// The share that zstd saves of a page of values, measured like the samples.
+    /// The fraction that zstd saves on a page of values, measured in the same way as the samples.
     fn page_saving(random: &mut Random, value_bytes: usize) -> f64 {
         let mut page = Vec::new();
         while page.len() < PAGE_BYTES {
@@ -135,7 +137,7 @@ mod tests {
 
     #[test]
     fn a_value_is_printable_json_of_the_requested_size() {
-        let mut random = generator(1);
+        let mut random = seeded_rng(1);
         for bytes in (1..=3000).chain([10_000, 65_536, 1_000_003, 10 << 20]) {
             let value = json(&mut random, bytes);
             assert_eq!(value.len(), bytes);
@@ -146,26 +148,26 @@ mod tests {
 
     #[test]
     fn a_value_of_128_bytes_has_an_id_an_address_a_tag_and_a_time() {
-        let mut random = generator(2);
+        let mut random = seeded_rng(2);
         for _ in 0..1000 {
             let record: Value = serde_json::from_slice(&json(&mut random, 128)).expect("a value is JSON");
             let address = record["address"].as_str().expect("the address is a string");
             let tags = record["tags"].as_str().expect("the tags are a string");
             assert!(record["id"].is_string(), "{record}");
             assert!(address.parse::<std::net::SocketAddr>().is_ok(), "{record}");
-            assert!(tags.contains(','), "the first tag is cut in {record}");
+            assert!(tags.contains(','), "the first tag is truncated in {record}");
             assert!(record["updated"].is_u64(), "{record}");
         }
     }
 
     #[test]
-    fn the_saving_of_a_page_lies_between_those_of_the_two_samples() {
-        let mut random = generator(3);
+    fn compression_ratio_is_between_the_two_samples() {
+        let mut random = seeded_rng(3);
         for bytes in (100..=300).chain([512, 1000, 10_000, 100_000]) {
             let saving = page_saving(&mut random, bytes);
             assert!(
                 (SOLANA_SAVING..=AXELAR_SAVING).contains(&saving),
-                "zstd saves {saving} of values of {bytes} B"
+                "zstd saves {saving} on {bytes} B values"
             );
         }
     }

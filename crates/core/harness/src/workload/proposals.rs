@@ -1,21 +1,23 @@
+//! The consensus workload.
+
 use std::time::Duration;
 
 use rand::{RngExt, seq::SliceRandom};
-use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
+use rumormill_protocol::{NodeId, Random, RandomStream, Time, derive_seed, seeded_rng};
 use rumormill_scenario::Scenario;
 
 use super::{StepGenerator, Writers, WrittenValues, values::random_value};
 use crate::schedule::ScheduledStep;
 
-/// The size of a proposed value, in bytes. A hash of a configuration has this size.
+/// The size of a proposed value, chosen to match a configuration hash.
 const VALUE_BYTES: usize = 32;
 
-/// The proposals of a scenario and their times, a Poisson process through the measured phase. Each time opens
-/// a new slot, for which some random nodes each propose a different value.
+/// Opens consensus slots as a Poisson process during the measured phase. In each slot, a few random nodes
+/// propose competing values.
 pub(super) struct Proposals {
     random: Random,
     per_second: f64,
-    /// Number of nodes that are there at the start.
+    /// The initial cluster size.
     nodes: u32,
     proposers: usize,
     slot: u64,
@@ -26,7 +28,7 @@ pub(super) struct Proposals {
 impl Proposals {
     pub(super) fn new(scenario: &Scenario, measured: Time) -> Self {
         let mut proposals = Self {
-            random: generator(stream(scenario.run.seed, Purpose::Proposals, None)),
+            random: seeded_rng(derive_seed(scenario.run.seed, RandomStream::Proposals, None)),
             per_second: scenario.workload.proposals_per_second,
             nodes: scenario.cluster.nodes as u32,
             proposers: scenario.workload.proposers,
@@ -38,7 +40,7 @@ impl Proposals {
         proposals
     }
 
-    /// The time of the next slot. Intervals are exponential.
+    /// Samples the next slot's time, with exponentially distributed intervals.
     fn draw_time_after(&mut self, at: Time) -> Option<Time> {
         if self.per_second <= 0.0 {
             return None;
@@ -59,6 +61,7 @@ impl StepGenerator for Proposals {
         let at = self.next_at?;
         self.next_at = self.draw_time_after(at);
         self.slot += 1;
+
         let mut nodes: Vec<NodeId> =
             (0..self.nodes).map(NodeId).filter(|&node| writers.is_active(node, at)).collect();
         let proposers = nodes.partial_shuffle(&mut self.random, self.proposers).0;

@@ -1,7 +1,9 @@
+//! Randomly timed writes at a target rate.
+
 use std::time::Duration;
 
 use rand::RngExt;
-use rumormill_protocol::{Purpose, Random, Time, generator, stream};
+use rumormill_protocol::{Random, RandomStream, Time, derive_seed, seeded_rng};
 use rumormill_scenario::{Scenario, WriteStage};
 
 use super::{
@@ -11,33 +13,33 @@ use super::{
 };
 use crate::schedule::ScheduledStep;
 
-/// The writes of one phase, at random times. Each sets or deletes a random key of its writer, or a shared key.
+/// Generates one phase's puts and deletes at random times.
 ///
-/// The number of writes in each [`Slot`] is exact, so all seeds give the same number of writes.
+/// Each [`Slot`] has an exact write count, so the total doesn't depend on the seed.
 pub(super) struct RandomWrites {
     random: Random,
     bytes: usize,
-    deletes: f64,
+    delete_fraction: f64,
     keys: Keys,
-    /// The slots whose writes have no times yet.
+    /// Slots whose write times haven't been drawn yet.
     slots: Box<dyn Iterator<Item = Slot>>,
-    /// The times of the remaining writes of the present slot, the next one last.
+    /// The current slot's remaining write times, latest first.
     times: Vec<Time>,
 }
 
 impl RandomWrites {
-    /// The writes of a phase that begins at `start`. `purpose` selects the stream of random numbers.
+    /// Creates the generator for a phase that begins at `start`. `purpose` selects the random stream.
     pub(super) fn new(
         scenario: &Scenario,
         start: Time,
         stages: Vec<WriteStage>,
-        purpose: Purpose,
+        purpose: RandomStream,
         writers: &Writers,
     ) -> Self {
         let mut writes = Self {
-            random: generator(stream(scenario.run.seed, purpose, None)),
+            random: seeded_rng(derive_seed(scenario.run.seed, purpose, None)),
             bytes: scenario.workload.write_bytes,
-            deletes: scenario.workload.delete_fraction,
+            delete_fraction: scenario.workload.delete_fraction,
             keys: Keys::new(scenario),
             slots: Box::new(slots(
                 stages,
@@ -51,7 +53,7 @@ impl RandomWrites {
         writes
     }
 
-    /// Draws the times of further slots until a write is due. Leaves out times at which no node writes.
+    /// Refills `times` from upcoming slots, skipping times at which all writers are down.
     fn draw_times(&mut self, writers: &Writers) {
         while self.times.is_empty()
             && let Some(slot) = self.slots.next()
@@ -78,7 +80,7 @@ impl StepGenerator for RandomWrites {
         let writer = writers.next(&mut self.random, at);
         let shared = self.keys.draw_shared(&mut self.random);
         let key = shared.unwrap_or_else(|| self.keys.draw_own(&mut self.random));
-        let deletes = self.deletes > 0.0 && self.random.random_bool(self.deletes);
+        let deletes = self.delete_fraction > 0.0 && self.random.random_bool(self.delete_fraction);
         let value = if deletes { None } else { Some(values.next(&mut self.random, self.bytes)) };
         Some(ScheduledStep::Write { writer, key, value })
     }

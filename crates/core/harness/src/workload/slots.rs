@@ -1,22 +1,27 @@
+//! Divides constant, ramping and bursty write rates into time slots.
+
 use std::time::Duration;
 
 use rumormill_protocol::Time;
 use rumormill_scenario::WriteStage;
 
-/// A burst lasts its interval divided by this number, and at most [`BURST_MAX`].
+/// A burst takes `1 / BURST_PARTS` of its interval, up to [`BURST_MAX`].
 const BURST_PARTS: u64 = 5;
 const BURST_MAX: Duration = Duration::from_secs(1);
 
-/// A time of about one second or one burst, with an exact number of writes.
-/// At constant rates below one per second, a slot is longer and has one write.
+/// An interval with an exact number of writes, covering about one second or one burst.
+///
+/// At constant rates below one write per second, slots are stretched to hold one write each.
 pub(super) struct Slot {
     pub(super) start: Time,
     pub(super) length_ns: u64,
     pub(super) writes: u64,
 }
 
-/// The slots of stages that follow each other from `start`. A ramp in the first stage begins at `rate_before`,
-/// in writes per second. Without bursts, `burst_interval` is zero.
+/// Returns the slots for consecutive stages beginning at `start`.
+///
+/// If the first stage is a ramp, it starts from `rate_before` writes per second. A zero `burst_interval`
+/// disables bursts.
 pub(super) fn slots(
     stages: Vec<WriteStage>,
     mut start: Time,
@@ -41,18 +46,22 @@ fn stage_slots(
     let &WriteStage { duration, writes_per_second, ramp } = stage;
     let seconds = duration.as_secs_f64();
     let writes = (writes_per_second * seconds).round() as u64;
+
     let has_bursts = !burst_interval.is_zero();
     let slots_max =
         if has_bursts { duration.div_duration_f64(burst_interval).round().max(1.0) } else { seconds.ceil() };
-    // A ramp from a higher rate has more writes than its last rate gives.
+    // A downward ramp has more writes than its final rate suggests.
     let writes_max = if ramp { (rate_before.max(writes_per_second) * seconds).ceil() as u64 } else { writes };
     let slots = if ramp && !has_bursts { slots_max as u64 } else { writes_max.min(slots_max as u64) };
+
     let interval_ns = (duration.as_nanos() as u64).checked_div(slots).unwrap_or(0);
     let length_ns = if has_bursts {
         (interval_ns / BURST_PARTS).clamp(1, BURST_MAX.as_nanos() as u64)
     } else {
         interval_ns
     };
+
+    // Round the cumulative count rather than each slot's, so that rounding errors don't add up.
     let writes_before = move |slot: u64| {
         if !ramp {
             return writes * slot / slots;
@@ -61,6 +70,7 @@ fn stage_slots(
         let mean_rate = rate_before + (writes_per_second - rate_before) * fraction / 2.0;
         (mean_rate * fraction * seconds).round() as u64
     };
+
     (0..slots).map(move |slot| Slot {
         start: start + Duration::from_nanos(slot * interval_ns),
         length_ns,

@@ -1,53 +1,53 @@
-//! The content of all values of a cluster.
+//! Value generation from random bytes, synthetic JSON or a user's file.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use rand::{Rng, RngExt};
 use rumormill_metrics::Problem;
-use rumormill_protocol::{Key, NodeId, Purpose, Random, Value, generator, is_shared, stream};
+use rumormill_protocol::{Key, NodeId, Random, RandomStream, Value, derive_seed, is_shared, seeded_rng};
 use rumormill_scenario::{Scenario, Values};
 
 use super::{json::json, key};
 
-/// The golden ratio minus 1. Steps of this share of a circle spread most evenly
-/// (Knuth, The Art of Computer Programming 3, section 6.4).
+/// The golden ratio minus 1. Stepping around a circle by this fraction spreads points most evenly (Knuth, The
+/// Art of Computer Programming, vol. 3, section 6.4).
 const GOLDEN_RATIO_CONJUGATE: f64 = 0.618_033_988_749_895;
 
-/// Makes the values of a scenario.
+/// Where a scenario's values come from.
 #[derive(Clone, Copy)]
 pub(crate) enum ValueSource<'a> {
     Random,
     Json,
-    File(MixedFile<'a>),
+    File(ShuffledFile<'a>),
 }
 
-/// The values of a file in a mixed order. Each one comes once before any comes again.
+/// A cyclic permutation of a file's values.
 ///
-/// Neighbours in a file resemble each other, and writes would separate them.
-/// In the order of the file, the state would therefore compress worse and worse.
+/// Adjacent records tend to be similar. If we used them in file order, the initial state would compress
+/// unusually well and then get steadily worse as writes broke up those runs.
 #[derive(Clone, Copy)]
-pub(crate) struct MixedFile<'a> {
+pub(crate) struct ShuffledFile<'a> {
     values: &'a [Value],
     first: u64,
-    /// The step between two indexes. It is coprime to the number of values.
+    /// Coprime to the number of values, so that each is used once per cycle.
     stride: u64,
 }
 
 impl<'a> ValueSource<'a> {
     /// # Panics
-    /// If the scenario lacks the content of its file. [`Experiment::new`](crate::Experiment::new) refuses such a scenario.
+    /// If the values file hasn't been loaded, which [`Experiment::new`](crate::Experiment::new) rules out.
     pub(crate) fn new(scenario: &'a Scenario) -> Self {
         match &scenario.values {
             Values::Random => Self::Random,
             Values::Json => Self::Json,
             Values::File(file) => {
                 let values = file.content().expect("the experiment has checked the scenario");
-                Self::File(MixedFile::new(values, scenario.run.seed))
+                Self::File(ShuffledFile::new(values, scenario.run.seed))
             }
         }
     }
 
-    /// The value with this number in the cluster. A file uses only `number`, other sources only `random` and `bytes`.
+    /// Returns the cluster's `number`th value. Files use only `number`, and the other sources ignore it.
     pub(crate) fn value(&self, number: u64, random: &mut Random, bytes: usize) -> Value {
         match self {
             Self::Random => random_value(random, bytes),
@@ -57,14 +57,18 @@ impl<'a> ValueSource<'a> {
     }
 }
 
-impl<'a> MixedFile<'a> {
+impl<'a> ShuffledFile<'a> {
     fn new(values: &'a [Value], seed: u64) -> Self {
         let count = values.len() as u64;
         let mut stride = (count as f64 * GOLDEN_RATIO_CONJUGATE) as u64;
         while greatest_common_divisor(stride, count) != 1 {
             stride += 1;
         }
-        Self { values, first: generator(stream(seed, Purpose::Values, None)).random_range(0..count), stride }
+        Self {
+            values,
+            first: seeded_rng(derive_seed(seed, RandomStream::Values, None)).random_range(0..count),
+            stride,
+        }
     }
 
     fn nth(&self, number: u64) -> &'a Value {
@@ -77,30 +81,30 @@ const fn greatest_common_divisor(left: u64, right: u64) -> u64 {
     if right == 0 { left } else { greatest_common_divisor(right, left % right) }
 }
 
-/// A value that cannot be compressed.
+/// Returns an incompressible value.
 pub(crate) fn random_value(random: &mut Random, bytes: usize) -> Value {
     let mut value = vec![0; bytes];
     random.fill_bytes(&mut value);
     Arc::from(value)
 }
 
-/// The values of the writes after a boot.
-/// They continue where the initial values end, also in later measurements of the same cluster.
+/// Supplies values for writes after boot. The sequence continues from the initial values, and across
+/// measurements on the same cluster.
 pub(crate) struct WrittenValues<'a> {
     source: ValueSource<'a>,
     next_number: u64,
-    /// Only the values of a file can repeat.
-    repeats: Option<Repeats>,
+    /// Tracked only for files, the one source whose values can repeat.
+    repeats: Option<DuplicateTracker>,
 }
 
 impl<'a> WrittenValues<'a> {
-    /// The values that follow the boot of this scenario.
     pub(crate) fn new(scenario: &'a Scenario) -> Self {
         let source = ValueSource::new(scenario);
         let keys = scenario.cluster.keys_per_node as u32;
+
         let mut repeats = None;
         if let ValueSource::File(file) = source {
-            let repeats = repeats.insert(Repeats::default());
+            let repeats = repeats.insert(DuplicateTracker::default());
             for node in (0..scenario.total_nodes() as u32).map(NodeId) {
                 let Some(first) = first_number(scenario, node) else { continue };
                 for number in 0..keys {
@@ -108,39 +112,40 @@ impl<'a> WrittenValues<'a> {
                 }
             }
         }
-        Self { source, next_number: scenario.owners() as u64 * u64::from(keys), repeats }
+
+        Self { source, next_number: scenario.owner_count() as u64 * u64::from(keys), repeats }
     }
 
-    /// The value of the next write. It has `bytes` bytes, unless it comes from a file.
+    /// Returns the next value, which is `bytes` long unless it comes from a file.
     pub(super) fn next(&mut self, random: &mut Random, bytes: usize) -> Value {
         let value = self.source.value(self.next_number, random, bytes);
         self.next_number += 1;
         value
     }
 
-    /// A node writes a key, or deletes it.
+    /// Tracks a put, or a delete if `value` is `None`.
     pub(crate) fn record(&mut self, writer: NodeId, key: &Key, value: Option<&Value>) {
         if let Some(repeats) = &mut self.repeats {
             repeats.record(writer, key, value);
         }
     }
 
-    /// The warning about the most repeated values that the state has had at one time.
+    /// Returns a warning with the peak number of duplicate values in the state, if there ever were any.
     pub(crate) fn problem(&self) -> Option<Problem> {
-        let Repeats { peak_repeats: repeats, peak_values: values, .. } = *self.repeats.as_ref()?;
+        let DuplicateTracker { peak_repeats: repeats, peak_values: values, .. } = *self.repeats.as_ref()?;
         (repeats > 0).then_some(Problem::RepeatedValues { repeats: repeats as u64, values: values as u64 })
     }
 }
 
-/// The number of a node's first initial value. `None` if the node starts without keys.
+/// The index of a node's first initial value, or `None` if it starts without keys.
 pub(crate) fn first_number(scenario: &Scenario, node: NodeId) -> Option<u64> {
     Some(scenario.owner_index(node)? as u64 * scenario.cluster.keys_per_node as u64)
 }
 
-/// Counts the keys whose value another key has too.
+/// Counts duplicate values in the cluster's state.
 #[derive(Default)]
-struct Repeats {
-    /// The last value of each key, by its owner. Shared keys have no owner.
+struct DuplicateTracker {
+    /// The current value of each `(owner, key)`. Shared keys have no owner.
     state: BTreeMap<(Option<NodeId>, Key), Value>,
     /// The number of keys that have each value.
     copies: BTreeMap<Value, usize>,
@@ -149,20 +154,22 @@ struct Repeats {
     peak_values: usize,
 }
 
-impl Repeats {
+impl DuplicateTracker {
     fn record(&mut self, writer: NodeId, key: &Key, value: Option<&Value>) {
-        let place = ((!is_shared(key)).then_some(writer), Arc::clone(key));
-        if let Some(replaced) = self.state.remove(&place) {
+        let state_key = ((!is_shared(key)).then_some(writer), Arc::clone(key));
+        if let Some(replaced) = self.state.remove(&state_key) {
             let copies = self.copies.get_mut(&replaced).expect("each value of the state is counted");
             *copies -= 1;
             if *copies == 0 {
                 self.copies.remove(&replaced);
             }
         }
+
         if let Some(value) = value {
-            self.state.insert(place, Arc::clone(value));
+            self.state.insert(state_key, Arc::clone(value));
             *self.copies.entry(Arc::clone(value)).or_default() += 1;
         }
+
         let repeats = self.state.len() - self.copies.len();
         if repeats > self.peak_repeats {
             self.peak_repeats = repeats;
@@ -178,10 +185,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_value_of_a_file_comes_once_before_any_comes_again() {
+    fn file_values_repeat_only_after_a_full_cycle() {
         for count in 1..=300u32 {
             let values: Vec<Value> = (0..count).map(|number| number.to_le_bytes().into()).collect();
-            let file = MixedFile::new(&values, count.into());
+            let file = ShuffledFile::new(&values, count.into());
             for first in [0, 7, u64::MAX / 2] {
                 let taken: BTreeSet<_> =
                     (first..first + u64::from(count)).map(|number| file.nth(number)).collect();
@@ -191,9 +198,9 @@ mod tests {
     }
 
     #[test]
-    fn a_value_repeats_only_while_two_keys_have_it() {
+    fn overwritten_values_are_not_counted_as_duplicates() {
         let [one, two]: [Value; 2] = [[1].into(), [2].into()];
-        let mut repeats = Repeats::default();
+        let mut repeats = DuplicateTracker::default();
         repeats.record(NodeId(0), &key(0), Some(&one));
         repeats.record(NodeId(0), &key(0), Some(&two));
         repeats.record(NodeId(1), &key(0), Some(&one));

@@ -1,16 +1,18 @@
+//! Chooses the node that issues each write.
+
 use std::{collections::BTreeMap, ops::Range};
 
 use rand::{RngExt, seq::SliceRandom};
-use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
+use rumormill_protocol::{NodeId, Random, RandomStream, Time, derive_seed, seeded_rng};
 use rumormill_scenario::Scenario;
 
-/// The nodes that write. Each one writes while it is up, also after a restart or a late join.
+/// A scenario's writers. Each is eligible whenever it is up, including after a restart or a late join.
 pub(crate) struct Writers {
-    /// The writers of the scenario. If they take turns, this is their order.
+    /// In round-robin order, if that is enabled.
     nodes: Vec<NodeId>,
-    /// The index of the writer whose turn comes next. `None` if each write has a random writer.
+    /// The round-robin cursor, or `None` if writers are chosen at random.
     turn: Option<usize>,
-    /// By node, the time ranges in which it is down or has not joined yet.
+    /// The intervals during which each node is down or hasn't joined yet.
     down: BTreeMap<NodeId, Vec<Range<Time>>>,
 }
 
@@ -18,22 +20,23 @@ impl Writers {
     pub(crate) fn new(scenario: &Scenario, down: BTreeMap<NodeId, Vec<Range<Time>>>) -> Self {
         let mut nodes: Vec<_> = (0..scenario.total_nodes() as u32).map(NodeId).collect();
         nodes.retain(|&node| scenario.writer_index(node).is_some());
-        // The short steps of a load test have new nodes that never join.
+        // Skip late joiners that never get to join, as happens in the short steps of a load test.
         nodes.retain(|node| node.index() < scenario.cluster.nodes || down.contains_key(node));
+
         let mut turn = None;
         if scenario.workload.round_robin {
-            nodes.shuffle(&mut generator(stream(scenario.run.seed, Purpose::Turns, None)));
+            nodes.shuffle(&mut seeded_rng(derive_seed(scenario.run.seed, RandomStream::Turns, None)));
             turn = Some(0);
         }
         Self { nodes, turn, down }
     }
 
-    /// Whether any node writes at this time.
+    /// Whether any writer is up at time `at`.
     pub(super) fn any_at(&self, at: Time) -> bool {
         self.nodes.iter().any(|&node| self.is_active(node, at))
     }
 
-    /// A random node that writes at this time. There must be one.
+    /// Picks a random writer that is up at time `at`. There must be at least one.
     pub(super) fn draw(&self, random: &mut Random, at: Time) -> NodeId {
         loop {
             let node = self.nodes[random.random_range(0..self.nodes.len() as u32) as usize];
@@ -43,7 +46,7 @@ impl Writers {
         }
     }
 
-    /// The node whose turn it is, or a random one. There must be one that writes at this time.
+    /// Picks the next writer, round-robin or at random. At least one must be up at time `at`.
     pub(super) fn next(&mut self, random: &mut Random, at: Time) -> NodeId {
         while let Some(turn) = self.turn {
             self.turn = Some((turn + 1) % self.nodes.len());
@@ -54,7 +57,7 @@ impl Writers {
         self.draw(random, at)
     }
 
-    /// Whether a node takes commands at this time.
+    /// Whether `node` is up at time `at`.
     pub(super) fn is_active(&self, node: NodeId, at: Time) -> bool {
         self.down.get(&node).is_none_or(|down| !down.iter().any(|down| down.contains(&at)))
     }

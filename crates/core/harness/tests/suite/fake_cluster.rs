@@ -1,4 +1,4 @@
-//! A cluster with fixed delays, so that a test can compute every metric.
+//! A fake cluster with fixed delays, which lets tests predict every metric.
 
 use std::{
     cell::Cell,
@@ -14,26 +14,27 @@ use rumormill_harness::{
     Stall, TimedEvent,
 };
 use rumormill_metrics::Histogram;
-use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, RejectReason, Sizes, Status, Time};
+use rumormill_protocol::{
+    Command, Dot, Event, MessageCategory, MessageSizes, NodeId, RejectReason, Status, Time,
+};
 use rumormill_scenario::Clock;
 
-/// From a write until all nodes have applied it.
-pub(crate) const SPREAD: Duration = Duration::from_millis(100);
-/// From the last packet of a node until others suspect it.
-pub(crate) const SUSPECTED: Duration = Duration::from_secs(1);
-/// From the last packet of a node until others declare it dead.
-pub(crate) const DEAD: Duration = Duration::from_secs(2);
-/// From a sign of life or a leave until others know about it.
-pub(crate) const HEARD: Duration = Duration::from_millis(300);
+/// The time for a write to reach all nodes.
+pub(crate) const WRITE_DELAY: Duration = Duration::from_millis(100);
+/// The time from a node's last packet until it is suspected.
+pub(crate) const SUSPECT_DELAY: Duration = Duration::from_secs(1);
+/// The time from a node's last packet until it is declared dead.
+pub(crate) const DEAD_DELAY: Duration = Duration::from_secs(2);
+/// The time for a join, recovery or leave to reach all nodes.
+pub(crate) const UPDATE_DELAY: Duration = Duration::from_millis(300);
 
-/// Nodes that apply a write after 100 ms, suspect a silent node after 1 s and declare it dead after 2 s. All
-/// nodes do so at the same time. They learn after 300 ms that the node is back. Each node sends one probe per
-/// second, with 10 bytes and 28 bytes of headers.
-pub(crate) struct Clockwork {
+/// A cluster whose nodes all react after exactly the delays above. Each node sends one 10-byte probe per
+/// second, plus 28 bytes of headers.
+pub(crate) struct FakeCluster {
     pub(crate) clock: Rc<Cell<Time>>,
-    /// Whether nodes find each other at the boot.
+    /// Whether the boot ever completes.
     pub(crate) boots: bool,
-    /// Whether there is always one node that is replacing a partner.
+    /// Whether some node is always in the middle of replacing a neighbor.
     pub(crate) rotates: bool,
     /// Whether traffic keeps growing.
     pub(crate) grows: bool,
@@ -41,31 +42,31 @@ pub(crate) struct Clockwork {
     pub(crate) neighbors: Option<usize>,
     /// Whether all nodes follow node 0 from the boot on.
     pub(crate) elects: bool,
-    /// Wall-clock time per cluster time.
+    /// The ratio of wall-clock time to cluster time.
     pub(crate) slowness: u32,
     /// A stall of the process that runs the nodes. If set, the nodes run in real time.
     pub(crate) stall: Option<Stall>,
     /// Nodes wake up 1 s late until this time. If set, they run in real time.
     pub(crate) late_until: Option<Time>,
-    pub(crate) did: Rc<Cell<usize>>,
+    pub(crate) action_count: Rc<Cell<usize>>,
     nodes: u32,
     written: BTreeMap<NodeId, u64>,
-    /// The time of the crash.
+    /// When each crashed node went down.
     crashed: BTreeMap<NodeId, Time>,
     generations: BTreeMap<NodeId, u32>,
     left: Vec<NodeId>,
     /// Nodes that have not joined yet.
     absent: BTreeSet<NodeId>,
-    /// Slots with a settled value.
+    /// Consensus slots that have been decided.
     slots: BTreeSet<u64>,
     paused: Vec<NodeId>,
     impaired: BTreeMap<(NodeId, u32), Impairment>,
-    /// The time since which an observer gets no packets from a member.
+    /// For each `(observer, member)`, when the observer stopped hearing from the member.
     silent: BTreeMap<(NodeId, NodeId), Time>,
-    to_come: Vec<TimedEvent>,
+    pending_events: Vec<TimedEvent>,
 }
 
-impl Clockwork {
+impl FakeCluster {
     pub(crate) fn new(nodes: u32) -> Box<Self> {
         Box::new(Self {
             clock: Rc::new(Cell::new(Time::ZERO)),
@@ -77,7 +78,7 @@ impl Clockwork {
             slowness: 0,
             stall: None,
             late_until: None,
-            did: Rc::default(),
+            action_count: Rc::default(),
             nodes,
             written: BTreeMap::new(),
             crashed: BTreeMap::new(),
@@ -88,7 +89,7 @@ impl Clockwork {
             paused: Vec::new(),
             impaired: BTreeMap::new(),
             silent: BTreeMap::new(),
-            to_come: Vec::new(),
+            pending_events: Vec::new(),
         })
     }
 
@@ -102,33 +103,33 @@ impl Clockwork {
         (0..self.nodes).map(NodeId)
     }
 
-    fn others(&self, but: NodeId) -> Vec<NodeId> {
+    fn others(&self, except: NodeId) -> Vec<NodeId> {
         let live = |node: &NodeId| {
             !self.crashed.contains_key(node) && !self.left.contains(node) && !self.absent.contains(node)
         };
-        self.ids().filter(|node| *node != but && live(node)).collect()
+        self.ids().filter(|node| *node != except && live(node)).collect()
     }
 
-    fn at_all(&mut self, nodes: &[NodeId], after: Duration, event: Event) {
+    fn schedule_event(&mut self, nodes: &[NodeId], after: Duration, event: Event) {
         let at = self.now() + after;
-        self.to_come.extend(nodes.iter().map(|&node| TimedEvent { at, node, event, delivery: None }));
+        self.pending_events.extend(nodes.iter().map(|&node| TimedEvent { at, node, event, delivery: None }));
     }
 
-    fn fall_silent(&mut self, member: NodeId, observers: &[NodeId]) {
+    fn disconnect(&mut self, member: NodeId, observers: &[NodeId]) {
         let now = self.now();
         self.silent.extend(observers.iter().map(|&observer| ((observer, member), now)));
-        self.at_all(observers, SUSPECTED, Event::Suspected(member));
-        self.at_all(observers, DEAD, Event::DeclaredDead(member));
+        self.schedule_event(observers, SUSPECT_DELAY, Event::Suspected(member));
+        self.schedule_event(observers, DEAD_DELAY, Event::DeclaredDead(member));
     }
 
-    fn speak_again(&mut self, member: NodeId, observers: &[NodeId]) {
+    fn reconnect(&mut self, member: NodeId, observers: &[NodeId]) {
         let about =
             |event| matches!(event, Event::Suspected(who) | Event::DeclaredDead(who) if who == member);
-        self.to_come.retain(|event| !(about(event.event) && observers.contains(&event.node)));
+        self.pending_events.retain(|event| !(about(event.event) && observers.contains(&event.node)));
         for &observer in observers {
             let since = self.silent.remove(&(observer, member));
-            if since.is_some_and(|since| self.now() - since >= SUSPECTED) {
-                self.at_all(&[observer], HEARD, Event::Alive(member));
+            if since.is_some_and(|since| self.now() - since >= SUSPECT_DELAY) {
+                self.schedule_event(&[observer], UPDATE_DELAY, Event::Alive(member));
             }
         }
     }
@@ -136,42 +137,53 @@ impl Clockwork {
     fn restart(&mut self, node: NodeId) {
         *self.generations.entry(node).or_default() += 1;
         let observers = self.others(node);
-        self.speak_again(node, &observers);
-        // Others hear about the new life even if they did not notice the end of the old one.
-        self.to_come.retain(|event| event.event != Event::Alive(node));
-        self.at_all(&observers, HEARD, Event::Alive(node));
-        self.learn(node);
+        self.reconnect(node, &observers);
+        // Peers learn of the new generation even if they never noticed the crash.
+        self.pending_events.retain(|event| event.event != Event::Alive(node));
+        self.schedule_event(&observers, UPDATE_DELAY, Event::Alive(node));
+        self.catch_up(node);
     }
 
-    /// A node gets all earlier writes.
-    fn learn(&mut self, node: NodeId) {
+    /// Delivers all earlier writes to `node`.
+    fn catch_up(&mut self, node: NodeId) {
         for (&writer, &counter) in &self.written {
             let event = Event::Applied(Dot { writer, counter });
-            self.to_come.push(TimedEvent { at: self.clock.get() + HEARD, node, event, delivery: None });
+            self.pending_events.push(TimedEvent {
+                at: self.clock.get() + UPDATE_DELAY,
+                node,
+                event,
+                delivery: None,
+            });
         }
     }
 
     fn command(&mut self, node: NodeId, command: Command) {
         match command {
-            Command::Warm(warm) => {
+            Command::WarmBoot(warm) => {
                 self.written.insert(node, warm.version(node));
                 if self.elects {
-                    self.at_all(&[node], Duration::ZERO, Event::LeaderChosen { leader: NodeId(0), term: 1 });
+                    self.schedule_event(
+                        &[node],
+                        Duration::ZERO,
+                        Event::LeaderChosen { leader: NodeId(0), term: 1 },
+                    );
                 }
             }
             Command::Join { seeds } => {
-                assert!(!seeds.is_empty() && seeds.iter().all(|seed| seed.id != node), "{seeds:?}");
+                assert!(!seeds.is_empty());
+                assert!(seeds.iter().all(|seed| seed.id != node), "{seeds:?}");
                 if self.generations.contains_key(&node) {
                     assert!(seeds.iter().all(|seed| !self.crashed.contains_key(&seed.id)), "{seeds:?}");
                 }
+
                 if self.absent.remove(&node) {
                     let others = self.others(node);
                     assert!(seeds.iter().all(|seed| others.contains(&seed.id)), "{seeds:?}");
-                    self.at_all(&others, HEARD, Event::Alive(node));
+                    self.schedule_event(&others, UPDATE_DELAY, Event::Alive(node));
                     for other in others {
-                        self.at_all(&[node], HEARD, Event::Alive(other));
+                        self.schedule_event(&[node], UPDATE_DELAY, Event::Alive(other));
                     }
-                    self.learn(node);
+                    self.catch_up(node);
                 }
             }
             Command::Put { number, .. } => {
@@ -179,19 +191,19 @@ impl Clockwork {
                 let counter = self.written.entry(node).or_default();
                 *counter += 1;
                 let dot = Dot { writer: node, counter: *counter };
-                self.at_all(&[node], Duration::ZERO, Event::Wrote { number, dot });
-                self.at_all(&self.others(node), SPREAD, Event::Applied(dot));
+                self.schedule_event(&[node], Duration::ZERO, Event::Wrote { number, dot });
+                self.schedule_event(&self.others(node), WRITE_DELAY, Event::Applied(dot));
             }
             Command::Propose { slot, value } => {
                 // The first proposed value wins. Later proposals have no effect.
                 let decided = Event::Decided { slot, value: u64::from(value[0]) };
                 if self.slots.insert(slot) {
-                    self.at_all(&[node], Duration::ZERO, decided);
-                    self.at_all(&self.others(node), SPREAD, decided);
+                    self.schedule_event(&[node], Duration::ZERO, decided);
+                    self.schedule_event(&self.others(node), WRITE_DELAY, decided);
                 }
             }
             Command::Delete { number, .. } => {
-                self.at_all(
+                self.schedule_event(
                     &[node],
                     Duration::ZERO,
                     Event::Rejected { number, rejection: RejectReason::Unsupported },
@@ -199,13 +211,13 @@ impl Clockwork {
             }
             Command::Leave => {
                 self.left.push(node);
-                self.at_all(&self.others(node), HEARD, Event::Left(node));
+                self.schedule_event(&self.others(node), UPDATE_DELAY, Event::Left(node));
             }
         }
     }
 }
 
-impl Cluster for Clockwork {
+impl Cluster for FakeCluster {
     fn addresses(&self) -> Vec<SocketAddr> {
         self.ids().map(|id| SocketAddr::from((Ipv4Addr::LOCALHOST, id.0 as u16 + 1))).collect()
     }
@@ -234,15 +246,16 @@ impl Cluster for Clockwork {
     fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
         let down = self.crashed.contains_key(&node);
         assert!(!down || matches!(action, Action::Restart { .. }), "{node} has crashed: {action:?}");
-        self.did.set(self.did.get() + 1);
+        self.action_count.set(self.action_count.get() + 1);
+
         let others = self.others(node);
         match action {
             Action::Command(command) => self.command(node, command),
             Action::Crash | Action::Kill => {
                 self.crashed.insert(node, self.now());
-                self.to_come.retain(|event| event.node != node);
+                self.pending_events.retain(|event| event.node != node);
                 self.silent.retain(|(observer, _), _| *observer != node);
-                self.fall_silent(node, &others);
+                self.disconnect(node, &others);
             }
             Action::Restart { .. } => {
                 assert!(self.crashed.remove(&node).is_some(), "{node} had not crashed");
@@ -250,32 +263,34 @@ impl Cluster for Clockwork {
             }
             Action::Pause => {
                 self.paused.push(node);
-                self.fall_silent(node, &others);
+                self.disconnect(node, &others);
             }
             Action::Resume => {
                 self.paused.retain(|&paused| paused != node);
                 let now = self.now();
-                // Late events of the pause happen now.
-                for late in self.to_come.iter_mut().filter(|event| event.node == node) {
+                // Events that fell due during the pause fire now.
+                for late in self.pending_events.iter_mut().filter(|event| event.node == node) {
                     late.at = late.at.max(now);
                 }
-                self.speak_again(node, &others);
+                self.reconnect(node, &others);
             }
             Action::Block { .. } | Action::Unblock | Action::ClockRate(_) => {}
             Action::Impair { fault, impairment } => {
                 let toward = impairment.toward.clone().expect("faults of a scenario name a side");
                 assert!(!toward.contains(node));
-                let cut_off: Vec<_> = others.into_iter().filter(|&other| toward.contains(other)).collect();
-                self.fall_silent(node, &cut_off);
+                let partitioned: Vec<_> =
+                    others.into_iter().filter(|&other| toward.contains(other)).collect();
+                self.disconnect(node, &partitioned);
                 self.impaired.insert((node, fault), impairment);
             }
             Action::Heal { fault } => {
                 assert!(self.impaired.remove(&(node, fault)).is_some(), "{node} was not impaired by {fault}");
-                let cut_off: Vec<_> =
+                let partitioned: Vec<_> =
                     others.into_iter().filter(|&other| self.silent.contains_key(&(other, node))).collect();
-                self.speak_again(node, &cut_off);
+                self.reconnect(node, &partitioned);
             }
         }
+
         Ok(())
     }
 
@@ -283,28 +298,31 @@ impl Cluster for Clockwork {
         let now = self.now();
         let paused = &self.paused;
         let due = |event: &mut TimedEvent| event.at <= now && !paused.contains(&event.node);
-        self.to_come.extract_if(.., due).for_each(into);
+        self.pending_events.extract_if(.., due).for_each(into);
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         let moment = self.now().nanos() / 200_000_000;
         let changes_neighbor = |id: NodeId| self.rotates && moment % u64::from(self.nodes) == u64::from(id.0);
+
         let node = |id: NodeId| {
             let crashed = self.crashed.get(&id);
             if self.absent.contains(&id) {
                 return NodeSnapshot { alive: 1, ..NodeSnapshot::default() };
             }
             let mut node = NodeSnapshot {
-                links_up: 2,
-                links_pending: usize::from(!self.boots && id.0 == 0 || changes_neighbor(id)),
+                open_connections: 2,
+                pending_connections: usize::from(!self.boots && id.0 == 0 || changes_neighbor(id)),
                 alive: self.neighbors.map_or(self.nodes as usize - self.absent.len(), |others| 1 + others),
                 crashed: crashed.is_some(),
                 ..NodeSnapshot::default()
             };
+
             let seconds = crashed.unwrap_or(&self.now()).nanos() / 1_000_000_000;
             for _ in 0..seconds {
-                node.traffic_counters.checks += 1;
-                node.traffic_counters.message(Cause::Probe, Sizes { payload: 10, compressed: 10 });
+                node.traffic_counters.probes += 1;
+                node.traffic_counters
+                    .message(MessageCategory::Probe, MessageSizes { payload: 10, compressed: 10 });
                 node.traffic_counters.packets += 1;
                 node.traffic_counters.quic_bytes += 10;
             }
@@ -313,6 +331,7 @@ impl Cluster for Clockwork {
             }
             node
         };
+
         let is_over = |stall: &Stall| stall.began + stall.lasted <= self.now();
         let stalls = self.stall.into_iter().filter(is_over).collect();
         Ok(CounterSnapshot { nodes: self.ids().map(node).collect(), stalls, ..CounterSnapshot::default() })
@@ -323,10 +342,11 @@ impl Cluster for Clockwork {
             let status = |&member: &NodeId| match self.silent.get(&(node, member)) {
                 _ if self.left.contains(&member) => Status::Left,
                 _ if self.absent.contains(&member) => Status::Unknown,
-                Some(&since) if self.now() - since >= DEAD => Status::Dead,
-                Some(&since) if self.now() - since >= SUSPECTED => Status::Suspect,
+                Some(&since) if self.now() - since >= DEAD_DELAY => Status::Dead,
+                Some(&since) if self.now() - since >= SUSPECT_DELAY => Status::Suspect,
                 _ => Status::Alive,
             };
+
             Inspection {
                 node,
                 statuses: members.iter().map(status).collect(),

@@ -1,4 +1,4 @@
-//! The integration tests of `harness`. They are one program, because each program takes time to link.
+//! Integration tests, built as a single binary to save link time.
 
 mod fake_cluster;
 mod remote;

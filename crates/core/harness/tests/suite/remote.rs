@@ -1,37 +1,37 @@
-//! A [`Clockwork`] at a distance. The runner must get the same metrics from it as from a near one.
+//! Checks that a [`FakeCluster`] behind a slow control connection yields the same metrics as a local one.
 
 use std::{collections::VecDeque, net::SocketAddr, time::Duration};
 
 use rumormill_harness::{
     Action, BootedCluster, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection,
-    MeasurementSchedule, RemoteCluster, Silent, TimedEvent,
+    MeasurementSchedule, NoProgress, RemoteCluster, TimedEvent,
 };
 use rumormill_metrics::VariantResult;
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
 
-use crate::{fake_cluster::Clockwork, runner::scenario};
+use crate::{fake_cluster::FakeCluster, runner::scenario};
 
-/// The time of a message in one direction.
+/// One-way latency of the control connection.
 const ONE_WAY: Duration = Duration::from_millis(400);
 
-/// The time that one poll waits.
+/// How long each poll waits.
 const POLL: Duration = Duration::from_millis(20);
 
-/// The reports about this time of the measured phase are held up, for longer than actions are sent ahead.
-const HELD_UP_AT: Duration = Duration::from_secs(8);
-const HELD_UP_FOR: Duration = Duration::from_secs(6);
+/// Reports stall at this point in the measured phase.
+const STALL_AT: Duration = Duration::from_secs(8);
+const STALL_FOR: Duration = Duration::from_secs(6);
 
-/// The nodes run until the time of the reports, which is behind the clock.
-struct Distant {
-    nodes: Box<Clockwork>,
+/// The wrapped cluster only advances to the report watermark, which trails `clock`.
+struct FakeRemote {
+    nodes: Box<FakeCluster>,
     clock: Time,
-    held_up_at: Time,
+    stall_at: Time,
     actions: VecDeque<(Time, NodeId, Action)>,
     events: Vec<TimedEvent>,
 }
 
-impl RemoteCluster for Distant {
+impl RemoteCluster for FakeRemote {
     fn clock(&self) -> Time {
         self.clock
     }
@@ -41,7 +41,7 @@ impl RemoteCluster for Distant {
     }
 
     fn schedule_queries(&mut self, measurement_schedule: &MeasurementSchedule) {
-        self.held_up_at = measurement_schedule.measured.start + HELD_UP_AT;
+        self.stall_at = measurement_schedule.measured.start + STALL_AT;
     }
 
     fn await_connections(&mut self) {}
@@ -51,7 +51,7 @@ impl RemoteCluster for Distant {
     }
 
     fn poll_reports(&mut self, until: Time) -> bool {
-        let sent_at = if until > self.held_up_at { until.max(self.held_up_at + HELD_UP_FOR) } else { until };
+        let sent_at = if until > self.stall_at { until.max(self.stall_at + STALL_FOR) } else { until };
         let has_arrived = self.clock >= sent_at + ONE_WAY;
         if !has_arrived {
             self.clock += POLL;
@@ -64,7 +64,7 @@ impl RemoteCluster for Distant {
     }
 }
 
-impl Cluster for Distant {
+impl Cluster for FakeRemote {
     fn addresses(&self) -> Vec<SocketAddr> {
         self.nodes.addresses()
     }
@@ -89,15 +89,15 @@ impl Cluster for Distant {
     }
 
     fn act(&mut self, _: NodeId, action: Action) -> Result<(), ClusterError> {
-        panic!("{action:?} has no time, so it would come late")
+        panic!("{action:?} was not scheduled in advance")
     }
 
     fn remote(&mut self) -> Option<&mut dyn RemoteCluster> {
         Some(self)
     }
 
-    fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        assert!(at >= self.clock + ONE_WAY, "{action:?} leaves at {:?}, too late for {at:?}", self.clock);
+    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
+        assert!(at >= self.clock + ONE_WAY, "{action:?} was sent at {:?}, too late for {at:?}", self.clock);
         self.actions.push_back((at, node, action));
         Ok(())
     }
@@ -117,28 +117,32 @@ impl Cluster for Distant {
 }
 
 fn measure(scenario: &Scenario, cluster: &mut dyn Cluster) -> VariantResult {
-    let mut progress = Silent;
-    let mut booted = BootedCluster::boot(scenario, cluster, &[], &mut progress).expect("clockwork boots");
-    booted.measure(scenario, "delta", "clockwork").expect("clockwork goes on").0
+    let mut progress = NoProgress;
+    let mut booted = BootedCluster::boot(scenario, cluster, &[], &mut progress).expect("boot succeeds");
+    booted.measure(scenario, "delta", "fake").expect("the run succeeds").0
 }
 
 #[test]
-fn distance_and_late_reports_change_no_metric() {
-    let faults = r#"{at = "10s", kind = "crash", nodes = [3]}, {at = "11s", kind = "restart", for = "5s", nodes = [4]},
+fn control_latency_and_late_reports_do_not_affect_metrics() {
+    let faults = r#"{at = "10s", kind = "crash", nodes = [3]},
+        {at = "11s", kind = "restart", for = "5s", nodes = [4]},
                     {at = "12s", kind = "pause", for = "3s", nodes = [5]}"#;
     let scenario = scenario("warm", &faults.replace('\n', " "));
-    let near = measure(&scenario, Clockwork::new(10).as_mut());
-    let mut distant = Distant {
-        nodes: Clockwork::new(10),
+    let local = measure(&scenario, FakeCluster::new(10).as_mut());
+
+    let mut cluster = FakeRemote {
+        nodes: FakeCluster::new(10),
         clock: Time::ZERO,
-        held_up_at: Time(u64::MAX),
+        stall_at: Time(u64::MAX),
         actions: VecDeque::new(),
         events: Vec::new(),
     };
-    let far = measure(&scenario, &mut distant);
-    assert!(near.convergence.writes > 100 && near.detection.failures == 1 && near.faults.len() == 3);
-    assert_eq!(far.convergence.pairs_us, near.convergence.pairs_us);
-    assert_eq!(far.convergence.t100_us, near.convergence.t100_us);
-    assert_eq!((far.detection, far.faults), (near.detection, near.faults));
-    assert_eq!((far.churn, far.throughput), (near.churn, near.throughput));
+    let remote = measure(&scenario, &mut cluster);
+
+    assert!(local.convergence.writes > 100);
+    assert_eq!((local.detection.failures, local.faults.len()), (1, 3));
+    assert_eq!(remote.convergence.pairs_us, local.convergence.pairs_us);
+    assert_eq!(remote.convergence.t100_us, local.convergence.t100_us);
+    assert_eq!((remote.detection, remote.faults), (local.detection, local.faults));
+    assert_eq!((remote.churn, remote.throughput), (local.churn, local.throughput));
 }

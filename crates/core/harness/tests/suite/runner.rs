@@ -1,14 +1,16 @@
-//! Runs of the lab on [`Clockwork`](fake_cluster::Clockwork), a cluster with fixed delays.
+//! End-to-end tests of the runner against a [`FakeCluster`] with fixed delays.
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use rumormill_harness::{BootedCluster, LiveStatus, Phase, Progress, Stall};
-use rumormill_metrics::{Family, Gap, Histograms, Recording, VariantResult, VerdictStatus};
+use rumormill_metrics::{
+    Histograms, MetricGroup, Recording, UnsupportedMetric, VariantResult, VerdictStatus,
+};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
 use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
 
-use crate::fake_cluster::{Clockwork, DEAD, HEARD, SPREAD, SUSPECTED};
+use crate::fake_cluster::{DEAD_DELAY, FakeCluster, SUSPECT_DELAY, UPDATE_DELAY, WRITE_DELAY};
 
 #[derive(Default)]
 struct Seen {
@@ -66,30 +68,31 @@ pub(crate) fn scenario(boot: &str, faults: &str) -> Scenario {
     builder.finish().expect("a valid scenario")
 }
 
-fn run_with(scenario: &Scenario, cluster: Box<Clockwork>, seen: &mut Seen) -> VariantResult {
+fn run_with(scenario: &Scenario, cluster: Box<FakeCluster>, seen: &mut Seen) -> VariantResult {
     record(scenario, cluster, seen).0
 }
 
 fn record(
     scenario: &Scenario,
-    mut cluster: Box<Clockwork>,
+    mut cluster: Box<FakeCluster>,
     progress: &mut dyn Progress,
 ) -> (VariantResult, Recording) {
-    let mut booted = BootedCluster::boot(scenario, cluster.as_mut(), &[], progress).expect("clockwork boots");
-    booted.measure(scenario, "delta", "clockwork").expect("clockwork goes on")
+    let mut booted = BootedCluster::boot(scenario, cluster.as_mut(), &[], progress).expect("boot succeeds");
+    booted.measure(scenario, "delta", "fake").expect("the run succeeds")
 }
 
 fn run(faults: &str) -> VariantResult {
-    run_with(&scenario("warm", faults), Clockwork::new(10), &mut Seen::default())
+    run_with(&scenario("warm", faults), FakeCluster::new(10), &mut Seen::default())
 }
 
-/// The pairs of an observer and a live node that it declared dead, also across a partition. Only zones count them.
+/// Counts the (observer, live member) pairs in which the member was declared dead, including across a
+/// partition. This is only reported per zone, so we add one.
 fn false_positive_pairs(faults: &str) -> u64 {
     let mut builder = builder();
-    builder.overlay(&scenario("warm", faults).to_toml()).expect("a printed scenario");
+    builder.overlay(&scenario("warm", faults).to_toml()).expect("scenarios round-trip");
     builder.set(r#"zones=[{name = "all", nodes = "100%"}]"#).expect("a valid setting");
     let variant =
-        run_with(&builder.finish().expect("a valid scenario"), Clockwork::new(10), &mut Seen::default());
+        run_with(&builder.finish().expect("a valid scenario"), FakeCluster::new(10), &mut Seen::default());
     variant.detection.by_zone["all"].false_positive_pairs.values().sum()
 }
 
@@ -104,10 +107,11 @@ fn micros(duration: Duration) -> Option<u64> {
 #[test]
 fn nodes_with_partial_views_boot_and_detect_nothing() {
     let mut scenario = scenario("join", CRASH);
-    scenario.node.traits.has_partial_view = true;
-    let mut cluster = Clockwork::new(10);
+    scenario.node.capabilities.has_partial_view = true;
+    let mut cluster = FakeCluster::new(10);
     cluster.neighbors = Some(2);
     let variant = run_with(&scenario, cluster, &mut Seen::default());
+
     assert_eq!(
         (variant.verdict.status, variant.boot.nodes_up),
         (VerdictStatus::Valid, 10),
@@ -115,7 +119,7 @@ fn nodes_with_partial_views_boot_and_detect_nothing() {
         variant.verdict
     );
     assert_eq!((variant.detection.failures, variant.detection.undetected), (1, 0));
-    assert!(variant.unsupported.contains(&Gap::Family(Family::Detection)));
+    assert!(variant.unsupported.contains(&UnsupportedMetric::Group(MetricGroup::Detection)));
     assert_eq!(variant.convergence.undelivered_writes, 0);
 }
 
@@ -123,7 +127,7 @@ fn nodes_with_partial_views_boot_and_detect_nothing() {
 fn metrics_match_the_delays_of_the_cluster() {
     for boot in ["warm", "join"] {
         let mut seen = Seen::default();
-        let variant = run_with(&scenario(boot, CRASH), Clockwork::new(10), &mut seen);
+        let variant = run_with(&scenario(boot, CRASH), FakeCluster::new(10), &mut seen);
         assert_eq!(seen.phases, [Phase::Boot, Phase::Settle, Phase::WarmUp, Phase::Measure, Phase::CoolDown]);
         assert!(seen.rates.len() >= 48, "{} ticks", seen.rates.len());
         assert_eq!(
@@ -131,57 +135,68 @@ fn metrics_match_the_delays_of_the_cluster() {
             (VerdictStatus::Valid, 0),
             "{variant:?}"
         );
+
         let report = &variant.boot;
-        let everybody = 10;
-        assert_eq!((report.mode.as_str(), report.nodes_up, report.known_pairs), (boot, everybody, 100));
+        let nodes = 10;
+        assert_eq!((report.mode.as_str(), report.nodes_up, report.known_pairs), (boot, nodes, 100));
         // The first check comes after 200 ms. Settling takes two windows of two protocol periods each.
         assert_eq!((report.seconds, report.settle_seconds, report.last_change), (0.2, 4.0, Some(0.0)));
-        assert!(report.discovery_us.count == 10 && near(report.discovery_us.max, Duration::from_millis(200)));
+        assert_eq!(report.discovery_us.count, 10);
+        assert!(near(report.discovery_us.max, Duration::from_millis(200)));
+
         let convergence = variant.convergence;
-        // 5 writes per second for 40 s. Six standard deviations of this Poisson number are 85.
-        assert!(convergence.writes.abs_diff(200) < 85 && convergence.undelivered_writes == 0);
+        // 5 writes per second for 40 s, within six standard deviations of a Poisson count.
+        assert!(convergence.writes.abs_diff(200) < 85);
+        assert_eq!(convergence.undelivered_writes, 0);
         assert_eq!(convergence.t100_us.count, convergence.writes);
-        assert!(
-            near(convergence.pairs_us.max, SPREAD) && near(convergence.t50_us.min, SPREAD),
-            "{convergence:?}"
-        );
+        assert!(near(convergence.pairs_us.max, WRITE_DELAY), "{convergence:?}");
+        assert!(near(convergence.t50_us.min, WRITE_DELAY), "{convergence:?}");
+
         let detection = variant.detection;
         assert_eq!((detection.failures, detection.undetected, detection.pairs_us.count), (1, 0, 9));
-        assert!(near(detection.first_suspect_us.max, SUSPECTED) && near(detection.all_dead_us.max, DEAD));
+        assert!(near(detection.first_suspect_us.max, SUSPECT_DELAY));
+        assert!(near(detection.all_dead_us.max, DEAD_DELAY));
         assert_eq!((detection.false_suspicions, detection.false_positives), (0, 0));
+
         let membership = variant.membership;
         assert_eq!((membership.observers, membership.members, membership.alive_pairs), (9, 10, 81));
         assert_eq!((membership.phantom_pairs, membership.false_positive_pairs), (0, 0));
+
         assert_eq!(variant.measured_seconds, 40.0);
-        // Nine nodes check once per period for 40 s. The crashed one does so for a quarter of the time.
+        // Nine nodes probe once per period throughout, and the crashed one for a quarter of the time.
         assert!((variant.checks_per_period - 9.25).abs() < 0.05, "{}", variant.checks_per_period);
         let wire = variant.bandwidth.wire_bytes_per_node_per_second;
-        assert!((wire.mean - 38.0).abs() < 2.0 && (wire.p50 - 38.0).abs() < 2.0, "{wire:?}");
+        assert!((wire.mean - 38.0).abs() < 2.0, "{wire:?}");
+        assert!((wire.p50 - 38.0).abs() < 2.0, "{wire:?}");
     }
 }
 
 #[test]
 fn the_recorded_data_match_the_metrics() {
-    let (variant, recording) = record(&scenario("warm", CRASH), Clockwork::new(10), &mut Seen::default());
+    let (variant, recording) = record(&scenario("warm", CRASH), FakeCluster::new(10), &mut Seen::default());
     for metric in Histograms::rows() {
-        let kept = recording.histograms.get(metric).map(rumormill_metrics::Histogram::summary);
-        assert_eq!(kept.unwrap_or_default(), metric.summary(&variant), "{}", metric.path());
+        let recorded = recording.histograms.get(metric).map(rumormill_metrics::Histogram::summary);
+        assert_eq!(recorded.unwrap_or_default(), metric.summary(&variant), "{}", metric.path());
     }
     assert_eq!(variant.convergence.expected_deliveries, variant.convergence.pairs_us.count);
-    let spans = recording.series.spans();
-    let rates = |span: &&rumormill_metrics::Span| span.phase == "measure" && span.nodes_up == 9;
+
+    let intervals = recording.series.intervals();
+    let rates =
+        |interval: &&rumormill_metrics::SeriesInterval| interval.phase == "measure" && interval.nodes_up == 9;
     // Nine nodes are up after the crash, each with the mean rate of the result.
-    for span in spans.iter().filter(rates).skip(1) {
-        let each = span.wire_bytes_per_second / 9.0;
-        assert!((each - 38.0).abs() < 5.0, "{span:?}");
+    for interval in intervals.iter().filter(rates).skip(1) {
+        let each = interval.wire_bytes_per_second / 9.0;
+        assert!((each - 38.0).abs() < 5.0, "{interval:?}");
     }
-    let last = spans.last().expect("a sample a second");
-    assert!(spans.len() >= 48 && (last.nodes_up, last.known_pairs) == (9, 90), "{last:?}");
+
+    let last = intervals.last().expect("the time series is not empty");
+    assert!(intervals.len() >= 48, "{} spans", intervals.len());
+    assert_eq!((last.nodes_up, last.live_member_entries), (9, 90));
 }
 
 #[test]
 fn a_cluster_that_does_not_boot_gives_an_invalid_result() {
-    let mut cluster = Clockwork::new(10);
+    let mut cluster = FakeCluster::new(10);
     cluster.boots = false;
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
     assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
@@ -190,8 +205,8 @@ fn a_cluster_that_does_not_boot_gives_an_invalid_result() {
 }
 
 #[test]
-fn constant_partner_changes_do_not_prevent_the_boot() {
-    let mut cluster = Clockwork::new(10);
+fn neighbor_rotation_does_not_prevent_boot() {
+    let mut cluster = FakeCluster::new(10);
     cluster.rotates = true;
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
     assert_eq!((variant.verdict.status, variant.boot.nodes_up), (VerdictStatus::Valid, 10));
@@ -200,7 +215,7 @@ fn constant_partner_changes_do_not_prevent_the_boot() {
 
 #[test]
 fn traffic_that_never_settles_causes_a_warning() {
-    let mut cluster = Clockwork::new(10);
+    let mut cluster = FakeCluster::new(10);
     cluster.grows = true;
     let mut builder = builder();
     builder.set("cluster.nodes=10").expect("a valid setting");
@@ -208,26 +223,25 @@ fn traffic_that_never_settles_causes_a_warning() {
     assert_eq!(variant.boot.settle_seconds, 30.0);
     // After two seconds, traffic is 1.2² times as high.
     assert!(variant.boot.last_change.is_some_and(|change| (change - (1.0 - 1.0 / 1.44)).abs() < 0.02));
-    assert_eq!(variant.verdict.warnings[0].code, "short-warm-up");
+    assert_eq!(variant.verdict.warnings[0].code, "unsteady-traffic");
 }
 
 #[test]
-fn a_stall_is_a_warning_in_the_boot_and_a_reason_later() {
+fn a_stall_only_affects_the_verdict_after_boot() {
     // The measured phase lasts from about 10 s to 50 s.
     for (began, lasted, phase) in [(20, 5, "measure"), (7, 1, "warm-up"), (0, 2, "boot")] {
         let [began, lasted] = [began, lasted].map(Duration::from_secs);
-        let mut cluster = Clockwork::new(10);
+        let mut cluster = FakeCluster::new(10);
         cluster.stall = Some(Stall { began: Time::ZERO + began, lasted });
         let verdict = run_with(&scenario("warm", ""), cluster, &mut Seen::default()).verdict;
-        // The test machine may be busy, which adds other reasons.
-        let (diagnostics, code) =
-            if phase == "boot" { (&verdict.warnings, "stall") } else { (&verdict.reasons, "stall") };
-        assert!(diagnostics.iter().any(|diagnostic| diagnostic.code == code), "{phase}: {verdict:?}");
+        // The test machine may be busy, in which case the verdict also lists unrelated problems.
+        let diagnostics = if phase == "boot" { &verdict.warnings } else { &verdict.reasons };
+        assert!(diagnostics.iter().any(|diagnostic| diagnostic.code == "stall"), "{phase}: {verdict:?}");
     }
 }
 
 #[test]
-fn leaves_are_no_failures() {
+fn graceful_leaves_are_not_failures() {
     let variant = run(r#"{at = "10s", kind = "leave", nodes = [3, 4]}"#);
     let detection = variant.detection;
     assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
@@ -245,35 +259,38 @@ fn restarted_nodes_are_found_again_and_catch_up() {
     for down in ["500ms", "5s"] {
         let variant = run(&format!(r#"{{at = "10s", kind = "restart", for = "{down}", nodes = [0, 4]}}"#));
         let report = &variant.faults[0];
-        assert_eq!(report.healed_us, micros(HEARD), "{report:?}");
+        assert_eq!(report.healed_us, micros(UPDATE_DELAY), "{report:?}");
         let detection = variant.detection;
         assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
+
         let membership = variant.membership;
         assert_eq!(
             (membership.observers, membership.alive_pairs, membership.stale_generation_pairs),
             (10, 100, 0)
         );
         assert_eq!(variant.convergence.undelivered_writes, 0);
+
         // A write reaches the 9 other nodes. Two of the 10 were down for some of the writes.
         let pairs = variant.convergence.pairs_us.count;
         let writes = variant.convergence.writes;
         assert!((8 * writes + 1..9 * writes).contains(&pairs), "{pairs} pairs of {writes} writes");
-        assert!(near(variant.convergence.pairs_us.max, SPREAD), "{:?}", variant.convergence);
+        assert!(near(variant.convergence.pairs_us.max, WRITE_DELAY), "{:?}", variant.convergence);
         assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
     }
 }
 
 #[test]
-fn a_pause_is_no_failure_and_heals_after_its_end() {
+fn a_pause_is_not_a_failure_and_heals_on_resume() {
     let pause = r#"{at = "10s", kind = "pause", for = "5s", nodes = [3]}"#;
     let variant = run(pause);
     let detection = variant.detection;
     assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 1, 1));
     assert_eq!(false_positive_pairs(pause), 9);
     let report = &variant.faults[0];
-    assert_eq!((report.until_us, report.healed_us), (Some(15_000_000), micros(HEARD)));
+    assert_eq!((report.until_us, report.healed_us), (Some(15_000_000), micros(UPDATE_DELAY)));
+
     assert_eq!(variant.membership.alive_pairs, 100);
-    // After the pause, the node applies the writes that waited.
+    // The node applies its queued writes once it resumes.
     assert_eq!(variant.convergence.undelivered_writes, 0);
     assert!(variant.convergence.pairs_us.max > 3_000_000);
 }
@@ -286,13 +303,12 @@ fn overlapping_pauses_end_with_the_last_one() {
     );
     let variant = run(faults);
     let healed: Vec<_> = variant.faults.iter().map(|report| report.healed_us).collect();
-    assert_eq!(healed, [micros(HEARD), micros(Duration::from_secs(5) + HEARD)]);
+    assert_eq!(healed, [micros(UPDATE_DELAY), micros(Duration::from_secs(5) + UPDATE_DELAY)]);
 }
 
 #[test]
 fn each_partition_direction_is_detected_by_the_nodes_that_get_no_packets() {
-    // Two nodes are inside the partition and eight outside. `pairs` counts the pairs of an observer and a
-    // member whose packets do not reach it.
+    // The partition splits two nodes from eight. `pairs` counts the unreachable (observer, member) pairs.
     for (direction, pairs) in [("both", 32), ("out", 16), ("in", 16)] {
         let fault = format!(
             r#"{{at = "10s", kind = "partition", for = "5s", nodes = [3, 4], direction = "{direction}"}}"#
@@ -300,21 +316,25 @@ fn each_partition_direction_is_detected_by_the_nodes_that_get_no_packets() {
         let variant = run(&fault);
         assert_eq!(false_positive_pairs(&fault), pairs, "{direction}");
         assert_eq!(variant.faults[0].declared_dead, if direction == "in" { 0 } else { 2 }, "{direction}");
-        assert_eq!(variant.faults[0].healed_us, micros(HEARD), "{direction}");
+        assert_eq!(variant.faults[0].healed_us, micros(UPDATE_DELAY), "{direction}");
         assert_eq!(variant.membership.alive_pairs, 100, "{direction}");
     }
 }
 
 #[test]
-fn a_partition_between_two_groups_cuts_the_packets_between_them_in_its_directions() {
-    // There are 2 · 3 pairs of a node of the first group and one of the second.
+fn partition_between_groups_respects_its_direction() {
+    // There are 2 × 3 pairs in each direction.
     for (direction, pairs) in [("both", 12), ("out", 6), ("in", 6)] {
         let fault = format!(
-            r#"{{at = "10s", kind = "partition", for = "5s", between = [[1, 2], [5, 6, 9]], direction = "{direction}"}}"#
+            "{{at = \"10s\", kind = \"partition\", for = \"5s\", between = [[1, 2], [5, 6, 9]], \
+             direction = \"{direction}\"}}"
         );
         let variant = run(&fault);
         assert_eq!(false_positive_pairs(&fault), pairs, "{direction}");
-        assert_eq!((variant.faults[0].healed_us, variant.membership.alive_pairs), (micros(HEARD), 100));
+        assert_eq!(
+            (variant.faults[0].healed_us, variant.membership.alive_pairs),
+            (micros(UPDATE_DELAY), 100)
+        );
     }
 }
 
@@ -322,7 +342,8 @@ fn a_partition_between_two_groups_cuts_the_packets_between_them_in_its_direction
 fn a_fault_may_end_in_the_cool_down() {
     let variant = run(r#"{at = "39s", kind = "partition", for = "10s", nodes = [3]}"#);
     let report = &variant.faults[0];
-    assert_eq!((report.until_us, report.healed_us), (Some(49_000_000), micros(HEARD)));
+    assert_eq!((report.until_us, report.healed_us), (Some(49_000_000), micros(UPDATE_DELAY)));
+
     // The cool-down has a time limit, even if the fault lasts longer.
     let variant = run(r#"{at = "39s", kind = "pause", for = "1h", nodes = [3]}"#);
     let report = &variant.faults[0];
@@ -340,20 +361,23 @@ fn an_interrupted_run_ends_immediately_and_keeps_its_data() {
         (Phase::Measure, 30, 30.0),
         (Phase::CoolDown, 1, 40.0),
     ] {
-        let mut cluster = Clockwork::new(10);
+        let mut cluster = FakeCluster::new(10);
         cluster.boots = phase != Phase::Boot;
         let clock = cluster.clock.clone();
         let mut seen = Seen { interrupt: Some((phase, ticks)), ..Seen::default() };
         let fault = r#"{at = "5s", kind = "pause", for = "1h", nodes = [3]}"#;
         let variant = run_with(&scenario("warm", fault), cluster, &mut seen);
+
         assert_eq!(seen.phases.last(), Some(&phase));
         let since = seen.interrupted.get().expect("it was interrupted");
         assert!(clock.get() - since <= Duration::from_millis(200), "{phase}: {:?}", clock.get() - since);
         assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
         assert_eq!(variant.verdict.reasons[0].code, "interrupted");
+
         assert!((variant.measured_seconds - seconds).abs() <= 1.2, "{phase}: {}", variant.measured_seconds);
         let writes = variant.convergence.writes as f64;
-        assert!((writes - 5.0 * variant.measured_seconds).abs() <= 85.0 && (writes > 0.0) == (seconds > 0.0));
+        assert!((writes - 5.0 * variant.measured_seconds).abs() <= 85.0, "{phase}: {writes}");
+        assert_eq!(writes > 0.0, seconds > 0.0, "{phase}");
         let rate = variant.bandwidth.wire_bytes_per_node_per_second.mean;
         assert!(if seconds > 0.0 { (rate - 38.0).abs() < 6.0 } else { rate == 0.0 }, "{phase}: {rate}");
         assert_eq!(variant.faults.len(), usize::from(seconds > 0.0));
@@ -369,10 +393,10 @@ impl Progress for Until {
     }
 }
 
-/// The machine needs 2 s for the 200 ms between two looks at the cluster.
+/// Simulating the 200 ms between two progress samples takes 2 s here.
 #[test]
 fn a_slow_simulation_can_be_interrupted_quickly() {
-    let mut cluster = Clockwork::new(10);
+    let mut cluster = FakeCluster::new(10);
     cluster.slowness = 10;
     let clock = cluster.clock.clone();
     let end = Time::ZERO + Duration::from_millis(30);
@@ -383,35 +407,38 @@ fn a_slow_simulation_can_be_interrupted_quickly() {
 
 #[test]
 fn an_interruption_before_the_start_prevents_all_actions() {
-    let cluster = Clockwork::new(10);
-    let did = cluster.did.clone();
+    let cluster = FakeCluster::new(10);
+    let action_count = cluster.action_count.clone();
     let seen = &mut Seen { interrupted: Cell::new(Some(Time::ZERO)), ..Seen::default() };
     let variant = run_with(&scenario("join", ""), cluster, seen);
-    assert_eq!((did.get(), variant.verdict.status), (0, VerdictStatus::Invalid));
+    assert_eq!((action_count.get(), variant.verdict.status), (0, VerdictStatus::Invalid));
 }
 
 #[test]
-fn proposals_are_settled_and_reported_only_if_the_scenario_has_some() {
+fn consensus_is_reported_only_with_proposals() {
     let plain = run("");
     assert_eq!((plain.election, plain.consensus), (None, None));
+
     let mut scenario = scenario("warm", "");
     (scenario.workload.proposals_per_second, scenario.workload.proposers) = (2.0, 3);
-    scenario.node.traits.election_lease = Some(Duration::from_secs(4));
-    let variant = run_with(&scenario, Clockwork::new(10), &mut Seen::default());
+    scenario.node.capabilities.election_lease = Some(Duration::from_secs(4));
+    let variant = run_with(&scenario, FakeCluster::new(10), &mut Seen::default());
+
     let consensus = variant.consensus.expect("values were proposed");
-    // 2 proposals per second for 40 s. Six standard deviations of this Poisson number are 54.
+    // 2 proposals per second for 40 s, within six standard deviations of a Poisson count.
     assert!(consensus.proposals.abs_diff(80) < 54, "{consensus:?}");
     assert_eq!((consensus.decided, consensus.conflicting_decisions), (consensus.proposals, 0));
-    assert!(near(consensus.agreement_us.max, SPREAD) && consensus.first_us.max == 0);
-    assert_eq!(variant.election, None, "this cluster elects nobody, whatever the scenario says");
-    assert_eq!(variant.convergence.writes, plain.convergence.writes, "proposals change no other draw");
+    assert!(near(consensus.agreement_us.max, WRITE_DELAY));
+    assert_eq!(consensus.first_us.max, 0);
+    assert_eq!(variant.election, None, "this cluster never elects a leader");
+    assert_eq!(variant.convergence.writes, plain.convergence.writes, "proposals don't affect writes");
 }
 
 #[test]
-fn a_leader_from_before_the_measured_phase_counts() {
+fn leader_elected_before_measurement_is_reported() {
     let mut scenario = scenario("warm", "");
-    scenario.node.traits.election_lease = Some(Duration::from_secs(4));
-    let mut cluster = Clockwork::new(10);
+    scenario.node.capabilities.election_lease = Some(Duration::from_secs(4));
+    let mut cluster = FakeCluster::new(10);
     cluster.elects = true;
     let election = run_with(&scenario, cluster, &mut Seen::default()).election.expect("there was a leader");
     assert_eq!((election.without_leader_us, election.not_following), (0, 0));
@@ -419,9 +446,12 @@ fn a_leader_from_before_the_measured_phase_counts() {
 
 #[test]
 fn nodes_can_join_during_a_rolling_restart_of_all_nodes() {
-    let faults = r#"{at = "5s", kind = "restart", nodes = "100%", over = "30s"}, {at = "19s", kind = "join_storm", nodes = 2}"#;
+    let faults = concat!(
+        r#"{at = "5s", kind = "restart", nodes = "100%", over = "30s"}, "#,
+        r#"{at = "19s", kind = "join_storm", nodes = 2}"#
+    );
     // The cluster checks that each node joins through live seeds.
-    let cluster = Clockwork::with_newcomers(10, 2);
+    let cluster = FakeCluster::with_newcomers(10, 2);
     let churn = run_with(&scenario("warm", faults), cluster, &mut Seen::default()).churn;
     assert_eq!((churn.joined, churn.join_propagation_us.count), (2, 2));
 }
@@ -430,28 +460,35 @@ fn nodes_can_join_during_a_rolling_restart_of_all_nodes() {
 fn nodes_of_a_join_storm_become_known_and_catch_up() {
     let scenario = scenario("warm", r#"{at = "10s", kind = "join_storm", nodes = 5}"#);
     assert_eq!(scenario.total_nodes(), 15);
-    let (variant, recording) = record(&scenario, Clockwork::with_newcomers(10, 5), &mut Seen::default());
+    let (variant, recording) = record(&scenario, FakeCluster::with_newcomers(10, 5), &mut Seen::default());
     assert_eq!((variant.nodes, variant.boot.nodes_up, variant.boot.known_pairs), (10, 10, 100));
     assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
+
     let report = &variant.faults[0];
-    assert_eq!((report.nodes, report.until_us, report.healed_us), (5, None, micros(HEARD)));
+    assert_eq!((report.nodes, report.until_us, report.healed_us), (5, None, micros(UPDATE_DELAY)));
     let churn = variant.churn;
     assert_eq!(
         (churn.joined, churn.left, churn.join_propagation_us.count, churn.join_discovery_us.count),
         (5, 0, 5, 5)
     );
-    assert!(near(churn.join_propagation_us.max, HEARD) && near(churn.join_discovery_us.max, HEARD));
+    assert!(near(churn.join_propagation_us.max, UPDATE_DELAY));
+    assert!(near(churn.join_discovery_us.max, UPDATE_DELAY));
     assert_eq!((variant.detection.false_suspicions, variant.convergence.undelivered_writes), (0, 0));
     assert_eq!((variant.membership.observers, variant.membership.alive_pairs), (15, 225));
-    // Only nodes of the boot write. The new nodes get the writes of the last 30 of 40 s.
+
+    // The new nodes are only expected to receive writes from the last 30 of the 40 s.
     let convergence = variant.convergence;
-    let of_newcomers = convergence.expected_deliveries - 9 * convergence.writes;
-    assert!(of_newcomers.is_multiple_of(5), "{of_newcomers}");
-    assert!((3 * convergence.writes..4 * convergence.writes).contains(&of_newcomers), "{of_newcomers}");
-    assert!(near(convergence.t100_us.max, SPREAD));
-    let spans = recording.series.spans();
-    assert_eq!(spans.first().map(|span| span.nodes_up), Some(10));
-    assert_eq!(spans.last().map(|span| (span.nodes_up, span.known_pairs)), Some((15, 225)));
+    let to_newcomers = convergence.expected_deliveries - 9 * convergence.writes;
+    assert!(to_newcomers.is_multiple_of(5), "{to_newcomers}");
+    assert!((3 * convergence.writes..4 * convergence.writes).contains(&to_newcomers), "{to_newcomers}");
+    assert!(near(convergence.t100_us.max, WRITE_DELAY));
+
+    let intervals = recording.series.intervals();
+    assert_eq!(intervals.first().map(|interval| interval.nodes_up), Some(10));
+    assert_eq!(
+        intervals.last().map(|interval| (interval.nodes_up, interval.live_member_entries)),
+        Some((15, 225))
+    );
 }
 
 #[test]
@@ -461,28 +498,31 @@ fn nodes_join_and_leave_at_the_configured_rates() {
     scenario.update_plan().expect("enough nodes");
     let newcomers = scenario.plan.joins.len() as u32;
     let left = scenario.plan.leaves.len() as u64;
-    assert!(newcomers > 10 && left > 2, "{:?}", scenario.plan);
-    let variant = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());
+    assert!(newcomers > 10, "{:?}", scenario.plan);
+    assert!(left > 2, "{:?}", scenario.plan);
+
+    let variant = run_with(&scenario, FakeCluster::with_newcomers(10, newcomers), &mut Seen::default());
     let churn = variant.churn;
     assert_eq!((churn.joined, churn.left), (u64::from(newcomers), left));
     assert_eq!(churn.leave_propagation_us.count, left);
-    assert!(near(churn.leave_propagation_us.max, HEARD));
-    // A node that leaves early may never become known.
-    assert!(
-        churn.join_propagation_us.count + left >= churn.joined && near(churn.join_propagation_us.max, HEARD)
-    );
+    assert!(near(churn.leave_propagation_us.max, UPDATE_DELAY));
+    // A node may leave before its join has reached everyone.
+    assert!(churn.join_propagation_us.count + left >= churn.joined);
+    assert!(near(churn.join_propagation_us.max, UPDATE_DELAY));
+
     assert_eq!((variant.detection.failures, variant.detection.false_positives), (0, 0));
     assert_eq!(variant.membership.observers, 10 + churn.joined - left);
     assert_eq!((variant.membership.phantom_pairs, variant.membership.unknown_pairs), (0, 0));
-    let repeated = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());
+
+    let repeated = run_with(&scenario, FakeCluster::with_newcomers(10, newcomers), &mut Seen::default());
     assert_eq!(repeated.churn, churn);
 }
 
 #[test]
-fn a_warm_up_that_overloads_the_machine_begins_again_once() {
+fn overloaded_warm_up_restarts_once() {
     // The warm-up begins after about 4 s, and lasts 5 s.
     for (late_seconds, warm_ups) in [(5, 1), (20, 2), (3_600, 2)] {
-        let mut cluster = Clockwork::new(10);
+        let mut cluster = FakeCluster::new(10);
         cluster.late_until = Some(Time::ZERO + Duration::from_secs(late_seconds));
         let mut seen = Seen::default();
         let variant = run_with(&scenario("warm", CRASH), cluster, &mut seen);

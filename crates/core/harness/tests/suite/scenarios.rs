@@ -18,9 +18,9 @@ fn builder() -> ScenarioBuilder {
 }
 
 fn scenario(name: &str) -> Scenario {
-    let text = fs::read_to_string(directory().join(name).with_extension("toml")).expect("it is there");
-    assert!(text.starts_with("# "), "{name} says what it shows");
-    assert!(text.contains("\n# Backends: "), "{name} says where it runs");
+    let text = fs::read_to_string(directory().join(name).with_extension("toml")).expect("the file exists");
+    assert!(text.starts_with("# "), "{name} must start with a description");
+    assert!(text.contains("\n# Backends: "), "{name} must list its backends");
     let mut builder = builder();
     builder.overlay(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
     builder.finish().unwrap_or_else(|error| panic!("{name}: {error}"))
@@ -29,52 +29,61 @@ fn scenario(name: &str) -> Scenario {
 #[test]
 fn each_file_is_a_valid_preset() {
     let mut files = Vec::new();
-    for entry in fs::read_dir(directory()).expect("it is there") {
-        let path = entry.expect("it can be read").path();
-        // `rumormill reproduce` has its own directories.
+    for entry in fs::read_dir(directory()).expect("the directory exists") {
+        let path = entry.expect("the directory is readable").path();
+        // Skip subdirectories, which hold inputs for `rumormill reproduce` rather than presets.
         if path.is_file() {
-            files.push(path.file_stem().expect("a name").to_str().expect("plain names").to_owned());
+            files.push(
+                path.file_stem()
+                    .expect("the file has a name")
+                    .to_str()
+                    .expect("file names are UTF-8")
+                    .to_owned(),
+            );
         }
     }
     files.sort();
+
     let mut names: Vec<_> = presets().collect();
     names.sort_unstable();
     assert_eq!(files, names);
+
     for name in names {
         let scenario = scenario(name);
         assert_eq!(scenario.name, name);
         let mut again = builder();
-        again.overlay(&scenario.to_toml()).expect("what is printed can be read");
+        again.overlay(&scenario.to_toml()).expect("scenarios round-trip");
         assert_eq!(again.finish(), Ok(scenario));
     }
 }
 
 #[test]
-fn detection_law_crashes_half_of_the_nodes_one_by_one() {
+fn detection_law_preset_crashes_half_the_nodes_sequentially() {
     let faults = scenario("detection-law").plan.faults;
-    assert!(faults.iter().all(|fault| fault.kind.name() == "crash" && fault.nodes.len() == 1));
+    assert!(faults.iter().all(|fault| fault.kind.name() == "crash"));
+    assert!(faults.iter().all(|fault| fault.nodes.len() == 1));
     assert!(faults.windows(2).all(|pair| (pair[1].at - pair[0].at).as_secs() == 3));
     assert_eq!(faults.len(), 50);
 }
 
 #[test]
-fn the_restart_scenario_spares_its_seed_node() {
+fn restart_preset_does_not_restart_the_seed_node() {
     let scenario = scenario("restart");
     let [restart] = &scenario.plan.faults[..] else { panic!("one fault") };
     assert_eq!((restart.nodes.len(), restart.nodes[0].0 > 0), (50, true));
 }
 
 #[test]
-fn a_rolling_restart_hits_each_node_once() {
+fn a_rolling_restart_restarts_each_node_once() {
     let faults = scenario("rolling-restart").plan.faults;
     let mut nodes: Vec<u32> = faults.iter().flat_map(|fault| &fault.nodes).map(|node| node.0).collect();
     nodes.sort_unstable();
     assert_eq!(nodes, (0..50).collect::<Vec<_>>());
 }
 
-/// As a pod in a crash loop.
+/// This models a pod in a crash loop.
 #[test]
-fn a_recurring_restart_repeats_the_same_node() {
+fn recurring_restart_always_targets_the_same_node() {
     let mut builder = builder();
     let fault = r#"{at = "5s", kind = "restart", nodes = 1, for = "2s", every = "20s", repeat_for = "120s"}"#;
     for setting in [&format!("fault=[{fault}]"), "phases.measure=130s"] {

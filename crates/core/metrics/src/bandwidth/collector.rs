@@ -1,20 +1,21 @@
-//! Computes the bandwidth from the counters of the measured phase.
-//! It needs the blocks of faults and convergence, so it is no `Collector`.
+//! Computes bandwidth from the counters of the measured phase.
+//!
+//! This isn't a `Collector` because it depends on the fault and convergence results.
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{Cause, NodeId};
+use rumormill_protocol::{MessageCategory, NodeId};
 
-use super::{Bandwidth, PER_SECOND, kernel_check};
+use super::{Bandwidth, SENT_PER_SECOND, kernel_check};
 use crate::{
     FaultReport,
     collector::{Details, End},
-    traffic::{CONTROL, PARTS, PartCounts, Traffic},
+    traffic::{CONTROL, IntervalCounts, SNAPSHOT_INTERVALS, Traffic},
 };
 
-/// Rates without faults need at least this much time without faults.
-const UNDISTURBED_SECONDS_MIN: f64 = 10.0;
+/// The shortest fault-free period from which a rate is computed.
+const FAULT_FREE_SECONDS_MIN: f64 = 10.0;
 
-/// Computes the block. `faults` are those that began, `writes` is the number of writes, and `write_bytes` their mean size.
+/// Computes the bandwidth, given the faults that began, the number of writes and their mean size.
 pub(crate) fn finish(
     end: &End<'_>,
     faults: &[FaultReport],
@@ -29,31 +30,36 @@ pub(crate) fn finish(
     let seconds = traffic.seconds();
     bandwidth.cluster_wire_bytes_per_second =
         (seconds > 0.0).then(|| bandwidth.reported_wire_bytes as f64 / seconds);
-    let undisturbed = undisturbed_parts(traffic, faults);
-    if let Some((parts, _)) = &undisturbed
+
+    let fault_free = fault_free_parts(traffic, faults);
+    if let Some((parts, _)) = &fault_free
         && !faults.is_empty()
     {
         let bytes: u64 = parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip)).sum();
         let node_seconds: f64 = parts.iter().map(|part| part.node_seconds).sum();
         bandwidth.fault_free_wire_bytes_per_node_per_second = Some(bytes as f64 / node_seconds);
     }
+
     let zones = &end.truth.zones;
     if !zones.names().is_empty() {
         let nodes = (0..)
             .zip(counters_by_node)
             .filter_map(|(id, traffic_counters)| Some((zones.name(NodeId(id))?, traffic_counters)));
         bandwidth.add_zones(zones.names(), nodes);
-        let across = match (&undisturbed, bandwidth.cross_zone_wire_bytes) {
+        let cross_zone = match (&fault_free, bandwidth.cross_zone_wire_bytes) {
             (_, Some(bytes)) if faults.is_empty() => (bytes, traffic.seconds()),
             (Some((parts, seconds)), _) => (parts.iter().map(|part| part.cross_zone_bytes).sum(), *seconds),
             _ => (0, 0.0),
         };
-        bandwidth.add_cost(scenario.run.price_per_gb, across, !faults.is_empty());
+        bandwidth.add_cost(scenario.run.price_per_gb, cross_zone, !faults.is_empty());
     }
+
     let mut total = TrafficCounters::default();
     for traffic_counters in counters_by_node {
         total.add(traffic_counters);
     }
+
+    // Cross-check the nodes' count against the kernel's.
     let offloaded_header_bytes = total.offloaded_packets * scenario.network.ip.header_bytes();
     let counted = kernel_check::interface_since(
         &traffic.before.snapshot,
@@ -66,47 +72,53 @@ pub(crate) fn finish(
         Ok(bytes) => bandwidth.kernel_wire_bytes = Some(bytes),
         Err(why) => bandwidth.kernel_wire_bytes_reason = Some(why.to_string()),
     }
+
     bandwidth.writes_applied = traffic.parts.iter().map(|part| part.applied_writes).sum();
     bandwidth.control_messages_per_write = (writes > 0).then(|| {
-        let control: u64 = CONTROL.iter().map(|cause| traffic.messages(*cause)).sum();
+        let control: u64 = CONTROL.iter().map(|category| traffic.messages(*category)).sum();
         control as f64 / writes as f64
     });
-    if scenario.node.traits.uses_zstd && bandwidth.reported_wire_bytes > 0 {
-        let saved = total.departed().saved_bytes as f64;
+
+    if scenario.node.capabilities.uses_zstd && bandwidth.reported_wire_bytes > 0 {
+        let saved = total.scaled_to_transmitted().saved_bytes as f64;
         bandwidth.zstd_saved_fraction = Some(saved / (bandwidth.reported_wire_bytes as f64 + saved));
     }
+
     bandwidth.duplicates_per_write = traffic.duplicates(&total, bandwidth.writes_applied);
-    if scenario.node.traits.sends_single_writes && bandwidth.writes_applied > 0 {
+    if scenario.node.capabilities.sends_single_writes && bandwidth.writes_applied > 0 {
         let applied = bandwidth.writes_applied as f64;
-        bandwidth.copies_per_write = Some(traffic.messages(Cause::Delta) as f64 / applied);
+        bandwidth.copies_per_write = Some(traffic.messages(MessageCategory::Delta) as f64 / applied);
         let mean = write_bytes.unwrap_or(scenario.workload.write_bytes as f64);
         bandwidth.wire_bytes_per_write_byte = Some(bandwidth.reported_wire_bytes as f64 / (applied * mean));
     }
-    bandwidth.sent_bytes_per_second = details.histograms.keep(PER_SECOND, traffic.sent_per_second.clone());
+
+    bandwidth.sent_bytes_per_second =
+        details.histograms.insert_and_summarize(SENT_PER_SECOND, traffic.sent_per_second.clone());
     bandwidth
 }
 
-/// The parts of the phase that no fault disturbs, and their length in seconds. `None` if they are too short.
-fn undisturbed_parts<'a>(
+/// Returns the fault-free parts of the phase and their total seconds, or `None` if they are too short.
+fn fault_free_parts<'a>(
     traffic: &'a Traffic<'_>,
     faults: &[FaultReport],
-) -> Option<(Vec<&'a PartCounts>, f64)> {
+) -> Option<(Vec<&'a IntervalCounts>, f64)> {
     // An interrupted run has fewer parts.
-    let length_us = traffic.scenario.phases.measure.as_secs_f64() * 1e6 / PARTS as f64;
+    let length_us = traffic.scenario.phases.measure.as_secs_f64() * 1e6 / SNAPSHOT_INTERVALS as f64;
     let mut parts = Vec::new();
     for (index, part) in traffic.parts.iter().enumerate() {
         let begin = index as f64 * length_us;
         let end = (index + 1) as f64 * length_us;
-        let is_disturbed = faults.iter().any(|fault| {
-            // Nodes also repair lost writes. Some protocols never do, and then the views decide alone.
+        let overlaps_fault = faults.iter().any(|fault| {
+            // Recovery includes repairing missed writes. For protocols that never do, only membership counts.
             let healed_us = fault.healed_us.map(|healed| healed.max(fault.agreed_us.unwrap_or_default()));
-            let over = fault.until_us.zip(healed_us).map(|(until, healed)| until as f64 + healed as f64);
-            (fault.at_us as f64) < end && over.is_none_or(|over| over > begin)
+            let recovered = fault.until_us.zip(healed_us).map(|(until, healed)| until as f64 + healed as f64);
+            (fault.at_us as f64) < end && recovered.is_none_or(|recovered| recovered > begin)
         });
-        if !is_disturbed {
+        if !overlaps_fault {
             parts.push(part);
         }
     }
+
     let seconds = length_us / 1e6 * parts.len() as f64;
-    (seconds >= UNDISTURBED_SECONDS_MIN).then_some((parts, seconds))
+    (seconds >= FAULT_FREE_SECONDS_MIN).then_some((parts, seconds))
 }

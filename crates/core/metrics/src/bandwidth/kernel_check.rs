@@ -2,7 +2,7 @@
 
 use rumormill_protocol::units;
 
-use crate::{CounterSnapshot, Interface};
+use crate::{CounterSnapshot, InterfaceCounter};
 
 /// The relative difference up to which both counts agree.
 pub(crate) const KERNEL_TOLERANCE: f64 = 0.01;
@@ -27,18 +27,19 @@ pub(super) fn interface_since(
     before: &CounterSnapshot,
     after: &CounterSnapshot,
     has_real_nodes: bool,
-) -> Result<Interface, NoKernelCount> {
+) -> Result<InterfaceCounter, NoKernelCount> {
     let Some((before, after)) = before.interface.zip(after.interface) else {
         return Err(if has_real_nodes { NoKernelCount::NoInterface } else { NoKernelCount::Simulated });
     };
-    Ok(Interface { wire_bytes: after.wire_bytes.saturating_sub(before.wire_bytes), ..after })
+    Ok(InterfaceCounter { wire_bytes: after.wire_bytes.saturating_sub(before.wire_bytes), ..after })
 }
 
-/// The bytes of an interface, including the headers that offloading hid from it, if they can be attributed to the nodes.
+/// Returns the interface's byte count plus the headers hidden by GSO, if it can be attributed to the nodes.
 ///
-/// Other programs can only add bytes. So a surplus on a shared interface proves nothing, whereas a deficit does.
+/// Other programs can only add bytes, so a surplus on a shared interface proves nothing, whereas a deficit
+/// does.
 pub(super) fn attribute(
-    interface: Interface,
+    interface: InterfaceCounter,
     offloaded_header_bytes: u64,
     node_bytes: u64,
 ) -> Result<u64, NoKernelCount> {
@@ -55,8 +56,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_surplus_on_a_shared_interface_goes_unchecked() {
-        let count = |wire_bytes, is_shared| attribute(Interface { wire_bytes, is_shared }, 28, 1_028);
+    fn kernel_check_is_skipped_only_for_excess_bytes_on_a_shared_interface() {
+        let count = |wire_bytes, is_shared| attribute(InterfaceCounter { wire_bytes, is_shared }, 28, 1_028);
 
         assert_eq!(count(1_000, true), Ok(1_028));
         assert_eq!(count(500, true), Ok(528));

@@ -1,3 +1,5 @@
+//! Measures how quickly joins, leaves and restarts propagate.
+
 use std::collections::BTreeMap;
 
 use rumormill_protocol::{Event, NodeId, Time};
@@ -34,11 +36,11 @@ impl Collector for ChurnCollector {
                 self.restarts.record_alive(at, node, member);
             }
             Observation::Reported { node, event: Event::Left(member) } => {
-                self.record_missed_member(at, Pair { observer: node, member }, &truth.generations);
+                self.record_departure_seen(at, Pair { observer: node, member }, &truth.generations);
                 self.restarts.record_left(at, node, member);
             }
             Observation::Detected(pair) => {
-                self.record_missed_member(at, pair, &truth.generations);
+                self.record_departure_seen(at, pair, &truth.generations);
                 self.restarts.record_declared_dead(at, pair.observer, pair.member);
             }
             Observation::DetectedLate(pair) => {
@@ -65,12 +67,14 @@ impl Collector for ChurnCollector {
         if end.truth.has_partial_views {
             return churn;
         }
-        let mut known = CensoredHistogram::default();
-        let mut knows = CensoredHistogram::default();
+
+        let mut propagation = CensoredHistogram::default();
+        let mut discovery = CensoredHistogram::default();
         for (&node, join) in joins.all() {
-            for (times, at) in
-                [(&mut known, generations.known_again_at(node)), (&mut knows, join.knows.completed_at())]
-            {
+            for (times, at) in [
+                (&mut propagation, generations.known_to_all_at(node)),
+                (&mut discovery, join.knows.completed_at()),
+            ] {
                 match at {
                     Some(at) => times.record_observed(at - join.at),
                     None if !join.gone => times.record_censored(end.at - join.at),
@@ -78,17 +82,19 @@ impl Collector for ChurnCollector {
                 }
             }
         }
-        let mut missed = CensoredHistogram::default();
+
+        let mut informed = CensoredHistogram::default();
         for leave in self.leaves.values() {
             match leave.informed_observers.completed_at() {
-                Some(at) => missed.record_observed(at - leave.at),
-                None => missed.record_censored(end.at - leave.at),
+                Some(at) => informed.record_observed(at - leave.at),
+                None => informed.record_censored(end.at - leave.at),
             }
         }
-        churn.join_propagation_us = known.summary();
-        churn.join_discovery_us = knows.summary();
-        churn.leave_propagation_us = missed.summary();
-        churn.data_us = generations.data_times(end.at).summary();
+
+        churn.join_propagation_us = propagation.summary();
+        churn.join_discovery_us = discovery.summary();
+        churn.leave_propagation_us = informed.summary();
+        churn.data_us = generations.catch_up_times(end.at).summary();
         self.restarts.report(end.at, &mut churn);
         churn
     }
@@ -103,25 +109,31 @@ impl ChurnCollector {
             }
         }
         self.restarts.remove_observer(at, node);
+
         match departure.kind {
             DepartureKind::Leave => {
-                let mut missed = Pending::new(at, generations.count_always_up());
+                let mut informed = Pending::new(at, generations.count_always_up());
                 // An observer that never heard of a new node does not report its leave.
                 for observer in generations.unaware_observers(node) {
-                    missed.mark_seen(at, observer, true);
+                    informed.mark_seen(at, observer, true);
                 }
-                self.leaves.insert(node, PendingLeave { at, informed_observers: missed });
+                self.leaves.insert(node, PendingLeave { at, informed_observers: informed });
                 for &observer in &departure.declared_dead_by {
-                    self.record_missed_member(at, Pair { observer, member: node }, generations);
+                    self.record_departure_seen(at, Pair { observer, member: node }, generations);
                 }
             }
-            DepartureKind::Stop => self.restarts.record_stop(at, node, &departure.declared_dead_by),
+            DepartureKind::Restart => self.restarts.record_stop(at, node, &departure.declared_dead_by),
             DepartureKind::Crash => {}
         }
     }
 
-    /// An observer considers a member dead or left.
-    fn record_missed_member(&mut self, at: Time, Pair { observer, member }: Pair, generations: &Generations) {
+    /// Records that an observer considers a member dead or left.
+    fn record_departure_seen(
+        &mut self,
+        at: Time,
+        Pair { observer, member }: Pair,
+        generations: &Generations,
+    ) {
         if let Some(leave) = self.leaves.get_mut(&member) {
             leave.informed_observers.mark_seen(at, observer, generations.is_always_up(observer));
         }

@@ -1,17 +1,20 @@
+//! Checks reported conflicts against the true causal history of writes.
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, is_shared};
 
 use super::Conflicts;
 use crate::{
-    bits::Bits,
+    bits::BitSet,
     collector::{Collector, Details, End, Observation},
     truth::{Generations, GroundTruth},
 };
 
-/// Records which writes each write to a shared key had seen, that is, which writes its node had applied
-/// before. Reported conflicts are compared with this truth. Uses one bit per pair of a write and a node, and
-/// one per pair of two writes. The scenario limits the number of writes.
+/// Records the causal past of every write to a shared key.
+///
+/// This takes one bit per write per node and one per pair of writes, so the scenario caps the number of
+/// writes.
 #[derive(Debug)]
 pub(crate) struct ConflictsCollector {
     /// Whether the scenario has shared keys. Otherwise the collector records nothing.
@@ -19,12 +22,12 @@ pub(crate) struct ConflictsCollector {
     /// The index of each write, in the order of first reports.
     numbers: BTreeMap<Dot, usize>,
     writes: Vec<Option<Write>>,
-    /// By node, the writes that it applied or made since it started.
-    known_by_node: Vec<Bits>,
+    /// The writes that each node has issued or applied since it started.
+    known_by_node: Vec<BitSet>,
     /// Restarted nodes that lost their writes and have not written since.
     restarted: BTreeSet<NodeId>,
-    /// Writes that a restarted writer did not get back before it wrote again. All nodes drop them.
-    disowned_writes: Bits,
+    /// Writes that a restarted writer didn't recover before writing again. All nodes drop them.
+    disowned_writes: BitSet,
     reported_pairs: BTreeSet<(Dot, Dot)>,
 }
 
@@ -37,7 +40,7 @@ struct Write {
     /// Whether it belongs to the measured phase.
     counts: bool,
     /// Writes that the writer had applied before.
-    seen_writes: Bits,
+    seen_writes: BitSet,
 }
 
 impl Collector for ConflictsCollector {
@@ -49,6 +52,7 @@ impl Collector for ConflictsCollector {
         if !self.is_enabled {
             return;
         }
+
         match *observation {
             Observation::Wrote { node, dot, request } => {
                 self.disown_lost_writes(node);
@@ -78,9 +82,9 @@ impl ConflictsCollector {
             is_enabled,
             numbers: BTreeMap::new(),
             writes: Vec::new(),
-            known_by_node: vec![Bits::default(); nodes],
+            known_by_node: vec![BitSet::default(); nodes],
             restarted: BTreeSet::new(),
-            disowned_writes: Bits::default(),
+            disowned_writes: BitSet::default(),
             reported_pairs: BTreeSet::new(),
         }
     }
@@ -97,12 +101,12 @@ impl ConflictsCollector {
         self.known_by_node[node.index()].insert(number);
     }
 
-    /// A node makes a write. If it is the first one after a restart, the node's old writes that it did not
-    /// get back are dropped.
+    /// On a node's first write after a restart, discards the earlier writes that it didn't recover.
     fn disown_lost_writes(&mut self, node: NodeId) {
         if !self.restarted.remove(&node) {
             return;
         }
+
         let first = Dot { writer: node, counter: 0 };
         let last = Dot { writer: node, counter: u64::MAX };
         let known = &self.known_by_node[node.index()];
@@ -121,17 +125,17 @@ impl ConflictsCollector {
 
     /// A node restarted without its data.
     fn record_data_loss(&mut self, node: NodeId) {
-        self.known_by_node[node.index()] = Bits::default();
+        self.known_by_node[node.index()] = BitSet::default();
         self.restarted.insert(node);
     }
 
     /// Writes that live nodes have at the end, without dropped ones.
-    fn held_writes(&self, generations: &Generations) -> Bits {
-        let mut held = Bits::default();
+    fn held_writes(&self, generations: &Generations) -> BitSet {
+        let mut held = BitSet::default();
         let nodes =
-            (0u32..).map(NodeId).zip(&self.known_by_node).filter(|(node, _)| generations.is_up_at_end(*node));
+            (0u32..).map(NodeId).zip(&self.known_by_node).filter(|(node, _)| generations.is_up_now(*node));
         for (_, known) in nodes {
-            held.add(known);
+            held.union_with(known);
         }
         held.difference(&self.disowned_writes)
     }
@@ -143,49 +147,56 @@ impl ConflictsCollector {
                 keys.entry(&write.key).or_default().push((number, write));
             }
         }
+
         let held = self.held_writes(generations);
         let mut report = Conflicts::default();
-        let mut judged = 0;
+        let mut classified = 0;
         for writes in keys.values_mut() {
             writes.sort_by_key(|(number, write)| (write.at, *number));
-            judged += self.classify(&in_causal_order(writes), &held, &mut report);
+            classified += self.classify(&in_causal_order(writes), &held, &mut report);
         }
+
         // Reported pairs that include an unknown write, or writes to different keys.
-        report.spurious_pairs += (self.reported_pairs.len() - judged) as u64;
+        report.spurious_pairs += (self.reported_pairs.len() - classified) as u64;
         report
     }
 
     /// Compares the conflicts of one key with the reported ones. Writes must be in causal order. Returns the
     /// number of reported conflicts of this key.
-    fn classify(&self, writes: &[(usize, &Write)], held: &Bits, report: &mut Conflicts) -> usize {
+    fn classify(&self, writes: &[(usize, &Write)], held: &BitSet, report: &mut Conflicts) -> usize {
         let histories = histories(writes);
-        let places: BTreeMap<Dot, usize> =
+        let positions: BTreeMap<Dot, usize> =
             writes.iter().enumerate().map(|(index, (_, write))| (write.dot, index)).collect();
-        let mut covered = vec![Bits::default(); writes.len()];
-        let mut judged = 0;
+
+        // A reported conflict also covers the earlier writes that only one of its two sides had seen.
+        let mut covered = vec![BitSet::default(); writes.len()];
+        let mut classified = 0;
         for (first, second) in &self.reported_pairs {
-            let Some((&first, &second)) = places.get(first).zip(places.get(second)) else { continue };
-            judged += 1;
+            let Some((&first, &second)) = positions.get(first).zip(positions.get(second)) else { continue };
+            classified += 1;
             if !are_concurrent(&histories, first, second) {
                 report.spurious_pairs += 1;
                 continue;
             }
+
             let left = histories[first].difference(&histories[second]);
             let right = histories[second].difference(&histories[first]);
             for write in left.iter() {
-                covered[write].add(&right);
+                covered[write].union_with(&right);
             }
             for write in right.iter() {
-                covered[write].add(&left);
+                covered[write].union_with(&left);
             }
         }
+
         // The writes that live nodes have at the end, and all writes that those had seen.
-        let mut living = Bits::default();
-        let places_held = (0..writes.len()).filter(|&index| held.contains(writes[index].0));
-        for index in places_held {
-            living.add(&histories[index]);
+        let mut surviving = BitSet::default();
+        let held_positions = (0..writes.len()).filter(|&index| held.contains(writes[index].0));
+        for index in held_positions {
+            surviving.union_with(&histories[index]);
         }
-        let counted: Vec<usize> = living.iter().filter(|&index| writes[index].1.counts).collect();
+
+        let counted: Vec<usize> = surviving.iter().filter(|&index| writes[index].1.counts).collect();
         report.writes += counted.len() as u64;
         for (position, &second) in counted.iter().enumerate() {
             for &first in
@@ -201,46 +212,47 @@ impl ConflictsCollector {
                 }
             }
         }
-        judged
+        classified
     }
 }
 
 /// Whether neither write had seen the other.
-fn are_concurrent(histories: &[Bits], first: usize, second: usize) -> bool {
+fn are_concurrent(histories: &[BitSet], first: usize, second: usize) -> bool {
     !histories[first.max(second)].contains(first.min(second))
 }
 
-/// Sorts writes so that each comes after all writes that it had seen. Times alone are not enough, because the
+/// Sorts writes so that each comes after all writes that it had seen. Times alone are not enough because the
 /// clocks of hosts differ.
 fn in_causal_order<'a>(writes: &[(usize, &'a Write)]) -> Vec<(usize, &'a Write)> {
     let mut ordered = Vec::with_capacity(writes.len());
-    let mut begun = vec![false; writes.len()];
+    let mut visited = vec![false; writes.len()];
     for first in 0..writes.len() {
-        if begun[first] {
+        if visited[first] {
             continue;
         }
+
         // A stack: each write had been seen by the one before it.
-        let mut waiting = vec![first];
-        while let Some(&last) = waiting.last() {
-            begun[last] = true;
+        let mut stack = vec![first];
+        while let Some(&last) = stack.last() {
+            visited[last] = true;
             let seen = &writes[last].1.seen_writes;
-            match (0..writes.len()).find(|&other| !begun[other] && seen.contains(writes[other].0)) {
-                Some(other) => waiting.push(other),
-                None => ordered.extend(waiting.pop().map(|last| writes[last])),
+            match (0..writes.len()).find(|&other| !visited[other] && seen.contains(writes[other].0)) {
+                Some(other) => stack.push(other),
+                None => ordered.extend(stack.pop().map(|last| writes[last])),
             }
         }
     }
     ordered
 }
 
-/// By index, each write together with all writes that it had seen, directly or indirectly.
-fn histories(writes: &[(usize, &Write)]) -> Vec<Bits> {
-    let mut histories: Vec<Bits> = Vec::with_capacity(writes.len());
+/// Computes each write's causal history: the write itself and everything it transitively depends on.
+fn histories(writes: &[(usize, &Write)]) -> Vec<BitSet> {
+    let mut histories: Vec<BitSet> = Vec::with_capacity(writes.len());
     for (index, (_, write)) in writes.iter().enumerate() {
-        let mut history = Bits::default();
+        let mut history = BitSet::default();
         for earlier in (0..index).rev() {
             if write.seen_writes.contains(writes[earlier].0) && !history.contains(earlier) {
-                history.add(&histories[earlier]);
+                history.union_with(&histories[earlier]);
             }
         }
         history.insert(index);

@@ -1,6 +1,8 @@
+//! Measures decision latency and checks that nodes agree.
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_protocol::{Cause, Event, NodeId, Time};
+use rumormill_protocol::{Event, MessageCategory, NodeId, Time};
 
 use super::{ConsensusResult, OpenReason, OpenSlots};
 use crate::{
@@ -9,7 +11,7 @@ use crate::{
     truth::GroundTruth,
 };
 
-/// Tracks proposals until all nodes have settled on a value. Stores one entry for each pair of a slot and a
+/// Tracks proposals until all nodes have decided a value. Stores one entry for each pair of a slot and a
 /// node. The scenario limits the number of slots.
 #[derive(Debug, Default)]
 pub(crate) struct ConsensusCollector {
@@ -19,9 +21,9 @@ pub(crate) struct ConsensusCollector {
 #[derive(Debug, Default)]
 struct Slot {
     /// The scheduled time of the proposals.
-    intended_at: Option<Time>,
+    scheduled_at: Option<Time>,
     proposers: Vec<NodeId>,
-    on_action: Vec<(NodeId, Time)>,
+    decisions: Vec<(NodeId, Time)>,
     values: BTreeSet<u64>,
 }
 
@@ -32,7 +34,7 @@ impl Collector for ConsensusCollector {
     #[inline]
     fn observe(&mut self, at: Time, observation: &Observation<'_>, _: &GroundTruth) {
         match *observation {
-            Observation::Proposed { slot, proposers } => self.intend(slot, at, proposers.to_vec()),
+            Observation::Proposed { slot, proposers } => self.record_proposal(slot, at, proposers.to_vec()),
             Observation::Reported { node, event: Event::Decided { slot, value } } => {
                 self.record_decision(at, node, slot, value);
             }
@@ -46,28 +48,28 @@ impl Collector for ConsensusCollector {
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<ConsensusResult> {
         let consensus = self.report(end.at, &end.truth.generations.up_since())?;
-        (consensus.decided > 0 || end.traffic.has_cause(Cause::Consensus)).then_some(consensus)
+        (consensus.decided > 0 || end.traffic.has_category(MessageCategory::Consensus)).then_some(consensus)
     }
 }
 
 impl ConsensusCollector {
-    fn intend(&mut self, slot: u64, at: Time, proposers: Vec<NodeId>) {
+    fn record_proposal(&mut self, slot: u64, at: Time, proposers: Vec<NodeId>) {
         let slot = self.slots.entry(slot).or_default();
-        slot.intended_at = Some(at);
+        slot.scheduled_at = Some(at);
         slot.proposers = proposers;
     }
 
     fn record_decision(&mut self, at: Time, node: NodeId, slot: u64, value: u64) {
         let slot = self.slots.entry(slot).or_default();
-        slot.on_action.push((node, at));
+        slot.decisions.push((node, at));
         slot.values.insert(value);
     }
 
-    /// Whether every slot is settled at all nodes that count. `up_since` holds the time since which each node
+    /// Whether every slot is decided at all nodes that count. `up_since` holds the time since which each node
     /// has been up without a restart.
     fn all_decided(&self, up_since: &[Option<Time>]) -> bool {
-        let mut proposed = self.slots.values().filter_map(|slot| Some((slot, slot.intended_at?)));
-        proposed.all(|(slot, intended)| slot.decided_at(intended, up_since).is_some())
+        let mut proposed = self.slots.values().filter_map(|slot| Some((slot, slot.scheduled_at?)));
+        proposed.all(|(slot, scheduled)| slot.decided_at(scheduled, up_since).is_some())
     }
 
     /// Computes the metrics of a run that ended at `end`. `None` if nothing was proposed. `up_since` holds
@@ -77,21 +79,23 @@ impl ConsensusCollector {
         let mut all = CensoredHistogram::default();
         let mut first = CensoredHistogram::default();
         let mut proposals = 0;
+
         for (&number, slot) in &self.slots {
-            let Some(intended) = slot.intended_at else { continue };
+            let Some(scheduled) = slot.scheduled_at else { continue };
             proposals += 1;
-            if slot.on_action.is_empty() {
-                open.entry(slot.open_reason(intended, up_since)).or_default().push(number);
+            if slot.decisions.is_empty() {
+                open.entry(slot.open_reason(scheduled, up_since)).or_default().push(number);
             }
             for (times, at) in
-                [(&mut first, slot.first_decided_at()), (&mut all, slot.decided_at(intended, up_since))]
+                [(&mut first, slot.first_decided_at()), (&mut all, slot.decided_at(scheduled, up_since))]
             {
                 match at {
-                    Some(at) => times.record_observed(at - intended),
-                    None => times.record_censored(end - intended),
+                    Some(at) => times.record_observed(at - scheduled),
+                    None => times.record_censored(end - scheduled),
                 }
             }
         }
+
         let conflicting_decisions = self.slots.values().filter(|slot| slot.values.len() > 1).count() as u64;
         (proposals > 0).then(|| ConsensusResult {
             proposals,
@@ -105,10 +109,10 @@ impl ConsensusCollector {
 }
 
 impl Slot {
-    /// Why no node settled the slot.
-    fn open_reason(&self, intended: Time, up_since: &[Option<Time>]) -> OpenReason {
-        let voters = up_since.iter().filter(|since| was_up(**since, intended)).count();
-        if !self.proposers.iter().any(|proposer| was_up(up_since[proposer.index()], intended)) {
+    /// Why no node decided the slot.
+    fn open_reason(&self, scheduled: Time, up_since: &[Option<Time>]) -> OpenReason {
+        let voters = up_since.iter().filter(|since| was_up(**since, scheduled)).count();
+        if !self.proposers.iter().any(|proposer| was_up(up_since[proposer.index()], scheduled)) {
             OpenReason::ProposersLost
         } else if voters * 2 <= up_since.len() {
             OpenReason::VotesLost
@@ -117,23 +121,23 @@ impl Slot {
         }
     }
 
-    /// The time at which the first node acted on a value.
+    /// When the first node decided a value.
     fn first_decided_at(&self) -> Option<Time> {
-        self.on_action.iter().map(|(_, at)| *at).min()
+        self.decisions.iter().map(|(_, at)| *at).min()
     }
 
-    /// The time at which the agreed value had reached all nodes that were up in the whole run. `None` if it
-    /// did not.
+    /// When the agreed value had reached all nodes that were up in the whole run. `None` if it did not.
     ///
     /// After a rolling restart of all nodes, the nodes that have been up since the proposal count instead. If
-    /// there are none, the first node that acted is enough.
-    fn decided_at(&self, intended: Time, up_since: &[Option<Time>]) -> Option<Time> {
-        let start = if up_since.contains(&Some(Time::ZERO)) { Time::ZERO } else { intended };
+    /// there are none, the first node that decided is enough.
+    fn decided_at(&self, scheduled: Time, up_since: &[Option<Time>]) -> Option<Time> {
+        let start = if up_since.contains(&Some(Time::ZERO)) { Time::ZERO } else { scheduled };
         let awaited_count = up_since.iter().filter(|since| was_up(**since, start)).count();
         if awaited_count == 0 {
             return self.first_decided_at();
         }
-        let decisions = self.on_action.iter().filter(|(node, _)| was_up(up_since[node.index()], start));
+
+        let decisions = self.decisions.iter().filter(|(node, _)| was_up(up_since[node.index()], start));
         let nodes: BTreeSet<NodeId> = decisions.clone().map(|(node, _)| *node).collect();
         if nodes.len() == awaited_count { decisions.map(|(_, at)| *at).max() } else { None }
     }
@@ -155,17 +159,19 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_is_settled_when_all_permanent_nodes_have_settled_it() {
-        let mut settlements = ConsensusCollector::default();
+    fn a_slot_is_decided_once_all_always_up_nodes_have_decided() {
+        let mut collector = ConsensusCollector::default();
         let up = [Some(s(0)); 3];
-        assert_eq!(settlements.report(s(20), &up), None);
-        settlements.intend(4, s(10), vec![NodeId(0)]);
-        settlements.record_decision(s(11), NodeId(0), 4, 77);
-        settlements.record_decision(s(12), NodeId(2), 4, 77);
-        assert!(!settlements.all_decided(&up));
-        assert!(settlements.all_decided(&[up[0], None, up[2]]));
-        settlements.record_decision(s(15), NodeId(1), 4, 77);
-        let report = settlements.report(s(20), &up).expect("a value was proposed");
+        assert_eq!(collector.report(s(20), &up), None);
+
+        collector.record_proposal(4, s(10), vec![NodeId(0)]);
+        collector.record_decision(s(11), NodeId(0), 4, 77);
+        collector.record_decision(s(12), NodeId(2), 4, 77);
+        assert!(!collector.all_decided(&up));
+        assert!(collector.all_decided(&[up[0], None, up[2]]));
+
+        collector.record_decision(s(15), NodeId(1), 4, 77);
+        let report = collector.report(s(20), &up).expect("a value was proposed");
         assert_eq!((report.proposals, report.decided, report.conflicting_decisions), (1, 1, 0));
         assert!(report.agreement_us.max.abs_diff(5_000_000) <= 5_000);
         assert!(report.first_us.max.abs_diff(1_000_000) <= 1_000);
@@ -173,40 +179,42 @@ mod tests {
 
     #[test]
     fn two_values_for_one_slot_are_counted() {
-        let mut settlements = ConsensusCollector::default();
-        settlements.intend(1, s(1), vec![NodeId(0)]);
-        settlements.record_decision(s(2), NodeId(0), 1, 5);
-        settlements.record_decision(s(2), NodeId(1), 1, 6);
+        let mut collector = ConsensusCollector::default();
+        collector.record_proposal(1, s(1), vec![NodeId(0)]);
+        collector.record_decision(s(2), NodeId(0), 1, 5);
+        collector.record_decision(s(2), NodeId(1), 1, 6);
         let up = [Some(s(0)); 2];
-        let report = settlements.report(s(20), &up).expect("a value was proposed");
+        let report = collector.report(s(20), &up).expect("a value was proposed");
         assert_eq!((report.decided, report.conflicting_decisions), (1, 1));
     }
 
     #[test]
-    fn slots_are_settled_after_a_rolling_restart_of_all_nodes() {
-        let mut settlements = ConsensusCollector::default();
+    fn slots_are_decided_after_a_rolling_restart() {
+        let mut collector = ConsensusCollector::default();
         // Node 0 restarted at 5 s, and node 1 at 9 s.
         let up = [Some(s(5)), Some(s(9))];
         for (slot, at) in [(1, 2), (2, 7), (3, 12)] {
-            settlements.intend(slot, s(at), vec![NodeId(0)]);
-            settlements.record_decision(s(at + 1), NodeId(0), slot, 77);
+            collector.record_proposal(slot, s(at), vec![NodeId(0)]);
+            collector.record_decision(s(at + 1), NodeId(0), slot, 77);
         }
-        assert!(!settlements.all_decided(&up), "node 1 lacks the last slot");
-        settlements.record_decision(s(14), NodeId(1), 3, 77);
-        let report = settlements.report(s(20), &up).expect("values were proposed");
+        assert!(!collector.all_decided(&up), "node 1 lacks the last slot");
+
+        collector.record_decision(s(14), NodeId(1), 3, 77);
+        let report = collector.report(s(20), &up).expect("values were proposed");
         assert_eq!(report.decided, 3);
     }
 
     #[test]
     fn an_open_slot_is_reported_with_its_reason() {
-        let mut settlements = ConsensusCollector::default();
+        let mut collector = ConsensusCollector::default();
         // Nodes 0 and 1 restarted at 5 s.
         let up = [Some(s(5)), Some(s(5)), Some(s(0)), Some(s(0))];
         for (slot, at, proposer) in [(1, 1, 0), (2, 2, 3), (3, 4, 3), (4, 6, 0)] {
-            settlements.intend(slot, s(at), vec![NodeId(proposer)]);
+            collector.record_proposal(slot, s(at), vec![NodeId(proposer)]);
         }
-        settlements.record_decision(s(5), NodeId(3), 2, 77);
-        let report = settlements.report(s(20), &up);
+        collector.record_decision(s(5), NodeId(3), 2, 77);
+
+        let report = collector.report(s(20), &up);
         let open = [
             (OpenReason::ProposersLost, vec![1]),
             (OpenReason::VotesLost, vec![3]),

@@ -1,3 +1,5 @@
+//! Measures convergence latency and finds undelivered writes.
+
 use std::{cmp::Reverse, ops::Range, time::Duration};
 
 use rumormill_protocol::{Dot, NodeId, Time};
@@ -7,36 +9,37 @@ use crate::{
     Anomaly, AnomalyKind,
     collector::{Collector, Details, End, Observation},
     time::micros_between,
-    truth::{GroundTruth, Reach},
+    truth::{GroundTruth, WriteCoverage},
     write_sample::WriteSample,
 };
 
-/// The number of missing writes that a result names.
+/// How many undelivered writes are listed as anomalies.
 const MISSING_MAX: usize = 3;
 
-/// The maximum number of writes from which the effect of stalls is computed.
+/// How many writes are sampled to estimate the effect of stalls.
 const COMPLETIONS_MAX: usize = 10_000;
 
 /// Computes how fast writes reached the nodes.
 ///
-/// Latencies start at the *scheduled* time of a write. If a node never gets a write, the time until the end of
-/// the run counts as a lower bound. A write is ignored if its writer crashed and no live node has the write.
+/// Latencies start at the *scheduled* time of a write. If a node never gets a write, the time until the end
+/// of the run counts as a lower bound. A write is ignored if its writer crashed and no live node has the
+/// write.
 #[derive(Debug)]
 pub(crate) struct ConvergenceCollector {
-    /// These cover the finished writes. The ground truth has the open ones.
+    /// Totals over finished writes. Open writes are still in the ground truth.
     totals: ConvergenceTotals,
     clock_effects: ClockEffects,
 }
 
-/// The sums over counted writes.
+/// Totals over the writes of the measured phase.
 #[derive(Clone, Debug)]
 struct ConvergenceTotals {
     writes: u64,
     undelivered_writes: u64,
-    /// Pairs of a write and a node that started before it during the run, but lacked it at the end.
+    /// Missed deliveries to nodes that joined or restarted before the write.
     missed_by_new_nodes: u64,
     spread: WriteSpread,
-    /// The first writes that a live node lacked.
+    /// The first writes that a live node was missing.
     missing: Vec<(Dot, Anomaly)>,
     slowest: Option<SlowestWrite>,
 }
@@ -48,7 +51,7 @@ struct SlowestWrite {
     anomaly: Anomaly,
 }
 
-/// The data that shows whether clocks and stalls of real machines have changed the times.
+/// Data for checking whether clock offsets or stalls distorted the latencies.
 #[derive(Clone, Debug, Default)]
 struct ClockEffects {
     negative_latencies: u64,
@@ -64,7 +67,7 @@ impl Collector for ConvergenceCollector {
         if let Observation::WriteFinished(reach) = *observation
             && reach.counts()
         {
-            // With an ordered log, only the final inspection tells whether a node lacks a write.
+            // With an ordered log, only the final inspection shows whether a node is missing a write.
             let is_missing = !truth.writes.are_ordered() && reach.was_missing();
             self.totals.add(reach, is_missing, at, truth);
             self.clock_effects.add(reach);
@@ -80,20 +83,22 @@ impl Collector for ConvergenceCollector {
         let receivers = generations.receivers();
         let mut totals = self.totals.clone();
         writes.for_each(&receivers, |reach| totals.add(reach, reach.was_missing(), end.at, end.truth));
+
         details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
         details.anomalies.extend(totals.slowest.map(|slowest| slowest.anomaly));
         details.anomalies.extend(disappeared.anomaly(measured.start, writes));
+
         let has_new_nodes =
             receivers.all().iter().any(|receiver| receiver.is_new() && !receiver.up.is_empty());
-        let reports_losses = end.capabilities.reports_losses;
+        let reports_lost_writes = end.capabilities.reports_lost_writes;
         let mut convergence = Convergence {
             writes: totals.writes,
             undelivered_writes: totals.undelivered_writes + writes.count_forgotten_missing(&receivers),
             missed_by_new_nodes: has_new_nodes.then_some(totals.missed_by_new_nodes),
             rejected_writes: writes.count_rejected(),
             unissued_writes: writes.count_unissued(),
-            disappeared: reports_losses.then(|| disappeared.count()),
-            disappeared_of_healthy: reports_losses.then(|| disappeared.count_of_healthy()),
+            disappeared: reports_lost_writes.then(|| disappeared.count()),
+            disappeared_of_healthy: reports_lost_writes.then(|| disappeared.count_of_healthy()),
             ..totals.spread.into_report(&mut details.histograms)
         };
         end.traffic.add_messages(&mut convergence.over_time);
@@ -114,7 +119,7 @@ impl ConvergenceCollector {
         Self { totals, clock_effects: ClockEffects::default() }
     }
 
-    /// The number of pairs of a counted write and a node that had it before its scheduled time.
+    /// Counts the deliveries that appear to precede their write's scheduled time.
     pub(crate) fn negative_latencies(&self, truth: &GroundTruth) -> u64 {
         self.all_clock_effects(truth).negative_latencies
     }
@@ -132,44 +137,48 @@ impl ConvergenceCollector {
 }
 
 impl ConvergenceTotals {
-    /// Adds a counted write. Nodes that lack it have waited until `now`.
-    fn add(&mut self, reach: &Reach<'_>, is_missing: bool, now: Time, truth: &GroundTruth) {
+    /// Adds a measured write. Outstanding deliveries are censored at `now`.
+    fn add(&mut self, reach: &WriteCoverage<'_>, is_missing: bool, now: Time, truth: &GroundTruth) {
         self.writes += 1;
         // A write that was lost with its writer can reach no node.
         if reach.was_lost_with_writer() {
             return;
         }
+
         if is_missing {
             self.undelivered_writes += 1;
         }
-        let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_up_at_end());
-        let due = new.filter(|(receiver, _)| receiver.up.start <= reach.intended_at);
-        self.missed_by_new_nodes += due.filter(|(_, had)| had.is_none()).count() as u64;
+        let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_still_up());
+        let due = new.filter(|(receiver, _)| receiver.up.start <= reach.scheduled_at);
+        self.missed_by_new_nodes += due.filter(|(_, received_at)| received_at.is_none()).count() as u64;
+
         self.spread.add(reach, now);
         self.add_anomaly(reach, truth.measured.start);
     }
 
-    /// Keeps a write if it is among the first missing ones, or the slowest. The measured phase began at `start`.
-    fn add_anomaly(&mut self, reach: &Reach<'_>, start: Time) {
+    /// Keeps a write if it is among the first missing ones, or the slowest. The measured phase began at
+    /// `start`.
+    fn add_anomaly(&mut self, reach: &WriteCoverage<'_>, start: Time) {
         let anomaly = |kind, first: NodeId, nodes| Anomaly {
             kind,
-            at_us: micros_between(start, reach.intended_at),
+            at_us: micros_between(start, reach.scheduled_at),
             node: reach.dot.writer.0,
             first: first.0,
             nodes,
             write: Some(reach.number()),
         };
+
         let dot = reach.dot;
-        let mut lacking = reach.awaited().filter(|pair| pair.received_at.is_none());
-        if let Some(first) = lacking.next() {
+        let mut undelivered = reach.awaited().filter(|pair| pair.received_at.is_none());
+        if let Some(first) = undelivered.next() {
             self.missing
-                .push((dot, anomaly(AnomalyKind::MissingWrite, first.node, 1 + lacking.count() as u64)));
+                .push((dot, anomaly(AnomalyKind::MissingWrite, first.node, 1 + undelivered.count() as u64)));
             self.missing.sort_by_key(|(dot, anomaly)| (anomaly.at_us, Reverse(*dot)));
             self.missing.truncate(MISSING_MAX);
         } else if let Some((at, last)) =
             reach.awaited().filter_map(|pair| Some((pair.received_at?, pair.node))).max()
         {
-            let took = at.since(reach.intended_at);
+            let took = at.since(reach.scheduled_at);
             if self.slowest.as_ref().is_none_or(|slowest| (took, dot) > (slowest.took, slowest.dot)) {
                 self.slowest =
                     Some(SlowestWrite { took, dot, anomaly: anomaly(AnomalyKind::SlowestWrite, last, 1) });
@@ -179,13 +188,13 @@ impl ConvergenceTotals {
 }
 
 impl ClockEffects {
-    fn add(&mut self, reach: &Reach<'_>) {
+    fn add(&mut self, reach: &WriteCoverage<'_>) {
         let times = reach.awaited().filter_map(|pair| pair.received_at);
-        self.negative_latencies += times.filter(|&at| at < reach.intended_at).count() as u64;
+        self.negative_latencies += times.filter(|&at| at < reach.scheduled_at).count() as u64;
         if reach.awaited().next().is_some()
             && let Some(last) = reach.completed()
         {
-            self.completions.add(reach.number(), reach.intended_at..last.max(reach.intended_at));
+            self.completions.add(reach.number(), reach.scheduled_at..last.max(reach.scheduled_at));
             self.completions.limit(COMPLETIONS_MAX);
         }
     }

@@ -1,27 +1,30 @@
+//! Breaks down the latency of each write's slowest delivery.
+
 use std::time::Duration;
 
 use rumormill_protocol::{NodeId, Time};
 
 use super::CriticalPath;
-use crate::{Delivery, TransitTimes, truth::Reach};
+use crate::{Delivery, TransitTimes, truth::WriteCoverage};
 
-/// The way of a write from its writer to a node.
+/// The path that a write took from its writer to a node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Route {
-    /// A write that comes from its writer has one hop.
+    /// A direct delivery is one hop.
     pub(super) hops: u32,
     /// Sums over the hops.
     times: CriticalPath,
 }
 
 impl Route {
-    /// The way of a write to a node that got it at this time. `None` if a hop is unknown.
-    pub(super) fn trace_back(reach: &Reach<'_>, mut node: NodeId, mut at: Time) -> Option<Self> {
+    /// Traces a delivery back to the writer. Returns `None` if any hop is unknown.
+    pub(super) fn trace_back(reach: &WriteCoverage<'_>, mut node: NodeId, mut at: Time) -> Option<Self> {
         let mut route = Self::default();
         for _ in 0..=reach.count_arrivals() {
             if node == reach.dot.writer {
                 return Some(route);
             }
+
             let arrival = reach.arrival(node, at)?;
             let Delivery { from, times } = arrival.delivery?;
             route.add_hop(times);
@@ -50,16 +53,17 @@ pub(super) struct LastDeliveries {
 }
 
 impl LastDeliveries {
-    /// Adds the delivery to the last node. It took `time` after the write.
+    /// Adds a write's last delivery, which had a latency of `time`.
     pub(super) fn add(&mut self, time: Duration, route: &Route) {
         self.count += 1;
         self.hops += u64::from(route.hops);
+
         let CriticalPath { propagation_us, queueing_us, retransmission_us, .. } = route.times;
-        let join_propagation_us = propagation_us + queueing_us + retransmission_us;
+        let network_us = propagation_us + queueing_us + retransmission_us;
         self.times.propagation_us += propagation_us;
         self.times.queueing_us += queueing_us;
         self.times.retransmission_us += retransmission_us;
-        self.times.processing_us += (time.as_micros() as u64).saturating_sub(join_propagation_us);
+        self.times.processing_us += (time.as_micros() as u64).saturating_sub(network_us);
     }
 
     /// The mean number of hops. `None` without deliveries.

@@ -1,3 +1,5 @@
+//! Convergence over time, in equal windows of the measured phase.
+
 use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::Time;
@@ -5,27 +7,24 @@ use rumormill_protocol::Time;
 use super::ConvergenceWindow;
 use crate::{time::micros, write_sample::WriteSample};
 
-/// The number of parts of the measured phase for which the spread of writes is reported.
-const PARTS: usize = 50;
+const WINDOWS: usize = 50;
 
-/// The maximum number of writes from which the medians of all parts come.
+/// The most writes sampled across all windows to compute their medians.
 const SAMPLED_MAX: usize = 20_000;
 
-/// How far writes spread in each part of the measured phase.
 #[derive(Clone, Debug)]
 pub(super) struct OverTime {
     start: Time,
     length: Duration,
-    parts: Vec<TimeSlice>,
+    windows: Vec<Window>,
 }
 
-/// The writes of one part.
 #[derive(Clone, Debug, Default)]
-struct TimeSlice {
+struct Window {
     writes: u64,
-    /// Sum of the shares of live nodes that the writes reached.
+    /// Sum of the fractions of live nodes that the writes reached.
     fractions: f64,
-    /// The time until a write reached 95 % of the live nodes. [`Duration::MAX`] if it never did.
+    /// The time until a write reached 95% of the live nodes. [`Duration::MAX`] if it never did.
     t95: WriteSample<Duration>,
     /// The number of writes whose hops are known, and the sum of these hops.
     traced_writes: u64,
@@ -34,12 +33,12 @@ struct TimeSlice {
 
 impl OverTime {
     pub(super) fn new(measured: &Range<Time>) -> Self {
-        let length = (measured.end - measured.start) / PARTS as u32;
-        Self { start: measured.start, length, parts: vec![TimeSlice::default(); PARTS] }
+        let length = (measured.end - measured.start) / WINDOWS as u32;
+        Self { start: measured.start, length, windows: vec![Window::default(); WINDOWS] }
     }
 
-    /// Adds the write with this number, which was due at `at`.
-    /// `times` has its sorted delivery times, and `awaited` is the number of live nodes.
+    /// Adds a write scheduled for `at`. `times` holds its sorted delivery latencies, and `awaited` is the
+    /// number of expected receivers.
     pub(super) fn add(
         &mut self,
         number: u64,
@@ -51,42 +50,46 @@ impl OverTime {
         if awaited == 0 {
             return;
         }
+
         let index = (at - self.start).as_nanos() / self.length.as_nanos().max(1);
-        let part = &mut self.parts[(index as usize).min(PARTS - 1)];
-        part.writes += 1;
-        part.fractions += times.len() as f64 / awaited as f64;
+        let window = &mut self.windows[(index as usize).min(WINDOWS - 1)];
+        window.writes += 1;
+        window.fractions += times.len() as f64 / awaited as f64;
         let t95 = times.get((awaited * 95).div_ceil(100) - 1);
-        part.t95.add(number, t95.copied().unwrap_or(Duration::MAX));
+        window.t95.add(number, t95.copied().unwrap_or(Duration::MAX));
         if let Some(hops) = hops {
-            part.traced_writes += 1;
-            part.hops += u64::from(hops);
+            window.traced_writes += 1;
+            window.hops += u64::from(hops);
         }
-        if self.parts.iter().map(|part| part.t95.len()).sum::<usize>() > SAMPLED_MAX
-            && let Some(largest) = self.parts.iter_mut().max_by_key(|part| part.t95.len())
+
+        // Bound memory by thinning the largest sample.
+        if self.windows.iter().map(|window| window.t95.len()).sum::<usize>() > SAMPLED_MAX
+            && let Some(largest) = self.windows.iter_mut().max_by_key(|window| window.t95.len())
         {
             largest.t95.limit(largest.t95.len() - 1);
         }
     }
 
-    /// The mean share of live nodes that a write reached. `None` without writes.
+    /// The mean fraction of live nodes that a write reached. `None` without writes.
     pub(super) fn reliability(&self) -> Option<f64> {
-        let writes: u64 = self.parts.iter().map(|part| part.writes).sum();
-        let fractions: f64 = self.parts.iter().map(|part| part.fractions).sum();
+        let writes: u64 = self.windows.iter().map(|window| window.writes).sum();
+        let fractions: f64 = self.windows.iter().map(|window| window.fractions).sum();
         (writes > 0).then(|| fractions / writes as f64)
     }
 
-    /// All parts with writes.
+    /// Returns the windows that contain writes.
     pub(super) fn report(self) -> Vec<ConvergenceWindow> {
         let mut report = Vec::new();
-        for (index, part) in self.parts.into_iter().enumerate().filter(|(_, part)| part.writes > 0) {
-            let mut t95: Vec<_> = part.t95.values().copied().collect();
+        for (index, window) in self.windows.into_iter().enumerate().filter(|(_, window)| window.writes > 0) {
+            let mut t95: Vec<_> = window.t95.values().copied().collect();
             t95.sort_unstable();
             report.push(ConvergenceWindow {
                 from_us: micros(self.length * index as u32),
-                writes: part.writes,
-                reliability: part.fractions / part.writes as f64,
+                writes: window.writes,
+                reliability: window.fractions / window.writes as f64,
                 t95_us: t95.get(t95.len() / 2).copied().filter(|&time| time < Duration::MAX).map(micros),
-                last_hops: (part.traced_writes > 0).then(|| part.hops as f64 / part.traced_writes as f64),
+                last_hops: (window.traced_writes > 0)
+                    .then(|| window.hops as f64 / window.traced_writes as f64),
                 ..ConvergenceWindow::default()
             });
         }
@@ -99,15 +102,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_outage_shows_in_its_own_part() {
+    fn an_outage_shows_in_its_own_window() {
         let second = |seconds| Time::ZERO + Duration::from_secs(seconds);
         let mut over_time = OverTime::new(&(second(10)..second(60)));
         let time = Duration::from_millis(7);
         // All 4 nodes get the first write, and half of them the write of the 31st second.
         over_time.add(1, second(10), &[time; 4], 4, Some(3));
         over_time.add(2, second(40), &[time; 2], 4, None);
+
         assert_eq!(over_time.reliability(), Some(0.75));
-        let [before, outage] = &over_time.report()[..] else { panic!("two parts have writes") };
+        let [before, outage] = &over_time.report()[..] else { panic!("two windows have writes") };
         assert_eq!(
             (before.from_us, before.reliability, before.t95_us, before.last_hops),
             (0, 1.0, Some(7_000), Some(3.0))

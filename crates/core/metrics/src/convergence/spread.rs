@@ -1,17 +1,20 @@
+//! Aggregates delivery latencies into histograms.
+
 use rumormill_protocol::Time;
 
 use super::{
-    Convergence, DELIVERY, T50, T90, T95, T99, T100,
+    Convergence, DELIVERY, TIME_TO_50_PERCENT, TIME_TO_90_PERCENT, TIME_TO_95_PERCENT, TIME_TO_99_PERCENT,
+    TIME_TO_ALL,
     critical_path::{LastDeliveries, Route},
     over_time::OverTime,
 };
 use crate::{
     CensoredHistogram, Histograms,
-    truth::{GroundTruth, Reach},
+    truth::{GroundTruth, WriteCoverage},
     zone_times::ZoneTimes,
 };
 
-/// For each write, the time until it reached a share of the live nodes.
+/// How long writes took to reach various percentages of the live nodes.
 #[derive(Clone, Debug, Default)]
 struct CoverageTimes {
     t50: CensoredHistogram,
@@ -22,7 +25,7 @@ struct CoverageTimes {
 }
 
 impl CoverageTimes {
-    /// Each histogram with its share in percent.
+    /// Pairs each histogram with its percentage.
     const fn by_percent_mut(&mut self) -> [(usize, &mut CensoredHistogram); 5] {
         [
             (50, &mut self.t50),
@@ -39,7 +42,7 @@ impl CoverageTimes {
 pub(super) struct WriteSpread {
     expected_deliveries: u64,
     pairs: CensoredHistogram,
-    fractions: CoverageTimes,
+    coverage: CoverageTimes,
     last: LastDeliveries,
     over_time: OverTime,
     by_zone: ZoneTimes,
@@ -50,68 +53,80 @@ impl WriteSpread {
         Self {
             expected_deliveries: 0,
             pairs: CensoredHistogram::default(),
-            fractions: CoverageTimes::default(),
+            coverage: CoverageTimes::default(),
             last: LastDeliveries::default(),
             over_time: OverTime::new(truth.writes.counted_period()),
             by_zone: ZoneTimes::new(&truth.zones),
         }
     }
 
-    /// Adds a counted write. Nodes that lack it have waited until `now`.
-    pub(super) fn add(&mut self, reach: &Reach<'_>, now: Time) {
-        let waited = now - reach.intended_at;
+    /// Adds a measured write. Outstanding deliveries are censored at `now`.
+    pub(super) fn add(&mut self, reach: &WriteCoverage<'_>, now: Time) {
+        let waited = now - reach.scheduled_at;
         let mut times = Vec::new();
         let mut missing = 0;
         let mut last = None;
         for pair in reach.awaited() {
             match pair.received_at {
-                Some(at) => times.push(at - reach.intended_at),
+                Some(at) => times.push(at - reach.scheduled_at),
                 None => missing += 1,
             }
             last = last.max(pair.received_at.map(|at| (at, pair.node)));
         }
+
         let by_node =
-            reach.awaited().map(|pair| (pair.node, pair.received_at.map(|at| at - reach.intended_at)));
+            reach.awaited().map(|pair| (pair.node, pair.received_at.map(|at| at - reach.scheduled_at)));
         self.by_zone.add_all(reach.dot.writer, by_node, waited);
+
         times.sort_unstable();
         let awaited = times.len() + missing;
         self.expected_deliveries += awaited as u64;
+
         let route = last.and_then(|(at, node)| Route::trace_back(reach, node, at));
         if let Some((route, time)) = route.as_ref().zip(times.last())
             && missing == 0
         {
             self.last.add(*time, route);
         }
-        self.over_time.add(reach.number(), reach.intended_at, &times, awaited, route.map(|route| route.hops));
+        self.over_time.add(
+            reach.number(),
+            reach.scheduled_at,
+            &times,
+            awaited,
+            route.map(|route| route.hops),
+        );
+
         for &time in &times {
             self.pairs.record_observed(time);
         }
         for _ in 0..missing {
             self.pairs.record_censored(waited);
         }
-        for (percent, fraction) in self.fractions.by_percent_mut() {
+
+        for (percent, histogram) in self.coverage.by_percent_mut() {
             let rank = (awaited * percent).div_ceil(100);
             match times.get(rank.wrapping_sub(1)) {
-                Some(&time) => fraction.record_observed(time),
-                None if rank > 0 => fraction.record_censored(waited),
+                Some(&time) => histogram.record_observed(time),
+                None if rank > 0 => histogram.record_censored(waited),
                 None => {}
             }
         }
     }
 
-    /// Stores histograms in `histograms`.
+    /// Builds the result and saves the full distributions in `histograms`.
     pub(super) fn into_report(self, histograms: &mut Histograms) -> Convergence {
-        let CoverageTimes { t50, t90, t95, t99, t100 } = self.fractions;
+        let CoverageTimes { t50, t90, t95, t99, t100 } = self.coverage;
         let reliability = self.over_time.reliability();
         let over_time = self.over_time.report();
+
         Convergence {
             expected_deliveries: self.expected_deliveries,
-            pairs_us: histograms.keep(DELIVERY, self.pairs),
-            t50_us: histograms.keep(T50, t50),
-            t90_us: histograms.keep(T90, t90),
-            t95_us: histograms.keep(T95, t95),
-            t99_us: histograms.keep(T99, t99),
-            t100_us: histograms.keep(T100, t100),
+            pairs_us: histograms.insert_and_summarize(DELIVERY, self.pairs),
+            t50_us: histograms.insert_and_summarize(TIME_TO_50_PERCENT, t50),
+            t90_us: histograms.insert_and_summarize(TIME_TO_90_PERCENT, t90),
+            t95_us: histograms.insert_and_summarize(TIME_TO_95_PERCENT, t95),
+            t99_us: histograms.insert_and_summarize(TIME_TO_99_PERCENT, t99),
+            t100_us: histograms.insert_and_summarize(TIME_TO_ALL, t100),
             last_hops: self.last.hops(),
             critical_path: self.last.times(),
             reliability,

@@ -1,3 +1,5 @@
+//! Computes the probability of a stale read.
+
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use rumormill_protocol::{Dot, NodeId, Time};
@@ -5,11 +7,10 @@ use rumormill_protocol::{Dot, NodeId, Time};
 use crate::{
     Staleness,
     collector::{Collector, Details, End, Observation},
-    truth::{GroundTruth, Reach, Receiver},
+    truth::{GroundTruth, Receiver, WriteCoverage},
 };
 
-/// Computes how often reads return old data in the measured phase.
-/// It adds up how long each node lacked the latest write of each writer.
+/// Sums the time for which each node was behind each writer during the measured phase.
 ///
 /// A node is stale from the scheduled time of a write until it has the write.
 /// To count overlapping gaps once, each write adds only the time after the node had the previous write.
@@ -19,21 +20,22 @@ pub(crate) struct StalenessCollector {
     has_writes: bool,
     /// The time in which reads are stale, summed over all pairs of a reader and a writer.
     stale_time: Duration,
-    /// The write added last. It counts only after the next call, which can add the previous write of the same writer.
+    /// The most recently added write. It can't be counted until we have seen its predecessor, which is added
+    /// next.
     waiting: Option<StaleWrite>,
-    /// The latest write of the present writer, if a later one will need it.
+    /// The latest write of the current writer, if a later one will need it.
     latest: Option<StaleWrite>,
     /// By writer, the predecessor of its first open write.
     predecessors: BTreeMap<NodeId, StaleWrite>,
 }
 
-/// The times in which nodes lacked a write.
+/// How long each node went without a write.
 #[derive(Clone, Debug)]
 struct StaleWrite {
     dot: Dot,
-    intended_at: Time,
-    /// By node number, the time at which the node got the write or went down.
-    /// [`Time::ZERO`] if the write does not count for the node.
+    scheduled_at: Time,
+    /// Indexed by node ID: the time at which the node got the write or went down. [`Time::ZERO`] if the write
+    /// does not count for the node.
     until: Vec<Time>,
 }
 
@@ -58,11 +60,12 @@ impl Collector for StalenessCollector {
         if !writes.are_ordered() {
             return None;
         }
+
         let receivers = generations.receivers();
         let mut all = self.clone();
         all.end_writer();
         all.measured.end = end.traffic.after.at.min(measured.end);
-        // Nodes can still lack writes of the warm-up.
+        // Include warm-up writes, which nodes may still be missing.
         writes.for_each_since(Time::ZERO, &receivers, |reach| {
             all.add(reach, end.truth);
         });
@@ -70,6 +73,7 @@ impl Collector for StalenessCollector {
         if !all.has_writes {
             return None;
         }
+
         let seconds: f64 = receivers
             .all()
             .iter()
@@ -91,16 +95,18 @@ impl StalenessCollector {
         }
     }
 
-    /// Adds a write. The writes of a writer come in batches, each in reverse order. Returns whether this write begins a batch.
-    fn add(&mut self, reach: &Reach<'_>, truth: &GroundTruth) -> bool {
+    /// Adds a write and returns whether it starts a batch. Each writer's writes arrive in batches, newest
+    /// first.
+    fn add(&mut self, reach: &WriteCoverage<'_>, truth: &GroundTruth) -> bool {
         self.has_writes |= reach.counts();
         let mut until = vec![Time::ZERO; truth.generations.nodes()];
-        for (receiver, had) in
-            reach.everyone().filter(|(receiver, _)| receiver.must_receive(reach.intended_at))
+        for (receiver, received_at) in
+            reach.everyone().filter(|(receiver, _)| receiver.must_receive(reach.scheduled_at))
         {
-            until[receiver.node.index()] = had.unwrap_or(Receiver::NEVER).min(receiver.up.end);
+            until[receiver.node.index()] = received_at.unwrap_or(Receiver::NEVER).min(receiver.up.end);
         }
-        let write = StaleWrite { dot: reach.dot, intended_at: reach.intended_at, until };
+        let write = StaleWrite { dot: reach.dot, scheduled_at: reach.scheduled_at, until };
+
         let successor =
             self.waiting.take_if(|later| later.dot.writer == write.dot.writer && later.dot > write.dot);
         match &successor {
@@ -124,9 +130,9 @@ impl StalenessCollector {
 
     /// Adds the staleness due to a write.
     fn count(&mut self, write: &StaleWrite, predecessor: Option<&StaleWrite>) {
-        let since = write.intended_at.max(self.measured.start);
+        let since = write.scheduled_at.max(self.measured.start);
         for (node, &until) in write.until.iter().enumerate() {
-            // While a node lacks the previous write, that write accounts for the staleness.
+            // While a node is missing the previous write, that write accounts for the staleness.
             let from = predecessor.map_or(since, |predecessor| predecessor.until[node].max(since));
             let until = until.min(self.measured.end);
             if from < until {
@@ -135,7 +141,7 @@ impl StalenessCollector {
         }
     }
 
-    /// For how long reads at this receiver count, in seconds summed over the other ones of the first `writers` nodes.
+    /// The receiver's measured uptime in seconds, multiplied by the number of other writers.
     fn read_seconds(&self, receiver: &Receiver, writers: usize) -> f64 {
         let Some(caught_up) = receiver.caught_up else { return 0.0 };
         let others = writers - usize::from(receiver.node.index() < writers);

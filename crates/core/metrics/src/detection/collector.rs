@@ -1,3 +1,5 @@
+//! Measures the speed and accuracy of failure detection.
+
 use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{Event, Status, Time};
@@ -14,16 +16,17 @@ use crate::{
     truth::{GroundTruth, Pair},
 };
 
-/// The time after which all nodes must know a new one.
-const JOINS_WITHIN: Duration = Duration::from_secs(30);
+/// How long a join may take to propagate before it is an anomaly.
+const JOIN_DEADLINE: Duration = Duration::from_secs(30);
 
 /// A false positive that lasts for this time without a fault is a split.
 const SPLIT_AFTER: Duration = Duration::from_secs(30);
 
 /// Measures how fast nodes detect crashes, and how often they are wrong.
 ///
-/// Detection times start at the crash. Only nodes that are live for the whole run count as observers of crashes.
-/// A false suspicion counts if it exists in the measured phase. A false positive counts until the end of the run.
+/// Detection times start at the crash. Only nodes that are live for the whole run count as observers of
+/// crashes. A false suspicion counts if it exists in the measured phase. A false positive counts until the
+/// end of the run.
 #[derive(Debug, Default)]
 pub(crate) struct DetectionCollector {
     failures: Failures,
@@ -50,7 +53,7 @@ impl Collector for DetectionCollector {
             Observation::FalsePositive(pair) => self.record_false_positive(at, pair, truth),
             Observation::FalsePositiveEnded(pair) => self.false_positives.record_end(at, pair),
             Observation::FinalView { pair, status, generation }
-                if truth.generations.is_up_at_end(pair.member) =>
+                if truth.generations.is_up_now(pair.member) =>
             {
                 self.check_live_member(at, pair, status, generation, truth);
             }
@@ -73,6 +76,7 @@ impl Collector for DetectionCollector {
         if end.truth.has_partial_views {
             return Detection { failures: self.failures.count(), ..Detection::default() };
         }
+
         let observers = generations.up_throughout_by_node();
         let mut detection = Detection {
             false_suspicions: end.truth.false_suspicions.counted(),
@@ -96,7 +100,7 @@ impl DetectionCollector {
         self.failures.detection_times(&truth.generations.up_throughout_by_node())
     }
 
-    /// A node crashed. False alarms about it become detections.
+    /// Records a crash. Existing suspicions and false positives about the node become instant detections.
     fn record_crash(&mut self, at: Time, departure: &Departure) {
         self.failures.record_crash(departure.node, at);
         if departure.was_suspected || !departure.declared_dead_by.is_empty() {
@@ -110,18 +114,18 @@ impl DetectionCollector {
     fn record_false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
         let kind = self.pairs.record_declaration(at, pair, &truth.faults);
         if kind != AnomalyKind::DeclaredDeadByPartition {
-            let is_healthy = !truth.faults.ever_hits(pair.member, pair.observer);
-            let hit_by = truth.faults.latest_hit(pair.member, pair.observer);
-            self.false_positives.record_declaration(at, pair, is_healthy, hit_by);
+            let is_healthy = !truth.faults.ever_targets(pair.member, pair.observer);
+            let last_fault = truth.faults.latest_targeting(pair.member, pair.observer);
+            self.false_positives.record_declaration(at, pair, is_healthy, last_fault);
         }
         self.wrong_views.record(kind, pair.member, at, pair.observer);
     }
 
-    /// An observer considers a live member dead at the end. Checks whether both had the time to find each other again.
+    /// Reports a split if a false positive persists although the two nodes had time to reconcile.
     fn check_split(&mut self, end: Time, pair: Pair, truth: &GroundTruth) {
         let Some(declared) = self.pairs.declared_at(pair) else { return };
-        let disturbed = truth.faults.last_disturbed(pair.observer, pair.member, end);
-        if declared.max(disturbed.unwrap_or(declared)) + SPLIT_AFTER <= end {
+        let fault_ended = truth.faults.last_impaired(pair.observer, pair.member, end);
+        if declared.max(fault_ended.unwrap_or(declared)) + SPLIT_AFTER <= end {
             self.wrong_views.record(AnomalyKind::Split, pair.member, declared, pair.observer);
         }
     }
@@ -138,6 +142,7 @@ impl DetectionCollector {
         let Pair { observer, member } = pair;
         let is_gone = matches!(status, Status::Dead | Status::Left);
         let has_old_view = status != Status::Unknown && generation < truth.generations.generation(member);
+
         if let Some(restarted) = truth.generations.restarted(member)
             && (has_old_view || is_gone && !truth.generations.knows_generation(observer, member))
         {
@@ -146,14 +151,16 @@ impl DetectionCollector {
             }
             self.wrong_views.record(AnomalyKind::RestartUnknown, member, restarted, observer);
         }
+
         if status == Status::Unknown
             && !truth.has_partial_views
             && let Some(joined) =
-                truth.generations.joined_at(member).filter(|joined| *joined + JOINS_WITHIN < at)
+                truth.generations.joined_at(member).filter(|joined| *joined + JOIN_DEADLINE < at)
         {
             self.wrong_views.record(AnomalyKind::JoinUnknown, member, joined, observer);
         }
-        if is_gone && !truth.faults.separate_now(observer, member) {
+
+        if is_gone && !truth.faults.are_partitioned(observer, member) {
             self.false_positives.record_persisting(member);
         }
     }
@@ -173,15 +180,16 @@ impl DetectionCollector {
 }
 
 impl Detection {
-    /// The shortest time between a fault and the end of a run that can show whether the cluster recovers.
-    /// Within this time, it is no anomaly if an observer does not know of a restart.
+    /// How long a run must continue after a fault to show whether the cluster recovers. Until then, an
+    /// unnoticed restart is not an anomaly.
     pub const RECOVERY_WAIT_MIN: Duration = Duration::from_secs(5);
 
-    /// Adds the longest times in which nodes noticed these faults and recovered from them.
+    /// Fills in the worst-case detection and recovery times over `faults`.
     pub(crate) fn with_recovery(self, faults: &[FaultReport], end: &End<'_>) -> Self {
         let longest_partition =
             |time| FaultReport::longest(faults, |fault| fault.kind == FaultKind::Partition, time);
         let longest_ended = |time| FaultReport::longest(faults, FaultReport::has_ended, time);
+
         Self {
             partition_50_us: longest_partition(|fault| fault.detected_50_us),
             partition_99_us: longest_partition(|fault| fault.detected_99_us),

@@ -1,10 +1,12 @@
+//! Detection latency for nodes that actually crashed, as opposed to false positives.
+
 use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::{NodeId, Time};
 
-use super::{ALL_DEAD, Detection, FIRST_DEAD, FIRST_SUSPECT, FailureTimes, PAIRS};
+use super::{ALL_DEAD, Detection, FIRST_DEAD, FIRST_SUSPECT, FailureTimes, PER_OBSERVER};
 use crate::{
-    CensoredHistogram, FEW_FAILURES, Histograms, time::micros, truth::ZoneMap, zone_times::ZoneTimes,
+    CensoredHistogram, FAILURE_DETAILS_LIMIT, Histograms, time::micros, truth::ZoneMap, zone_times::ZoneTimes,
 };
 
 const NEVER: Time = Time(u64::MAX);
@@ -20,7 +22,7 @@ pub(super) struct Failures {
 struct Crash {
     at: Time,
     suspected_at: Option<Time>,
-    /// By observer number, the time at which it first declared the node dead. [`NEVER`] if it did not.
+    /// When each observer first declared the node dead, or [`NEVER`].
     declared_dead_at: Vec<Time>,
     /// Whether an observer did not consider the crashed node dead at the end.
     is_missed: bool,
@@ -55,15 +57,14 @@ impl Failures {
         declared_dead_at.is_some_and(|&at| at != NEVER)
     }
 
-    /// Marks a crash as missed, because an observer does not consider the node dead at the end.
-    /// Returns the time of the crash, or `None` if the node did not crash.
+    /// Marks a crash as missed because an observer does not consider the node dead at the end. Returns the
+    /// time of the crash, or `None` if the node did not crash.
     pub(super) fn mark_missed(&mut self, member: NodeId) -> Option<Time> {
         let crash = self.crashes.get_mut(&member)?;
         crash.is_missed = true;
         Some(crash.at)
     }
 
-    /// Number of nodes that failed.
     pub(super) fn count(&self) -> u64 {
         self.crashes.len() as u64
     }
@@ -82,7 +83,6 @@ impl Failures {
         known.filter_map(|crash| Some(crash.at..crash.declaration_times(live).max()?)).collect()
     }
 
-    /// The time of the first failure.
     pub(super) fn first_crash_at(&self) -> Option<Time> {
         self.crashes.values().map(|crash| crash.at).min()
     }
@@ -93,6 +93,7 @@ impl Failures {
         if zones.names().is_empty() {
             return times;
         }
+
         for (&member, crash) in &self.crashes {
             for (observer, _) in (0..).zip(live).filter(|(_, live)| **live) {
                 let declared_dead_at =
@@ -108,7 +109,8 @@ impl Failures {
         times
     }
 
-    /// Computes the metrics about real failures in a run that ended at `end`. Stores histograms in `histograms`.
+    /// Computes the metrics about real failures in a run that ended at `end`. Stores histograms in
+    /// `histograms`.
     pub(super) fn detection(&self, end: Time, live: &[bool], histograms: &mut Histograms) -> Detection {
         let observer_count = live.iter().filter(|&&live| live).count();
         let mut first_suspect = CensoredHistogram::default();
@@ -144,6 +146,7 @@ impl Failures {
             for _ in declarations.len()..observer_count {
                 pairs.record_censored(waited);
             }
+
             for (times, percent) in [(&mut half_dead, 50), (&mut most_dead, 99)] {
                 let quorum = (observer_count * percent).div_ceil(100);
                 if quorum == 0 {
@@ -155,7 +158,7 @@ impl Failures {
                 }
             }
 
-            // A node that considers the dead one alive again has not noticed the failure.
+            // A detection doesn't count if the observer later reverted it.
             let is_known_to_all = declarations.len() == observer_count && !crash.is_missed;
             let all_dead_at = if is_known_to_all { declarations.last() } else { None };
             match all_dead_at {
@@ -163,6 +166,7 @@ impl Failures {
                 None if observer_count > 0 => all_dead.record_censored(waited),
                 None => {}
             }
+
             times_by_failure.push(FailureTimes {
                 node: node.0,
                 first_suspect_us: crash.suspected_at.map(|at| micros(at - crash.at)),
@@ -174,14 +178,14 @@ impl Failures {
         let failures = self.count();
         Detection {
             failures,
-            first_suspect_us: histograms.keep(FIRST_SUSPECT, first_suspect),
-            first_dead_us: histograms.keep(FIRST_DEAD, first_dead),
+            first_suspect_us: histograms.insert_and_summarize(FIRST_SUSPECT, first_suspect),
+            first_dead_us: histograms.insert_and_summarize(FIRST_DEAD, first_dead),
             half_dead_us: half_dead.summary(),
             most_dead_us: most_dead.summary(),
-            all_dead_us: histograms.keep(ALL_DEAD, all_dead),
-            pairs_us: histograms.keep(PAIRS, pairs),
+            all_dead_us: histograms.insert_and_summarize(ALL_DEAD, all_dead),
+            pairs_us: histograms.insert_and_summarize(PER_OBSERVER, pairs),
             undetected: self.crashes.values().filter(|crash| crash.is_missed).count() as u64,
-            per_failure: if failures < FEW_FAILURES { times_by_failure } else { Vec::new() },
+            per_failure: if failures < FAILURE_DETAILS_LIMIT { times_by_failure } else { Vec::new() },
             ..Detection::default()
         }
     }

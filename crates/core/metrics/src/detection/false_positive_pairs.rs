@@ -1,3 +1,5 @@
+//! Counts false positives per observer.
+
 use std::collections::BTreeMap;
 
 use rumormill_protocol::{NodeId, Time};
@@ -8,59 +10,62 @@ use crate::{
     truth::{Faults, Pair, ZoneMap},
 };
 
-/// Pairs of an observer and a live member that the observer declared dead, from the beginning of the measured phase to the
-/// end of the run. `FalsePositives` counts members instead.
+/// The (observer, member) pairs with a false positive since the measured phase began. `FalsePositives` counts
+/// distinct members instead.
 #[derive(Debug, Default)]
 pub(super) struct FalsePositivePairs {
     /// The latest declaration, by observer and member.
     pairs: BTreeMap<(NodeId, NodeId), Declaration>,
-    /// Declarations about members that no fault hits.
+    /// Declarations about healthy members.
     of_healthy: u64,
-    /// The part of these by observers that no fault hits either.
+    /// Those among them that came from healthy observers.
     of_healthy_at_healthy: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Declaration {
     at: Time,
-    /// Whether no partition separated both nodes.
-    is_in_reach: bool,
+    /// Whether the two nodes were on the same side of all partitions.
+    is_reachable: bool,
 }
 
 impl FalsePositivePairs {
-    /// An observer declares a live member dead, or considers it dead when the measured phase begins. Returns what kind
-    /// of anomaly this is.
+    /// Records a false positive and classifies it as an anomaly.
     pub(super) fn record_declaration(
         &mut self,
         at: Time,
         Pair { observer, member }: Pair,
         faults: &Faults,
     ) -> AnomalyKind {
-        let is_in_reach = !faults.separate_now(observer, member);
-        self.pairs.insert((observer, member), Declaration { at, is_in_reach });
-        if !is_in_reach {
+        let is_reachable = !faults.are_partitioned(observer, member);
+        self.pairs.insert((observer, member), Declaration { at, is_reachable });
+        if !is_reachable {
             return AnomalyKind::DeclaredDeadByPartition;
         }
-        if !faults.ever_hits(member, observer) {
+
+        if !faults.ever_targets(member, observer) {
             self.of_healthy += 1;
-            if !faults.ever_hits(observer, member) {
+            if !faults.ever_targets(observer, member) {
                 self.of_healthy_at_healthy += 1;
             }
         }
-        let is_by_fault = faults.disturb(observer, member, at) || faults.disturb(member, observer, at);
+
+        let is_by_fault = faults.impairs(observer, member, at) || faults.impairs(member, observer, at);
         if is_by_fault { AnomalyKind::DeclaredDeadByFault } else { AnomalyKind::FalsePositive }
     }
 
-    /// When the observer has last declared the live member dead.
+    /// When the observer last declared the member dead.
     pub(super) fn declared_at(&self, Pair { observer, member }: Pair) -> Option<Time> {
         self.pairs.get(&(observer, member)).map(|declaration| declaration.at)
     }
 
-    /// An observer considers a live member dead at the end. This counts if a partition explained the declaration, and is over.
+    /// Records a false positive that persists at the end. One that was excused by a partition counts now if
+    /// that partition has healed.
     pub(super) fn record_persisting(&mut self, Pair { observer, member }: Pair, faults: &Faults) {
         let is_counted =
-            self.pairs.get(&(observer, member)).is_some_and(|declaration| declaration.is_in_reach);
-        if !is_counted && !faults.separate_now(observer, member) && !faults.ever_hits(member, observer) {
+            self.pairs.get(&(observer, member)).is_some_and(|declaration| declaration.is_reachable);
+        if !is_counted && !faults.are_partitioned(observer, member) && !faults.ever_targets(member, observer)
+        {
             self.of_healthy += 1;
         }
     }

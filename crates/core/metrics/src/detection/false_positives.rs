@@ -1,3 +1,5 @@
+//! Counts the live members that were declared dead.
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -8,24 +10,24 @@ use rumormill_protocol::{NodeId, Time};
 use super::{Detection, FalsePositiveDetails};
 use crate::{time::micros, truth::Pair};
 
-/// Live members that observers in reach considered dead. They count until the end of the run,
-/// because an observer can declare a member dead minutes after the fault that made it suspicious.
+/// Live members that a reachable observer considered dead. They are counted until the end of the run because
+/// a suspicion can expire minutes after the fault that caused it.
 #[derive(Debug, Default)]
 pub(super) struct FalsePositives {
     declared: BTreeMap<NodeId, Member>,
-    /// Live members that observers in reach considered dead at the end, with their number.
+    /// For each live member, how many reachable observers considered it dead at the end.
     at_end: BTreeMap<NodeId, usize>,
 }
 
 #[derive(Debug)]
 struct Member {
-    /// Whether no fault hits the member in the view of one of the observers.
+    /// Whether the member is fault-free from at least one observer's point of view.
     is_healthy: bool,
-    /// The number of the fault that has hit the member last before the first declaration.
-    hit_by: Option<usize>,
+    /// Index of the last fault to affect the member before it was first declared dead.
+    last_fault: Option<usize>,
     /// The first declaration.
     first: Time,
-    /// The observers that consider the member dead now, and since when there are any.
+    /// The observers that currently consider the member dead, and when this set last became non-empty.
     observers: BTreeSet<NodeId>,
     since: Time,
     /// The longest time for which an observer considered the member dead.
@@ -35,17 +37,17 @@ struct Member {
 }
 
 impl FalsePositives {
-    /// An observer in reach declares a live member dead. `hit_by` is the latest fault of the member.
+    /// Records that a reachable observer declared a live member dead.
     pub(super) fn record_declaration(
         &mut self,
         at: Time,
         Pair { observer, member }: Pair,
         is_healthy: bool,
-        hit_by: Option<usize>,
+        last_fault: Option<usize>,
     ) {
         let new = || Member {
             is_healthy,
-            hit_by,
+            last_fault,
             first: at,
             observers: BTreeSet::new(),
             since: at,
@@ -53,6 +55,7 @@ impl FalsePositives {
             observers_max: 0,
         };
         let record = self.declared.entry(member).or_insert_with(new);
+
         record.is_healthy |= is_healthy;
         if record.observers.is_empty() {
             record.since = at;
@@ -61,7 +64,7 @@ impl FalsePositives {
         record.observers_max = record.observers_max.max(record.observers.len());
     }
 
-    /// An observer does not consider a member dead any more, or one of them goes down.
+    /// Records that an observer retracted its false positive, or that either node went down.
     pub(super) fn record_end(&mut self, at: Time, Pair { observer, member }: Pair) {
         let Some(record) = self.declared.get_mut(&member) else { return };
         if record.observers.remove(&observer) && record.observers.is_empty() {
@@ -69,12 +72,11 @@ impl FalsePositives {
         }
     }
 
-    /// An observer in reach considers a live member dead at the end.
+    /// Records that a reachable observer still considers a live member dead at the end.
     pub(super) fn record_persisting(&mut self, member: NodeId) {
         *self.at_end.entry(member).or_default() += 1;
     }
 
-    /// The number of these members so far.
     pub(super) fn count(&self) -> u64 {
         self.declared.len() as u64
     }
@@ -90,26 +92,30 @@ impl FalsePositives {
         }
         detection.false_positives_multi_observer =
             observers.values().filter(|count| **count > 1).count() as u64;
+
         let report = self.report(start, end);
         detection.false_positives = report.nodes;
         detection.false_positive_details = Some(report);
     }
 
     fn report(&self, start: Time, end: Time) -> FalsePositiveDetails {
-        let (healthy, hit): (Vec<_>, Vec<_>) = self.declared.values().partition(|member| member.is_healthy);
+        let (healthy, faulty): (Vec<_>, Vec<_>) =
+            self.declared.values().partition(|member| member.is_healthy);
         let persistent =
             self.at_end.iter().filter(|(node, _)| !self.declared.contains_key(node)).count() as u64;
         let mut report = FalsePositiveDetails {
             nodes: self.count() + persistent,
             healthy: healthy.len() as u64,
             persistent,
-            fault: common_fault(&hit),
+            fault: common_fault(&faulty),
             ..FalsePositiveDetails::default()
         };
-        let shown = if healthy.is_empty() { hit } else { healthy };
+
+        let shown = if healthy.is_empty() { faulty } else { healthy };
         let first = shown.iter().map(|member| micros(member.first - start));
         report.from_us = first.clone().min().unwrap_or(0);
         report.to_us = first.max().unwrap_or(0);
+
         let duration = shown.iter().map(|member| {
             let until_end = if member.observers.is_empty() { Duration::ZERO } else { end - member.since };
             micros(member.longest.max(until_end))
@@ -120,8 +126,8 @@ impl FalsePositives {
     }
 }
 
-/// The number of the fault that has hit all these members. `None` if they differ.
+/// Returns the index of the members' last fault, if it is the same for all.
 fn common_fault(members: &[&Member]) -> Option<usize> {
-    let first = members.first()?.hit_by;
-    if members.iter().all(|member| member.hit_by == first) { first } else { None }
+    let first = members.first()?.last_fault;
+    if members.iter().all(|member| member.last_fault == first) { first } else { None }
 }

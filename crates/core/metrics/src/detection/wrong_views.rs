@@ -1,13 +1,15 @@
+//! Collects incorrect membership views as anomalies.
+
 use std::collections::BTreeMap;
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
 use crate::{Anomaly, AnomalyKind, time::micros_between};
 
-/// Maximum number of members whose anomalies of one kind are kept. In a broken cluster, every pair of nodes can have one.
+/// Caps the members tracked per anomaly kind, since in a broken cluster every pair of nodes can be affected.
 const MEMBERS_MAX: usize = 100;
 
-/// The members of which other nodes had a wrong opinion.
+/// The members that other nodes had an incorrect view of.
 #[derive(Debug, Default)]
 pub(super) struct WrongViews(BTreeMap<(AnomalyKind, NodeId), WrongView>);
 
@@ -20,7 +22,8 @@ struct WrongView {
 }
 
 impl WrongViews {
-    /// `observer` has a wrong opinion of `member`. `at` is the time when the first node had it, or of the event that it missed.
+    /// Records an incorrect view of `member`. `at` is when the view arose, or the time of the event that
+    /// `observer` missed.
     pub(super) fn record(&mut self, kind: AnomalyKind, member: NodeId, at: Time, observer: NodeId) {
         // A partition separates many pairs, and all have the same reason.
         let members_max = if kind == AnomalyKind::DeclaredDeadByPartition { 1 } else { MEMBERS_MAX };
@@ -28,22 +31,23 @@ impl WrongViews {
         if !self.0.contains_key(&(kind, member)) && same_kind.count() >= members_max {
             return;
         }
+
         let new = || WrongView { at, first: observer, nodes: NodeSet::default(), count: 0 };
-        let sighting = self.0.entry((kind, member)).or_insert_with(new);
-        if !sighting.nodes.contains(observer) {
-            sighting.nodes.insert(observer);
-            sighting.count += 1;
+        let view = self.0.entry((kind, member)).or_insert_with(new);
+        if !view.nodes.contains(observer) {
+            view.nodes.insert(observer);
+            view.count += 1;
         }
     }
 
     /// One anomaly for each member and kind. The measured phase began at `start`.
     pub(super) fn anomalies(&self, start: Time) -> impl Iterator<Item = Anomaly> {
-        self.0.iter().map(move |(&(kind, member), sighting)| Anomaly {
+        self.0.iter().map(move |(&(kind, member), view)| Anomaly {
             kind,
-            at_us: micros_between(start, sighting.at),
+            at_us: micros_between(start, view.at),
             node: member.0,
-            first: sighting.first.0,
-            nodes: sighting.count,
+            first: view.first.0,
+            nodes: view.count,
             write: None,
         })
     }

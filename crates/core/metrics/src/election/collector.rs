@@ -1,9 +1,11 @@
+//! Measures election latency and checks for missing or multiple leaders.
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-use rumormill_protocol::{Cause, Event, NodeId, Time};
+use rumormill_protocol::{Event, MessageCategory, NodeId, Time};
 
 use super::ElectionResult;
 use crate::{
@@ -13,7 +15,7 @@ use crate::{
     truth::GroundTruth,
 };
 
-/// A leader with the number of its term.
+/// A leader and its term number.
 type Term = (NodeId, u64);
 
 /// Tracks which leader each node follows, and how long there was no leader or more than one.
@@ -23,12 +25,13 @@ pub(crate) struct ElectionCollector {
     is_enabled: bool,
     /// The start of the measured phase. Earlier times do not count.
     start: Time,
-    /// By node number, the leader that a live node follows.
+    /// Indexed by node ID: the leader that a live node follows.
     leader_by_node: Vec<Option<Term>>,
     followers: BTreeMap<Term, usize>,
     /// Number of nodes that are up.
     live: usize,
-    /// Restarted or new nodes that have not followed a leader yet. An election counts as finished without them.
+    /// Restarted or new nodes that have not followed a leader yet. An election counts as finished without
+    /// them.
     fresh_nodes: BTreeSet<NodeId>,
     /// Nodes that consider themselves the leader.
     acting_leaders: BTreeSet<NodeId>,
@@ -38,13 +41,13 @@ pub(crate) struct ElectionCollector {
     agreed_term: Option<Term>,
     /// Whether this leader has gone down since. If it leads again after a restart, that is another election.
     agreed_ended: bool,
-    broken_at: Option<Time>,
+    disagreeing_since: Option<Time>,
     agreements: Histogram,
     accumulated_until: Time,
     time_without_leader: Duration,
-    /// The time at which a node first led after the start.
+    /// When a node first led after the start.
     first_led: Option<Time>,
-    /// The time at which more than one node first led after the start.
+    /// When more than one node first led after the start.
     first_several: Option<Time>,
     time_with_several_leaders: Duration,
 }
@@ -75,7 +78,8 @@ impl Collector for ElectionCollector {
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<ElectionResult> {
         // Not every protocol elects leaders, even if the scenario sets it.
-        let elects = self.any_led(end.traffic.after.at) || end.traffic.has_cause(Cause::Election);
+        let elects =
+            self.any_led(end.traffic.after.at) || end.traffic.has_category(MessageCategory::Election);
         (self.is_enabled && elects).then(|| self.report())
     }
 }
@@ -94,7 +98,7 @@ impl ElectionCollector {
             paused: BTreeSet::new(),
             agreed_term: None,
             agreed_ended: false,
-            broken_at: None,
+            disagreeing_since: None,
             agreements: Histogram::default(),
             accumulated_until: Time::ZERO,
             time_without_leader: Duration::ZERO,
@@ -104,14 +108,13 @@ impl ElectionCollector {
         }
     }
 
-    /// A live node now follows this leader, or none.
+    /// Records the leader that `node` now follows, if any.
     fn follow(&mut self, at: Time, node: NodeId, term: Option<Term>) {
         self.accumulate_until(at);
         self.set_leader(node, term);
         self.update_agreement(at);
     }
 
-    /// A node went down.
     fn record_down(&mut self, at: Time, node: NodeId) {
         self.accumulate_until(at);
         self.set_leader(node, None);
@@ -122,7 +125,6 @@ impl ElectionCollector {
         self.update_agreement(at);
     }
 
-    /// A node restarts, or joins late.
     fn record_up(&mut self, at: Time, node: NodeId) {
         self.accumulate_until(at);
         self.set_leader(node, None);
@@ -131,13 +133,11 @@ impl ElectionCollector {
         self.update_agreement(at);
     }
 
-    /// A pause of a node begins.
     fn pause(&mut self, at: Time, node: NodeId) {
         self.accumulate_until(at);
         self.paused.insert(node);
     }
 
-    /// A pause of a node ends.
     fn resume(&mut self, at: Time, node: NodeId) {
         self.accumulate_until(at);
         self.paused.remove(&node);
@@ -145,7 +145,7 @@ impl ElectionCollector {
 
     /// Whether all live nodes follow the same live leader.
     fn has_agreed_leader(&self) -> bool {
-        self.broken_at.is_none() && self.agreed_term.is_some() && self.fresh_nodes.is_empty()
+        self.disagreeing_since.is_none() && self.agreed_term.is_some() && self.fresh_nodes.is_empty()
     }
 
     /// Whether there was a leader between the start and `end`.
@@ -181,6 +181,7 @@ impl ElectionCollector {
                 self.followers.remove(&before);
             }
         }
+
         self.acting_leaders.remove(&node);
         if let Some(term) = term {
             self.fresh_nodes.remove(&node);
@@ -195,20 +196,21 @@ impl ElectionCollector {
     /// Adds the time since the last event to the totals.
     fn accumulate_until(&mut self, now: Time) {
         let from = self.accumulated_until.max(self.start);
-        let passed = now.since(from);
+        let elapsed = now.since(from);
         self.accumulated_until = self.accumulated_until.max(now);
+
         let leading = self.acting_leaders.difference(&self.paused).count();
-        if leading > 0 && passed > Duration::ZERO {
+        if leading > 0 && elapsed > Duration::ZERO {
             self.first_led.get_or_insert(from);
         }
         match leading {
-            0 => self.time_without_leader += passed,
+            0 => self.time_without_leader += elapsed,
             1 => {}
             _ => {
-                if passed > Duration::ZERO {
+                if elapsed > Duration::ZERO {
                     self.first_several.get_or_insert(from);
                 }
-                self.time_with_several_leaders += passed;
+                self.time_with_several_leaders += elapsed;
             }
         }
     }
@@ -219,18 +221,18 @@ impl ElectionCollector {
         let mut leaders = self.acting_leaders.iter().filter_map(|leader| self.leader_by_node[leader.index()]);
         match leaders.find(|term| self.followers.get(term) == Some(&voters)) {
             None => {
-                self.broken_at.get_or_insert(now);
+                self.disagreeing_since.get_or_insert(now);
             }
             Some(term) => {
-                let broken_at = self.broken_at.take();
+                let disagreeing_since = self.disagreeing_since.take();
                 let has_ended = std::mem::take(&mut self.agreed_ended);
                 let changed =
                     self.agreed_term.replace(term).is_some_and(|before| has_ended || before != term);
-                if let Some(broken_at) = broken_at
+                if let Some(disagreeing_since) = disagreeing_since
                     && changed
                     && now >= self.start
                 {
-                    self.agreements.record(now - broken_at);
+                    self.agreements.record(now - disagreeing_since);
                 }
             }
         }
@@ -262,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn an_election_takes_from_the_leaders_death_until_all_follow_another() {
+    fn an_election_lasts_from_the_crash_until_all_follow_a_new_leader() {
         let mut leaders = leaders();
         leaders.record_down(s(20), NodeId(0));
         leaders.follow(s(23), NodeId(1), None);
@@ -270,16 +272,18 @@ mod tests {
         leaders.follow(s(25), NodeId(2), Some((NodeId(2), 2)));
         assert!(!leaders.has_agreed_leader());
         leaders.follow(s(27), NodeId(1), Some((NodeId(2), 2)));
+
         let report = report(&mut leaders, s(60));
         assert_eq!((report.elections, report.not_following), (1, 0));
         assert!(report.agreement_us.max.abs_diff(7_000_000) <= 7_000);
         assert_eq!((report.without_leader_us, report.two_leaders_us), (5_000_000, 0));
-        assert!(leaders.any_led(s(11)) && !leaders.any_led(s(10)));
+        assert!(leaders.any_led(s(11)));
+        assert!(!leaders.any_led(s(10)));
     }
 
     /// Nodes keep nothing on disk. If most of them restart, terms begin again at 1.
     #[test]
-    fn a_leader_that_leads_again_after_its_restart_was_elected() {
+    fn regaining_leadership_after_restart_counts_as_an_election() {
         let mut leaders = leaders();
         [0, 1].into_iter().for_each(|node| leaders.record_down(s(20), NodeId(node)));
         leaders.follow(s(24), NodeId(2), None);
@@ -309,6 +313,7 @@ mod tests {
         leaders.resume(s(20), NodeId(0));
         leaders.follow(s(22), NodeId(0), None);
         leaders.follow(s(23), NodeId(0), Some((NodeId(1), 2)));
+
         let report = report(&mut leaders, s(30));
         assert_eq!(leaders.first_several(), Some(s(20)));
         assert_eq!((report.without_leader_us, report.two_leaders_us), (5_000_000, 2_000_000));
@@ -341,13 +346,14 @@ mod tests {
         leaders.record_up(s(23), NodeId(5));
         leaders.follow(s(24), NodeId(2), Some((NodeId(1), 2)));
         assert!(!leaders.has_agreed_leader(), "two have yet to follow");
+
         let report = report(&mut leaders, s(30));
         assert_eq!((report.elections, report.not_following), (1, 2));
         assert!(report.agreement_us.max.abs_diff(4_000_000) <= 4_000, "{report:?}");
     }
 
     #[test]
-    fn following_the_same_leader_again_is_no_election() {
+    fn following_the_same_leader_again_is_not_an_election() {
         let mut leaders = leaders();
         leaders.follow(s(20), NodeId(1), None);
         leaders.follow(s(21), NodeId(1), Some((NodeId(0), 1)));

@@ -1,3 +1,5 @@
+//! Measures how long the cluster takes to detect and recover from each fault.
+
 use std::collections::BTreeSet;
 
 use rumormill_protocol::{NodeId, Time};
@@ -7,27 +9,28 @@ use super::FaultReport;
 use crate::{
     collector::{Collector, Details, End, Observation},
     time::{micros, micros_between},
-    truth::{ActiveFault, GroundTruth, Pair, Reach},
+    truth::{ActiveFault, GroundTruth, Pair, WriteCoverage},
 };
 
-/// Largest shares of wrong views of live nodes for [`FaultReport::healed_95_us`] and [`FaultReport::healed_99_us`].
+/// The fractions of incorrect views tolerated by [`FaultReport::healed_95_us`] and
+/// [`FaultReport::healed_99_us`].
 const WRONG_VIEW_FRACTIONS: [f64; 2] = [0.05, 0.01];
 
-/// Shares of the separated pairs for [`FaultReport::detected_50_us`], `detected_99_us` and `detected_us`.
+/// Fractions of the separated pairs for [`FaultReport::detected_50_us`], `detected_99_us` and `detected_us`.
 const DETECTED_FRACTIONS: [f64; 3] = [0.5, 0.99, 1.0];
 
 /// Tracks each fault until the cluster has recovered from it.
 #[derive(Debug)]
 pub(crate) struct RecoveryCollector {
-    /// By the number of the fault.
+    /// Indexed by fault.
     recoveries: Vec<Recovery>,
-    /// Numbers of faults that have ended, but whose effects remain.
+    /// Indices of the faults that have ended but not yet healed.
     healing: Vec<usize>,
-    /// Whether there are false alarms about live nodes, and whether live nodes are considered dead.
+    /// Whether any live node is suspected or considered dead.
     has_alarms: bool,
     has_false_positives: bool,
-    /// The time since which the share of wrong views is at most that of [`WRONG_VIEW_FRACTIONS`].
-    mostly_right: [Option<Time>; 2],
+    /// Since when incorrect views have stayed within each of [`WRONG_VIEW_FRACTIONS`].
+    mostly_correct_since: [Option<Time>; 2],
 }
 
 #[derive(Clone, Debug, Default)]
@@ -36,23 +39,23 @@ struct Recovery {
     /// [`RecoveryCollector::mostly_right`] at the time when the fault had healed.
     mostly_healed: [Option<Time>; 2],
     /// False positives between nodes that this partition separates.
-    deaths_across: u64,
+    cross_partition_declarations: u64,
     /// The nodes of this partition that others have declared dead.
     declared_dead: BTreeSet<NodeId>,
-    /// The number of its nodes that were live when it began.
+    /// How many of the fault's nodes were live when it began.
     live: usize,
-    /// The times at which these deaths reached the shares of [`DETECTED_FRACTIONS`].
-    noticed_at: [Option<Time>; 3],
+    /// When `cross_partition_declarations` reached each of [`DETECTED_FRACTIONS`].
+    detected_at: [Option<Time>; 3],
     /// The last time after its end, before it healed, at which a live node was considered dead.
     last_false_positive: Option<Time>,
-    /// Restarted and new nodes that others must know again before the fault has healed. The last one is checked
-    /// first.
+    /// Restarted and new nodes that others must know again before the fault has healed. The last one is
+    /// checked first.
     awaited_nodes: Vec<NodeId>,
     /// Covers the finished writes.
     agreement: WritesAgreed,
 }
 
-/// The time at which all nodes had all counted writes that were scheduled before the end of a fault. `None` if a node lacks one.
+/// When all measured writes scheduled before the end of a fault had converged, or `None` if some haven't.
 #[derive(Clone, Copy, Debug)]
 struct WritesAgreed(Option<Time>);
 
@@ -64,8 +67,8 @@ impl Default for WritesAgreed {
 
 impl WritesAgreed {
     /// Adds a write. Ignores writes that were lost with their writer.
-    fn add(&mut self, reach: &Reach<'_>, fault: &ActiveFault) {
-        let is_before_end = fault.ended_at.is_none_or(|ended| reach.intended_at < ended);
+    fn add(&mut self, reach: &WriteCoverage<'_>, fault: &ActiveFault) {
+        let is_before_end = fault.ended_at.is_none_or(|ended| reach.scheduled_at < ended);
         if reach.counts() && is_before_end && !reach.cannot_spread() {
             self.0 = self.0.and_then(|agreed| Some(agreed.max(reach.completed()?)));
         }
@@ -81,7 +84,7 @@ impl Collector for RecoveryCollector {
         match *observation {
             Observation::FaultBegan(number) => self.begin(at, number, truth),
             Observation::FaultEnded(number) => {
-                self.recoveries[number].awaited_nodes = truth.generations.not_known_again();
+                self.recoveries[number].awaited_nodes = truth.generations.unannounced_nodes();
                 self.healing.push(number);
             }
             Observation::WronglyDeclaredDead(pair) => self.record_false_positive(at, pair, truth),
@@ -118,7 +121,7 @@ impl RecoveryCollector {
             healing: Vec::new(),
             has_alarms: false,
             has_false_positives: false,
-            mostly_right: [None; 2],
+            mostly_correct_since: [None; 2],
         }
     }
 
@@ -126,36 +129,41 @@ impl RecoveryCollector {
         let planned = &truth.faults.all()[number].planned;
         let recovery = &mut self.recoveries[number];
         recovery.live = planned.nodes.iter().filter(|node| truth.generations.is_up(**node, at)).count();
-        // A join storm ends when it begins. Only its effects must heal.
+        // A join storm is instantaneous, so it starts healing right away.
         if planned.kind == FaultKind::JoinStorm {
             recovery.awaited_nodes.clone_from(&planned.nodes);
             self.healing.push(number);
         }
     }
 
-    /// Checks which faults have healed. The recorder calls this after all observations of an event or an action,
-    /// because the truth is incomplete between them.
+    /// Checks which faults have healed. Call this only after all observations for an event or action because
+    /// the ground truth is inconsistent in between.
     pub(crate) fn update_healed(&mut self, at: Time, truth: &GroundTruth) {
-        let deaths = truth.false_positives.held_pairs();
-        let wrong_views = truth.false_suspicions.held_pairs() + deaths;
+        let false_positives = truth.false_positives.active_pairs();
+        let wrong_views = truth.false_suspicions.active_pairs() + false_positives;
         let up = truth.generations.count_up();
         let pairs = (up * up.saturating_sub(1)) as f64;
-        for (since, fraction) in self.mostly_right.iter_mut().zip(WRONG_VIEW_FRACTIONS) {
+        for (since, fraction) in self.mostly_correct_since.iter_mut().zip(WRONG_VIEW_FRACTIONS) {
             *since = if wrong_views as f64 <= fraction * pairs { Some(since.unwrap_or(at)) } else { None };
         }
+
         let had_alarms = std::mem::replace(&mut self.has_alarms, wrong_views > 0);
         if wrong_views > 0 && !had_alarms {
             self.reopen_recent_faults(at, truth);
         }
-        let had_false_positives = std::mem::replace(&mut self.has_false_positives, deaths > 0);
-        if had_false_positives || deaths > 0 {
+
+        let had_false_positives = std::mem::replace(&mut self.has_false_positives, false_positives > 0);
+        if had_false_positives || false_positives > 0 {
             for &number in &self.healing {
                 self.recoveries[number].last_false_positive = Some(at);
             }
         }
+
         if wrong_views > 0 {
             return;
         }
+
+        // All views are correct, so a fault has healed once its new and restarted nodes are known.
         self.healing.retain(|&number| {
             let recovery = &mut self.recoveries[number];
             while let Some(&node) = recovery.awaited_nodes.last()
@@ -166,35 +174,37 @@ impl RecoveryCollector {
             let healed = recovery.awaited_nodes.is_empty();
             if healed {
                 recovery.healed_at = Some(at);
-                recovery.mostly_healed = self.mostly_right;
+                recovery.mostly_healed = self.mostly_correct_since;
             }
             !healed
         });
     }
 
-    /// An observer declares a live member dead.
+    /// Tracks how far each active partition has been detected.
     fn record_false_positive(&mut self, at: Time, Pair { observer, member }: Pair, truth: &GroundTruth) {
         for (fault, recovery) in truth.faults.all().iter().zip(&mut self.recoveries) {
             let planned = &fault.planned;
-            let divides_all = planned.kind == FaultKind::Partition && planned.apart.is_none();
+            let divides_all = planned.kind == FaultKind::Partition && planned.first_side.is_none();
             if !fault.is_active() || !divides_all || !planned.separates(observer, member) {
                 continue;
             }
-            recovery.deaths_across += 1;
+
+            recovery.cross_partition_declarations += 1;
             if planned.nodes.binary_search(&member).is_ok() {
                 recovery.declared_dead.insert(member);
             }
+
             let pairs =
                 (2 * recovery.live * truth.generations.count_up().saturating_sub(recovery.live)) as f64;
-            for (noticed, fraction) in recovery.noticed_at.iter_mut().zip(DETECTED_FRACTIONS) {
-                if noticed.is_none() && recovery.deaths_across as f64 >= fraction * pairs {
-                    *noticed = Some(at);
+            for (detected, fraction) in recovery.detected_at.iter_mut().zip(DETECTED_FRACTIONS) {
+                if detected.is_none() && recovery.cross_partition_declarations as f64 >= fraction * pairs {
+                    *detected = Some(at);
                 }
             }
         }
     }
 
-    /// False alarms begin. Faults that ended shortly before have not healed yet.
+    /// Attributes a new false suspicion to recently ended faults, which therefore haven't healed after all.
     fn reopen_recent_faults(&mut self, at: Time, truth: &GroundTruth) {
         for number in truth.faults.recently_ended(at) {
             if self.recoveries[number].healed_at.take().is_some() {
@@ -207,27 +217,29 @@ impl RecoveryCollector {
     fn report(&self, fault: &ActiveFault, recovery: &Recovery, truth: &GroundTruth) -> Option<FaultReport> {
         let began = fault.began_at?;
         let planned = &fault.planned;
-        // The nodes get a new key one after the other. The cluster recovers after the last one.
+
+        // Keys are rotated one node at a time, so recovery starts after the last node.
         let rekey_continues =
             planned.kind == FaultKind::Rekey
                 && truth.faults.all().iter().any(|next| {
                     next.planned.kind == FaultKind::Rekey && Some(next.planned.at) == planned.end()
                 });
         let ended = if rekey_continues { None } else { fault.ended_at };
-        let detected_us = recovery.noticed_at.map(|at| at.map(|at| micros(at - began)));
+
+        let detected_us = recovery.detected_at.map(|at| at.map(|at| micros(at - began)));
         let mostly_healed =
-            if recovery.healed_at.is_some() { recovery.mostly_healed } else { self.mostly_right };
+            if recovery.healed_at.is_some() { recovery.mostly_healed } else { self.mostly_correct_since };
         let mostly_healed_us = mostly_healed.map(|since| {
-            if !fault.disturbs() {
+            if !fault.impairs_nodes() {
                 return None;
             }
             let ended = ended?;
             Some(micros(since?.max(ended) - ended))
         });
-        // The time since which the cluster can recover.
-        let over = if planned.kind == FaultKind::JoinStorm { fault.began_at } else { ended };
-        let healed_us = over.zip(recovery.healed_at).map(|(over, healed)| micros(healed - over));
-        let no_false_positive_us = if !fault.disturbs() {
+
+        let recovery_start = if planned.kind == FaultKind::JoinStorm { fault.began_at } else { ended };
+        let healed_us = recovery_start.zip(recovery.healed_at).map(|(start, healed)| micros(healed - start));
+        let no_false_positive_us = if !fault.impairs_nodes() {
             // A restarted node counts as dead until the others know its new generation.
             healed_us
         } else if self.has_false_positives {
@@ -235,6 +247,7 @@ impl RecoveryCollector {
         } else {
             ended.map(|ended| recovery.last_false_positive.map_or(0, |last| micros(last - ended)))
         };
+
         Some(FaultReport {
             kind: planned.kind,
             nodes: planned.nodes.len() as u64,
@@ -262,6 +275,6 @@ impl RecoveryCollector {
 fn is_integrated(fault: FaultKind, node: NodeId, truth: &GroundTruth) -> bool {
     match fault {
         FaultKind::JoinStorm => truth.joins.is_integrated(node, &truth.generations),
-        _ => !truth.generations.is_up_at_end(node) || truth.generations.is_known_again(node),
+        _ => !truth.generations.is_up_now(node) || truth.generations.is_known_to_all(node),
     }
 }

@@ -1,3 +1,5 @@
+//! Compares the final membership views with the ground truth.
+
 use rumormill_net::Inspection;
 use rumormill_protocol::{NodeId, Status, Time};
 
@@ -7,7 +9,6 @@ use crate::{
     truth::{Generations, GroundTruth},
 };
 
-/// Compares the final member lists with the truth.
 #[derive(Debug, Default)]
 pub(crate) struct MembershipCollector(MembershipResult);
 
@@ -35,16 +36,17 @@ fn add(
     inspections: &[Inspection],
 ) {
     let mut observers = 0;
-    for inspection in inspections.iter().filter(|inspection| generations.is_up_at_end(inspection.node)) {
+    for inspection in inspections.iter().filter(|inspection| generations.is_up_now(inspection.node)) {
         observers += 1;
         for ((&member, &status), &generation) in
             members.iter().zip(&inspection.statuses).zip(&inspection.generations)
         {
-            if !generations.is_up_at_end(member) {
+            if !generations.is_up_now(member) {
                 let phantom = matches!(status, Status::Alive | Status::Suspect);
                 membership.phantom_pairs += u64::from(phantom);
                 continue;
             }
+
             *match status {
                 Status::Alive => &mut membership.alive_pairs,
                 Status::Suspect => &mut membership.suspect_pairs,
@@ -55,6 +57,7 @@ fn add(
             membership.stale_generation_pairs += u64::from(old);
         }
     }
+
     membership.observers = membership.observers.max(observers);
     membership.members += members.len() as u64;
 }

@@ -1,17 +1,17 @@
-//! The data of problems that have more than a few numbers.
+//! Payloads of the more complex [`Problem`](super::Problem) variants.
 
-/// Explains why there was more than one leader, or why nodes acted on different values.
+/// Possible causes of a split brain, that is, of multiple leaders or conflicting decisions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Split {
+pub struct SplitBrainCauses {
     /// A fault made clocks run at different speeds.
     pub skewed: bool,
-    /// Nodes joined while other nodes were cut off.
+    /// Nodes joined during a partition.
     pub joined_during_partition: bool,
 }
 
 /// Explains why there was no leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Leaderless {
+pub enum NoLeaderReason {
     /// The lease was shorter than an election takes.
     ShortLease {
         /// The lease.
@@ -30,11 +30,11 @@ pub enum Leaderless {
     Unexplained,
 }
 
-/// The effect of stalls on the times of one kind of event.
+/// How stalls affected the latency of one kind of event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StallEffect {
     /// The kind of event.
-    pub awaited: Awaited,
+    pub awaited: PropagatedEvent,
     /// The 99th percentile of the measured times.
     pub p99_us: u64,
     /// The same percentile after the stalls are subtracted from each time.
@@ -56,19 +56,19 @@ pub struct LongestStall {
 
 /// An event that has to reach all nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Awaited {
+pub enum PropagatedEvent {
     /// A write.
     Write,
-    /// The news of a failure.
+    /// A node failure.
     Failure,
 }
 
-/// The remedy for an overloaded machine.
+/// The fix to suggest for an overloaded machine.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Remedy {
     /// Other programs caused most of the CPU usage.
     StopOtherPrograms {
-        /// Their share of the CPU, from 0 to 1.
+        /// Their fraction of the CPU, from 0 to 1.
         fraction: f64,
     },
     /// The nodes caused most of the CPU usage.
@@ -78,7 +78,7 @@ pub enum Remedy {
     },
 }
 
-/// The direction of packets, in the view of a host.
+/// Packet direction, relative to a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Direction {
     /// From the host.
@@ -87,24 +87,25 @@ pub enum Direction {
     Incoming,
 }
 
-/// The numbers of events that had not reached all nodes when the run ended.
+/// Counts of events that had not reached all nodes when the run ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MissingEvents {
-    /// Writes that some node lacked.
+    /// Undelivered writes.
     pub writes: u64,
-    /// Scheduled writes that no node had made.
+    /// Scheduled writes that were never issued.
     pub unissued_writes: u64,
-    /// Failures that some node did not know.
+    /// Failures that some node had not detected.
     pub failures: u64,
-    /// Joins and leaves that some node did not know. A join also counts if the new node did not know all nodes.
+    /// Joins and leaves that had not reached every node. A join also counts if the new node had not
+    /// discovered all members.
     pub joins_and_leaves: u64,
     /// Restarted nodes that were still missing.
     pub restarts: u64,
-    /// Restarted or new nodes that lacked older data.
+    /// Restarted or new nodes that had not caught up.
     pub nodes_without_data: u64,
-    /// Slots that some node had not settled.
+    /// Slots that some node had not decided.
     pub slots: u64,
-    /// Part of `slots`: at least half of the nodes had lost their votes.
+    /// The subset of `slots` where at least half of the nodes had lost their votes.
     pub slots_without_majority: u64,
     /// Live nodes that followed no leader, although there was one.
     pub nodes_without_leader: u64,
@@ -121,7 +122,7 @@ impl MissingEvents {
             && self.unissued_writes + self.nodes_without_leader + self.false_positive_pairs == 0
     }
 
-    /// Whether the times of the result include events that are missing.
+    /// Whether missing events turn some reported latencies into lower bounds.
     pub(super) const fn has_lower_bounds(&self) -> bool {
         self.writes + self.slots + self.member_events() > 0
     }

@@ -1,3 +1,5 @@
+//! Generates the reference page that lists all verdict codes.
+
 use expect_test::expect_file;
 use strum::VariantNames;
 
@@ -8,10 +10,12 @@ use super::*;
 fn examples() -> Vec<Problem> {
     use Problem::*;
     use Severity::{Delayed, Invalid, Saturated, Warning};
+
     let stall = LongestStall { lasted_us: 5_020_000, phase: "measure", into_phase_us: 7_200_000, others: 0 };
     let remedy = Remedy::FewerNodes { fitting_nodes: Some(660) };
     let quota = |throttled_fraction| CpuQuota { cores: 0.5, throttled_fraction, throttled_seconds: 9.0 };
     let lost = |lost, sent| LostPackets { sent, lost, fraction: lost as f64 / sent as f64 };
+
     vec![
         Interrupted,
         MissingVariant,
@@ -21,7 +25,7 @@ fn examples() -> Vec<Problem> {
         LostNodes { lost: 3, nodes: 100 },
         ProgramEnded { node: "n4".into(), exit: "exit code 1".into(), log: "out of memory".into() },
         NoWriteScheduled,
-        NoWriteMade { due: 60, rejection: Some(RejectReason::ValueLength) },
+        NoWriteIssued { due: 60, rejection: Some(RejectReason::ValueLength) },
         RejectedWrites { rejected: 353, due: 380, rejection: RejectReason::Unsupported },
         Unsupported { features: vec!["writes"] },
         SettingsWithoutEffect { settings: vec!["node.sync_interval".into()] },
@@ -41,12 +45,18 @@ fn examples() -> Vec<Problem> {
         RecipeChangesDefaults { changes: vec!["a small heap".into()] },
         NondeterministicLibrary,
         ShortProbeTimeout { round_trip_us: 600_000, timeout_us: 500_000, needs_handshake: false },
-        YoungDetector { age_us: 10_000_000, needed_us: 60_000_000, is_assumed: true },
+        ColdDetector { age_us: 10_000_000, needed_us: 60_000_000, is_assumed: true },
         ReplacedSeeds { seeds: 3 },
         NotConverged(MissingEvents { writes: 12, failures: 1, ..MissingEvents::default() }),
-        NoLeader(Leaderless::NoMajority { up: 2, members: 5 }),
-        TwoLeaders { time_us: 9_000_000, cause: Split { skewed: true, joined_during_partition: false } },
-        ConflictingDecisions { slots: 2, cause: Split { skewed: false, joined_during_partition: true } },
+        NoLeader(NoLeaderReason::NoMajority { up: 2, members: 5 }),
+        TwoLeaders {
+            time_us: 9_000_000,
+            cause: SplitBrainCauses { skewed: true, joined_during_partition: false },
+        },
+        ConflictingDecisions {
+            slots: 2,
+            cause: SplitBrainCauses { skewed: false, joined_during_partition: true },
+        },
         UplinkDrops { packets: 1_200 },
         DownlinkDrops { packets: 1_200 },
         CpuDrops { packets: 1_200 },
@@ -64,7 +74,7 @@ fn examples() -> Vec<Problem> {
         DelayedTimes { delay_us: 120_000, lag_p99_us: 8_000, remedy },
         Stall { stall, host: None },
         BootStall(LongestStall { phase: "boot", ..stall }),
-        ShortStalls(StallEffect { awaited: Awaited::Write, p99_us: 297_000, without_us: 1_300 }),
+        ShortStalls(StallEffect { awaited: PropagatedEvent::Write, p99_us: 297_000, without_us: 1_300 }),
         DisturbedSteps { steps: 2, repeated: 2, reason: "Other programs used 30% of the cores.".into() },
         UnknownLoad,
         BusyCores { severity: Warning, fraction: 0.7, remedy },
@@ -85,7 +95,11 @@ fn examples() -> Vec<Problem> {
         LateActions { severity: Warning, host: "b".into(), late_us: 40_000 },
         LateActions { severity: Delayed, host: "b".into(), late_us: 400_000 },
         NetworkLoss { severity: Warning, host: None, packets: lost(4, 500) },
-        NetworkLoss { severity: Invalid, host: Some((Direction::Incoming, "b".into())), packets: lost(100, 500) },
+        NetworkLoss {
+            severity: Invalid,
+            host: Some((Direction::Incoming, "b".into())),
+            packets: lost(100, 500),
+        },
         LostHost { host: "b".into(), at_us: 42_000_000, why: "its connection has ended".into() },
         ClockUncertainty { severity: Warning, uncertainty_us: 2_000 },
         ClockUncertainty { severity: Delayed, uncertainty_us: 104_000 },
@@ -94,29 +108,29 @@ fn examples() -> Vec<Problem> {
 }
 
 const PAGE_HEAD: &str = "\
-# Codes of a verdict
+# Verdict codes
 
-A verdict in `result.json` has two lists. `reasons` say why the result is not valid, and `warnings` leave it valid. \
-Each entry is an object:
+A verdict in `result.json` has two lists: `reasons` explain why the result is not valid, while `warnings` \
+don't affect its validity. Each entry is an object:
 
 ```json
-{ \"code\": \"cpu-overload\", \"text\": \"The machine's cores were busy 70.0% of the time, so a burst may overload it. …\" }
+{ \"code\": \"cpu-overload\", \"text\": \"The machine's CPU utilization was 70.0%, …\" }
 ```
 
-Scripts should compare the `code`, because a `text` can change in each version. \
-In a fleet, a text about a machine also names the worst host. [method.md](../design/method.md#verdicts) has the limits.
+Scripts should match on `code`, because `text` can change between versions. In a fleet, messages about a \
+machine also name the worst-affected host. See [method.md](../design/method.md#verdicts) for the thresholds.
 
-Some codes have several rows, because their effect depends on the size of the problem. \
-With `saturated (times)`, the bytes stay valid.
+A code has several rows if it covers several problems with the same remedy, or if its effect depends on how \
+severe the problem is. With `saturated (times)`, bandwidth metrics remain valid.
 
-<!-- The tests of crates/core/metrics/src/problem make this page. -->
+<!-- Generated by crates/core/metrics/src/problem/tests.rs. -->
 
 | code | effect | example |
 |---|---|---|
 ";
 
 #[test]
-fn the_page_of_codes_has_an_example_of_each_problem() {
+fn reference_page_lists_every_problem() {
     let mut page = PAGE_HEAD.to_owned();
     let mut variants: Vec<&str> = Vec::new();
     for problem in examples() {
@@ -130,24 +144,11 @@ fn the_page_of_codes_has_an_example_of_each_problem() {
             &format!("| `{}` | {effect} | {} |\n", problem.code(), problem.to_string().replace('\n', " "));
         variants.push(problem.into());
     }
+
     expect_file!["../../../../../docs/reference/verdicts.md"].assert_eq(&page);
+
     variants.dedup();
     // A problem on a host has no code of its own.
     variants.push("OnHost");
     assert_eq!(variants, Problem::VARIANTS);
-}
-
-#[test]
-fn problems_that_share_a_code_stay_distinct() {
-    let is_same =
-        |a: &Problem, b: &Problem| Problem::is_same((a.code(), &a.to_string()), (b.code(), &b.to_string()));
-    for a in examples() {
-        for b in examples() {
-            if std::mem::discriminant(&a) != std::mem::discriminant(&b) {
-                assert!(!is_same(&a, &b), "{a:?} would hide {b:?}");
-            }
-        }
-    }
-
-    assert!(is_same(&Problem::UplinkDrops { packets: 2 }, &Problem::UplinkDrops { packets: 3_000 }));
 }

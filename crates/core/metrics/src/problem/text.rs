@@ -1,4 +1,4 @@
-//! The words of all problems.
+//! User-facing messages for each [`Problem`].
 
 use std::fmt;
 
@@ -11,51 +11,66 @@ use rumormill_protocol::{
 use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
 
 use super::{
-    Awaited, Direction, Leaderless, LongestStall, MissingEvents, Problem, Remedy, Severity, Split,
-    StallEffect,
+    Direction, LongestStall, MissingEvents, NoLeaderReason, Problem, PropagatedEvent, Remedy, Severity,
+    SplitBrainCauses, StallEffect,
 };
 use crate::{Drift, time::micros};
 
-/// A sentence names at most this many other hosts with the same problem.
+/// The most hosts that a message lists by name, in addition to the worst one.
 const HOSTS_NAMED_MAX: usize = 4;
+
+// Reports show one message per code, so problems that share a code also share a hint.
+const RERUN_HINT: &str =
+    "Rerun the command. For run and compare, add --resume and the same --out to skip finished runs.";
+const NODE_EXIT_HINT: &str = "Check the node logs for the cause, then rerun.";
+const WORKLOAD_HINT: &str = "Adjust the workload to what the nodes accept.";
+const LINK_HINT: &str = "Raise the link rates or reduce the traffic.";
+const GOSSIP_HINT: &str = "Reduce the gossip load from writes, churn or false suspicions.";
+const HANDSHAKE_HINT: &str = "Allow for this overhead when comparing with a system that uses plain UDP.";
+const STALL_HINT: &str = "Rerun on an idle machine, without pausing the process or suspending the machine.";
+const BACKGROUND_HINT: &str = "Stop other programs and rerun.";
+const SOCKET_HINT: &str = "Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.";
 
 impl fmt::Display for Problem {
     #[rustfmt::skip]
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Interrupted => write!(out,
-                "The run was interrupted, so the metrics cover only a part of it. Repeat the run, and let it finish."),
+                "The run was interrupted, so the metrics cover only part of it. {RERUN_HINT}"),
             Self::MissingVariant => write!(out,
-                "The command ended before all runs were measured. Repeat it with --resume and the same --out."),
+                "The command stopped before all runs were measured. {RERUN_HINT}"),
             Self::RunFailed => write!(out,
-                "The cluster failed to start or stopped early. The cause was printed to standard error."),
+                "The cluster failed to start or stopped early. See standard error for the cause."),
             Self::NothingMeasured => write!(out,
-                "The measured phase has no data: it took no time, or no node sent a packet. Make phases.measure longer than \
+                "No packets were sent during the measured phase. Increase phases.measure to more than \
                  node.protocol_period."),
             Self::IncompleteBoot { booted, nodes } => write!(out,
-                "Only {} of {} nodes knew all members and had their connections when the measured phase began, \
-                 so the metrics include the boot. Make phases.warm_up longer.",
+                "Only {} of {} nodes had fully joined the cluster when measurement began, so the metrics \
+                 include part of the boot. Increase phases.warm_up.",
                 count(*booted), count(*nodes)),
             Self::LostNodes { lost, nodes } => write!(out,
-                "{} of {} nodes ended without a fault of the scenario, so the metrics describe a smaller cluster. \
-                 Look for the nodes' errors above, and repeat the run.",
+                "{} of {} nodes exited unexpectedly, so the metrics describe a smaller cluster. \
+                 {NODE_EXIT_HINT}",
                 count(*lost), count(*nodes)),
             Self::ProgramEnded { node, exit, log } => write!(out,
-                "{node} ended by itself ({exit}). The last lines of its log:\n{log}"),
+                "{node} exited unexpectedly ({exit}). {NODE_EXIT_HINT} Its log ends with:\n{log}"),
             Self::NoWriteScheduled => write!(out,
-                "No write was scheduled in the measured phase. Make phases.measure longer, or write more often."),
-            Self::NoWriteMade { due, rejection: None } => write!(out,
-                "{} writes were scheduled in the measured phase, but no node made one.",
+                "No writes were scheduled during the measured phase. Increase phases.measure or the write \
+                 rate."),
+            Self::NoWriteIssued { due, rejection: None } => write!(out,
+                "None of the {} writes scheduled during the measured phase was issued. {WORKLOAD_HINT}",
                 count(*due)),
-            Self::NoWriteMade { due, rejection: Some(rejection) } => write!(out,
-                "{} writes were scheduled in the measured phase, but no node made one. Nodes refused them: {}.",
+            Self::NoWriteIssued { due, rejection: Some(rejection) } => write!(out,
+                "None of the {} writes scheduled during the measured phase was issued, because {}. \
+                 {WORKLOAD_HINT}",
                 count(*due), cause_of_rejection(*rejection)),
 
             Self::RejectedWrites { rejected, due, rejection } => write!(out,
-                "Nodes refused {} of {} writes: {}.",
+                "Nodes rejected {} of {} writes because {}. {WORKLOAD_HINT}",
                 count(*rejected), count(*due), cause_of_rejection(*rejection)),
             Self::Unsupported { features } => write!(out,
-                "This program does not support {}. The run left it out, and has no metrics for it.",
+                "This program does not support {}, so that part of the scenario was skipped and has no \
+                 metrics.",
                 features.join(" or ")),
             Self::SettingsWithoutEffect { settings } if settings.len() == 1 => write!(out,
                 "{} has no effect in this run. Remove it.",
@@ -63,57 +78,62 @@ impl fmt::Display for Problem {
             Self::SettingsWithoutEffect { settings } => write!(out,
                 "{} have no effect in this run. Remove them.",
                 settings.join(" and ")),
-            Self::SyncIntervalRaised(interval_adjustment) => write!(out,
-                "Nodes exchanged state every {} instead of every {}. With the requested interval, the largest variant \
-                 needs about {} in the whole cluster. This machine can handle about {}. \
-                 Use --clock stepped, fewer nodes, or --force to try the requested interval.",
-                duration_us(interval_adjustment.used_interval_us), duration_us(interval_adjustment.requested_interval_us),
-                bytes_per_second(interval_adjustment.requested_bytes_per_second), bytes_per_second(interval_adjustment.capacity_bytes_per_second)),
+            Self::SyncIntervalRaised(adjustment) => write!(out,
+                "Nodes synced every {} instead of every {}, because the heaviest variant would need about {} \
+                 cluster-wide and this machine can handle about {}. Use --clock stepped or fewer nodes, or \
+                 pass --force to try the requested interval anyway.",
+                duration_us(adjustment.used_interval_us), duration_us(adjustment.requested_interval_us),
+                bytes_per_second(adjustment.requested_bytes_per_second),
+                bytes_per_second(adjustment.capacity_bytes_per_second)),
             Self::SyncBehind { fraction } => write!(out,
-                "Only {} of the scheduled sync rounds took place because the links were still busy, so the bandwidth \
-                 understates what this strategy needs. Raise node.sync_interval or network.rate.",
+                "Only {} of the scheduled sync rounds took place because the links were still busy, so the \
+                 bandwidth understates what this strategy needs. Raise node.sync_interval or network.rate.",
                 percent(*fraction)),
             Self::ShortWarmUp { warm_up, needed } => write!(out,
-                "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the metrics can be too low. Set \
-                 phases.warm_up to that time, or use --on sim.",
+                "The warm-up was {}, but write traffic takes {} to reach a steady state, so the metrics may \
+                 be too low. Increase phases.warm_up accordingly, or use --on sim.",
                 format_duration(*warm_up), format_duration(*needed)),
             Self::UnsteadyTraffic { change } => write!(out,
-                "Traffic still changed by {} between two windows when the warm-up began, \
-                 so rates depend on the time of measurement. Make phases.warm_up longer.",
+                "Idle traffic still varied by {} between consecutive windows before the warm-up, so rates \
+                 may depend on when they were measured. Check that they hold with a longer --duration. This \
+                 warning will remain, even with a longer warm-up.",
                 percent(*change)),
             Self::Drift(Drift::State { from_bytes, to_bytes }) => write!(out,
-                "The state of a node {} from {} to {} in the measured phase, so the metrics depend on its duration. \
-                 Give old and new values one size with --value-size. \
-                 With deletes or hot keys, make phases.warm_up longer.",
-                if to_bytes < from_bytes { "shrinks" } else { "grows" }, bytes(*from_bytes), bytes(*to_bytes)),
+                "Per-node state {} from {} to {} during the measured phase, so the metrics depend on its \
+                 duration. Use --value-size to make initial and written values the same size. With deletes \
+                 or hot keys, increase phases.warm_up.",
+                if to_bytes < from_bytes { "shrank" } else { "grew" }, bytes(*from_bytes), bytes(*to_bytes)),
             Self::Drift(Drift::Bandwidth { change }) => write!(out,
-                "The bandwidth {} by {} from the first half of the measured phase to the second, so it depends on the duration. \
-                 Make phases.warm_up longer, unless overload or writes at fixed times are the cause.",
-                if *change < 0.0 { "shrinks" } else { "grows" }, percent(change.abs())),
+                "Bandwidth {} by {} between the two halves of the measured phase, so it depends on the \
+                 duration. Increase phases.warm_up, unless the cause is overload or writes at fixed times.",
+                if *change < 0.0 { "shrank" } else { "grew" }, percent(change.abs())),
             Self::RepeatedValues { repeats, values } => write!(out,
-                "The state had repeats: up to {} among {} values. So compression can save too much. Give --values a file with \
-                 a different value for each key and each write.",
+                "Up to {} of {} values in the state were duplicates, which can overstate the gain from \
+                 compression. Pass --values a file with a distinct value for every key and write.",
                 count(*repeats), count(*values)),
             Self::ReplacedValues => write!(out,
-                "These nodes cannot take the values, so each byte became a letter or a digit. Such text has a quarter less \
-                 information than random bytes. Use --values json or a file with lines of text."),
+                "These nodes can't store the configured values, so each byte was replaced with a letter or \
+                 digit. Such text has 25% less entropy than random bytes. Use --values json or a text \
+                 file."),
             Self::RecipeWithoutSteadyAfter => write!(out,
-                "The recipe has no steady_after. Traffic that begins late is missing in this run, such as a full exchange every \
-                 few minutes. Set steady_after to the time until all periodic traffic of a node has begun."),
+                "The recipe doesn't set steady_after, so this run may have missed infrequent traffic such as \
+                 a full sync every few minutes. Set steady_after to the time it takes for all of a node's \
+                 periodic traffic to start."),
             Self::RecipeChangesDefaults { changes } => write!(out,
-                "The recipe changes defaults of this program: {}.",
+                "The recipe overrides this program's defaults: {}.",
                 changes.join("; ")),
             Self::NondeterministicLibrary => write!(out,
-                "The same seed can give slightly different metrics with this library. To see the difference, run it again, and \
-                 compare both directories with rumormill diff."),
+                "This library is not deterministic, so the same seed can give slightly different metrics. To \
+                 see by how much, rerun and compare the two results with rumormill diff."),
             Self::ShortProbeTimeout { round_trip_us, timeout_us, needs_handshake } => write!(out,
-                "The answer to a probe{} takes at least {}, but node.probe_timeout is {}. \
-                 This causes false suspicions or indirect probes. Raise node.probe_timeout, or use node.preset=wan.",
+                "A probe{} takes at least {} to be acknowledged, but node.probe_timeout is {}, which causes \
+                 false suspicions or indirect probes. Raise node.probe_timeout or use node.preset=wan.",
                 if *needs_handshake { " that first needs a handshake" } else { "" },
                 duration_us(*round_trip_us), duration_us(*timeout_us)),
-            Self::YoungDetector { age_us, needed_us, is_assumed } => write!(out,
-                "The first fault came {} after the warm-up began. A failure detector that learns from heartbeats \
-                 then judges differently than in a cluster that has run for a while. Set phases.warm_up to {}.{}",
+            Self::ColdDetector { age_us, needed_us, is_assumed } => write!(out,
+                "The first fault began only {} after the start of the warm-up, before an adaptive failure \
+                 detector has seen enough heartbeats to behave as in a long-running cluster. Increase \
+                 phases.warm_up to {}.{}",
                 duration_us(*age_us), duration_us(*needed_us),
                 if *is_assumed {
                     " If the detector has fixed timeouts, set fixed_detector = true in the recipe instead."
@@ -121,172 +141,179 @@ impl fmt::Display for Problem {
                     ""
                 }),
             Self::ReplacedSeeds { seeds } => write!(out,
-                "A fault stopped all seed nodes together, so restarted nodes joined through others that stayed up. \
-                 To see whether the cluster also recovers without these, set cluster.seeds to {:?}.",
+                "A fault stopped all seed nodes at once, so restarted nodes joined through other live nodes \
+                 instead. To test recovery without this fallback, set cluster.seeds to {:?}.",
                 Vec::from_iter(0..*seeds)),
             Self::NotConverged(events) => write!(out,
                 "When the run ended, {}. {}{}",
                 missing_events(events).join(", "),
                 if events.has_lower_bounds() {
-                    "Missing events count with their waiting time, which is a lower bound (marked >). "
+                    "The affected latencies are lower bounds (marked >). "
                 } else {
                     ""
                 },
                 hint_for_missing_events(events).join(" ")),
 
-            Self::NoLeader(Leaderless::Unexplained) => write!(out,
-                "There was no leader in the whole measured phase."),
-            Self::NoLeader(Leaderless::ShortLease { lease_us, needed_us }) => write!(out,
-                "There was no leader in the whole measured phase. node.election_lease is {}, \
-                 but an election takes about {} with this network latency. Make the lease longer.",
+            Self::NoLeader(NoLeaderReason::Unexplained) => write!(out,
+                "There was no leader during the measured phase."),
+            Self::NoLeader(NoLeaderReason::ShortLease { lease_us, needed_us }) => write!(out,
+                "There was no leader during the measured phase, because the lease is {} and an election \
+                 takes about {} at this network latency. Increase node.election_lease.",
                 duration_us(*lease_us), duration_us(*needed_us)),
-            Self::NoLeader(Leaderless::NoMajority { up, members }) => write!(out,
-                "There was no leader in the whole measured phase. \
-                 A leader needs the votes of a majority of all members, but only {} of {} were up.",
+            Self::NoLeader(NoLeaderReason::NoMajority { up, members }) => write!(out,
+                "There was no leader during the measured phase, because an election needs a majority and \
+                 only {} of {} members were up.",
                 count(*up), count(*members)),
             Self::TwoLeaders { time_us, cause } => write!(out,
                 "There was more than one leader for a total of {}. {}",
                 duration_us(*time_us), causes_of_split(*cause)),
             Self::ConflictingDecisions { slots, cause } => write!(out,
-                "Nodes acted on different values for {} slots. {}",
+                "Nodes decided conflicting values for {} slots. {}",
                 count(*slots), causes_of_split(*cause)),
 
             Self::UplinkDrops { packets } => write!(out,
-                "{} packets were dropped because they exceeded network.rate or group.uplink_rate. Raise it, or reduce the traffic.",
+                "{} packets were dropped because they exceeded network.rate or group.uplink_rate. \
+                 {LINK_HINT}",
                 count(*packets)),
             Self::DownlinkDrops { packets } => write!(out,
-                "{} packets were dropped because they exceeded network.downlink_rate or group.downlink_rate. Raise it, or reduce the traffic.",
+                "{} packets were dropped because they exceeded network.downlink_rate or group.downlink_rate. \
+                 {LINK_HINT}",
                 count(*packets)),
             Self::CpuDrops { packets } => write!(out,
-                "{} packets were dropped because nodes could not handle them in time. \
-                 Lower cluster.cpu_per_packet, or reduce the traffic.",
+                "{} packets were dropped because the simulated CPUs were overloaded. Lower \
+                 cluster.cpu_per_packet or reduce the traffic.",
                 count(*packets)),
             Self::CpuNotModeled { packets_per_second, core_fraction } => write!(out,
-                "The busiest node sent and received {} packets per second, and simulated nodes need no CPU time. \
-                 At {} per packet, a real node would need {} of a core, and may not keep up. \
-                 Set cluster.cpu_per_packet={}us to simulate this.",
-                count(*packets_per_second as u64), duration_us(micros(TYPICAL_CPU_PER_PACKET)), percent(*core_fraction),
-                micros(TYPICAL_CPU_PER_PACKET)),
+                "CPU time is not modeled, but the busiest node handled {} packets per second. At {} per \
+                 packet, a real node would need {} of a core and might not keep up. Set \
+                 cluster.cpu_per_packet={}us to simulate this.",
+                count(*packets_per_second as u64), duration_us(micros(TYPICAL_CPU_PER_PACKET)),
+                percent(*core_fraction), micros(TYPICAL_CPU_PER_PACKET)),
             Self::NoCongestionControl { limit_bytes_per_second, sent_bytes_per_second } => write!(out,
-                "This simulation has no congestion control, so its times can be much too short. \
-                 With this loss and latency, a QUIC connection carries about {}, and a node sent {}. Use --fidelity quic.",
+                "This simulation has no congestion control, so its latencies may be far too low. At this \
+                 loss and latency, a QUIC connection carries about {}, and a node sent {}. Use --fidelity \
+                 quic.",
                 bytes_per_second(*limit_bytes_per_second), bytes_per_second(*sent_bytes_per_second)),
             Self::OversizedDatagrams { datagrams } => write!(out,
-                "{} datagrams were longer than 65,507 B, the limit of UDP. They were dropped, as on a real network. Send less \
-                 at once, or use TCP.",
+                "{} datagrams exceeded UDP's limit of 65,507 B and were dropped, as they would be on a real \
+                 network. Send smaller datagrams or use TCP.",
                 count(*datagrams)),
             Self::WritesBehindMembers { members } => write!(out,
-                "Writes waited because messages about members filled the packets, and nodes send those first. \
-                 {} of them waited in a node on average, and {} at most. Fewer false suspicions help.",
+                "Writes were delayed because membership updates, which take priority, filled the gossip \
+                 packets. Nodes had {} updates queued on average and {} at most. {GOSSIP_HINT}",
                 count(members.mean as u64), count(members.max)),
             Self::LongQueues { warnings, depth_max, dropped: 0 } => write!(out,
-                "Real nodes would log {} warnings about long queues. Up to {} messages waited in one node. None was dropped.",
+                "Real nodes would log {} queue depth warnings. The longest queue held {} messages, and none \
+                 were dropped. {GOSSIP_HINT}",
                 count(*warnings), count(*depth_max)),
             Self::LongQueues { warnings, depth_max, dropped } => write!(out,
-                "Real nodes would log {} warnings about long queues. Up to {} messages waited in one node. \
-                 {} messages were dropped.",
+                "Real nodes would log {} queue depth warnings. The longest queue held {} messages, and {} \
+                 were dropped. {GOSSIP_HINT}",
                 count(*warnings), count(*depth_max), count(*dropped)),
             Self::SendQueueOverflow { connections, is_by_fault: true } => write!(out,
-                "{} connections were closed because too much data waited for the peer. \
-                 Faults paused, blocked or cut off nodes, and such nodes receive nothing.",
+                "{} connections were closed because their send queues overflowed. This is expected when \
+                 faults pause, block or partition the receivers.",
                 count(*connections)),
             Self::SendQueueOverflow { connections, is_by_fault: false } => write!(out,
-                "{} connections were closed because too much data waited for the peer. Send less state, or send it less often.",
+                "{} connections were closed because their send queues overflowed. Reduce the state size or \
+                 sync less often.",
                 count(*connections)),
             Self::FirstContacts { fraction } => write!(out,
-                "{} of the bytes set up connections (QUIC handshakes). Their share falls while nodes connect \
-                 for the first time. Make phases.warm_up longer to measure a cluster that has run for a while.",
+                "QUIC handshakes made up {} of the traffic because nodes were still connecting for the first \
+                 time. Increase phases.warm_up to measure the steady state.",
                 percent(*fraction)),
             Self::DialsToDeadNodes { fraction, dials, failed } => write!(out,
-                "{} of the bytes set up connections (QUIC handshakes). {} of {} attempts to connect failed, \
-                 because nodes tried to reach crashed nodes. \
-                 A system that uses UDP does not have this cost.",
+                "QUIC handshakes made up {} of the traffic because nodes kept dialing crashed peers ({} of \
+                 {} attempts failed). {HANDSHAKE_HINT}",
                 percent(*fraction), count(*failed), count(*dials)),
             Self::RepeatedHandshakes { fraction } => write!(out,
-                "{} of the bytes set up connections (QUIC handshakes). Their share does not fall, \
-                 because these nodes open connections again and again. \
-                 A system that uses UDP does not have this cost.",
+                "QUIC handshakes made up {} of the traffic because nodes kept reconnecting. {HANDSHAKE_HINT}",
                 percent(*fraction)),
 
             Self::Lag { severity: Severity::Warning, p99_us, changes_bytes, remedy } => write!(out,
-                "Nodes woke up {} late (p99), and all measured times include this delay.{} {}.",
+                "Scheduler lag was {} (p99), which is included in all latencies.{} {}.",
                 duration_us(*p99_us),
-                if *changes_bytes { " Late nodes share packets, which can lower the bytes by 3% or more." } else { "" },
-                hint(*remedy)),
+                if *changes_bytes {
+                    " Late nodes also coalesce messages, which can lower bandwidth by 3% or more."
+                } else {
+                    ""
+                },
+                overload_hint(*remedy)),
             Self::Lag { p99_us, remedy, .. } => write!(out,
-                "Nodes woke up {} late (p99), so the measured times and bytes depend on this machine. \
-                 {}, or use --clock stepped in one process.",
-                duration_us(*p99_us), hint(*remedy)),
+                "Scheduler lag was {} (p99), so both latency and bandwidth depend on this machine. {}.",
+                duration_us(*p99_us), overload_hint(*remedy)),
             Self::DelayedTimes { delay_us, lag_p99_us, remedy } => write!(out,
-                "Nodes woke up {} late (p99), and a message waits at each hop. So the machine explains \
-                 up to {} of a time, which is more than a quarter of each marked one. \
-                 {}, or use --clock stepped in one process.",
-                duration_us(*lag_p99_us), duration_us(*delay_us), hint(*remedy)),
+                "Scheduler lag was {} (p99) and adds up at every hop, so this machine may account for up to \
+                 {}, more than a quarter of each marked latency. {}.",
+                duration_us(*lag_p99_us), duration_us(*delay_us), overload_hint(*remedy)),
             Self::Stall { stall, host } => write!(out,
-                "A process {} {}. The measured times include this stall, and it may have caused false suspicions. Repeat \
-                 the run, and do not pause its processes or suspend the machine.",
-                host.as_ref().map_or_else(|| "of this run".to_owned(), |host| format!("on {host}")), describe_stall(stall)),
+                "A process{} {}. This inflates latencies and may have caused false suspicions. {STALL_HINT}",
+                host.as_ref().map_or_else(String::new, |host| format!(" on {host}")), describe_stall(stall)),
             Self::BootStall(stall) => write!(out,
-                "A process of this run {}. The boot times include this stall.",
+                "A process {}. This inflates the boot times. {STALL_HINT}",
                 describe_stall(stall)),
             Self::ShortStalls(StallEffect { awaited, p99_us, without_us }) => write!(out,
-                "Threads of this run stood still for moments. Without these stalls, \
-                 the time until all nodes {} would be {} instead of {} (p99). Stop other programs, and repeat the run.",
-                match awaited { Awaited::Write => "have a write", Awaited::Failure => "know a failure" },
+                "Threads stalled briefly. Without the stalls, p99 {} latency would be {} instead of {}. \
+                 {STALL_HINT}",
+                match awaited {
+                    PropagatedEvent::Write => "convergence",
+                    PropagatedEvent::Failure => "detection",
+                },
                 duration_us(*without_us), duration_us(*p99_us)),
             Self::DisturbedSteps { steps, repeated, reason } => write!(out,
-                "The machine disturbed {steps} of the failed steps, and {repeated} of those ran again. {reason}"),
+                "The machine affected {steps} of the failed steps ({repeated} retried). {reason} \
+                 {BACKGROUND_HINT}"),
             Self::UnknownLoad => write!(out,
-                "The load of this machine cannot be read, so rumormill notices an overload only if nodes wake up late. \
-                 Run on Linux to check the load as well."),
+                "CPU utilization is not available on this machine, so overload can only be detected from \
+                 scheduler lag. Run on Linux to check both."),
             Self::BusyCores { severity: Severity::Warning, fraction, remedy } => write!(out,
-                "The machine's cores were busy {} of the time, so a burst may overload it. {}.",
-                percent(*fraction), hint(*remedy)),
+                "The machine's CPU utilization was {}, so a burst may overload it. {}.",
+                percent(*fraction), overload_hint(*remedy)),
             Self::BusyCores { fraction, remedy, .. } => write!(out,
-                "The machine's cores were busy {} of the time, which leaves no reserve for bursts. {}.",
-                percent(*fraction), hint(*remedy)),
+                "The machine's CPU utilization was {}, which leaves no headroom for bursts. {}.",
+                percent(*fraction), overload_hint(*remedy)),
             Self::OtherPrograms { fraction } => write!(out,
-                "Other programs used {} of the machine's CPU. Stop them, and repeat the run.",
+                "Other programs used {} of the machine's CPU. {BACKGROUND_HINT}",
                 percent(*fraction)),
             Self::Throttled { quota, .. } => write!(out,
-                "The container used up its CPU limit of {} cores in {} of all periods, \
-                 and the kernel throttled it for {}. Raise the limit, or run fewer nodes.",
+                "The container hit its CPU limit of {} cores in {} of the scheduling periods and was \
+                 throttled for {}. Raise the limit or run fewer nodes.",
                 quota.cores, percent(quota.throttled_fraction), seconds(quota.throttled_seconds)),
             Self::Swap { pages, fitting_nodes } => write!(out,
-                "The machine read {} pages back from swap, which stops nodes for a while. Run {}, or free memory.",
+                "The machine swapped in {} pages, which stalls nodes. Run {}, or free memory.",
                 count(*pages), fewer_nodes(*fitting_nodes)),
             Self::MemoryWaits { severity: Severity::Warning, fraction, .. } => write!(out,
                 "Processes waited for memory {} of the time. Run fewer nodes, or free memory.",
                 percent(*fraction)),
             Self::MemoryWaits { fraction, fitting_nodes, .. } => write!(out,
-                "Processes waited for memory {} of the time, which stops nodes for a while. Run {}, or free memory.",
+                "Processes waited for memory {} of the time, which stalls nodes. Run {}, or free memory.",
                 percent(*fraction), fewer_nodes(*fitting_nodes)),
             Self::LittleMemory { free_bytes, used_bytes } => write!(out,
                 "Only {} of memory was free while this run used {}. Run fewer nodes, or free memory.",
                 bytes(*free_bytes as f64), bytes(*used_bytes as f64)),
             Self::KernelDrops { severity: Severity::Warning, dropped, sent, .. } => write!(out,
-                "The kernel dropped {} of {} packets because socket buffers were full. Raise net.core.rmem_max to avoid this.",
+                "The kernel dropped {} of {} packets because socket buffers were full. {SOCKET_HINT}",
                 count(*dropped), count(*sent)),
             Self::KernelDrops { dropped, sent, fitting_nodes, .. } => write!(out,
-                "The kernel dropped {} of {} packets because of full socket buffers or a firewall. \
-                 The scenario did not ask for this loss. Raise net.core.rmem_max, or run {}.",
+                "The kernel dropped {} of {} packets, adding loss that is not part of the scenario. \
+                 {SOCKET_HINT} If that doesn't help, run {}.",
                 count(*dropped), count(*sent), fewer_nodes(*fitting_nodes)),
             Self::RefusedPackets { packets } => write!(out,
-                "The operating system refused to send {} packets, so they are lost. The reason is a full send buffer \
-                 (net.core.wmem_max) or a firewall.",
+                "The kernel failed to send {} packets because of a full send buffer or a firewall. \
+                 {SOCKET_HINT}",
                 count(*packets)),
             Self::ForeignPackets { packets } => write!(out,
-                "Nodes dropped {} packets from addresses outside the cluster. They count in no metric, \
-                 but many of them can delay the nodes. Use other ports, and no NAT between the hosts.",
+                "Nodes dropped {} packets from outside the cluster. These are not counted in any metric, but \
+                 can delay nodes in large numbers. Use different ports, and avoid NAT between hosts.",
                 count(*packets)),
             Self::ByteCountMismatch { node_bytes, kernel_bytes } => write!(out,
-                "The nodes passed {} to the kernel, but the kernel counted {}. \
-                 Do not trust the bytes of this run until the difference is explained.",
+                "The nodes passed {} to the kernel, but the kernel counted {}. Don't rely on this run's \
+                 bandwidth until the difference is explained.",
                 bytes(*node_bytes as f64), bytes(*kernel_bytes as f64)),
 
             Self::LateActions { host, late_us, .. } => write!(out,
-                "Writes or faults reached the nodes of {host} {} late, and the measured times include this delay. \
-                 Check its connection with the coordinator and the load of both, or write less.",
+                "Writes or faults reached the nodes on {host} {} late, which is included in the latencies. \
+                 Check its connection to the coordinator and the load on both, or lower the write rate.",
                 duration_us(*late_us)),
             Self::NetworkLoss { severity, host, packets } => write!(out,
                 "The network lost {} of the UDP packets {} ({} of {} test packets). {}",
@@ -298,24 +325,25 @@ impl fmt::Display for Problem {
                 },
                 count(packets.lost), count(packets.sent),
                 if severity.status().is_valid() {
-                    "The metrics include this loss. Lower network.real_loss_max to refuse it."
+                    "The metrics include this loss. Lower network.real_loss_max to reject such runs."
                 } else {
                     "Check the firewalls and the links, or raise network.real_loss_max to accept this loss."
                 }),
             Self::LostHost { host, at_us, why } => write!(out,
-                "The agent on {host} was lost {} after the start of the run: {why}. \
-                 The metrics cover only the time until then. Check this host, and repeat the run.",
+                "The agent on {host} was lost {} into the run: {why}. The metrics cover only the time before \
+                 that. Check the host and rerun.",
                 duration_us(*at_us)),
             Self::ClockUncertainty { uncertainty_us, .. } => write!(out,
-                "The clocks of the hosts can differ by {}, so shorter times are marked with !. \
-                 Put a central host first in --hosts, and check that no clock drifts.",
+                "Host clocks may differ by up to {}, so shorter latencies are marked with !. List a \
+                 centrally located host first in --hosts, and check for clock drift.",
                 duration_us(*uncertainty_us)),
             Self::SlowCoordinator { busy_fraction } => write!(out,
-                "The coordinator needed {busy_fraction:.1} s to record each second, so a long run gets its writes late. \
-                 Use a faster machine for it, or write less."),
+                "The coordinator took {busy_fraction:.1} s to record each second, so it would issue writes \
+                 late in a long run. Run it on a faster machine or lower the write rate."),
             Self::OnHost { host, others, problem } => match others.len() {
                 0 => write!(out, "On {host}: {problem}"),
-                1..=HOSTS_NAMED_MAX => write!(out, "On {host}: {problem} This also affects {}.", list(others)),
+                1..=HOSTS_NAMED_MAX => write!(out,
+                    "On {host}: {problem} This also affects {}.", list(others)),
                 more => write!(out, "On {host}: {problem} This also affects {more} other hosts."),
             },
         }
@@ -325,53 +353,70 @@ impl fmt::Display for Problem {
 const fn cause_of_rejection(rejection: RejectReason) -> &'static str {
     match rejection {
         RejectReason::KeyLength => "the key is too long for this protocol",
-        RejectReason::ValueLength => "the value is too long for this protocol, so lower workload.write_bytes",
-        RejectReason::Unsupported => "this protocol has no deletes, so set workload.delete_fraction to 0",
+        RejectReason::ValueLength => "the value is too long for this protocol (lower workload.write_bytes)",
+        RejectReason::Unsupported => {
+            "this protocol doesn't support deletes (set workload.delete_fraction to 0)"
+        }
         RejectReason::Absent => "the key to delete did not exist",
-        RejectReason::TooManyKeys => "nodes already have as many keys as this protocol allows",
+        RejectReason::TooManyKeys => "this protocol's key limit was reached",
         RejectReason::TooManyWaiting => {
-            "too many writes waited for a restarted node to get its earlier writes back"
+            "too many writes queued up while a restarted node recovered its earlier ones"
         }
-        RejectReason::CommandFailed => {
-            "the write command of the recipe failed; the log of the node has the error"
-        }
+        RejectReason::CommandFailed => "the recipe's write command failed (see the node's log)",
     }
 }
 
-fn causes_of_split(Split { skewed, joined_during_partition }: Split) -> String {
+fn causes_of_split(SplitBrainCauses { skewed, joined_during_partition }: SplitBrainCauses) -> String {
     let mut causes = Vec::new();
     if skewed {
-        causes.push("A fault made clocks run at different speeds, so a leader kept its lease longer than its voters did.");
+        causes.push("Clock skew let a leader hold its lease longer than its voters expected.");
     }
     if joined_during_partition {
-        causes.push("Nodes joined while others were cut off, so each side may have had a majority of the members that it knew.");
-    }
-    if causes.is_empty() {
         causes.push(
-            "No fault of this scenario explains this. Please report it with the scenario and its seed.",
+            "Nodes joined during a partition, so each side may have had a majority of the members it knew.",
         );
+    }
+
+    if causes.is_empty() {
+        causes.push("No fault in the scenario explains this. Please report it with the scenario and seed.");
     }
     causes.join(" ")
 }
 
 /// One phrase for each kind of event that is missing.
 fn missing_events(events: &MissingEvents) -> Vec<String> {
-    #[rustfmt::skip]
     let kinds = [
         (events.writes, "write had not reached all nodes", "writes had not reached all nodes"),
-        (events.unissued_writes, "scheduled write had not been made", "scheduled writes had not been made"),
-        (events.failures, "failure was not known to all nodes", "failures were not known to all nodes"),
-        (events.joins_and_leaves, "join or leave was not known to all nodes", "joins and leaves were not known to all nodes"),
+        (
+            events.unissued_writes,
+            "scheduled write had not been issued",
+            "scheduled writes had not been issued",
+        ),
+        (
+            events.failures,
+            "failure had not been detected by all nodes",
+            "failures had not been detected by all nodes",
+        ),
+        (
+            events.joins_and_leaves,
+            "join or leave had not reached all nodes",
+            "joins and leaves had not reached all nodes",
+        ),
         (events.restarts, "restarted node was still missing", "restarted nodes were still missing"),
-        (events.nodes_without_data, "restarted or new node lacked older data", "restarted or new nodes lacked older data"),
-        (events.slots, "slot was not settled at all nodes", "slots were not settled at all nodes"),
+        (
+            events.nodes_without_data,
+            "restarted or new node had not caught up",
+            "restarted or new nodes had not caught up",
+        ),
+        (events.slots, "slot had not been decided by all nodes", "slots had not been decided by all nodes"),
         (events.nodes_without_leader, "live node followed no leader", "live nodes followed no leader"),
         (
             events.false_positive_pairs,
             "live node was considered dead by another",
-            "pairs of live nodes had one that considered the other dead",
+            "membership entries still listed a live node as dead",
         ),
     ];
+
     let mut phrases = Vec::new();
     for (number, singular, plural) in kinds {
         match number {
@@ -386,31 +431,34 @@ fn missing_events(events: &MissingEvents) -> Vec<String> {
 fn hint_for_missing_events(events: &MissingEvents) -> Vec<&'static str> {
     let mut hint = Vec::new();
     if events.may_lose_writes && events.writes > 0 {
-        hint.push("Nodes may never get writes that they missed.");
+        hint.push("This protocol may never deliver writes that a node missed.");
     }
     if events.unissued_writes > 0 {
-        hint.push("The nodes that should make writes were down or stood still.");
+        hint.push("The writers were down or stalled.");
     }
     if events.slots_without_majority > 0 {
         hint.push("Nodes cannot agree on a value while most of them are down.");
     }
+
     if events.can_still_arrive() {
         hint.push(if hint.is_empty() {
-            "Make phases.cool_down longer, or check whether faults or packet loss prevent this."
+            "Increase phases.cool_down, or check whether faults or packet loss prevent convergence."
         } else {
-            "For the rest, make phases.cool_down longer, or check whether faults or packet loss prevent this."
+            "For the rest, increase phases.cool_down, or check whether faults or packet loss prevent \
+             convergence."
         });
     }
     hint
 }
 
-fn hint(remedy: Remedy) -> String {
-    match remedy {
+fn overload_hint(remedy: Remedy) -> String {
+    let action = match remedy {
         Remedy::StopOtherPrograms { fraction } => {
             format!("Stop other programs, which used {} of the CPU", percent(fraction))
         }
         Remedy::FewerNodes { fitting_nodes } => format!("Run {}", fewer_nodes(fitting_nodes)),
-    }
+    };
+    format!("{action}, or use --clock stepped if the backend supports it")
 }
 
 fn fewer_nodes(fitting_nodes: Option<u64>) -> String {
@@ -425,8 +473,8 @@ fn describe_stall(stall: &LongestStall) -> String {
     let into = duration_us(stall.into_phase_us);
     let others = match stall.others {
         0 => String::new(),
-        1 => ", and once more for a shorter time".to_owned(),
-        others => format!(", and {} more times for a shorter time", count(others)),
+        1 => " (plus one shorter stall)".to_owned(),
+        others => format!(" (plus {} shorter stalls)", count(others)),
     };
-    format!("stood still for {lasted}, {into} into the {} phase{others}", stall.phase)
+    format!("stalled for {lasted}, {into} into the {} phase{others}", stall.phase)
 }

@@ -1,4 +1,6 @@
-use rumormill_protocol::{Queues, Time};
+//! Samples every node's gossip queue depths once per second.
+
+use rumormill_protocol::{QueueStats, Time};
 
 use super::{QueueDepth, QueueDepths};
 use crate::{
@@ -7,10 +9,9 @@ use crate::{
     truth::GroundTruth,
 };
 
-/// The depths of all nodes' gossip queues, read once per second.
 #[derive(Debug, Default)]
 pub(crate) struct QueuesCollector {
-    /// Number of samples: one per node and second.
+    /// Number of samples: one per node per second.
     samples: u64,
     members: DepthTotals,
     intents: DepthTotals,
@@ -24,7 +25,8 @@ impl Collector for QueuesCollector {
     #[inline]
     fn observe(&mut self, _: Time, observation: &Observation<'_>, _: &GroundTruth) {
         let Observation::ProgressSampled(sample) = observation else { return };
-        for Queues { members, intents, writes, .. } in sample.nodes.iter().filter_map(|node| node.queues) {
+        for QueueStats { members, intents, writes, .. } in sample.nodes.iter().filter_map(|node| node.queues)
+        {
             self.samples += 1;
             self.members.add(members);
             self.intents.add(intents);
@@ -63,7 +65,7 @@ impl DepthTotals {
 }
 
 /// How much a counter of all nodes grew between two snapshots.
-fn counter_growth(before: &CounterSnapshot, after: &CounterSnapshot, counter: fn(&Queues) -> u64) -> u64 {
+fn counter_growth(before: &CounterSnapshot, after: &CounterSnapshot, counter: fn(&QueueStats) -> u64) -> u64 {
     let mut sum = 0;
     for (later, earlier) in after.nodes.iter().zip(&before.nodes) {
         let later = later.queues.as_ref().map_or(0, counter);

@@ -1,4 +1,4 @@
-//! The list of all collectors. A new family of metrics gets a line in each item of this file.
+//! Dispatches to all collectors. A new metric group must be added to every item in this file.
 
 use rumormill_protocol::Time;
 use rumormill_scenario::Scenario;
@@ -9,7 +9,7 @@ use crate::{
     collector::{Collector, Details, End, Observation},
     conflicts::ConflictsCollector,
     consensus::ConsensusCollector,
-    content::ContentCollector,
+    consistency::ConsistencyCollector,
     convergence::{ConvergenceCollector, StalenessCollector},
     detection::DetectionCollector,
     election::ElectionCollector,
@@ -31,7 +31,7 @@ pub(super) struct Collectors {
     conflicts: ConflictsCollector,
     churn: ChurnCollector,
     membership: MembershipCollector,
-    content: ContentCollector,
+    consistency: ConsistencyCollector,
     queues: QueuesCollector,
     pub(super) recovery: RecoveryCollector,
     pub(super) detection: DetectionCollector,
@@ -40,7 +40,7 @@ pub(super) struct Collectors {
     stages: StagesCollector,
     workload: WorkloadCollector,
     pub(super) convergence: ConvergenceCollector,
-    /// These are stored beside the result.
+    /// These are stored alongside the result.
     pub(super) status_changes: StatusChanges,
 }
 
@@ -48,14 +48,14 @@ impl Collectors {
     pub(super) fn new(scenario: &Scenario, truth: &GroundTruth) -> Self {
         let nodes = truth.generations.nodes();
         let start = truth.measured.start;
-        let elects = scenario.node.traits.election_lease.is_some();
+        let elects = scenario.node.capabilities.election_lease.is_some();
         Self {
             election: ElectionCollector::new(elects, nodes, truth.generations.initial_nodes(), start),
             consensus: ConsensusCollector::default(),
             conflicts: ConflictsCollector::new(scenario.workload.hot_keys > 0, nodes),
             churn: ChurnCollector::default(),
             membership: MembershipCollector::default(),
-            content: ContentCollector::default(),
+            consistency: ConsistencyCollector::default(),
             queues: QueuesCollector::default(),
             recovery: RecoveryCollector::new(truth),
             detection: DetectionCollector::default(),
@@ -75,7 +75,7 @@ impl Collectors {
         self.conflicts.observe(at, observation, truth);
         self.churn.observe(at, observation, truth);
         self.membership.observe(at, observation, truth);
-        self.content.observe(at, observation, truth);
+        self.consistency.observe(at, observation, truth);
         self.queues.observe(at, observation, truth);
         self.recovery.observe(at, observation, truth);
         self.detection.observe(at, observation, truth);
@@ -88,13 +88,13 @@ impl Collectors {
     }
 
     pub(super) fn are_settled(&self, truth: &GroundTruth) -> bool {
-        // Convergence comes last, because it looks at all writes.
+        // Convergence comes last because it looks at all writes.
         self.election.is_settled(truth)
             && self.consensus.is_settled(truth)
             && self.conflicts.is_settled(truth)
             && self.churn.is_settled(truth)
             && self.membership.is_settled(truth)
-            && self.content.is_settled(truth)
+            && self.consistency.is_settled(truth)
             && self.queues.is_settled(truth)
             && self.recovery.is_settled(truth)
             && self.detection.is_settled(truth)
@@ -105,7 +105,7 @@ impl Collectors {
             && self.convergence.is_settled(truth)
     }
 
-    /// A variant that has only the measured blocks.
+    /// Builds a result with only the measured sections filled in.
     pub(super) fn finish(&self, end: &End<'_>, details: &mut Details) -> VariantResult {
         let traffic = end.traffic;
         let faults = self.recovery.finish(end, details);
@@ -116,13 +116,14 @@ impl Collectors {
         let lag = traffic.after.snapshot.lag.since(&traffic.before.snapshot.lag);
         let transport = traffic.transport();
         let offload = (transport.offloaded_packets > 0).then_some(Optimization::SegmentationOffload);
+
         VariantResult {
             election: self.election.finish(end, details),
             consensus: self.consensus.finish(end, details),
             conflicts: self.conflicts.finish(end, details),
             churn: self.churn.finish(end, details),
             membership: self.membership.finish(end, details),
-            content: self.content.finish(end, details),
+            content: self.consistency.finish(end, details),
             queues: self.queues.finish(end, details),
             staleness: self.staleness.finish(end, details),
             throughput: self.throughput.finish(end, details),
@@ -135,9 +136,9 @@ impl Collectors {
             checks_per_period: checks_per_period(
                 &traffic.counters_by_node,
                 traffic.seconds(),
-                end.scenario.node.traits.period,
+                end.scenario.node.capabilities.period,
             ),
-            scheduler_lag_us: details.histograms.keep(usage::SCHEDULER_LAG, lag),
+            scheduler_lag_us: details.histograms.insert_and_summarize(usage::SCHEDULER_LAG, lag),
             faults,
             detection,
             convergence,

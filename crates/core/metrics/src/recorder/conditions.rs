@@ -1,34 +1,34 @@
-//! Finds the observations beside the metrics that decide the verdict.
+//! Gathers the [`Conditions`] for the verdict, which says whether a run's measurements can be trusted.
 
 use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{Cause, NodeId, NodeKind, idle_connections};
+use rumormill_protocol::{MessageCategory, NodeId, NodeKind, idle_connections};
 use rumormill_scenario::{Boot, PlannedFault, Scenario};
 
 use super::{Recorder, RunOutcome};
 use crate::{
-    Awaited, Churn, Conditions, CounterSnapshot, DetectorWarmUp, Handshaking, Leaderless, Phase,
-    ProbeTimeoutTooShort, RealTime, Split, StallEffect, TimedSnapshot, TransportCounts, VariantResult, drift,
-    is_member,
+    Churn, Conditions, CounterSnapshot, DetectorWarmUp, HandshakeCause, NoLeaderReason, Phase,
+    ProbeTimeoutTooShort, PropagatedEvent, RealTimeConditions, SplitBrainCauses, StallEffect, TimedSnapshot,
+    TransportCounts, VariantResult, drift, is_member,
     stall::{self, Stall, longest_stall},
     time::micros,
     traffic::{Traffic, changes_traffic},
 };
 
-/// The shortest lease in which an election can finish, in network latencies. Half of the lease must cover two
-/// broadcasts through the cluster and their answers.
+/// The shortest lease that allows an election to finish, in multiples of the network latency. Half the lease
+/// must cover two broadcasts and their replies.
 const LEASE_LATENCIES: u32 = 40;
 
-/// If handshakes make up at least this share of the bytes, nodes keep opening connections to new peers.
+/// If handshakes make up at least this fraction of the bytes, nodes keep opening connections to new peers.
 const NEW_PEERS_HANDSHAKE_FRACTION: f64 = 0.1;
 
-/// Handshakes fall if their share in the second half of the measured phase is below this fraction of the
-/// first half. They do so while nodes connect for the first time.
-const FIRST_CONTACTS_FALL: f64 = 0.8;
+/// Handshakes are attributed to first contacts if their fraction of the traffic in the second half of the
+/// measured phase is below this multiple of the first half's.
+const FIRST_CONTACTS_RATIO: f64 = 0.8;
 
-/// If at least this share of the attempts to connect fails after crashes, attempts to reach dead nodes cause
-/// most handshake bytes. A failed attempt sends its first packet several times.
+/// Handshakes are attributed to dead peers if at least this fraction of dials fails. Failed dials are
+/// expensive because they retransmit their first packet.
 const FAILED_DIALS_FRACTION: f64 = 0.3;
 
 impl Recorder<'_> {
@@ -36,24 +36,25 @@ impl Recorder<'_> {
         &self,
         variant: &VariantResult,
         traffic: &Traffic<'_>,
-        ending: &RunOutcome,
+        outcome: &RunOutcome,
     ) -> Conditions {
         let scenario = self.scenario;
         let election = &self.collectors.election;
-        let last = &ending.snapshot.snapshot;
+        let last = &outcome.snapshot.snapshot;
         let is_leaderless = variant.election.is_some() && !election.any_led(traffic.after.at);
         let several_led_at = election.first_several().map_or(Duration::MAX, |at| at - traffic.before.at);
         // Faults begin in the order of the plan, so those that began are a prefix of it.
         let began = &scenario.plan.faults[..variant.faults.len()];
+
         Conditions {
             booted: variant.boot.nodes_up.max(count_booted_nodes(&traffic.before.snapshot, scenario)),
             lost: self.count_lost_nodes(last),
-            interrupted: ending.is_interrupted,
+            interrupted: outcome.is_interrupted,
             suspended: began.iter().any(|fault| fault.kind.suspends_nodes()),
             partitioned: began.iter().any(|fault| fault.kind.is_partition()),
-            writes_requested: scenario.has_writes(),
-            can_be_silent: !scenario.has_writes() && ending.capabilities.has_partial_views(scenario),
-            writes_due: self.writes_due,
+            has_write_workload: scenario.has_writes(),
+            can_be_silent: !scenario.has_writes() && outcome.capabilities.has_partial_views(scenario),
+            scheduled_writes: self.scheduled_writes,
             rejection: self.truth.writes.rejection(),
             leaderless: is_leaderless.then(|| {
                 leaderless_reason(scenario, self.count_running_nodes(&traffic.after), &variant.churn)
@@ -64,23 +65,23 @@ impl Recorder<'_> {
                 several_led_at.saturating_add(scenario.phases.fault_lead_time),
             ),
             // Agreement on values does not depend on clocks, so clock skew cannot explain it.
-            conflicting_decisions: Split {
+            conflicting_decisions: SplitBrainCauses {
                 skewed: false,
                 ..split_causes(began, &variant.churn, Duration::MAX)
             },
-            steady: ending.is_steady,
+            steady: outcome.is_steady,
             state_drift: drift::of_state(traffic, &self.truth, variant.convergence.writes),
             bandwidth_drift: drift::of_bandwidth(traffic, variant.convergence.writes),
             handshakes: handshake_cause(traffic, &variant.transport, variant.detection.failures),
             completed_sync_fraction: traffic.completed_sync_fraction(),
-            may_lose_writes: scenario.node.traits.may_lose_writes,
+            may_lose_writes: scenario.node.capabilities.may_lose_writes,
             probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),
-            detector_warm_up: self.detector_warm_up(ending),
+            detector_warm_up: self.detector_warm_up(outcome),
             replaced_seeds: scenario.replaced_seeds(),
             foreign_packets: last.total().foreign_packets,
-            real_time: ending.capabilities.is_real_time().then(|| RealTime {
-                boot_stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase < Phase::WarmUp),
-                stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase >= Phase::WarmUp),
+            real_time: outcome.capabilities.is_real_time().then(|| RealTimeConditions {
+                boot_stall: longest_stall(&last.stalls, &outcome.timeline, |phase| phase < Phase::WarmUp),
+                stall: longest_stall(&last.stalls, &outcome.timeline, |phase| phase >= Phase::WarmUp),
                 stall_effects: self.stall_effects(&stall::merge_overlapping(last.stalls.clone())),
                 has_programs: scenario.node.kind == NodeKind::Program,
                 has_hosts: scenario.run.on.has_hosts(),
@@ -95,28 +96,31 @@ impl Recorder<'_> {
         running.filter(|&(id, _)| self.truth.generations.is_up(id, timed.at)).count() as u64
     }
 
-    /// Nodes that ended without a fault.
+    /// Counts the nodes that exited unexpectedly.
     fn count_lost_nodes(&self, last: &CounterSnapshot) -> u64 {
         let ended = (0..).map(NodeId).zip(&last.nodes).filter(|(_, node)| node.crashed);
         ended.filter(|&(id, _)| self.is_up(id)).count() as u64
     }
 
-    /// Whether the first fault came while the failure detector may still have been learning. The age of the cluster
-    /// counts from the warm-up, because nodes join during the boot. After a warm boot, the detector has nothing to learn.
-    fn detector_warm_up(&self, ending: &RunOutcome) -> Option<DetectorWarmUp> {
+    /// Checks whether the first fault began before the failure detector had warmed up, which can't happen
+    /// after a warm boot. Cluster age is measured from the warm-up, since nodes are still joining before
+    /// that.
+    fn detector_warm_up(&self, outcome: &RunOutcome) -> Option<DetectorWarmUp> {
         let Scenario { cluster, faults, node, phases, .. } = self.scenario;
         if cluster.boot == Boot::Warm {
             return None;
         }
-        let traits = &node.traits;
-        let (_, warm_up) = ending.timeline.iter().find(|(phase, _)| *phase == Phase::WarmUp)?;
+
+        let capabilities = &node.capabilities;
+        let (_, warm_up) = outcome.timeline.iter().find(|(phase, _)| *phase == Phase::WarmUp)?;
         let crash_age = self.collectors.detection.first_crash().map(|at| at - *warm_up);
         let fault_ages = faults.iter().map(|fault| phases.warm_up - phases.fault_lead_time + fault.at);
         let age = fault_ages.chain(crash_age).min()?;
-        (age < traits.detector_warm_up).then(|| DetectorWarmUp {
+
+        (age < capabilities.detector_warm_up).then(|| DetectorWarmUp {
             age_us: micros(age),
-            needed_us: micros(traits.detector_warm_up),
-            is_assumed: traits.detector_warm_up_is_assumed,
+            needed_us: micros(capabilities.detector_warm_up),
+            is_assumed: capabilities.detector_warm_up_is_assumed,
         })
     }
 
@@ -125,91 +129,100 @@ impl Recorder<'_> {
         if stalls.is_empty() {
             return Vec::new();
         }
+
         let arrivals = self.collectors.convergence.completions(&self.truth);
         let detected = self.collectors.detection.detection_times(&self.truth);
         let effects = [
-            stall::effect(Awaited::Write, &arrivals, stalls),
-            stall::effect(Awaited::Failure, &detected, stalls),
+            stall::effect(PropagatedEvent::Write, &arrivals, stalls),
+            stall::effect(PropagatedEvent::Failure, &detected, stalls),
         ];
         effects.into_iter().flatten().collect()
     }
 }
 
-/// The reason why no node leads at the end of the measured phase. Nodes that joined late vote too.
-fn leaderless_reason(scenario: &Scenario, up: u64, churn: &Churn) -> Leaderless {
-    let lease = scenario.node.traits.election_lease.unwrap_or_default();
+/// Why no node leads at the end of the measured phase. Nodes that joined late vote too.
+fn leaderless_reason(scenario: &Scenario, up: u64, churn: &Churn) -> NoLeaderReason {
+    let lease = scenario.node.capabilities.election_lease.unwrap_or_default();
     let needed = LEASE_LATENCIES * scenario.latency_max();
     let members = (scenario.cluster.nodes as u64 + churn.joined).saturating_sub(churn.left);
     if lease < needed {
-        Leaderless::ShortLease { lease_us: micros(lease), needed_us: micros(needed) }
+        NoLeaderReason::ShortLease { lease_us: micros(lease), needed_us: micros(needed) }
     } else if 2 * up <= members {
-        Leaderless::NoMajority { up, members }
+        NoLeaderReason::NoMajority { up, members }
     } else {
-        Leaderless::Unexplained
+        NoLeaderReason::Unexplained
     }
 }
 
-/// Finds faults that can explain two leaders, or two values for one slot. Faults that began after `at` do not count. `at` counts
-/// from the same time as those of the faults.
-fn split_causes(faults: &[PlannedFault], churn: &Churn, at: Duration) -> Split {
-    let mut split = Split::default();
+/// Finds the faults up to `at` that could explain multiple leaders or conflicting decisions. `at` has the
+/// same origin as the faults' start times.
+fn split_causes(faults: &[PlannedFault], churn: &Churn, at: Duration) -> SplitBrainCauses {
+    let mut split = SplitBrainCauses::default();
     for fault in faults.iter().filter(|fault| fault.at <= at) {
         split.skewed |= fault.kind.affects_clocks();
-        split.joined_during_partition |= churn.joined > 0 && fault.kind.divides();
+        split.joined_during_partition |= churn.joined > 0 && fault.kind.may_split_cluster();
     }
     split
 }
 
-/// Number of nodes of the boot that are up, have joined the cluster and have all wanted connections.
+/// Number of initial nodes that are up, have joined the cluster and have all wanted connections.
 fn count_booted_nodes(snapshot: &CounterSnapshot, scenario: &Scenario) -> u64 {
     let nodes = scenario.cluster.nodes;
-    let traits = &scenario.node.traits;
-    let booted = snapshot.nodes.iter().take(nodes).filter(|node| node.links_pending == 0 && !node.crashed);
-    booted.filter(|node| is_member(traits, node.alive, nodes)).count() as u64
+    let capabilities = &scenario.node.capabilities;
+    let booted =
+        snapshot.nodes.iter().take(nodes).filter(|node| node.pending_connections == 0 && !node.crashed);
+    booted.filter(|node| is_member(capabilities, node.alive, nodes)).count() as u64
 }
 
 /// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
-fn handshake_cause(traffic: &Traffic<'_>, transport: &TransportCounts, failures: u64) -> Option<Handshaking> {
+fn handshake_cause(
+    traffic: &Traffic<'_>,
+    transport: &TransportCounts,
+    failures: u64,
+) -> Option<HandshakeCause> {
     if changes_traffic(traffic.scenario) {
         return None;
     }
+
     let dials = transport.dials;
     let failed = transport.handshakes_failed;
     let half = traffic.midpoint.as_ref().unwrap_or(&traffic.before.snapshot);
     let first = handshake_fraction(&half.counters_by_node_since(&traffic.before.snapshot));
     let second = handshake_fraction(&traffic.after.snapshot.counters_by_node_since(half));
+
     Some(if failures > 0 && failed as f64 >= dials as f64 * FAILED_DIALS_FRACTION {
-        Handshaking::ToTheDead { dials, failed }
-    } else if second < first * FIRST_CONTACTS_FALL
+        HandshakeCause::ToDeadNodes { dials, failed }
+    } else if second < first * FIRST_CONTACTS_RATIO
         || keeps_new_connections(traffic, dials.saturating_sub(failed))
     {
-        Handshaking::FirstContacts
+        HandshakeCause::FirstContacts
     } else {
-        Handshaking::Repeated
+        HandshakeCause::Repeated
     })
 }
 
-/// Whether most of the `opened` connections were still open at the end, and nodes have room for one to each member.
-/// Handshakes then end when all pairs are connected.
+/// Whether most new connections stayed open and the connection limit allows a full mesh, in which case
+/// handshakes will eventually stop.
 fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
     let nodes = traffic.scenario.total_nodes();
-    // Halve the sum, because both ends count each connection.
-    let open =
-        |snapshot: &CounterSnapshot| snapshot.nodes.iter().map(|node| node.links_up as u64).sum::<u64>() / 2;
-    let kept = open(&traffic.after.snapshot).saturating_sub(open(&traffic.before.snapshot));
-    idle_connections(nodes) + 1 >= nodes && 2 * kept > opened
+    // Halve the sum because both ends count each connection.
+    let open = |snapshot: &CounterSnapshot| {
+        snapshot.nodes.iter().map(|node| node.open_connections as u64).sum::<u64>() / 2
+    };
+    let still_open = open(&traffic.after.snapshot).saturating_sub(open(&traffic.before.snapshot));
+    idle_connections(nodes) + 1 >= nodes && 2 * still_open > opened
 }
 
-/// Checks whether the modelled network is too slow for the probe timeout, and whether that had an effect. An
-/// effect means that most probes needed indirect probes, or that live nodes were suspected. Protocols that
-/// probe random members first open a connection, which takes another round trip.
+/// Checks whether the network is too slow for the probe timeout, and whether that caused false suspicions or
+/// made most probes indirect. Probing a random member may take an extra round trip for the handshake.
 fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Option<ProbeTimeoutTooShort> {
     let round_trip = 2 * traffic.scenario.latency_max();
-    let timeout = traffic.scenario.node.traits.probe_timeout?;
-    let probes = traffic.messages(Cause::Probe);
-    let indirect = traffic.messages(Cause::Indirect);
+    let timeout = traffic.scenario.node.capabilities.probe_timeout?;
+    let probes = traffic.messages(MessageCategory::Probe);
+    let indirect = traffic.messages(MessageCategory::Indirect);
     let needs_handshake = round_trip < timeout;
-    // Heartbeats get no answers, so their protocols have no probe timeout.
+
+    // Heartbeats aren't acknowledged, so protocols without probes can't time out.
     if probes == 0
         || needs_handshake
             && (2 * round_trip < timeout
@@ -217,15 +230,16 @@ fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Opti
     {
         return None;
     }
-    let answered = if needs_handshake { 2 * round_trip } else { round_trip };
+
+    let ack_delay = if needs_handshake { 2 * round_trip } else { round_trip };
     (false_suspicions > 0 || indirect > probes / 2).then(|| ProbeTimeoutTooShort {
-        round_trip_us: micros(answered),
+        round_trip_us: micros(ack_delay),
         timeout_us: micros(timeout),
         needs_handshake,
     })
 }
 
-/// The share of handshakes in all QUIC bytes.
+/// The fraction of handshakes in all QUIC bytes.
 fn handshake_fraction(counters_by_node: &[TrafficCounters]) -> f64 {
     let handshakes: u64 =
         counters_by_node.iter().map(|traffic_counters| traffic_counters.handshake_bytes).sum();
@@ -242,7 +256,7 @@ mod tests {
         let mut builder = crate::recorder::tests::builder();
         builder.set("cluster.nodes=4").expect("a valid setting");
         let mut scenario = builder.finish().expect("a valid scenario");
-        scenario.node.traits.election_lease = Some(Duration::from_secs(60));
+        scenario.node.capabilities.election_lease = Some(Duration::from_secs(60));
         let reason = |crashed: u64, joined: u64, left: u64| {
             leaderless_reason(
                 &scenario,
@@ -250,8 +264,9 @@ mod tests {
                 &Churn { joined, left, ..Churn::default() },
             )
         };
-        assert_eq!(reason(1, 4, 4), Leaderless::Unexplained);
-        assert_eq!(reason(2, 4, 4), Leaderless::NoMajority { up: 2, members: 4 });
-        assert_eq!(reason(2, 4, 3), Leaderless::Unexplained);
+
+        assert_eq!(reason(1, 4, 4), NoLeaderReason::Unexplained);
+        assert_eq!(reason(2, 4, 4), NoLeaderReason::NoMajority { up: 2, members: 4 });
+        assert_eq!(reason(2, 4, 3), NoLeaderReason::Unexplained);
     }
 }

@@ -1,4 +1,4 @@
-//! Lets a new recorder continue on the cluster of an earlier run.
+//! Carries state over to a new recorder when consecutive runs share a cluster, as load test steps do.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,8 @@ pub struct EarlierRuns {
 impl Recorder<'_> {
     /// The state with which a new recorder continues on the same cluster. Its warm-up begins at `at`.
     ///
-    /// No fault, join or leave may have happened in this run. The new recorder ignores later events about the writes of this run.
+    /// No fault, join or leave may have happened in this run. The new recorder ignores later events about the
+    /// writes of this run.
     pub fn continued_state(&self, at: Time) -> InitialState {
         let deletes = self.truth.writes.pending().filter(|request| request.value_bytes.is_none());
         let pending_deletes = deletes.map(|request| (request.writer, request.key.clone()));
@@ -44,7 +45,7 @@ impl Recorder<'_> {
             self.truth.keys.record_delete(*writer, key.clone());
         }
         for &event in earlier.leader_events.values() {
-            self.event(event);
+            self.record_event(event);
         }
     }
 }

@@ -1,77 +1,89 @@
-//! Records the crash round after a run, and adds its detection to the result.
+//! Records the crash round, a final phase that crashes nodes to measure detection latency, and merges its
+//! metrics into the main result.
 //!
-//! The round has its own recorder, so its crashes change no other metric. Its times count from the same measured phase.
+//! The round has its own recorder so that its crashes don't affect other metrics. Its timestamps are still
+//! relative to the main run's measured phase.
 
 use rumormill_protocol::{NodeId, Time};
 
 use super::{Recorder, RunOutcome};
 use crate::{
-    AnomalyKind, Detection, Family, Record, VariantResult,
+    AnomalyKind, Detection, MetricGroup, RawData, VariantResult,
     collector::{Collector, DepartureKind, Details},
     metrics,
     validity::check_crashes,
 };
 
 impl Recorder<'_> {
-    /// A node crashes now, outside of the plan of faults.
-    pub fn crashed(&mut self, node: NodeId, at: Time) {
+    /// Records a crash that is not part of the fault plan.
+    pub fn node_crashed(&mut self, node: NodeId, at: Time) {
         self.record_node_down(node, at, DepartureKind::Crash);
     }
 
     /// Whether all nodes that never went down know of all crashes.
-    pub fn are_crashes_known(&self) -> bool {
+    pub fn all_crashes_detected(&self) -> bool {
         self.collectors.detection.is_settled(&self.truth)
     }
 
-    /// Ends the crash round, and adds it to the result and the record of the preceding run.
+    /// Ends the crash round, and adds it to the result and the raw data of the preceding run.
     pub fn finish_crashes(
         mut self,
-        ending: &RunOutcome,
+        outcome: &RunOutcome,
         wire_bytes_per_node_per_crash: Option<u64>,
         variant: &mut VariantResult,
-        record: &mut Record,
+        raw_data: &mut RawData,
     ) {
-        let traffic = self.end_traffic(&ending.snapshot);
+        let traffic = self.end_traffic(&outcome.snapshot);
         let mut details = Details::default();
-        let mut round = self.variant(ending, &traffic, &mut details);
-        variant.verdict.merge(check_crashes(&round, &self.conditions(&round, &traffic, ending)));
+        let mut round = self.variant(outcome, &traffic, &mut details);
+        variant.verdict.merge(check_crashes(&round, &self.conditions(&round, &traffic, outcome)));
+
+        // An agent may have been lost during the round.
         let agents = variant.fleet.iter_mut().flat_map(|fleet| &mut fleet.agents);
         for (agent, later) in agents.zip(round.fleet.take().into_iter().flat_map(|fleet| fleet.agents)) {
             agent.lost = later.lost;
             agent.lost_at_us = later.lost_at_us;
             agent.lost_reason = later.lost_reason;
         }
-        for metric in metrics().iter().filter(|metric| metric.family == Family::Detection) {
+
+        for metric in metrics().iter().filter(|metric| metric.group == MetricGroup::Detection) {
             if let Some(row) = metric.histogram
                 && let Some(histogram) = details.histograms.get(row)
             {
-                record.histograms.keep(row, histogram.clone());
+                raw_data.histograms.insert_and_summarize(row, histogram.clone());
             }
         }
+
         round.anomalies.retain(|anomaly| {
             use AnomalyKind::{FalsePositive, Split, UndetectedCrash};
             matches!(anomaly.kind, Split | FalsePositive | UndetectedCrash)
         });
         round.anomalies.append(&mut variant.anomalies);
         variant.anomalies = self.worst_anomalies(round.anomalies);
-        variant.detection =
-            Detection { wire_bytes_per_node_per_crash, ..round.detection.with_alarms_of(&variant.detection) };
+
+        variant.detection = Detection {
+            wire_bytes_per_node_per_crash,
+            ..round.detection.merge_false_alarms(&variant.detection)
+        };
         variant.event_hash = round.event_hash;
         variant.packet_hash = round.packet_hash;
-        let status_changes = record.status_changes.get_or_insert_default();
+
+        let status_changes = raw_data.status_changes.get_or_insert_default();
         status_changes.omitted += self.collectors.status_changes.omitted;
-        for opinion in self.collectors.status_changes.changes {
-            status_changes.add(opinion);
+        for change in self.collectors.status_changes.changes {
+            status_changes.add(change);
         }
     }
 }
 
 impl Detection {
-    /// Adds the false alarms of an earlier phase. Dead nodes are those of the worse phase, because both can have the same ones.
-    fn with_alarms_of(mut self, earlier: &Self) -> Self {
+    /// Merges in an earlier phase's false suspicions and false positives. Counts of distinct nodes come from
+    /// the worse phase, since summing them could count a node twice.
+    fn merge_false_alarms(mut self, earlier: &Self) -> Self {
         self.false_suspicions += earlier.false_suspicions;
         self.false_positives_of_healthy += earlier.false_positives_of_healthy;
         self.false_positives_of_healthy_at_healthy += earlier.false_positives_of_healthy_at_healthy;
+
         if earlier.false_positives > self.false_positives {
             self.false_positives = earlier.false_positives;
             self.false_positives_multi_observer = earlier.false_positives_multi_observer;

@@ -12,22 +12,24 @@ use crate::{
 impl Recorder<'_> {
     /// Records an event. Events of one node must be in order, and events of different nodes roughly in order.
     /// Events of a node that is down do not count.
-    pub fn event(&mut self, TimedEvent { at, node, event, delivery }: TimedEvent) {
+    pub fn record_event(&mut self, TimedEvent { at, node, event, delivery }: TimedEvent) {
         if matches!(event, Event::Applied(_) | Event::Received(_)) {
             self.applied_writes += 1;
         }
         if !self.truth.generations.is_up(node, at) {
             return;
         }
+
         if !matches!(event, Event::Wrote { .. } | Event::Applied(_) | Event::Received(_)) {
             self.observe(at, Observation::Reported { node, event });
         }
+
         match event {
             Event::Wrote { number, dot } => self.record_write(at, node, number, dot),
             Event::Rejected { number, rejection } => self.truth.writes.record_rejection(number, rejection),
             Event::Applied(dot) => self.record_arrival(dot, Arrival { node, at, delivery }, true),
             Event::Received(dot) => self.record_arrival(dot, Arrival { node, at, delivery }, false),
-            Event::Lost(dot) => self.record_lost_write(at, node, dot),
+            Event::WriteLost(dot) => self.record_lost_write(at, node, dot),
             Event::Suspected(member) => self.record_suspicion(at, Pair { observer: node, member }),
             Event::DeclaredDead(member) => self.record_declared_dead(at, Pair { observer: node, member }),
             Event::Alive(member) => self.record_alive(at, Pair { observer: node, member }),
@@ -40,6 +42,7 @@ impl Recorder<'_> {
             }
             Event::Conflict(..) | Event::Decided { .. } => {}
         }
+
         // A new node writes its own keys before it has contact with others.
         if !matches!(event, Event::Wrote { .. } | Event::Rejected { .. })
             && self.truth.catch_up.try_finish(node)
@@ -49,7 +52,6 @@ impl Recorder<'_> {
         self.check_recovery(at);
     }
 
-    /// A node made the write with this number.
     fn record_write(&mut self, at: Time, node: NodeId, number: u64, dot: Dot) {
         if number == INITIAL_WRITE {
             self.truth.writes.record_initial_write(dot);
@@ -58,48 +60,55 @@ impl Recorder<'_> {
             let request = self.truth.writes.record_write(at, number, dot);
             self.truth.keys.record_write(dot, request.as_ref(), self.truth.writes.last_initial(node));
             self.observe(at, Observation::Wrote { node, dot, request: request.as_ref() });
-            self.fold_if_due(at);
+            self.evict_if_due(at);
         }
         self.record_writes_until(node, dot);
     }
 
-    /// A write arrived at a node. `has_earlier` tells whether the node has all earlier writes of the same writer.
+    /// Records a delivery. `has_earlier` is set if the node also has all of the writer's earlier writes.
     fn record_arrival(&mut self, dot: Dot, arrival: Arrival, has_earlier: bool) {
         let node = arrival.node;
         if self.truth.disappeared.record_return(node, dot) {
             return;
         }
+
         let progress = self.truth.writes.record_applied(dot, arrival);
         self.recent.record_arrival(arrival.at, progress, &self.truth);
         self.observe(arrival.at, Observation::Applied { node, dot });
         if !has_earlier {
             return self.truth.writes.mark_unordered();
         }
-        self.truth.keys.record_held(node, dot);
+
+        self.truth.keys.record_stored(node, dot);
         if 2 * progress.count >= self.truth.generations.count_up()
-            && !self.truth.writes.may_expire(dot.writer, progress.intended_at.unwrap_or(Time::ZERO))
+            && !self.truth.writes.may_expire(dot.writer, progress.scheduled_at.unwrap_or(Time::ZERO))
         {
             self.truth.catch_up.mark_spread(dot);
         }
         self.record_writes_until(node, dot);
     }
 
-    /// A node has this write and all earlier writes of the same writer.
+    /// Records that `node` has the writer's writes up to and including `dot`.
     fn record_writes_until(&mut self, node: NodeId, dot: Dot) {
         let has_initial = dot.counter >= self.truth.writes.last_initial(dot.writer);
         self.truth.catch_up.record_applied(node, dot, has_initial);
     }
 
-    /// A node had a write, and does not have it any more.
+    /// Records that `node` lost a write it once had.
     fn record_lost_write(&mut self, at: Time, node: NodeId, dot: Dot) {
         let truth = &mut self.truth;
         if at >= truth.measured.start {
-            let is_hit = truth.faults.ever_hits(node, dot.writer) || truth.faults.ever_hits(dot.writer, node);
-            truth.disappeared.record_loss(at, node, dot, !is_hit && truth.generations.is_up(dot.writer, at));
+            let has_fault =
+                truth.faults.ever_targets(node, dot.writer) || truth.faults.ever_targets(dot.writer, node);
+            truth.disappeared.record_loss(
+                at,
+                node,
+                dot,
+                !has_fault && truth.generations.is_up(dot.writer, at),
+            );
         }
     }
 
-    /// An observer suspects a member.
     fn record_suspicion(&mut self, at: Time, pair: Pair) {
         let Pair { observer, member } = pair;
         if self.truth.generations.is_up(member, at)
@@ -110,7 +119,8 @@ impl Recorder<'_> {
         }
     }
 
-    /// An observer declares a member dead. This is a detection, late news about an earlier life, or a false positive.
+    /// Classifies a `Dead` declaration as a detection, a late detection of an earlier generation or a false
+    /// positive.
     fn record_declared_dead(&mut self, at: Time, pair: Pair) {
         let Pair { observer, member } = pair;
         if !self.truth.generations.is_up(member, at) {
@@ -128,7 +138,6 @@ impl Recorder<'_> {
         }
     }
 
-    /// An observer considers a member alive.
     fn record_alive(&mut self, at: Time, pair: Pair) {
         self.retract_alarms(at, pair);
         let truth = &mut self.truth;
@@ -138,15 +147,14 @@ impl Recorder<'_> {
         }
     }
 
-    /// An observer trusts a member again, or knows that it has left.
+    /// Clears the observer's false suspicion or false positive about the member.
     fn retract_alarms(&mut self, at: Time, pair: Pair) {
         self.truth.false_suspicions.retract(pair.observer, pair.member);
         self.retract_false_positive(at, pair);
     }
 
-    /// An observer gives up a false positive, if it has one.
     pub(super) fn retract_false_positive(&mut self, at: Time, pair: Pair) {
-        if self.truth.false_positives.is_held(pair.observer, pair.member) {
+        if self.truth.false_positives.is_active(pair.observer, pair.member) {
             self.truth.false_positives.retract(pair.observer, pair.member);
             self.observe(at, Observation::FalsePositiveEnded(pair));
         }

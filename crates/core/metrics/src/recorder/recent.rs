@@ -7,16 +7,17 @@ use crate::{
     truth::{GroundTruth, WriteProgress},
 };
 
-/// The writes of a short time. With faults, the values are estimates.
+/// Write statistics over a short interval. These assume that each write goes to the nodes that are up right
+/// now, so they are approximate while nodes crash or restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Recent {
-    /// Writes that the generator handed to nodes.
+pub struct RecentWriteStats {
+    /// The offered load: the number of writes that the load generator scheduled.
     pub offered: u64,
-    /// Deliveries, each divided by the number of receivers of its write.
+    /// Writes delivered, counted fractionally: a write that reached half of its receivers adds 0.5.
     pub delivered_writes: f64,
-    /// The median time until all nodes had a write, over the writes that arrived at their last node. `None` if no write did.
+    /// Median convergence latency of the writes that converged in the interval, if any.
     pub convergence_p50_us: Option<u64>,
-    /// The 99th percentile of the same times.
+    /// The corresponding 99th percentile.
     pub convergence_p99_us: Option<u64>,
 }
 
@@ -28,11 +29,10 @@ pub(super) struct RecentWrites {
 }
 
 impl RecentWrites {
-    pub(super) const fn record_offer(&mut self) {
+    pub(super) const fn record_scheduled(&mut self) {
         self.offered += 1;
     }
 
-    /// A write arrived at a node.
     #[inline]
     pub(super) fn record_arrival(&mut self, at: Time, progress: WriteProgress, truth: &GroundTruth) {
         let receivers = truth.generations.count_up().saturating_sub(1);
@@ -40,18 +40,19 @@ impl RecentWrites {
         if progress.count == 0 || progress.count > receivers {
             return;
         }
+
         self.delivered_writes += 1.0 / receivers as f64;
         if progress.count == receivers
-            && let Some(intended) = progress.intended_at
+            && let Some(scheduled) = progress.scheduled_at
         {
-            self.convergence.record(at - intended);
+            self.convergence.record(at - scheduled);
         }
     }
 
-    pub(super) fn take(&mut self) -> Recent {
+    pub(super) fn take(&mut self) -> RecentWriteStats {
         let convergence = std::mem::take(&mut self.convergence);
         let has_times = convergence.count() > 0;
-        Recent {
+        RecentWriteStats {
             offered: std::mem::take(&mut self.offered),
             delivered_writes: std::mem::take(&mut self.delivered_writes),
             convergence_p50_us: has_times.then(|| convergence.quantile(0.5)),

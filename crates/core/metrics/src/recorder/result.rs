@@ -1,25 +1,25 @@
-//! Puts the result of a run together.
+//! Assembles a run's result.
 
 use rumormill_protocol::{NodeId, Time};
 
 use super::Recorder;
 use crate::{
-    Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, Gap, MachineUsage, Phase, Recording,
-    TimeSeries, TimedSnapshot, VariantResult,
+    Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, MachineUsage, Phase, Recording, TimeSeries,
+    TimedSnapshot, UnsupportedMetric, VariantResult,
     collector::{Details, End, Observation},
     time::micros,
     traffic::Traffic,
     validate,
 };
 
-/// The facts about a run that only its driver knows.
+/// The facts about a run that only the harness knows.
 #[derive(Debug, Default)]
 pub struct RunOutcome {
     /// The name of the variant.
     pub name: String,
     /// The name of the protocol.
     pub protocol: String,
-    /// The start of the cluster.
+    /// Cluster startup metrics.
     pub boot: BootResult,
     /// Whether the traffic was steady when the warm-up began.
     pub is_steady: bool,
@@ -27,7 +27,7 @@ pub struct RunOutcome {
     pub is_interrupted: bool,
     /// The last snapshot. Its time is the end of the run.
     pub snapshot: TimedSnapshot,
-    /// The properties of the cluster at the end.
+    /// The backend's capabilities, read at the end of the run.
     pub capabilities: Capabilities,
     /// The usage of the machine in the measured phase.
     pub usage: MachineUsage,
@@ -38,14 +38,16 @@ pub struct RunOutcome {
 }
 
 impl<'a> Recorder<'a> {
-    /// Creates the result with its verdict, and the recorded data behind it. `series` is the course of the run.
+    /// Builds the result, including its verdict, and the recording behind it.
     ///
-    /// An interrupted run ends its measured phase now. If the interruption came before the measured phase, that phase is empty.
-    pub fn finish(mut self, ending: &RunOutcome, series: TimeSeries) -> (VariantResult, Recording) {
-        let traffic = self.end_traffic(&ending.snapshot);
+    /// An interrupted run ends its measured phase now. If the interruption came before the measured phase,
+    /// that phase is empty.
+    pub fn finish(mut self, outcome: &RunOutcome, series: TimeSeries) -> (VariantResult, Recording) {
+        let traffic = self.end_traffic(&outcome.snapshot);
         let mut details = Details::default();
-        let mut variant = self.variant(ending, &traffic, &mut details);
-        variant.verdict = validate(&variant, &self.conditions(&variant, &traffic, ending));
+        let mut variant = self.variant(outcome, &traffic, &mut details);
+        variant.verdict = validate(&variant, &self.conditions(&variant, &traffic, outcome));
+
         let recording = Recording {
             histograms: details.histograms,
             series,
@@ -67,68 +69,75 @@ impl<'a> Recorder<'a> {
     /// The result without its verdict. Only the histograms remain in `details`.
     pub(super) fn variant(
         &self,
-        ending: &RunOutcome,
+        outcome: &RunOutcome,
         traffic: &Traffic<'_>,
         details: &mut Details,
     ) -> VariantResult {
         let scenario = self.scenario;
-        let traits = &scenario.node.traits;
+        let capabilities = &scenario.node.capabilities;
         let end = End {
-            at: ending.snapshot.at,
+            at: outcome.snapshot.at,
             scenario,
-            capabilities: &ending.capabilities,
+            capabilities: &outcome.capabilities,
             truth: &self.truth,
             traffic,
-            usage: &ending.usage,
+            usage: &outcome.usage,
         };
-        let blocks = self.collectors.finish(&end, details);
-        let has_partial_views = ending.capabilities.has_partial_views(scenario);
+        let measured = self.collectors.finish(&end, details);
+
+        let has_partial_views = outcome.capabilities.has_partial_views(scenario);
         let mut anomalies = self.worst_anomalies(std::mem::take(&mut details.anomalies));
         // Some protocols send nothing between two writes.
         if !has_partial_views && let Some(silence) = silence(traffic) {
             anomalies.insert(0, silence);
         }
-        let unreported = ending.capabilities.unreported.iter().copied().flat_map(Gap::for_unreported);
+
+        let unreported =
+            outcome.capabilities.unreported.iter().copied().flat_map(UnsupportedMetric::for_unreported);
         let mut unsupported: Vec<_> = unreported.collect();
         if has_partial_views {
-            unsupported.extend(Gap::for_partial_views());
+            unsupported.extend(UnsupportedMetric::for_partial_views());
         }
+
         VariantResult {
-            name: ending.name.clone(),
-            protocol: ending.protocol.clone(),
-            model_of: traits.model_of.map(str::to_owned),
-            limitations: traits.limitations.map(str::to_owned),
+            name: outcome.name.clone(),
+            protocol: outcome.protocol.clone(),
+            model_of: capabilities.model_of.map(str::to_owned),
+            limitations: capabilities.limitations.map(str::to_owned),
             ip: scenario.network.ip,
             nodes: scenario.cluster.nodes as u64,
             measured_seconds: traffic.seconds(),
-            boot: ending.boot.clone(),
+            boot: outcome.boot.clone(),
             anomalies,
-            load: ending.usage,
-            clock: ending.capabilities.clock,
-            cpu_us_per_node_per_second: ending
+            load: outcome.usage,
+            clock: outcome.capabilities.clock,
+            cpu_us_per_node_per_second: outcome
                 .usage
                 .cpu_us_per_node_second(traffic.live_seconds.iter().sum()),
-            event_hash: ending.snapshot.snapshot.event_hash.clone(),
-            packet_hash: ending.snapshot.snapshot.packet_hash.clone(),
+            event_hash: outcome.snapshot.snapshot.event_hash.clone(),
+            packet_hash: outcome.snapshot.snapshot.packet_hash.clone(),
             unsupported,
-            fleet: ending.fleet.clone().map(|fleet| {
+            fleet: outcome.fleet.clone().map(|fleet| {
                 let negative_latencies = self.collectors.convergence.negative_latencies(&self.truth);
                 traffic.add_to_agents(FleetResult { negative_latencies, ..fleet })
             }),
-            ..blocks
+            ..measured
         }
     }
 
-    /// Sorts anomalies, and shortens the list. The false positive of a healthy node is worse than that of a node with a fault.
+    /// Sorts anomalies by severity and truncates the list. False positives about healthy nodes rank first
+    /// within their kind.
     pub(super) fn worst_anomalies(&self, mut all: Vec<Anomaly>) -> Vec<Anomaly> {
         all.sort_by_cached_key(|anomaly| {
             let has_fault = anomaly.kind == AnomalyKind::FalsePositive
-                && self.truth.faults.ever_hits(NodeId(anomaly.node), NodeId(anomaly.first));
+                && self.truth.faults.ever_targets(NodeId(anomaly.node), NodeId(anomaly.first));
             (anomaly.kind, has_fault, anomaly.at_us, anomaly.node)
         });
+
         let mut worst: Vec<Anomaly> = Vec::new();
         for anomaly in all {
-            if worst.len() < Anomaly::LISTED || worst.last().is_some_and(|last| last.kind != anomaly.kind) {
+            if worst.len() < Anomaly::LISTED_MAX || worst.last().is_some_and(|last| last.kind != anomaly.kind)
+            {
                 worst.push(anomaly);
             }
         }
@@ -136,7 +145,7 @@ impl<'a> Recorder<'a> {
     }
 }
 
-/// The anomaly about a cluster that has stopped to send.
+/// Reports an anomaly if the cluster stopped sending.
 fn silence(traffic: &Traffic<'_>) -> Option<Anomaly> {
     let at_us = micros(traffic.silent_since()?) as i64;
     let nodes = traffic.after.snapshot.nodes.iter().filter(|node| !node.crashed).count() as u64;

@@ -1,8 +1,10 @@
+//! Helpers for feeding hand-written event sequences to a recorder.
+
 mod churn;
 mod conflicts;
 mod detection;
+mod eviction;
 mod faults;
-mod folding;
 mod restarts;
 mod staleness;
 mod throughput;
@@ -30,7 +32,7 @@ pub(super) fn builder() -> ScenarioBuilder {
     ScenarioBuilder::new(protocols)
 }
 
-/// The tests set nodes, times and faults themselves. The scenario only turns on the collector of conflicts.
+/// Tests set up nodes, times and faults themselves, so the scenario only enables the conflict collector.
 static SCENARIO: LazyLock<Scenario> = LazyLock::new(|| {
     let mut scenario = builder().finish().expect("a valid scenario");
     scenario.workload.hot_keys = 1;
@@ -67,7 +69,7 @@ fn planned(kind: FaultKind, nodes: &[u32]) -> PlannedFault {
         duration,
         settings: FaultSettings::default(),
         nodes,
-        apart: None,
+        first_side: None,
         recurrence: None,
     }
 }
@@ -78,7 +80,7 @@ fn faulty(faults: &[(FaultKind, u32)]) -> Recorder {
     cluster(3, 0, faults)
 }
 
-/// A recorder for `initial_nodes` nodes of the boot and `newcomers` that join later, measured from 1 s to 11 s.
+/// A recorder for `initial_nodes` initial nodes and `newcomers` that join later, measured from 1 s to 11 s.
 fn cluster(initial_nodes: usize, newcomers: usize, faults: Vec<PlannedFault>) -> Recorder {
     let truth = GroundTruth::new(
         initial_nodes,
@@ -92,11 +94,11 @@ fn cluster(initial_nodes: usize, newcomers: usize, faults: Vec<PlannedFault>) ->
 
 fn feed(recorder: &mut Recorder, events: &[(u64, u32, Event)]) {
     for &(at, node, event) in events {
-        recorder.event(TimedEvent { at: ms(at), node: NodeId(node), event, delivery: None });
+        recorder.record_event(TimedEvent { at: ms(at), node: NodeId(node), event, delivery: None });
     }
 }
 
-/// A restarted or new node gets the initial writes of the nodes of the boot.
+/// Delivers all initial writes to a new or restarted node.
 fn apply_initial_writes(recorder: &mut Recorder, at: u64, node: u32, initial_nodes: u32) {
     (0..initial_nodes).for_each(|writer| feed(recorder, &[(at, node, Event::Applied(dot(writer, 0)))]));
 }
@@ -126,8 +128,8 @@ fn inspect_generations(
         generations: generations.to_vec(),
         versions: vec![BOOTED + version],
     };
-    recorder.inspected_members(ms(11_000), &[0, 1, 2].map(NodeId), std::slice::from_ref(&inspection));
-    recorder.inspected_writers(&[NodeId(0)], &[inspection]);
+    recorder.record_final_views(ms(11_000), &[0, 1, 2].map(NodeId), std::slice::from_ref(&inspection));
+    recorder.record_final_versions(&[NodeId(0)], &[inspection]);
 }
 
 /// The result if the run ends at [`END`] without further events.
@@ -137,9 +139,9 @@ fn result(recorder: &Recorder) -> VariantResult {
         ..CounterSnapshot::default()
     };
     let before = TimedSnapshot { at: ms(1_000), snapshot: snapshot.clone() };
-    let ending = RunOutcome { snapshot: TimedSnapshot { at: END, snapshot }, ..RunOutcome::default() };
-    let traffic = Traffic::between(&SCENARIO, &recorder.truth, before, ending.snapshot.clone());
-    recorder.variant(&ending, &traffic, &mut Details::default())
+    let outcome = RunOutcome { snapshot: TimedSnapshot { at: END, snapshot }, ..RunOutcome::default() };
+    let traffic = Traffic::between(&SCENARIO, &recorder.truth, before, outcome.snapshot.clone());
+    recorder.variant(&outcome, &traffic, &mut Details::default())
 }
 
 fn convergence_of(recorder: &Recorder) -> Convergence {

@@ -1,3 +1,5 @@
+//! Notable incidents in a run, which `rumormill explain` can trace.
+
 use std::fmt;
 
 use rumormill_protocol::units;
@@ -11,14 +13,14 @@ pub struct Anomaly {
     pub kind: AnomalyKind,
     /// When it began, in microseconds since the start of the measured phase.
     pub at_us: i64,
-    /// The number of the member, or of the writer.
+    /// ID of the affected member or the writer.
     pub node: u32,
-    /// The number of the first node that believes it, or that lacks the write.
+    /// ID of the first node that has the wrong view or is missing the write.
     pub first: u32,
-    /// How many nodes believe it, or lack the write.
+    /// How many nodes have the wrong view or are missing the write.
     pub nodes: u64,
-    /// The number of the write in this run, counted from 1.
-    /// Missing if it is not about a write, or if a long run has forgotten it.
+    /// The write's 1-based sequence number. Absent if the anomaly is not about a write, or if a long run no
+    /// longer tracked it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write: Option<u64>,
 }
@@ -28,45 +30,45 @@ pub struct Anomaly {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum AnomalyKind {
-    /// No node sends anything any more. `node` and `first` have no meaning.
+    /// All nodes stopped sending. `node` and `first` are unused.
     Silence,
-    /// At the end, live nodes do not know that a node has restarted at least 5 s before.
+    /// Live nodes never learned of a restart that happened at least 5 s before the end.
     RestartUnknown,
-    /// Live nodes do not know a node that joined long before the end.
+    /// Live nodes never learned of a node that joined long before the end.
     JoinUnknown,
-    /// Live nodes consider a live node dead at the end. They have done so for at least 30 s in which no fault disturbed them.
+    /// Live nodes still consider a live node dead at the end, after at least 30 s without faults.
     Split,
     /// A live node was declared dead, and no fault explains it.
     FalsePositive,
-    /// A live node lacks a write at the end.
+    /// A live node is missing a write at the end.
     MissingWrite,
-    /// A live node lost a write of another live node again, and no fault hit them.
+    /// A write disappeared from a live node, although no fault affected that node or the writer.
     LostWrite,
     /// A live node does not consider a crashed node dead at the end.
     UndetectedCrash,
-    /// A live node was declared dead, because a fault held up this node or the other one.
+    /// A live node was declared dead because a fault affected it or the observer.
     DeclaredDeadByFault,
-    /// A live node was declared dead by nodes from which a partition separated it. A result has only the first case.
+    /// A live node was declared dead from across a partition. Only the first case is listed.
     DeclaredDeadByPartition,
-    /// The restarted node that live nodes considered dead or gone for longest. In the end, all knew it again.
+    /// The longest time that a restarted node was considered dead or left before it rejoined.
     RestartMissing,
     /// The write that took longest to reach all nodes.
     SlowestWrite,
 }
 
 impl Anomaly {
-    /// A result lists this number of anomalies. After them, it lists only the first one of each further kind.
-    pub const LISTED: usize = 10;
+    /// How many anomalies a result lists before it keeps only the first of each remaining kind.
+    pub const LISTED_MAX: usize = 10;
 
-    /// Whether the cluster made a mistake that no fault of the scenario explains.
-    pub fn is_bad(&self) -> bool {
+    /// Whether the cluster made a mistake that no scenario fault explains.
+    pub fn is_unexpected(&self) -> bool {
         self.kind < AnomalyKind::DeclaredDeadByFault
     }
 }
 
 impl AnomalyKind {
     /// Whether a live node was declared dead.
-    pub const fn is_death(self) -> bool {
+    pub const fn is_declared_dead(self) -> bool {
         matches!(self, Self::FalsePositive | Self::DeclaredDeadByFault | Self::DeclaredDeadByPartition)
     }
 }
@@ -79,31 +81,32 @@ impl fmt::Display for Anomaly {
             1 => format!("n{first}"),
             _ => format!("{} live nodes such as n{first}", units::count(nodes)),
         };
+
         match kind {
-            AnomalyKind::Silence => write!(out, "No node sends messages any more"),
+            AnomalyKind::Silence => write!(out, "All nodes stopped sending messages"),
             AnomalyKind::RestartUnknown => {
-                write!(out, "n{node} restarted, and {who} did not know it until the end")
+                write!(out, "n{node} restarted, but {who} never learned of it")
             }
             AnomalyKind::JoinUnknown => {
-                write!(out, "n{node} joined, and {who} did not know it until the end")
+                write!(out, "n{node} joined, but {who} never learned of it")
             }
-            AnomalyKind::Split => write!(out, "n{node} was up, and {who} considered it dead until the end"),
+            AnomalyKind::Split => write!(out, "n{node} was up, but {who} considered it dead until the end"),
             AnomalyKind::FalsePositive | AnomalyKind::DeclaredDeadByFault => {
-                write!(out, "n{node} was up, and {who} declared it dead")
+                write!(out, "n{node} was up, but {who} declared it dead")
             }
             AnomalyKind::DeclaredDeadByPartition => {
-                write!(out, "n{node} was up, and {who} declared it dead during a partition")
+                write!(out, "n{node} was up, but {who} declared it dead during a partition")
             }
-            AnomalyKind::MissingWrite => write!(out, "{write} of n{node} never reached {who}"),
-            AnomalyKind::LostWrite => write!(out, "{write} of n{node} disappeared from {who}"),
+            AnomalyKind::MissingWrite => write!(out, "{write} from n{node} never reached {who}"),
+            AnomalyKind::LostWrite => write!(out, "{write} from n{node} disappeared from {who}"),
             AnomalyKind::UndetectedCrash => {
-                write!(out, "n{node} crashed, and {who} did not know it until the end")
+                write!(out, "n{node} crashed, but {who} never detected it")
             }
             AnomalyKind::RestartMissing => {
-                write!(out, "n{node} restarted, and was missing until n{first} knew it again")
+                write!(out, "n{node} restarted, and n{first} was the last to see it rejoin")
             }
             AnomalyKind::SlowestWrite => {
-                write!(out, "{write} of n{node} took longest, until n{first} had it")
+                write!(out, "{write} from n{node} was the slowest, reaching n{first} last")
             }
         }
     }

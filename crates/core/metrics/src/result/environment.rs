@@ -1,16 +1,18 @@
+//! The machine and build behind a result.
+
 use serde::{Deserialize, Serialize};
 
-/// The machine and the program that made a result. An unknown value is "unknown", 0 or missing.
+/// The machine and build that produced a result. Unknown values are "unknown", 0 or absent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Environment {
     /// Version of rumormill.
     pub version: String,
-    /// Commit of the program.
+    /// Git commit of the build.
     pub commit: String,
     /// Version of the compiler.
     pub rustc: String,
-    /// Whether the program was built with optimisations. Without them, CPU times are not representative.
+    /// Whether the program was built with optimizations. Without them, CPU times are not representative.
     pub optimized: bool,
     /// Operating system and architecture.
     pub os: String,
@@ -20,7 +22,7 @@ pub struct Environment {
     pub cpu_model: String,
     /// Cores that this process may use.
     pub cores: u32,
-    /// The limit of CPU time of a container in cores, such as 1.9. Missing without a limit.
+    /// The container's CPU limit in cores, such as 1.9. Absent if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota_cores: Option<f64>,
     /// Memory of the machine.
@@ -36,7 +38,7 @@ pub struct Environment {
 }
 
 impl Environment {
-    /// The cores that the process could use. The limit of a container can make it a fraction.
+    /// The cores available to the process, which can be fractional under a container limit.
     pub fn usable_cores(&self) -> f64 {
         let whole = f64::from(self.cores);
         // `cores` is the rounded limit, unless the machine has fewer.

@@ -1,3 +1,5 @@
+//! Per-host results of a distributed run.
+
 use serde::{Deserialize, Serialize};
 
 use crate::{MachineUsage, Summary};
@@ -9,23 +11,24 @@ use crate::{MachineUsage, Summary};
 pub struct FleetResult {
     /// The agents, ordered by their nodes.
     pub agents: Vec<AgentResult>,
-    /// Largest possible error of a time between two agents, caused by differences of their clocks.
+    /// Upper bound on the clock error in a latency measured between two agents.
     pub time_uncertainty_us: u64,
-    /// Pairs of a write and a node that seemed to have it before it was made, because of clock differences.
-    /// Their latency counts as 0.
+    /// Deliveries that appeared to precede their write because of clock offsets. Their latency is recorded as
+    /// 0.
     pub negative_latencies: u64,
     /// Largest delay between the scheduled and the actual time of a write or fault.
     pub actions_late_us_max: u64,
-    /// The time that the coordinator needed to record the measured phase, divided by its length. Above 1, it falls behind.
+    /// Seconds that the coordinator took to record each second of the measured phase. Above 1, it falls
+    /// behind.
     #[serde(default)]
     pub coordinator_busy_fraction: f64,
-    /// The test packets between all hosts. Missing if there were none.
+    /// Test packet loss across all hosts. Absent if none were sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<LostPackets>,
 }
 
 impl FleetResult {
-    /// The value of `loss`.
+    /// Sums the test packet loss over `agents`.
     pub fn total_loss(agents: &[AgentResult]) -> Option<LostPackets> {
         agents.iter().filter_map(|agent| Some(agent.loss?.incoming)).reduce(|mut total, packets| {
             total.add(packets.sent, packets.sent.saturating_sub(packets.lost));
@@ -39,7 +42,7 @@ impl FleetResult {
     }
 }
 
-/// The machine and the program of an agent, as the agent reports them.
+/// An agent's machine and build, as reported by the agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct HostEnvironment {
@@ -51,7 +54,7 @@ pub struct HostEnvironment {
     pub kernel: String,
     /// The operating system and the architecture.
     pub os: String,
-    /// The SHA-256 of the agent's program. Null if the agent cannot read its file.
+    /// SHA-256 of the agent's executable, or null if the agent couldn't read it.
     pub program_sha256: Option<String>,
 }
 
@@ -59,38 +62,38 @@ pub struct HostEnvironment {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct AgentResult {
-    /// Name in messages: the host as in `--hosts`, or the pod.
+    /// Display name: the host as given in `--hosts`, or the pod name.
     #[serde(default)]
     pub name: String,
     /// Host name.
     pub host: String,
     /// Address of its nodes.
     pub address: String,
-    /// Number of its first node.
+    /// ID of its first node.
     pub first_node: u64,
     /// Count of the agent's nodes.
     pub nodes: u64,
-    /// Whether the coordinator lost it before the end. The run ends then.
+    /// Whether the coordinator lost contact with it, which ends the run.
     pub lost: bool,
     /// The last report of a lost agent, as time since the run began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_at_us: Option<u64>,
-    /// The reason of the loss.
+    /// Why the agent was lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_reason: Option<String>,
-    /// Its host. Missing with `--processes`.
+    /// Its host. Absent with `--processes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<HostEnvironment>,
     /// Bytes that its nodes sent in the measured phase.
     pub wire_bytes: u64,
-    /// The part of `wire_bytes` that reached the kernel, including duplicates of the modelled network.
+    /// The part of `wire_bytes` that reached the kernel, including duplicates of the modeled network.
     pub submitted_wire_bytes: u64,
     /// Offset of its clock to the coordinator's clock: before the boot, in the measured phase and at the end.
     pub clock: Vec<ClockOffset>,
     /// How late its nodes woke up for their timers in the measured phase.
     #[serde(default)]
     pub scheduler_lag_us: Summary,
-    /// The longest time since the warm-up in which one of its threads stood still. Times below 100 ms count as 0.
+    /// Its longest thread stall since the warm-up began. Stalls under 100 ms are ignored.
     #[serde(default)]
     pub stall_us_max: u64,
     /// How late it passed writes, joins and leaves to its nodes, from the measured phase on.
@@ -99,17 +102,17 @@ pub struct AgentResult {
     /// The largest delay of the start or the end of a fault.
     #[serde(default)]
     pub faults_late_us_max: u64,
-    /// The loss of the real network, which the scenario did not ask for.
-    /// Missing for a single agent, a lost one, and `--processes`.
+    /// Packet loss on the real network, as opposed to loss injected by the scenario. Absent for a single
+    /// agent, a lost agent and `--processes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<NetworkLoss>,
-    /// Load of the agent and its machine in the measured phase. The fields are part of this object.
+    /// Agent and machine load during the measured phase, flattened into this object.
     #[serde(flatten)]
     pub load: MachineUsage,
 }
 
-/// The loss between an agent and all others, from the boot to the end of the run.
-/// Agents measure it with test packets, which no fault of the scenario hits.
+/// Packet loss between one agent and all others over the whole run. It is measured with test packets, which
+/// bypass the scenario's faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct NetworkLoss {

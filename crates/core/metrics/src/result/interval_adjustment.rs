@@ -1,10 +1,12 @@
+//! Records a sync interval that was raised to fit the machine.
+
 use serde::{Deserialize, Serialize};
 
-/// How much less often nodes exchanged state than the scenario asks. Rates are estimates for the whole cluster.
+/// The requested and actual sync intervals. Rates are cluster-wide estimates.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct IntervalAdjustment {
-    /// Requested interval between two exchanges of one node.
+    /// The sync interval requested by the scenario.
     pub requested_interval_us: u64,
     /// Interval that was used.
     pub used_interval_us: u64,

@@ -1,9 +1,11 @@
+//! Statistics over per-node values.
+
 use serde::{Deserialize, Serialize};
 
 /// The distribution of a metric over nodes. All values are 0 without nodes.
 ///
 /// Percentiles use the nearest rank: percentile q of n ascending values is the value at position ⌈q·n⌉,
-/// counted from 1. So each percentile is the value of a real node.
+/// counted from 1, so each percentile is the value of a real node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct NodeDistribution {
@@ -27,8 +29,8 @@ impl NodeDistribution {
     }
 }
 
-/// The percentile of sorted values. There must be at least one. The rank uses integers, because 0.99 · 100 is
-/// inexact in floating point.
+/// Returns a percentile of a sorted, non-empty slice. The rank is computed with integers to avoid rounding
+/// errors.
 fn nearest_rank(sorted: &[f64], percent: usize) -> f64 {
     let rank = (sorted.len() * percent).div_ceil(100);
     sorted[rank.max(1) - 1]

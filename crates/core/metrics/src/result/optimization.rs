@@ -1,23 +1,27 @@
+//! Optimizations that let one machine run many real (not simulated) nodes.
+
 use rumormill_protocol::text::list;
 use serde::{Deserialize, Serialize};
 
-/// A reason why real nodes need less CPU time or memory than separate processes on separate hosts. No shortcut changes a packet.
+/// An optimization that makes real nodes use less CPU or memory than they would on separate hosts. None of
+/// them changes what is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Optimization {
-    /// The nodes of a process keep one copy of equal state.
+    /// Nodes in the same process share one copy of identical state.
     SharedStores,
-    /// A process checks the authority's signature of each certificate once. Each handshake still proves the keys of both ends.
+    /// Each certificate's CA signature is verified once per process. Every handshake still authenticates both
+    /// peers.
     SharedCertificateChecks,
-    /// Consecutive packets to one peer crossed the kernel together.
+    /// Consecutive packets to the same peer are sent as one GSO batch.
     SegmentationOffload,
 }
 
 impl Optimization {
-    /// Names these shortcuts in a sentence. `None` if there are none.
+    /// Describes `optimizations` in one sentence, or returns `None` if there are none.
     pub fn sentence(optimizations: &[Self]) -> Option<String> {
-        let names: Vec<_> = optimizations.iter().map(|shortcut| shortcut.name().to_owned()).collect();
+        let names: Vec<_> = optimizations.iter().map(|optimization| optimization.name().to_owned()).collect();
         (!names.is_empty())
             .then(|| format!("These nodes are cheaper than separate processes, because of {}.", list(&names)))
     }
@@ -25,7 +29,7 @@ impl Optimization {
     const fn name(self) -> &'static str {
         match self {
             Self::SharedStores => "shared stores",
-            Self::SharedCertificateChecks => "shared checks of certificates",
+            Self::SharedCertificateChecks => "shared certificate checks",
             Self::SegmentationOffload => "segmentation offload",
         }
     }

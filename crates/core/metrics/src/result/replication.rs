@@ -1,3 +1,5 @@
+//! The sync strategy that a variant used.
+
 use rumormill_scenario::Scenario;
 
 use serde::{Deserialize, Serialize};
@@ -13,21 +15,21 @@ pub struct ReplicationResult {
     /// One sentence on what nodes send.
     #[serde(default)]
     pub description: String,
-    /// The time between two rounds. Missing if writes leave immediately.
+    /// The sync interval. Absent if writes are sent immediately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_us: Option<u64>,
-    /// The length of the warm-up. Each strategy needs another time until its traffic is steady.
+    /// The warm-up duration, which depends on how long the strategy takes to reach a steady state.
     pub warm_up_us: u64,
-    /// Measured bytes of the values that one node owns, as a mean over the nodes and the phase.
+    /// Measured size of a node's own values, averaged over nodes and time.
     pub state_bytes_per_node: u64,
-    /// Measured bytes of one written value, as a mean. 0 without writes.
+    /// Mean size of a written value, or 0 without writes.
     pub write_bytes: u64,
 }
 
 impl ReplicationResult {
     /// Describes a measured variant, or returns `None` if its protocol has no choice of strategies.
     pub fn new(scenario: &Scenario, variant: &VariantResult) -> Option<Self> {
-        let sync = scenario.node.traits.sync?;
+        let sync = scenario.node.capabilities.sync?;
         let workload = variant.workload.as_ref();
         let whole = |bytes: Option<f64>| bytes.unwrap_or(0.0).round() as u64;
         Some(Self {

@@ -1,11 +1,13 @@
+//! The probability of a stale read.
+
 use serde::{Deserialize, Serialize};
 
-/// How stale the data is that nodes hold. A read is a random moment of the measured phase, a random node, and
-/// another random node whose writes it reads.
+/// How stale the nodes' data is, as seen by a hypothetical read of a random writer's data at a random node
+/// and time in the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Staleness {
-    /// The share of reads that miss at least one write made before. Computed exactly, as an integral over
+    /// The fraction of reads that miss at least one write made before. Computed exactly, as an integral over
     /// time.
     pub fraction: f64,
 }

@@ -1,3 +1,5 @@
+//! Histogram percentiles, as stored in a result.
+
 use serde::{Deserialize, Serialize};
 
 use crate::{Histogram, histogram::MAX_US};
@@ -5,8 +7,7 @@ use crate::{Histogram, histogram::MAX_US};
 /// The percentiles of a histogram. Times are in whole microseconds, and their keys end in `_us`.
 /// All values are 0 if there are no samples.
 ///
-/// A percentile is the smallest sample that at least that share of all samples do not exceed. It has 3
-/// significant digits and is rounded up.
+/// Percentiles use the nearest rank and are rounded up to 3 significant digits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Summary {
@@ -26,20 +27,20 @@ pub struct Summary {
     pub p999: u64,
     /// Maximum.
     pub max: u64,
-    /// The percentiles including events that had not happened when the run ended.
-    /// Missing if all happened, and none took longer than the range of a histogram, which is one year.
+    /// The percentiles including events that had not happened when the run ended. Absent if all happened, and
+    /// none took longer than the range of a histogram, which is one year.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_least: Option<LowerBounds>,
 }
 
-/// Percentiles in microseconds that include missing events. An event that had not happened when the run ended
-/// counts with its waiting time.
+/// Percentiles in microseconds that include censored events. An event still outstanding at the end of the run
+/// is recorded with the time elapsed so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct LowerBounds {
     /// Number of missing events.
     pub missing: u64,
-    /// Percentiles from this value on are lower bounds, because missing events decide them.
+    /// Percentiles at or above this value are only lower bounds.
     pub from: u64,
     /// Median.
     pub p50: u64,
@@ -64,7 +65,7 @@ impl Summary {
     }
 
     /// Whether this percentile is only a lower bound.
-    pub fn is_bound(&self, percentile_us: u64) -> bool {
+    pub fn is_lower_bound(&self, percentile_us: u64) -> bool {
         self.at_least.is_some_and(|all| percentile_us >= all.from)
     }
 }
@@ -76,6 +77,7 @@ impl Histogram {
         if counts.is_empty() {
             return Summary::default();
         }
+
         let summary = Summary {
             count: counts.len(),
             min: counts.min(),
@@ -87,6 +89,8 @@ impl Histogram {
             max: counts.max(),
             ..Summary::default()
         };
+
+        // Samples beyond the histogram's range were clamped, so they are lower bounds.
         let Summary { p50, p90, p99, p999, max, .. } = summary;
         let at_least =
             (max >= MAX_US).then_some(LowerBounds { missing: 0, from: MAX_US, p50, p90, p99, p999, max });
@@ -128,23 +132,27 @@ mod tests {
     }
 
     #[test]
-    fn a_single_time_is_all_percentiles_to_three_digits() {
+    fn single_sample_sets_all_percentiles_to_three_significant_digits() {
         let us = 7_654_321;
         let Summary { count, min, mean, p50, p90, p99, p999, max, .. } = recorded([us]).summary();
         assert_eq!(count, 1);
         for value in [min, mean, p50, p90, p99, p999, max] {
             assert!(value.abs_diff(us) * 1_000 <= us, "{value} is not {us} to 3 digits");
         }
-        assert!(min <= us && us <= p50 && p50 == max);
+        assert!(min <= us);
+        assert!(us <= p50);
+        assert_eq!(p50, max);
     }
 
     #[test]
-    fn a_time_of_days_is_exact_and_one_above_the_range_is_a_lower_bound() {
+    fn only_out_of_range_samples_become_lower_bounds() {
         const DAY_US: u64 = 86_400_000_000;
         let days = recorded([3 * DAY_US]).summary();
-        assert!(days.max.abs_diff(3 * DAY_US) < DAY_US / 100 && !days.is_bound(days.max), "{days:?}");
+        assert!(days.max.abs_diff(3 * DAY_US) < DAY_US / 100, "{days:?}");
+        assert!(!days.is_lower_bound(days.max), "{days:?}");
         let years = recorded([1, 2, 1_000 * DAY_US]).summary();
-        assert!(years.is_bound(years.max) && !years.is_bound(years.p50), "{years:?}");
+        assert!(years.is_lower_bound(years.max), "{years:?}");
+        assert!(!years.is_lower_bound(years.p50), "{years:?}");
     }
 
     #[test]

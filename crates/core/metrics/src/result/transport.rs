@@ -1,3 +1,5 @@
+//! Cluster-wide connection and packet counters.
+
 use rumormill_net::TrafficCounters;
 use serde::{Deserialize, Serialize};
 
@@ -5,17 +7,17 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct TransportCounts {
-    /// Connections dialled.
+    /// Connections dialed.
     pub dials: u64,
     /// Handshakes that ended in an error, on either side.
     pub handshakes_failed: u64,
     /// Connections closed because the peer did not keep up with its stream.
     pub overflows: u64,
-    /// Messages that were never sent, because too many waited for a connection or the connection failed.
+    /// Messages that were never sent because a send queue was full or the connection failed.
     pub messages_dropped: u64,
     /// Packets sent.
     pub packets_sent: u64,
-    /// Part of `packets_sent`: packets that crossed the kernel together with an earlier one (segmentation offload).
+    /// The subset of `packets_sent` that followed another packet in the same GSO batch.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub offloaded_packets: u64,
     /// Packets from addresses outside the cluster. Nodes drop them before QUIC sees them.
@@ -27,7 +29,7 @@ pub struct TransportCounts {
     pub uplink_drops: u64,
     /// Packets dropped because the receiver's queue for `network.downlink_rate` was full.
     pub downlink_drops: u64,
-    /// Packets that the operating system refused to send.
+    /// Packets that the operating system failed to send.
     pub send_errors: u64,
     /// Packets that the kernel dropped at the receiver because a socket buffer was full.
     pub kernel_drops: u64,
@@ -42,7 +44,7 @@ const fn is_zero(count: &u64) -> bool {
 }
 
 impl TransportCounts {
-    /// Adds the counts of all nodes. The kernel's drops and the dropped messages are counted elsewhere.
+    /// Sums the per-node counters. Kernel drops and dropped messages are tracked separately and passed in.
     pub fn from_counters_by_node(
         per_node: &[TrafficCounters],
         kernel_drops: u64,
@@ -52,6 +54,7 @@ impl TransportCounts {
         for traffic_counters in per_node {
             total.add(traffic_counters);
         }
+
         Self {
             dials: total.dials,
             handshakes_failed: total.handshakes_failed,

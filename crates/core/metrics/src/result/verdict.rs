@@ -1,11 +1,13 @@
+//! Whether a run's measurements can be trusted.
+
 use derive_more::Display;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Problem, Severity};
 
-/// Whether metrics can be trusted, and why not. A result that is not valid passes no check and cannot be a
-/// baseline.
+/// Whether a run's metrics can be trusted and, if not, why. A result that is not valid can't pass a threshold
+/// or serve as a baseline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Verdict {
@@ -13,35 +15,29 @@ pub struct Verdict {
     pub status: VerdictStatus,
     /// The reasons if the status is not valid. Empty otherwise.
     pub reasons: Vec<Diagnostic>,
-    /// Problems that the reader of the metrics should know, but that do not make them invalid.
+    /// Problems that are worth knowing about but don't invalidate the metrics.
     pub warnings: Vec<Diagnostic>,
-    /// Whether the run ended before everything was measured. Missing if it finished.
+    /// Whether the run ended before everything was measured. Absent if it finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
-    /// Whether the status is `saturated`, but the reasons affect only times. The bytes are then valid. Missing otherwise.
+    /// Set if the status is `saturated` but only latencies are affected, so bandwidth remains valid.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub latency_only: bool,
-    /// The time that the machine can have added to the way of a message through the cluster, if this is the only
-    /// reason. It spoils only times between 20 ms and four times this delay.
+    /// The most that scheduling may have added to end-to-end latency, if that is the only reason. It
+    /// invalidates only latencies between 20 ms and four times this delay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine_delay_us: Option<u64>,
 }
 
-/// A reason or a warning, as a result keeps it.
+/// The serialized form of a reason or warning.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Diagnostic {
-    /// The name of the problem for scripts, such as `cpu-overload`. verdicts.md lists all codes. Later versions may add some.
+    /// A machine-readable code, such as `cpu-overload`. See verdicts.md for the list, which later versions
+    /// may extend.
     pub code: String,
-    /// The problem and its remedy, for people.
+    /// A human-readable description of the problem and how to fix it.
     pub text: String,
-}
-
-impl Diagnostic {
-    /// Whether both report the same problem, possibly with different figures.
-    pub fn is_same_problem(&self, other: &Self) -> bool {
-        Problem::is_same((&self.code, &self.text), (&other.code, &other.text))
-    }
 }
 
 /// How far metrics can be trusted, from good to bad.
@@ -68,16 +64,16 @@ impl VerdictStatus {
 
 /// The kind of measurement behind a metric. An overloaded machine does not affect all kinds alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Basis {
+pub enum MeasurementKind {
     /// Counts of sent bytes and packets.
     Bytes,
-    /// Times, and everything that depends on timeouts.
+    /// Latencies, and anything else that depends on timeouts.
     Times,
     /// Facts about the scenario or the machine, such as the number of writes.
     Facts,
 }
 
-impl Basis {
+impl MeasurementKind {
     /// Whether metrics with this basis can be trusted. The arguments are those of a [`Verdict`].
     pub const fn is_valid(self, status: VerdictStatus, latency_only: bool) -> bool {
         match (status, self) {
@@ -104,24 +100,41 @@ impl Verdict {
         let severity = problem.severity();
         let delay_us = match problem {
             Problem::DelayedTimes { delay_us, .. } => Some(delay_us),
-            // The error of the clocks marks its times itself.
+            // `VariantResult::trusts` checks each latency against the clock error separately.
             Problem::ClockUncertainty { .. } => Some(0),
             _ => None,
         };
+
         self.worsen(severity.status(), severity == Severity::Delayed, delay_us);
         self.unfinished |= problem.is_unfinished();
+
         let diagnostics = if severity == Severity::Warning { &mut self.warnings } else { &mut self.reasons };
         diagnostics.push(Diagnostic { code: problem.code().to_owned(), text: problem.to_string() });
     }
 
-    /// Adds the verdict on another phase or run. Each problem is named once.
+    /// Merges in the verdict of another phase or run, skipping codes that are already present.
+    ///
+    /// Reasons and warnings are deduplicated separately, so a warning never hides a reason.
     pub fn merge(&mut self, later: Self) {
         self.worsen(later.status, later.latency_only, later.machine_delay_us);
         self.unfinished |= later.unfinished;
+
         for (known, mut new) in [(&mut self.reasons, later.reasons), (&mut self.warnings, later.warnings)] {
-            new.retain(|diagnostic| known.iter().all(|other| !other.is_same_problem(diagnostic)));
+            new.retain(|diagnostic| known.iter().all(|other| other.code != diagnostic.code));
             known.append(&mut new);
         }
+    }
+
+    /// Adds another verdict's problems as warnings, leaving the status unchanged.
+    ///
+    /// Codes that are already present are skipped, except that a warning never hides one of `other`'s
+    /// reasons.
+    pub fn merge_as_warnings(&mut self, mut other: Self) {
+        other.reasons.retain(|reason| self.reasons.iter().all(|known| known.code != reason.code));
+        self.warnings.append(&mut other.reasons);
+
+        other.warnings.retain(|warning| self.diagnostics().all(|known| known.code != warning.code));
+        self.warnings.append(&mut other.warnings);
     }
 
     /// The reasons, followed by the warnings.
@@ -130,7 +143,7 @@ impl Verdict {
     }
 
     /// Whether metrics with this basis can be trusted.
-    pub const fn trusts(&self, basis: Basis) -> bool {
+    pub const fn trusts(&self, basis: MeasurementKind) -> bool {
         basis.is_valid(self.status, self.latency_only)
     }
 
@@ -138,7 +151,7 @@ impl Verdict {
         if !status.is_valid() {
             let earlier_us = if self.status.is_valid() { Some(0) } else { self.machine_delay_us };
             self.machine_delay_us = earlier_us.zip(delay_us).map(|(earlier, later)| earlier.max(later));
-            self.latency_only = latency_only && self.trusts(Basis::Bytes);
+            self.latency_only = latency_only && self.trusts(MeasurementKind::Bytes);
             self.status = self.status.max(status);
         }
     }
@@ -162,12 +175,23 @@ mod tests {
     }
 
     #[test]
-    fn bytes_stay_valid_until_one_reason_affects_them() {
+    fn a_demoted_reason_is_not_hidden_by_a_warning() {
+        let other = Verdict::from_iter([drops(Severity::Warning), drops(Severity::Saturated)]);
+        let mut verdict = Verdict::from_iter([Problem::RefusedPackets { packets: 1 }]);
+        verdict.merge_as_warnings(other.clone());
+
+        assert_eq!(verdict.status, VerdictStatus::Valid);
+        assert_eq!(verdict.warnings[1..], other.reasons);
+    }
+
+    #[test]
+    fn bandwidth_stays_valid_until_a_reason_affects_it() {
         let delayed = drops(Severity::Delayed);
         let lossy = drops(Severity::Saturated);
         let trusted = |problems: &[&Problem]| {
             let verdict: Verdict = problems.iter().copied().cloned().collect();
-            [Basis::Bytes, Basis::Times, Basis::Facts].map(|basis| verdict.trusts(basis))
+            [MeasurementKind::Bytes, MeasurementKind::Times, MeasurementKind::Facts]
+                .map(|basis| verdict.trusts(basis))
         };
         assert_eq!(trusted(&[]), [true, true, true]);
         assert_eq!(trusted(&[&delayed, &delayed]), [true, false, true]);
@@ -177,10 +201,21 @@ mod tests {
     }
 
     #[test]
+    fn a_warning_never_hides_a_reason_with_the_same_code() {
+        let warning = Problem::FirstContacts { fraction: 0.3 };
+        let reason = Problem::IncompleteBoot { booted: 9, nodes: 10 };
+        assert_eq!(warning.code(), reason.code());
+
+        let mut verdict = Verdict::from_iter([warning.clone()]);
+        verdict.merge(Verdict::from_iter([reason.clone(), Problem::FirstContacts { fraction: 0.8 }]));
+        assert_eq!(verdict, Verdict::from_iter([warning, reason]));
+    }
+
+    #[test]
     fn an_interrupted_run_is_unfinished_after_it_was_read_back() {
         let interrupted = Verdict::from_iter([Problem::NothingMeasured, Problem::Interrupted]);
-        let json = serde_json::to_string(&interrupted).expect("a verdict is plain data");
-        assert!(serde_json::from_str::<Verdict>(&json).expect("written above").unfinished);
+        let json = serde_json::to_string(&interrupted).expect("serialization cannot fail");
+        assert!(serde_json::from_str::<Verdict>(&json).expect("serialized output should parse").unfinished);
         assert!(!Verdict::from_iter([Problem::NothingMeasured]).unfinished);
     }
 }

@@ -23,7 +23,7 @@ mod tests {
 
     #[test]
     fn quantiles_are_those_of_published_tables() {
-        // Two-sided 5 % and 1 % points of Student's t.
+        // Two-sided 5% and 1% points of Student's t.
         let table = [
             (1.0, 12.706, 63.657),
             (2.0, 4.303, 9.925),

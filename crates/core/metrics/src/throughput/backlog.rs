@@ -1,34 +1,35 @@
-//! Decides whether the backlog of writes grows.
+//! Detects a growing backlog from the trend in write latency.
 //!
-//! In an overloaded queue, the latency of a write rises linearly with its scheduled time. So the test divides
-//! the writes into thirds, and compares their latencies. It leaves out writes that had not arrived at the end,
-//! because their lower bounds fall with time.
+//! In an overloaded queue, latency rises linearly over time, so we split the writes into thirds and compare
+//! their latencies. Undelivered writes are excluded because their lower bounds shrink toward the end of the
+//! run.
 
 use std::time::Duration;
 
 use rumormill_protocol::Time;
 
-/// The smallest number of writes in a third. Chance can order fewer latencies.
+/// With fewer writes per third, noise can look like a trend.
 const THIRD_WRITES_MIN: usize = 15;
 
 /// The smallest rise of the median from the first third to the last one, in seconds.
 const RISE_SECONDS_MIN: f64 = 0.1;
-/// The smallest rise as a share of the first median.
+/// The smallest rise as a fraction of the first median.
 const RISE_FRACTION_MIN: f64 = 0.1;
 
 /// The smallest growth, in seconds per second.
 const GROWTH_MIN: f64 = 0.01;
 
-/// The smallest share of the rise between two neighbouring thirds. A fault causes a single step.
+/// The minimum fraction of the total rise between consecutive thirds. This rules out the single step caused
+/// by a fault.
 const STEP_FRACTION_MIN: f64 = 0.2;
 
-/// The smallest share of the rise between the upper quartile of the first third and the lower quartile of the last one.
+/// The minimum gap between the interquartile ranges of the first and last thirds, as a fraction of the rise.
 const GAP_FRACTION_MIN: f64 = 0.2;
 
 /// The latency of one write.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WriteLatency {
-    pub(super) intended_at: Time,
+    pub(super) scheduled_at: Time,
     pub(super) latency: Duration,
 }
 
@@ -49,7 +50,7 @@ struct Third {
 }
 
 impl Backlog {
-    /// Whether the latency rises at all, even if chance can explain it.
+    /// Whether latency rises at all, even if only within the noise.
     pub(super) fn is_rising(self) -> bool {
         self.growth >= GROWTH_MIN
     }
@@ -59,15 +60,18 @@ impl Backlog {
         if length < THIRD_WRITES_MIN {
             return Self::default();
         }
-        writes.sort_by_key(|write| write.intended_at);
+
+        writes.sort_by_key(|write| write.scheduled_at);
         let first = Third::new(&writes[..length]);
         let middle = Third::new(&writes[length..writes.len() - length]);
         let last = Third::new(&writes[writes.len() - length..]);
+
         let rise = last.median - first.median;
         // The writes of a single burst queue up even in an idle cluster.
         if rise <= 0.0 || last.at <= middle.at || middle.at <= first.at {
             return Self::default();
         }
+
         let growth = rise / (last.at - first.at);
         let is_large = rise >= RISE_SECONDS_MIN.max(RISE_FRACTION_MIN * first.median) && growth >= GROWTH_MIN;
         let is_steady =
@@ -78,13 +82,13 @@ impl Backlog {
 }
 
 impl Third {
-    /// `writes` are in the order of time.
+    /// `writes` are in chronological order.
     fn new(writes: &[WriteLatency]) -> Self {
         let mut latencies: Vec<_> = writes.iter().map(|write| write.latency).collect();
         latencies.sort_unstable();
         let count = writes.len();
         Self {
-            at: writes[count / 2].intended_at.seconds(),
+            at: writes[count / 2].scheduled_at.seconds(),
             lower: latencies[count / 4].as_secs_f64(),
             median: latencies[count / 2].as_secs_f64(),
             upper: latencies[count - 1 - count / 4].as_secs_f64(),
@@ -95,7 +99,7 @@ impl Third {
 #[cfg(test)]
 mod tests {
     use rand::RngExt;
-    use rumormill_protocol::generator;
+    use rumormill_protocol::seeded_rng;
 
     use super::*;
 
@@ -103,25 +107,26 @@ mod tests {
     fn backlog(seconds: u32, mut latency: impl FnMut(f64) -> f64) -> Backlog {
         let times = (0..100 * seconds).map(|write| f64::from(write) / 100.0);
         let writes = times.map(|at| WriteLatency {
-            intended_at: Time::ZERO + Duration::from_secs_f64(at),
+            scheduled_at: Time::ZERO + Duration::from_secs_f64(at),
             latency: Duration::from_secs_f64(latency(at)),
         });
         Backlog::new(writes.collect())
     }
 
     #[test]
-    fn an_overloaded_queue_gains_its_overload_each_second() {
+    fn backlog_growth_equals_excess_load() {
         for (seconds, overload) in [(4, 0.1), (30, 0.03), (4, 9.0)] {
             for warm_up in [0.0, 10.0] {
                 let found = backlog(seconds, |at| 0.02 + overload * (warm_up + at));
-                assert!(found.grows && (found.growth - overload).abs() < 1e-6, "{found:?}");
+                assert!(found.grows, "{found:?}");
+                assert!((found.growth - overload).abs() < 1e-6, "{found:?}");
             }
         }
     }
 
     #[test]
     fn long_and_random_latencies_are_steady() {
-        let mut random = generator(1);
+        let mut random = seeded_rng(1);
         for _ in 0..100 {
             assert!(!backlog(4, |_| random.random_range(2.0..8.0)).grows);
         }
@@ -137,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_a_hiccup_and_a_filling_cluster_are_steady() {
+    fn latency_steps_spikes_and_ramp_up_are_not_a_backlog() {
         for start in (0..40).map(|tenths| f64::from(tenths) / 10.0) {
             assert!(!backlog(4, |at| if at < start { 0.02 } else { 1.0 }).grows);
             assert!(!backlog(4, |at| if at < start { 0.02 } else { (start + 1.0 - at).max(0.02) }).grows);
@@ -148,7 +153,7 @@ mod tests {
     #[test]
     fn few_writes_have_no_trend() {
         let writes = (0..40).map(|second| WriteLatency {
-            intended_at: Time::ZERO + Duration::from_secs(second),
+            scheduled_at: Time::ZERO + Duration::from_secs(second),
             latency: Duration::from_secs(second),
         });
         assert_eq!(Backlog::new(writes.collect()), Backlog::default());

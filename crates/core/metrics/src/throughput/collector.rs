@@ -1,6 +1,8 @@
+//! Measures throughput and decides whether the cluster kept up.
+
 use std::{ops::Range, time::Duration};
 
-use rumormill_protocol::{Time, Unreported};
+use rumormill_protocol::{Time, UnreportedData};
 use rumormill_scenario::FaultKind;
 
 use super::{
@@ -11,20 +13,20 @@ use super::{
 use crate::{
     collector::{Collector, Details, End, Observation},
     time::micros,
-    truth::{GroundTruth, Reach, WriteRequest},
+    truth::{GroundTruth, WriteCoverage, WriteRequest},
     write_sample::WriteSample,
 };
 
-/// A write is late if its node takes it later than this after the scheduled time.
+/// A write is late if it is issued more than this far behind schedule.
 const DELAY_MAX: Duration = Duration::from_millis(100);
 
 /// The same for programs, which start a command for each write.
 const COMMAND_DELAY_MAX: Duration = Duration::from_secs(1);
 
-/// The maximum number of writes from which the trend of the latency is computed.
+/// How many writes are sampled to compute the latency trend.
 const SAMPLED_MAX: usize = 4_096;
 
-/// If a smaller share of the pairs has arrived, the writes of the measured phase may be stuck behind those of the warm-up.
+/// Below this delivery ratio, measured writes may be stuck behind those of the warm-up.
 const ARRIVED_FRACTION_MIN: f64 = 0.99;
 
 /// Counts offered, late and delivered writes.
@@ -32,7 +34,7 @@ const ARRIVED_FRACTION_MIN: f64 = 0.99;
 pub(crate) struct ThroughputCollector {
     late_writes: u64,
     dropped_writes: u64,
-    /// Covers the finished writes. The ground truth has the open ones.
+    /// Totals over finished writes. Open writes are still in the ground truth.
     totals: ThroughputTotals,
 }
 
@@ -72,18 +74,23 @@ impl Collector for ThroughputCollector {
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Throughput> {
         let GroundTruth { writes, generations, measured, .. } = end.truth;
         let offered = writes.count_offered();
-        if offered + self.dropped_writes == 0 || end.capabilities.unreported.contains(&Unreported::Writes) {
+        if offered + self.dropped_writes == 0 || end.capabilities.unreported.contains(&UnreportedData::Writes)
+        {
             return None;
         }
+
         let mut totals = self.totals.clone();
         writes.for_each_since(Time::ZERO, &generations.receivers(), |reach| totals.add(reach, measured));
+
         let seconds = (end.at.min(measured.end) - measured.start).as_secs_f64();
         let awaited = totals.expected_deliveries as f64;
         let receivers = ratio(awaited, totals.writes as f64);
         let arrived = totals.deliveries + totals.superseded_pairs;
         let arrived_fraction = ratio(arrived as f64, awaited);
         let backlog = totals.backlog(measured.start, arrived_fraction < ARRIVED_FRACTION_MIN);
-        // Faults keep writes away from nodes, and a cluster with a long latency needs time to fill. Neither is a backlog.
+
+        // Outstanding writes also pile up during faults, and while a high-latency pipeline fills. Neither is
+        // a backlog.
         let is_comparable = end.scenario.plan.faults.iter().all(|fault| fault.kind == FaultKind::Crash)
             && end.at >= measured.end;
         let is_slower_or_lossy = backlog.is_rising() || arrived_fraction < ARRIVED_FRACTION_MIN;
@@ -91,14 +98,16 @@ impl Collector for ThroughputCollector {
             && is_slower_or_lossy
             && (totals.outstanding.falls_behind(awaited, receivers)
                 || totals.outstanding.ends_behind(awaited, receivers));
-        let never_taken =
+
+        let never_issued =
             writes.pending().filter(|request| is_late(request, end.at, end.truth)).count() as u64;
         let has_recovered = arrived == totals.expected_deliveries && writes.pending().next().is_none();
         let cpu_seconds = end.usage.cpu_seconds;
+
         Some(Throughput {
             offered_per_second: ratio(offered as f64, seconds),
             delivered_per_second: ratio(totals.deliveries_in_phase as f64, receivers * seconds),
-            late_writes: self.late_writes + never_taken,
+            late_writes: self.late_writes + never_issued,
             dropped_writes: self.dropped_writes,
             deliveries: totals.deliveries,
             superseded_fraction: ratio(totals.superseded_pairs as f64, awaited),
@@ -114,10 +123,11 @@ impl Collector for ThroughputCollector {
 
 impl ThroughputTotals {
     /// Adds a write of the warm-up or the measured phase.
-    fn add(&mut self, reach: &Reach<'_>, measured: &Range<Time>) {
+    fn add(&mut self, reach: &WriteCoverage<'_>, measured: &Range<Time>) {
         if reach.was_lost_with_writer() {
             return;
         }
+
         let mut times = Vec::new();
         let mut awaited = 0;
         let mut superseded = 0;
@@ -133,7 +143,8 @@ impl ThroughputTotals {
                 self.deliveries_in_phase += 1;
             }
         }
-        self.outstanding.change(awaited as i64, reach.intended_at, measured);
+        self.outstanding.change(awaited as i64, reach.scheduled_at, measured);
+
         let last = times.iter().copied().max().unwrap_or_default();
         if reach.counts() {
             self.writes += 1;
@@ -142,6 +153,7 @@ impl ThroughputTotals {
             self.superseded_pairs += superseded;
             self.last_arrival = self.last_arrival.max(last);
         }
+
         if times.len() > awaited / 2 {
             let (_, &mut median, _) = times.select_nth_unstable(awaited / 2);
             add_latency(&mut self.median_latencies, reach, median, measured);
@@ -151,13 +163,14 @@ impl ThroughputTotals {
         }
     }
 
-    /// The first trend that grows, or else that of the median receiver. A single full link delays only the last receivers.
+    /// Returns the first growing trend, falling back to that of the median receiver. The last receiver is
+    /// checked too because one saturated link doesn't move the median.
     fn backlog(&self, start: Time, includes_warm_up: bool) -> Backlog {
         let mut trends = Vec::new();
         for since in [start].into_iter().chain(includes_warm_up.then_some(Time::ZERO)) {
             for sample in [&self.median_latencies, &self.last_latencies] {
                 trends.push(Backlog::new(
-                    sample.values().copied().filter(|write| write.intended_at >= since).collect(),
+                    sample.values().copied().filter(|write| write.scheduled_at >= since).collect(),
                 ));
             }
         }
@@ -165,26 +178,31 @@ impl ThroughputTotals {
     }
 }
 
-/// Adds the latency of a write that arrived at this time. Arrivals in the warm-up have no times.
-fn add_latency(sample: &mut WriteSample<WriteLatency>, reach: &Reach<'_>, at: Time, measured: &Range<Time>) {
+/// Samples a write's latency, unless it arrived during the warm-up, when arrival times aren't recorded.
+fn add_latency(
+    sample: &mut WriteSample<WriteLatency>,
+    reach: &WriteCoverage<'_>,
+    at: Time,
+    measured: &Range<Time>,
+) {
     if at >= measured.start {
         sample.add(
             reach.number(),
-            WriteLatency { intended_at: reach.intended_at, latency: at - reach.intended_at },
+            WriteLatency { scheduled_at: reach.scheduled_at, latency: at - reach.scheduled_at },
         );
         sample.limit(SAMPLED_MAX);
     }
 }
 
-/// Whether a counted write is late if its node takes it at this time. A fault of the node explains any delay.
+/// Whether a measured write issued at `at` is late. Delays are excused if a fault affects the writer.
 fn is_late(request: &WriteRequest, at: Time, truth: &GroundTruth) -> bool {
-    let delay_max = if truth.writes.from_origin { COMMAND_DELAY_MAX } else { DELAY_MAX };
+    let delay_max = if truth.writes.measures_latency_from_issue { COMMAND_DELAY_MAX } else { DELAY_MAX };
     let writer = request.writer;
     truth.writes.counts(request.at)
         && at - request.at > delay_max
         && truth.generations.is_always_up(writer)
-        && !truth.faults.disturb(writer, writer, request.at)
-        && !truth.faults.disturb(writer, writer, at)
+        && !truth.faults.impairs(writer, writer, request.at)
+        && !truth.faults.impairs(writer, writer, at)
 }
 
 /// The quotient, or 0 if the divisor is 0.

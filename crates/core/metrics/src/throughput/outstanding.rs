@@ -1,33 +1,33 @@
-//! Counts the writes that are on their way, over the measured phase.
-//! Unlike the trend of the latency, this sees writes that never arrive.
+//! Tracks the number of in-flight deliveries over the measured phase.
+//!
+//! Unlike the latency trend, this also sees writes that never arrive.
 
 use std::ops::Range;
 
 use rumormill_protocol::Time;
 
-/// The number of times at which the writes are counted.
+/// How many times the count is sampled.
 const POINTS: usize = 48;
-/// The number of these times in a quarter of the phase.
 const QUARTER: usize = POINTS / 4;
 
-/// A cluster falls behind if it keeps at least this share of the offered writes.
+/// A cluster is falling behind if its backlog grows by this fraction of the offered writes.
 const BEHIND_FRACTION: f64 = 0.05;
-/// The smallest backlog, in writes, with which a cluster falls behind.
+/// The smallest backlog, in writes, that counts as falling behind.
 const BEHIND_WRITES_MIN: f64 = 10.0;
 
-/// The distance from the first quarter to the last one, as a share of the phase.
+/// The distance from the first quarter to the last one, as a fraction of the phase.
 const RISE_SPAN_FRACTION: f64 = 0.75;
 
-/// The smallest share of the rise between two neighbouring quarters.
+/// The minimum fraction of the total rise between consecutive quarters.
 const STEP_FRACTION_MIN: f64 = 0.1;
 
 /// A rise at the end counts if it exceeds the limits above, and the peak of the first half, by this factor.
 const STEEP_FACTOR: f64 = 4.0;
 
-/// A backlog is absorbed if it has fallen to this share of its peak at the end.
+/// A backlog is absorbed if it has fallen to this fraction of its peak at the end.
 const ABSORBED_FRACTION: f64 = 0.5;
 
-/// The pairs of a write and a receiver that were offered in each part of the phase, minus those that arrived or were superseded.
+/// The net change in outstanding deliveries during each interval.
 #[derive(Clone, Debug)]
 pub(super) struct Outstanding([i64; POINTS]);
 
@@ -38,7 +38,7 @@ impl Default for Outstanding {
 }
 
 impl Outstanding {
-    /// Changes the number of pairs at a time. Times of the warm-up count for the first part.
+    /// Adjusts the count at time `at`. Changes during the warm-up go to the first interval.
     #[inline]
     pub(super) fn change(&mut self, pairs: i64, at: Time, measured: &Range<Time>) {
         if at < measured.end {
@@ -48,7 +48,7 @@ impl Outstanding {
         }
     }
 
-    /// The pairs on their way at the end of each part.
+    /// The outstanding deliveries at the end of each interval.
     fn counts(&self) -> [f64; POINTS] {
         let mut sum = 0;
         self.0.map(|change| {
@@ -57,24 +57,26 @@ impl Outstanding {
         })
     }
 
-    /// Whether the lowest count rises from each quarter to the next. Bursts and periodic rounds only raise the highest one.
+    /// Whether the minimum count rises from each quarter to the next. Bursts and periodic rounds only raise
+    /// the maximum.
     pub(super) fn falls_behind(&self, offered_pairs: f64, receivers: f64) -> bool {
-        let floors: Vec<_> = self.counts().chunks(QUARTER).map(lowest).collect();
-        let rise = floors[3] - floors[0];
+        let minima: Vec<_> = self.counts().chunks(QUARTER).map(lowest).collect();
+        let rise = minima[3] - minima[0];
         rise > (BEHIND_FRACTION * RISE_SPAN_FRACTION * offered_pairs).max(BEHIND_WRITES_MIN * receivers)
-            && floors.windows(2).all(|pair| pair[1] - pair[0] >= STEP_FRACTION_MIN * rise)
+            && minima.windows(2).all(|pair| pair[1] - pair[0] >= STEP_FRACTION_MIN * rise)
     }
 
     /// Whether the count rises steeply in the last parts, as after a late stage with too many writes.
     pub(super) fn ends_behind(&self, offered_pairs: f64, receivers: f64) -> bool {
         let counts = self.counts();
-        let usual = counts[..POINTS / 2].iter().copied().fold(BEHIND_WRITES_MIN * receivers, f64::max);
+        let early_peak = counts[..POINTS / 2].iter().copied().fold(BEHIND_WRITES_MIN * receivers, f64::max);
         let rises = counts[POINTS - QUARTER / 3..].is_sorted_by(|earlier, later| earlier < later);
         rises
-            && counts[POINTS - 1] > (STEEP_FACTOR * usual).max(STEEP_FACTOR * BEHIND_FRACTION * offered_pairs)
+            && counts[POINTS - 1]
+                > (STEEP_FACTOR * early_peak).max(STEEP_FACTOR * BEHIND_FRACTION * offered_pairs)
     }
 
-    /// Whether the cluster has worked off most of its largest backlog by the end.
+    /// Whether the backlog has mostly drained by the end.
     pub(super) fn is_absorbed(&self) -> bool {
         let counts = self.counts();
         lowest(&counts[POINTS - QUARTER / 2..]) <= ABSORBED_FRACTION * counts.into_iter().fold(0.0, f64::max)

@@ -1,25 +1,27 @@
+//! Reads the traffic counters during the measured phase.
+
 use std::ops::Range;
 
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
 
-use super::{PARTS, PartCounts, Traffic, samples::BandwidthSamples};
+use super::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic, samples::BandwidthSamples};
 use crate::{
     CounterSnapshot, TimedSnapshot,
     truth::{GroundTruth, ZoneMap},
 };
 
-/// Takes the readings of the measured phase: a snapshot after each of its parts, and the sent bytes after each second.
+/// Takes a full snapshot after each part of the phase, and the byte counts after each second.
 #[derive(Debug)]
 pub(crate) struct Meter {
     /// Snapshots at the start, in the middle and at the end of the phase.
     before: TimedSnapshot,
     midpoint: Option<CounterSnapshot>,
     after: Option<TimedSnapshot>,
-    parts: Vec<PartCounts>,
+    parts: Vec<IntervalCounts>,
     samples: BandwidthSamples,
-    /// The totals at the start of the present part.
+    /// The totals at the start of the current part.
     totals: Totals,
 }
 
@@ -47,23 +49,23 @@ impl Meter {
         }
     }
 
-    /// Whether a part of the phase is still missing.
+    /// Whether the phase is still in progress.
     pub(crate) const fn is_running(&self) -> bool {
         self.after.is_none()
     }
 
-    /// The end of the present second.
-    pub(crate) fn end_of_second(&self) -> Time {
+    pub(crate) fn next_bandwidth_sample_at(&self) -> Time {
         self.samples.current_second().end
     }
 
-    /// Ends the present second with the bytes that each node has sent since the run began.
-    pub(crate) fn end_second(&mut self, truth: &GroundTruth, sent_wire_bytes: &[u64]) {
-        self.samples.end_second(sent_wire_bytes, &truth.generations.seconds(&self.samples.current_second()));
+    /// Ends the current second with the bytes that each node has sent since the run began.
+    pub(crate) fn sample_bandwidth(&mut self, truth: &GroundTruth, sent_wire_bytes: &[u64]) {
+        self.samples
+            .sample_bandwidth(sent_wire_bytes, &truth.generations.seconds(&self.samples.current_second()));
     }
 
     /// Ends a part that lasted for `time`. `applied` counts since the run began.
-    pub(crate) fn end_part(
+    pub(crate) fn end_snapshot_interval(
         &mut self,
         truth: &GroundTruth,
         time: &Range<Time>,
@@ -72,16 +74,17 @@ impl Meter {
     ) {
         let now = Totals::new(&reading.snapshot, &truth.zones, applied);
         let before = &self.totals;
-        self.parts.push(PartCounts {
+        self.parts.push(IntervalCounts {
             traffic_counters: now.traffic_counters.since(&before.traffic_counters),
             cross_zone_bytes: now.cross_zone_bytes - before.cross_zone_bytes,
             node_seconds: truth.generations.seconds(time).iter().sum(),
             applied_writes: applied - before.applied_writes,
         });
         self.totals = now;
-        if self.parts.len() == PARTS / 2 {
+
+        if self.parts.len() == SNAPSHOT_INTERVALS / 2 {
             self.midpoint = Some(reading.snapshot);
-        } else if self.parts.len() == PARTS {
+        } else if self.parts.len() == SNAPSHOT_INTERVALS {
             self.after = Some(reading);
         }
     }
@@ -97,7 +100,8 @@ impl Meter {
         // The last snapshot ends the last second, so that the samples add up to the bytes of the phase.
         let second = self.samples.current_second();
         let live_seconds = truth.generations.seconds(&(second.start..after.at.min(second.end)));
-        self.samples.end_second(&after.snapshot.sent_wire_bytes(scenario.network.ip), &live_seconds);
+        self.samples.sample_bandwidth(&after.snapshot.sent_wire_bytes(scenario.network.ip), &live_seconds);
+
         Traffic {
             midpoint: self.midpoint,
             parts: self.parts,

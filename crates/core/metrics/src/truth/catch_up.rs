@@ -1,3 +1,5 @@
+//! Tracks when new and restarted nodes have caught up.
+
 use std::collections::BTreeMap;
 
 use rumormill_protocol::{Dot, NodeId, NodeSet};
@@ -5,17 +7,17 @@ use rumormill_protocol::{Dot, NodeId, NodeSet};
 /// Tracks restarted and new nodes until they have the data that most nodes had when they started.
 #[derive(Debug)]
 pub(crate) struct CatchUp {
-    /// The nodes of the boot that made initial writes.
+    /// The initial nodes that started with data.
     owners: NodeSet,
-    /// By writer, the last write that at least half of the nodes have. Without initial writes.
+    /// Each writer's latest write held by at least half of the nodes, excluding initial writes.
     spread: BTreeMap<NodeId, u64>,
     lagging_nodes: BTreeMap<NodeId, MissingData>,
 }
 
-/// The data that a node still lacks.
+/// The data that a node is still missing.
 #[derive(Debug)]
 struct MissingData {
-    /// By writer, the last write. Without initial writes.
+    /// The latest write needed from each writer, excluding initial writes.
     writes: BTreeMap<NodeId, u64>,
     /// Writers whose initial writes have arrived.
     arrived_writers: NodeSet,
@@ -24,12 +26,11 @@ struct MissingData {
 }
 
 impl CatchUp {
-    /// `owners` are the nodes of the boot that made writes before the run.
     pub(crate) const fn new(owners: NodeSet) -> Self {
         Self { owners, spread: BTreeMap::new(), lagging_nodes: BTreeMap::new() }
     }
 
-    /// At least half of the nodes have this write.
+    /// Records that at least half of the nodes have `dot`.
     pub(crate) fn mark_spread(&mut self, dot: Dot) {
         let last = self.spread.entry(dot.writer).or_default();
         *last = dot.counter.max(*last);
@@ -40,7 +41,7 @@ impl CatchUp {
         self.spread.iter().map(|(&writer, &counter)| Dot { writer, counter })
     }
 
-    /// A node starts without data. Returns whether others have any.
+    /// Starts tracking an empty node, and returns whether it has anything to catch up on.
     pub(crate) fn begin(&mut self, node: NodeId) -> bool {
         let missing_writers = self.owners.count();
         let missing_data =
@@ -50,12 +51,11 @@ impl CatchUp {
         needs_data
     }
 
-    /// A node went down.
     pub(crate) fn record_down(&mut self, node: NodeId) {
         self.lagging_nodes.remove(&node);
     }
 
-    /// A writer leaves the cluster. Its data may expire, so no node needs it from now on.
+    /// Stops waiting for a departed writer's data, which may expire.
     pub(crate) fn record_leave(&mut self, writer: NodeId) {
         self.spread.remove(&writer);
         for missing_data in self.lagging_nodes.values_mut() {
@@ -67,13 +67,14 @@ impl CatchUp {
         self.owners.remove(writer);
     }
 
-    /// A node has a write and all earlier writes of the same writer.
-    /// `has_initial` tells whether these include all of its initial ones.
+    /// Records that `node` has a writer's writes up to `dot`. `has_initial` is set if that covers all initial
+    /// writes.
     pub(crate) fn record_applied(&mut self, node: NodeId, dot: Dot, has_initial: bool) {
         let Some(missing_data) = self.lagging_nodes.get_mut(&node) else { return };
         if missing_data.writes.get(&dot.writer).is_some_and(|&last| last <= dot.counter) {
             missing_data.writes.remove(&dot.writer);
         }
+
         if has_initial
             && self.owners.contains(dot.writer)
             && missing_data.missing_writers > 0
@@ -84,7 +85,8 @@ impl CatchUp {
         }
     }
 
-    /// A node reported an event and so has contact with others. Returns whether the node has now caught up.
+    /// Stops tracking `node` and returns true if it has caught up. Call this on events that show contact with
+    /// peers.
     pub(crate) fn try_finish(&mut self, node: NodeId) -> bool {
         let is_caught_up = self.lagging_nodes.get(&node).is_some_and(MissingData::is_caught_up);
         if is_caught_up {
@@ -93,7 +95,7 @@ impl CatchUp {
         is_caught_up
     }
 
-    /// Whether no node lacks any data.
+    /// Whether all nodes have caught up.
     pub(crate) fn is_settled(&self) -> bool {
         self.lagging_nodes.values().all(MissingData::is_caught_up)
     }

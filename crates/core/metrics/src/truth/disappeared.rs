@@ -1,3 +1,5 @@
+//! Tracks writes that live nodes received and later lost.
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_protocol::{Dot, NodeId, Time};
@@ -5,19 +7,18 @@ use rumormill_protocol::{Dot, NodeId, Time};
 use super::Writes;
 use crate::{Anomaly, AnomalyKind, time::micros_between};
 
-/// Writes that live nodes had, and do not have any more.
 #[derive(Debug, Default)]
 pub(crate) struct Disappeared {
-    /// All pairs of a write and a node that lost it.
+    /// Every (write, node) pair that was ever lost.
     pairs: BTreeSet<(Dot, NodeId)>,
-    /// The pairs whose node still lacks the write.
+    /// The pairs whose node is still missing the write.
     missing_pairs: BTreeSet<(Dot, NodeId)>,
-    /// By write of a healthy node, the healthy nodes that lost it, in the order of time.
+    /// Losses where both the writer and the node were healthy, in chronological order.
     healthy_losses: BTreeMap<Dot, Vec<(Time, NodeId)>>,
 }
 
 impl Disappeared {
-    /// A node lost a write. `is_healthy` tells whether no fault hits the node and the writer.
+    /// Records a loss. `is_healthy` is set if no fault affects the node or the writer.
     pub(crate) fn record_loss(&mut self, at: Time, node: NodeId, write: Dot, is_healthy: bool) {
         self.missing_pairs.insert((write, node));
         if self.pairs.insert((write, node)) && is_healthy {
@@ -25,23 +26,23 @@ impl Disappeared {
         }
     }
 
-    /// A node has a write. Returns whether it had lost the write before.
+    /// Records a delivery and returns whether it restores a lost write.
     pub(crate) fn record_return(&mut self, node: NodeId, write: Dot) -> bool {
         self.missing_pairs.remove(&(write, node))
     }
 
-    /// The number of pairs of a write and a node that lost it.
+    /// The number of lost (write, node) pairs.
     pub(crate) fn count(&self) -> u64 {
         self.pairs.len() as u64
     }
 
-    /// The part of [`count`](Self::count) in which no fault hits the node and the writer.
+    /// The number of losses between healthy nodes.
     pub(crate) fn count_of_healthy(&self) -> u64 {
         self.healthy_losses.values().map(Vec::len).sum::<usize>() as u64
     }
 
-    /// The first write of a healthy node that disappeared at healthy nodes.
-    /// A forgotten write has the time of its loss, and no number.
+    /// The first loss between healthy nodes. If the write is no longer tracked, the anomaly has the time of
+    /// the loss and no sequence number.
     pub(crate) fn anomaly(&self, start: Time, writes: &Writes) -> Option<Anomaly> {
         let (write, losses) = self.healthy_losses.iter().min_by_key(|(_, losses)| losses.first())?;
         let (lost_at, first) = losses.first()?;
@@ -49,9 +50,10 @@ impl Disappeared {
         if request.is_none() && !writes.is_forgotten(*write) {
             return None;
         }
+
         Some(Anomaly {
             kind: AnomalyKind::LostWrite,
-            at_us: micros_between(start, request.map_or(*lost_at, |(_, intended)| intended)),
+            at_us: micros_between(start, request.map_or(*lost_at, |(_, scheduled)| scheduled)),
             node: write.writer.0,
             first: first.0,
             nodes: losses.len() as u64,

@@ -1,10 +1,13 @@
+//! Tracks *false alarms*, a term that covers both false suspicions and false positives.
+
 use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::{NodeId, Time};
 
-/// Counts false suspicions, or false positives, of live members. Overlapping false views of several observers
-/// are one alarm. If one of these observers gives its view up and has it again, that is a new alarm. Stores at
-/// most one entry for each pair of nodes.
+/// Counts one kind of false alarm.
+///
+/// Overlapping alarms about the same member count once, unless an observer retracts its alarm and raises it
+/// again. Stores at most one entry per pair of nodes.
 #[derive(Debug, Default)]
 pub(crate) struct FalseAlarms {
     measured: Range<Time>,
@@ -16,20 +19,20 @@ pub(crate) struct FalseAlarms {
 /// The latest false alarm about a member.
 #[derive(Debug, Default)]
 struct Alarm {
-    /// All observers that have had the false view since the views overlap.
+    /// Every observer that has taken part in the current run of overlapping alarms.
     views: BTreeMap<NodeId, FalseView>,
-    /// Number of observers that have the false view now.
-    holders: u64,
-    /// Number of alarms since the views overlap. It is the largest number of times that one observer had the
-    /// false view. Late reports of other observers do not change it.
+    /// How many observers currently hold the alarm.
+    observer_count: u64,
+    /// The most times that any one observer has raised the alarm, so that observers repeating it late aren't
+    /// counted again.
     number: u32,
     counts: bool,
 }
 
 #[derive(Debug, Default)]
 struct FalseView {
-    is_held: bool,
-    /// How often the observer has had the false view.
+    is_active: bool,
+    /// How often the observer has raised the alarm.
     times: u32,
 }
 
@@ -38,17 +41,19 @@ impl FalseAlarms {
         Self { measured, ..Self::default() }
     }
 
-    /// An observer has the false view. Returns whether it did not have this view before.
+    /// Raises an alarm and returns whether it is new for this observer.
     pub(crate) fn raise(&mut self, at: Time, observer: NodeId, member: NodeId) -> bool {
         let alarm = self.members.entry(member).or_default();
         let view = alarm.views.entry(observer).or_default();
-        if view.is_held {
+        if view.is_active {
             return false;
         }
-        view.is_held = true;
+
+        view.is_active = true;
         view.times += 1;
-        alarm.holders += 1;
+        alarm.observer_count += 1;
         self.held += 1;
+
         if view.times > alarm.number {
             alarm.number = view.times;
             alarm.counts = false;
@@ -59,52 +64,53 @@ impl FalseAlarms {
         true
     }
 
-    /// The current alarm about this member counts, even if it did not begin in the measured phase.
+    /// Counts the current alarm about `member`, even if it began outside the measured phase.
     pub(crate) fn count(&mut self, member: NodeId) {
         let Some(alarm) = self.members.get_mut(&member) else { return };
-        if alarm.holders > 0 && !alarm.counts {
+        if alarm.observer_count > 0 && !alarm.counts {
             alarm.counts = true;
             self.counted += 1;
         }
     }
 
-    /// An observer gives its false view up, if it has one.
+    /// Retracts the observer's alarm, if any.
     pub(crate) fn retract(&mut self, observer: NodeId, member: NodeId) {
         let Some(alarm) = self.members.get_mut(&member) else { return };
-        let Some(view) = alarm.views.get_mut(&observer).filter(|view| view.is_held) else { return };
-        view.is_held = false;
+        let Some(view) = alarm.views.get_mut(&observer).filter(|view| view.is_active) else { return };
+        view.is_active = false;
         self.held -= 1;
         alarm.release();
     }
 
-    /// A node went down. Reports about it are now correct, and its own reports are void.
+    /// Clears the alarms by and about a node that went down.
     pub(crate) fn record_down(&mut self, node: NodeId) {
         for alarm in self.members.values_mut() {
-            if alarm.views.remove(&node).is_some_and(|view| view.is_held) {
+            if alarm.views.remove(&node).is_some_and(|view| view.is_active) {
                 self.held -= 1;
                 alarm.release();
             }
         }
+
         if let Some(alarm) = self.members.get_mut(&node) {
-            self.held -= alarm.holders;
+            self.held -= alarm.observer_count;
             *alarm = Alarm::default();
         }
     }
 
     /// Whether an observer currently has a false view of this member.
-    pub(crate) fn is_held(&self, observer: NodeId, member: NodeId) -> bool {
+    pub(crate) fn is_active(&self, observer: NodeId, member: NodeId) -> bool {
         let view = self.members.get(&member).and_then(|alarm| alarm.views.get(&observer));
-        view.is_some_and(|view| view.is_held)
+        view.is_some_and(|view| view.is_active)
     }
 
     /// Observers that currently have a false alarm about this member.
-    pub(crate) fn holders(&self, member: NodeId) -> Vec<NodeId> {
+    pub(crate) fn observers(&self, member: NodeId) -> Vec<NodeId> {
         let views = self.members.get(&member).into_iter().flat_map(|alarm| &alarm.views);
-        views.filter(|(_, view)| view.is_held).map(|(&observer, _)| observer).collect()
+        views.filter(|(_, view)| view.is_active).map(|(&observer, _)| observer).collect()
     }
 
-    /// The number of pairs of an observer and a member with a current false alarm.
-    pub(crate) fn held_pairs(&self) -> u64 {
+    /// The number of (observer, member) pairs with an active alarm.
+    pub(crate) fn active_pairs(&self) -> u64 {
         self.held
     }
 
@@ -119,10 +125,10 @@ impl FalseAlarms {
 }
 
 impl Alarm {
-    /// One observer fewer has the false view.
+    /// Removes one holder, resetting the alarm after the last.
     fn release(&mut self) {
-        self.holders -= 1;
-        if self.holders == 0 {
+        self.observer_count -= 1;
+        if self.observer_count == 0 {
             *self = Self::default();
         }
     }
@@ -141,25 +147,27 @@ mod tests {
     }
 
     #[test]
-    fn overlapping_views_of_several_observers_are_one_alarm() {
+    fn overlapping_false_alarms_count_once() {
         let mut alarms = alarms();
         alarms.raise(Time(11), A, C);
         alarms.raise(Time(12), B, C);
         alarms.retract(A, C);
         alarms.raise(Time(13), NodeId(3), C);
-        assert_eq!((alarms.counted(), alarms.held_pairs()), (1, 2));
+        assert_eq!((alarms.counted(), alarms.active_pairs()), (1, 2));
+
         alarms.retract(B, C);
         alarms.record_down(NodeId(3));
-        assert_eq!(alarms.held_pairs(), 0);
+        assert_eq!(alarms.active_pairs(), 0);
+
         alarms.raise(Time(14), B, C);
         alarms.raise(Time(14), B, C);
-        assert_eq!((alarms.counted(), alarms.held_pairs()), (2, 1));
+        assert_eq!((alarms.counted(), alarms.active_pairs()), (2, 1));
         alarms.record_down(C);
-        assert_eq!(alarms.held_pairs(), 0);
+        assert_eq!(alarms.active_pairs(), 0);
     }
 
     #[test]
-    fn a_view_that_never_ends_does_not_hide_later_alarms() {
+    fn unretracted_alarm_does_not_hide_later_alarms() {
         let mut alarms = alarms();
         alarms.raise(Time(10), B, C);
         for at in [11, 13, 15] {
@@ -167,6 +175,7 @@ mod tests {
             alarms.retract(A, C);
         }
         assert_eq!(alarms.counted(), 3, "the first view of A belongs to the alarm that B began");
+
         alarms.raise(Time(16), A, C);
         // B learns of the earlier alarms late.
         for at in [17, 18] {
@@ -177,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn an_alarm_counts_if_it_begins_in_the_measured_phase_or_is_counted_later() {
+    fn alarms_outside_the_measured_phase_count_only_on_request() {
         let mut alarms = alarms();
         alarms.raise(Time(9), A, C);
         alarms.raise(Time(11), B, C);

@@ -1,3 +1,5 @@
+//! Tracks which faults are active and which nodes they affect.
+
 use std::time::Duration;
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
@@ -11,10 +13,10 @@ const RECOVERY_TIME: Duration = Duration::from_secs(1);
 pub(crate) struct Faults {
     all: Vec<ActiveFault>,
     /// How long after its end a fault can still cause new false alarms.
-    pub(crate) late_alarms: Duration,
+    pub(crate) grace_period: Duration,
 }
 
-/// A fault of the plan, and how far it has come.
+/// A planned fault and its progress.
 #[derive(Debug)]
 pub(crate) struct ActiveFault {
     pub(crate) planned: PlannedFault,
@@ -25,7 +27,7 @@ pub(crate) struct ActiveFault {
 impl Faults {
     pub(crate) fn new(faults: Vec<PlannedFault>) -> Self {
         let all = faults.into_iter().map(|planned| ActiveFault { planned, began_at: None, ended_at: None });
-        Self { all: all.collect(), late_alarms: Duration::ZERO }
+        Self { all: all.collect(), grace_period: Duration::ZERO }
     }
 
     pub(crate) fn all(&self) -> &[ActiveFault] {
@@ -42,54 +44,56 @@ impl Faults {
         &self.all[number].planned
     }
 
-    /// The numbers of the faults that have ended, and can still cause new false alarms.
+    /// The indices of faults that ended recently enough to still cause false alarms.
     pub(crate) fn recently_ended(&self, at: Time) -> impl Iterator<Item = usize> {
         (0..self.all.len()).filter(move |&number| {
-            self.all[number].ended_at.is_some_and(|ended| at < ended + self.late_alarms)
+            self.all[number].ended_at.is_some_and(|ended| at < ended + self.grace_period)
         })
     }
 
-    /// Whether a fault disturbs `node` in the view of `observer` without stopping it, or did so less than
-    /// [`RECOVERY_TIME`] ago.
-    pub(crate) fn disturb(&self, node: NodeId, observer: NodeId, at: Time) -> bool {
+    /// Whether a fault impairs `node` from `observer`'s point of view, or did so within [`RECOVERY_TIME`].
+    pub(crate) fn impairs(&self, node: NodeId, observer: NodeId, at: Time) -> bool {
         self.all.iter().any(|fault| {
-            let in_flight = fault.began_at.is_some_and(|began| at >= began)
+            let is_active = fault.began_at.is_some_and(|began| at >= began)
                 && fault.ended_at.is_none_or(|ended| at < ended + RECOVERY_TIME);
-            in_flight
-                && fault.disturbs()
-                && fault.planned.hits(node, observer)
-                && fault.began_at.is_some_and(|began| fault.planned.disturbs(node, at - began, RECOVERY_TIME))
+            is_active
+                && fault.impairs_nodes()
+                && fault.planned.affects(node, observer)
+                && fault
+                    .began_at
+                    .is_some_and(|began| fault.planned.is_active_on(node, at - began, RECOVERY_TIME))
         })
     }
 
-    /// Whether a fault of the scenario ever hits this node. A join storm does not count. A fault between two groups hits a node
-    /// only if `observer` is in the other group.
-    pub(crate) fn ever_hits(&self, node: NodeId, observer: NodeId) -> bool {
+    /// Whether any fault other than a join storm targets `node`. A fault between two groups only does so if
+    /// `observer` is in the other group.
+    pub(crate) fn ever_targets(&self, node: NodeId, observer: NodeId) -> bool {
         self.all.iter().any(|fault| fault.targets(node, observer))
     }
 
-    /// The number of the fault that has hit this node last in the view of `observer`. `None` if none has begun.
-    pub(crate) fn latest_hit(&self, node: NodeId, observer: NodeId) -> Option<usize> {
+    /// The index of the most recently started fault that targets `node` from `observer`'s point of view.
+    pub(crate) fn latest_targeting(&self, node: NodeId, observer: NodeId) -> Option<usize> {
         let hits = self.all.iter().enumerate().filter(|(_, fault)| fault.targets(node, observer));
         let (_, latest) = hits.filter_map(|(index, fault)| Some((fault.began_at?, index))).max()?;
         Some(latest)
     }
 
-    /// The end of the last fault that has disturbed one of two nodes in the view of the other. `now` if such a fault goes on.
-    pub(crate) fn last_disturbed(&self, node: NodeId, other: NodeId, now: Time) -> Option<Time> {
-        let begun = self.all.iter().filter(|fault| fault.disturbs() && fault.began_at.is_some());
-        let near = begun.filter(|fault| fault.targets(node, other) || fault.targets(other, node));
-        near.map(|fault| fault.ended_at.unwrap_or(now)).max()
+    /// When the last fault that impaired communication between the two nodes ended, or `now` if it is still
+    /// active.
+    pub(crate) fn last_impaired(&self, node: NodeId, other: NodeId, now: Time) -> Option<Time> {
+        let begun = self.all.iter().filter(|fault| fault.impairs_nodes() && fault.began_at.is_some());
+        let relevant = begun.filter(|fault| fault.targets(node, other) || fault.targets(other, node));
+        relevant.map(|fault| fault.ended_at.unwrap_or(now)).max()
     }
 
-    /// All nodes that a fault of the scenario ever hits.
-    pub(crate) fn all_hit(&self) -> NodeSet {
+    /// All nodes that a scenario fault ever affects.
+    pub(crate) fn all_targets(&self) -> NodeSet {
         self.all.iter().flat_map(|fault| fault.planned.nodes.iter().copied()).collect()
     }
 
-    /// Whether a partition separates two nodes at this moment. Nodes with different keys count as connected, because users change
-    /// keys on purpose, and expect no false positives.
-    pub(crate) fn separate_now(&self, node: NodeId, other: NodeId) -> bool {
+    /// Whether a partition currently separates the two nodes. Mismatched encryption keys don't count because
+    /// users expect key rotation not to cause false positives.
+    pub(crate) fn are_partitioned(&self, node: NodeId, other: NodeId) -> bool {
         let active = self.all.iter().filter(|fault| fault.is_active());
         let mut partitions = active.filter(|fault| fault.planned.kind == FaultKind::Partition);
         partitions.any(|fault| fault.planned.separates(node, other))
@@ -97,12 +101,12 @@ impl Faults {
 }
 
 impl ActiveFault {
-    /// Whether this node is a target of the fault in the view of `observer`. A new node is none.
+    /// Whether the fault targets `node` from `observer`'s point of view. Joining nodes are not targets.
     fn targets(&self, node: NodeId, observer: NodeId) -> bool {
         let fault = &self.planned;
-        match fault.apart {
+        match fault.first_side {
             _ if fault.kind == FaultKind::JoinStorm => false,
-            Some(_) => fault.hits(node, observer),
+            Some(_) => fault.affects(node, observer),
             None => fault.nodes.binary_search(&node).is_ok(),
         }
     }
@@ -112,8 +116,8 @@ impl ActiveFault {
         self.began_at.is_some() && self.ended_at.is_none()
     }
 
-    /// Whether the fault disturbs its nodes without ending them.
-    pub(crate) fn disturbs(&self) -> bool {
+    /// Whether the fault degrades its nodes without stopping them.
+    pub(crate) fn impairs_nodes(&self) -> bool {
         !self.planned.kind.stops_nodes() && self.planned.kind != FaultKind::JoinStorm
     }
 }

@@ -1,3 +1,5 @@
+//! Tracks node uptime. A *generation* is the period from a node's start until it next goes down.
+
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use rumormill_protocol::{NodeId, Time};
@@ -8,8 +10,8 @@ use super::{
 };
 use crate::CensoredHistogram;
 
-/// The times at which each node is up. A node of the boot can go down and restart several times. A node that
-/// joins later has one generation, which can end.
+/// When each node was up. Initial nodes can restart any number of times, while late joiners have a single
+/// generation.
 #[derive(Debug)]
 pub(crate) struct Generations {
     /// Number of nodes that start with the run. Others join later.
@@ -45,9 +47,10 @@ struct Generation {
     until: Option<Time>,
     /// Whether others had data at the beginning of this generation.
     needs_data: bool,
-    /// The time at which the node caught up with data that others had before this generation.
+    /// When the node caught up with data that others had before this generation.
     caught_up: Option<Time>,
-    /// Observers that have reported the member alive in this generation. Awaits all that were up before it began.
+    /// Observers that have reported the member alive in this generation. Awaits all that were up before it
+    /// began.
     informed_observers: Pending,
 }
 
@@ -59,7 +62,7 @@ impl Generation {
 }
 
 impl Generations {
-    /// Creates the generations of `initial_nodes` nodes of the boot and `newcomers` that join later.
+    /// Creates the generations of `initial_nodes` initial nodes and `newcomers` that join later.
     pub(crate) fn new(initial_nodes: usize, newcomers: usize) -> Self {
         let nodes = initial_nodes + newcomers;
         let late = (initial_nodes..nodes).map(|number| NodeId(number as u32));
@@ -91,12 +94,14 @@ impl Generations {
     pub(crate) fn end(&mut self, node: NodeId, at: Time) {
         let Some(began) = self.generation_began_at(node) else { return };
         self.up -= 1;
+
         // Observers need not notice a generation that has already ended.
         let generations = self.transient.values_mut().filter_map(|transient| transient.latest.as_mut());
         for generation in generations.filter(|generation| generation.until.is_none() && generation.at > began)
         {
             generation.informed_observers.stop_awaiting(at, node);
         }
+
         match self.transient.get_mut(&node).and_then(|transient| transient.latest.as_mut()) {
             Some(generation) => generation.until = Some(at),
             None => {
@@ -108,22 +113,24 @@ impl Generations {
         }
     }
 
-    /// A node restarts or joins late. `needs_data` tells whether others have data at this time.
+    /// Starts a generation after a restart or join. `needs_data` is set if there is data to catch up on.
     pub(crate) fn begin(&mut self, node: NodeId, at: Time, needs_data: bool) {
         self.end(node, at);
+
         // Nodes that begin together need not know each other.
         let later = self.transient.values().filter_map(|transient| transient.latest.as_ref());
         let later = later.filter(|generation| generation.until.is_none() && generation.at < at).count();
-        let heard = Pending::new(at, self.count_always_up() + later);
+        let informed_observers = Pending::new(at, self.count_always_up() + later);
+
         if let Some(transient) = self.transient.get_mut(&node) {
             self.up += 1;
             transient.middle_generations.extend(transient.latest.take());
             transient.latest =
-                Some(Generation { at, until: None, needs_data, caught_up: None, informed_observers: heard });
+                Some(Generation { at, until: None, needs_data, caught_up: None, informed_observers });
         }
     }
 
-    /// The beginning of the present generation of a node. `None` if the node is down.
+    /// The beginning of the current generation of a node. `None` if the node is down.
     fn generation_began_at(&self, node: NodeId) -> Option<Time> {
         let Some(transient) = self.transient.get(&node) else { return Some(Time::ZERO) };
         transient
@@ -133,7 +140,6 @@ impl Generations {
             .map(|generation| generation.at)
     }
 
-    /// A restarted or new node has caught up with data that others had before.
     pub(crate) fn record_caught_up(&mut self, node: NodeId, at: Time) {
         if let Some(generation) =
             self.transient.get_mut(&node).and_then(|transient| transient.latest.as_mut())
@@ -147,7 +153,6 @@ impl Generations {
         self.up
     }
 
-    /// `observer` reports that it considers `member` alive.
     pub(crate) fn record_alive(&mut self, at: Time, observer: NodeId, member: NodeId) {
         let began = self.generation_began_at(observer);
         let Some(generation) =
@@ -159,13 +164,13 @@ impl Generations {
         generation.informed_observers.mark_seen(at, observer, was_up);
     }
 
-    /// Whether `observer` knows about the current generation of `member`. If not, its reports about the member are
-    /// late news of an earlier generation.
+    /// Whether `observer` knows the current generation of `member`. If not, its reports refer to an earlier
+    /// one.
     pub(crate) fn knows_generation(&self, observer: NodeId, member: NodeId) -> bool {
         self.latest(member).is_none_or(|generation| generation.informed_observers.has_seen(observer))
     }
 
-    /// Permanent nodes that do not know about the latest generation of `member`.
+    /// Always-up nodes that do not know about the latest generation of `member`.
     pub(crate) fn unaware_observers(&self, member: NodeId) -> impl Iterator<Item = NodeId> {
         self.latest(member).into_iter().flat_map(move |generation| {
             self.ids()
@@ -174,7 +179,7 @@ impl Generations {
     }
 
     /// Nodes that are up after a restart or a late join, and whose current generation is not known to all.
-    pub(crate) fn not_known_again(&self) -> Vec<NodeId> {
+    pub(crate) fn unannounced_nodes(&self) -> Vec<NodeId> {
         let mut nodes = Vec::new();
         for (&node, transient) in &self.transient {
             let generation = transient.latest.as_ref().filter(|generation| generation.until.is_none());
@@ -186,12 +191,12 @@ impl Generations {
     }
 
     /// Whether all nodes that were up before the current generation of a restarted or new node know about it.
-    pub(crate) fn is_known_again(&self, node: NodeId) -> bool {
-        self.known_again_at(node).is_some()
+    pub(crate) fn is_known_to_all(&self, node: NodeId) -> bool {
+        self.known_to_all_at(node).is_some()
     }
 
-    /// The time since which [`is_known_again`](Self::is_known_again) is true.
-    pub(crate) fn known_again_at(&self, node: NodeId) -> Option<Time> {
+    /// The time since which [`is_known_to_all`](Self::is_known_to_all) is true.
+    pub(crate) fn known_to_all_at(&self, node: NodeId) -> Option<Time> {
         self.latest(node).and_then(|generation| generation.informed_observers.completed_at())
     }
 
@@ -214,7 +219,7 @@ impl Generations {
     }
 
     /// Whether the node is up now.
-    pub(crate) fn is_up_at_end(&self, node: NodeId) -> bool {
+    pub(crate) fn is_up_now(&self, node: NodeId) -> bool {
         self.transient.get(&node).is_none_or(|transient| {
             transient.latest.as_ref().is_some_and(|generation| generation.until.is_none())
         })
@@ -248,21 +253,20 @@ impl Generations {
         self.transient.keys().copied()
     }
 
-    /// By node number, whether the node is up for the whole run so far.
+    /// Indexed by node ID: whether the node is up for the whole run so far.
     pub(crate) fn up_throughout_by_node(&self) -> Vec<bool> {
         self.ids().map(|node| self.is_always_up(node)).collect()
     }
 
     /// All generations of all nodes, as receivers of writes.
     pub(crate) fn receivers(&self) -> Receivers {
-        let again = self.transient.iter().filter(|(_, transient)| transient.first_ended_at.is_some());
-        let again = again.flat_map(|(&node, transient)| {
+        let restarted = self.transient.iter().filter(|(_, transient)| transient.first_ended_at.is_some());
+        let restarted = restarted.flat_map(|(&node, transient)| {
             transient.later_generations().map(move |generation| generation.receiver(node))
         });
-        Receivers::new(self.ids().map(|node| self.first_generation(node)), again.collect())
+        Receivers::new(self.ids().map(|node| self.first_generation(node)), restarted.collect())
     }
 
-    /// The first generation of a node.
     fn first_generation(&self, node: NodeId) -> Receiver {
         let up = match self.transient.get(&node) {
             None => Time::ZERO..Receiver::NEVER,
@@ -274,9 +278,8 @@ impl Generations {
         Receiver { node, up, caught_up: Some(Time::ZERO) }
     }
 
-    /// The times from each restart or late join until the node had all data that others had then, in a run that
-    /// ended at `end`. Leaves out nodes that went down before.
-    pub(crate) fn data_times(&self, end: Time) -> CensoredHistogram {
+    /// Catch-up times for a run that ended at `end`, excluding nodes that went down before catching up.
+    pub(crate) fn catch_up_times(&self, end: Time) -> CensoredHistogram {
         let mut times = CensoredHistogram::default();
         let later = self.transient.values().flat_map(TransientNode::later_generations);
         for generation in later.filter(|generation| generation.needs_data) {
@@ -289,7 +292,7 @@ impl Generations {
         times
     }
 
-    /// By node number, the time since which the node has been up. `None` if it is down.
+    /// Indexed by node ID: the time since which the node has been up. `None` if it is down.
     pub(crate) fn up_since(&self) -> Vec<Option<Time>> {
         self.ids().map(|node| self.generation_began_at(node)).collect()
     }
@@ -329,17 +332,19 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_up_only_during_its_lives() {
+    fn a_node_is_up_only_during_its_generations() {
         let mut generations = Generations::new(3, 2);
         generations.end(NodeId(1), at(4));
         generations.end(NodeId(2), at(6));
         generations.begin(NodeId(1), at(7), true);
         generations.begin(NodeId(3), at(3), true);
         generations.end(NodeId(3), at(8));
+
         let up =
             |node| (0..10).filter(|&second| generations.is_up(NodeId(node), at(second))).collect::<Vec<_>>();
         assert_eq!([up(0), up(1), up(2)], [(0..10).collect(), vec![0, 1, 2, 3, 7, 8, 9], (0..6).collect()]);
         assert_eq!([up(3), up(4)], [(3..8).collect(), Vec::new()]);
+
         // For any range, the result is the number of seconds in which the node was up.
         for (from, to) in [(0, 10), (0, 3), (5, 6), (4, 7), (5, 9), (7, 10), (8, 9)] {
             let in_range =
@@ -350,6 +355,7 @@ mod tests {
                 "{from}..{to}"
             );
         }
+
         generations.record_caught_up(NodeId(1), at(8));
         let receivers = generations.receivers();
         let never = Receiver::NEVER;
@@ -365,59 +371,60 @@ mod tests {
                 (1, at(7)..never)
             ]
         );
+
         let caught_up = receivers.all().iter().map(|receiver| receiver.caught_up);
         let from_the_start = Some(at(0));
         assert_eq!(
             caught_up.collect::<Vec<_>>(),
             [from_the_start, from_the_start, from_the_start, None, None, Some(at(8))]
         );
+
         assert_eq!([3, 7].map(|second| receivers.index(NodeId(1), at(second))), [Some(1), Some(5)]);
         assert_eq!(generations.count_up(), 2);
         assert_eq!([0, 1, 2, 3].map(|node| generations.generation(NodeId(node))), [0, 1, 0, 0]);
         assert_eq!(
-            [0, 1, 2, 3, 4].map(|node| generations.is_up_at_end(NodeId(node))),
+            [0, 1, 2, 3, 4].map(|node| generations.is_up_now(NodeId(node))),
             [true, true, false, false, false]
         );
         assert_eq!(generations.count_always_up(), 1);
     }
 
     #[test]
-    fn a_new_life_is_known_when_all_permanent_nodes_know_it() {
+    fn a_generation_is_known_once_all_earlier_nodes_have_seen_it() {
         let [a, b, c, d, late] = [0, 1, 2, 3, 4].map(NodeId);
         let mut generations = Generations::new(4, 1);
         generations.begin(late, at(1), true);
         generations.end(d, at(1));
         generations.record_alive(at(1), a, d);
         generations.begin(d, at(2), true);
-        assert!(!generations.knows_generation(a, d), "that was of the earlier life");
+        assert!(!generations.knows_generation(a, d), "that report was about the previous generation");
+
         generations.record_alive(at(2), a, d);
         generations.record_alive(at(2), a, d);
         generations.record_alive(at(2), b, d);
         generations.record_alive(at(2), late, d);
-        assert!(
-            generations.knows_generation(a, d)
-                && !generations.knows_generation(c, d)
-                && !generations.is_known_again(d)
-        );
+        assert!(generations.knows_generation(a, d));
+        assert!(!generations.knows_generation(c, d));
+        assert!(!generations.is_known_to_all(d));
+
         generations.end(c, at(3));
-        assert_eq!(generations.known_again_at(d), Some(at(3)), "the one that had not heard is gone");
-        assert!(
-            generations.knows_generation(c, a) && !generations.is_known_again(a),
-            "nothing is to be heard of one life"
-        );
-        assert!(!generations.is_known_again(late));
+        assert_eq!(generations.known_to_all_at(d), Some(at(3)), "the only uninformed node went down");
+        assert!(generations.knows_generation(c, a), "a first generation needs no announcement");
+        assert!(!generations.is_known_to_all(a), "a first generation needs no announcement");
+
+        assert!(!generations.is_known_to_all(late));
         [a, b].into_iter().for_each(|node| generations.record_alive(at(5), node, late));
-        assert_eq!(generations.known_again_at(late), Some(at(5)));
+        assert_eq!(generations.known_to_all_at(late), Some(at(5)));
     }
 
     #[test]
-    fn a_life_that_ended_too_early_never_becomes_known() {
+    fn a_short_lived_generation_never_becomes_known() {
         let mut generations = Generations::new(2, 1);
         let [a, b, late] = [0, 1, 2].map(NodeId);
         generations.begin(late, at(1), true);
         generations.record_alive(at(2), a, late);
         generations.end(late, at(3));
         generations.end(b, at(9));
-        assert_eq!(generations.known_again_at(late), None, "though the one that had not heard is gone, too");
+        assert_eq!(generations.known_to_all_at(late), None, "even though the uninformed node went down");
     }
 }

@@ -1,3 +1,5 @@
+//! Tracks member discovery by nodes that join during the run.
+
 use std::collections::BTreeMap;
 
 use rumormill_protocol::{NodeId, Time};
@@ -23,13 +25,13 @@ impl Joins {
         &self.0
     }
 
-    /// A new node joins.
     pub(crate) fn record_join(&mut self, at: Time, node: NodeId, generations: &Generations) {
         let knows = Pending::new(at, generations.count_always_up());
         self.0.insert(node, Join { at, knows, gone: false });
     }
 
-    /// A node went down for any reason. `was_always_up` tells whether it was up for the whole run until now.
+    /// Stops waiting for a node that went down. `was_always_up` is set if this is the first time for an
+    /// initial node.
     pub(crate) fn record_down(&mut self, at: Time, node: NodeId, was_always_up: bool) {
         if let Some(join) = self.0.get_mut(&node) {
             join.gone = true;
@@ -41,7 +43,6 @@ impl Joins {
         }
     }
 
-    /// `observer` considers `member` alive.
     pub(crate) fn record_alive(
         &mut self,
         at: Time,
@@ -54,10 +55,10 @@ impl Joins {
         }
     }
 
-    /// Whether a new node and all permanent nodes know each other. Also true if the new node has left.
+    /// Whether a new node and all always-up nodes know each other. Also true if the new node has left.
     pub(crate) fn is_integrated(&self, node: NodeId, generations: &Generations) -> bool {
         self.0.get(&node).is_some_and(|join| {
-            join.gone || join.knows.completed_at().is_some() && generations.is_known_again(node)
+            join.gone || join.knows.completed_at().is_some() && generations.is_known_to_all(node)
         })
     }
 }

@@ -1,3 +1,5 @@
+//! A countdown of the nodes that have yet to see an event.
+
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
 /// Waits until all awaited nodes have seen a certain event.
@@ -18,7 +20,7 @@ impl Pending {
         }
     }
 
-    /// A node has seen the event. `is_awaited` tells whether it is one of the awaited nodes.
+    /// Records that `node` saw the event. It only counts toward completion if `is_awaited`.
     pub(crate) fn mark_seen(&mut self, at: Time, node: NodeId, is_awaited: bool) {
         if !self.seen_by.contains(node) {
             self.seen_by.insert(node);
@@ -26,7 +28,7 @@ impl Pending {
         }
     }
 
-    /// An awaited node went down, so nothing waits for it.
+    /// Stops waiting for an awaited node that went down.
     pub(crate) fn stop_awaiting(&mut self, at: Time, node: NodeId) {
         self.reduce_awaited(at, usize::from(!self.seen_by.contains(node)));
     }
@@ -35,7 +37,7 @@ impl Pending {
         self.seen_by.contains(node)
     }
 
-    /// The time at which the last awaited node had seen the event.
+    /// When the last awaited node had seen the event.
     pub(crate) const fn completed_at(&self) -> Option<Time> {
         self.completed_at
     }

@@ -1,3 +1,5 @@
+//! The nodes that are expected to receive writes.
+
 use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::{NodeId, Time};
@@ -8,7 +10,7 @@ pub(crate) struct Receiver {
     pub(crate) node: NodeId,
     /// The time range in which it is up. The end is [`Self::NEVER`] if it is still up.
     pub(crate) up: Range<Time>,
-    /// The time at which it had caught up with earlier writes. `None` if it never did.
+    /// When it had caught up with earlier writes. `None` if it never did.
     pub(crate) caught_up: Option<Time>,
 }
 
@@ -17,8 +19,8 @@ impl Receiver {
     pub(crate) const NEVER: Time = Time(u64::MAX);
 
     /// Whether a write with this scheduled time must reach this receiver.
-    pub(crate) fn must_receive(&self, intended: Time) -> bool {
-        self.caught_up.is_some_and(|since| since <= intended) && intended < self.up.end
+    pub(crate) fn must_receive(&self, scheduled: Time) -> bool {
+        self.caught_up.is_some_and(|since| since <= scheduled) && scheduled < self.up.end
     }
 
     /// Whether the generation began with a join or a restart during the run.
@@ -26,12 +28,12 @@ impl Receiver {
         self.up.start > Time::ZERO
     }
 
-    pub(crate) fn is_up_at_end(&self) -> bool {
+    pub(crate) fn is_still_up(&self) -> bool {
         self.up.end == Self::NEVER && !self.up.is_empty()
     }
 }
 
-/// All generations of all nodes. The first generation of a node has the node's number as index.
+/// Every generation of every node. A node's first generation is indexed by its ID.
 #[derive(Debug)]
 pub(crate) struct Receivers {
     all: Vec<Receiver>,
@@ -40,15 +42,15 @@ pub(crate) struct Receivers {
 }
 
 impl Receivers {
-    /// Takes the first generation of each node, in the order of node numbers, and the later generations in order.
-    pub(crate) fn new(first: impl IntoIterator<Item = Receiver>, again: Vec<Receiver>) -> Self {
+    /// Takes the first generation of each node, in the order of node IDs, and the later generations in order.
+    pub(crate) fn new(first: impl IntoIterator<Item = Receiver>, restarted: Vec<Receiver>) -> Self {
         let mut all: Vec<_> = first.into_iter().collect();
-        let mut places = BTreeMap::<_, Vec<_>>::new();
-        for (receiver, index) in again.iter().zip(all.len()..) {
-            places.entry(receiver.node).or_default().push(index);
+        let mut indices = BTreeMap::<_, Vec<_>>::new();
+        for (receiver, index) in restarted.iter().zip(all.len()..) {
+            indices.entry(receiver.node).or_default().push(index);
         }
-        all.extend(again);
-        Self { all, later_generations: places }
+        all.extend(restarted);
+        Self { all, later_generations: indices }
     }
 
     pub(crate) fn all(&self) -> &[Receiver] {

@@ -9,24 +9,26 @@ use std::{collections::BTreeMap, ops::Range, time::Duration};
 use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_shared};
 
 use super::receivers::Receivers;
-use crate::bits::Bits;
+use crate::bits::BitSet;
 pub(crate) use arrivals::Arrival;
 use arrivals::WriteArrivals;
 use forgotten::ForgottenWrites;
-pub(crate) use reach::Reach;
+pub(crate) use reach::WriteCoverage;
 
-/// The time after which a write that spreads separately counts as missing at the nodes that still lack it.
+/// How long to wait for an unordered write before treating it as undelivered.
 const WAIT_MAX: Duration = Duration::from_secs(300);
 
-/// Tracks writes and the nodes that apply them. Stores one entry for each pair of an open write and a node that has
-/// applied it. A write is open until the recorder has folded it into the collectors, and calls [`forget`](Self::forget).
+/// Tracks writes and their deliveries, with one entry per delivery of an open write.
+///
+/// A write is *open* until the recorder passes it to the collectors and calls [`forget`](Self::forget). It
+/// *counts* if it was scheduled during the measured phase.
 #[derive(Debug)]
 pub(crate) struct Writes {
     /// Writes with a scheduled time in this range count.
     counted_period: Range<Time>,
-    /// By node number, the planned last initial write. Initial writes do not count.
+    /// Indexed by node ID: the planned last initial write. Initial writes do not count.
     initial_versions: Vec<u64>,
-    /// The last initial write of each writer that made its own ones.
+    /// The last initial write that each writer actually reported.
     initial: BTreeMap<NodeId, u64>,
     /// The last write of each writer in earlier runs on the same cluster.
     earlier_runs: BTreeMap<NodeId, u64>,
@@ -34,29 +36,29 @@ pub(crate) struct Writes {
     last_number: u64,
     /// The number of requested writes that count.
     offered_count: u64,
-    /// By number, the requested writes that the nodes have not made yet.
+    /// Requested writes that haven't been issued yet, by sequence number.
     pending: BTreeMap<u64, WriteRequest>,
     open: BTreeMap<Dot, OpenWrite>,
     /// The latest open write to each key, by the owner of the key. Shared keys have no owner.
     latest_by_key: BTreeMap<(Option<NodeId>, Key), Dot>,
     forgotten: BTreeMap<NodeId, ForgottenWrites>,
-    /// The time of each node's last goodbye.
-    goodbyes: BTreeMap<NodeId, Time>,
-    /// Writes that count but were refused, by reason.
+    /// When each node last left gracefully.
+    left_at: BTreeMap<NodeId, Time>,
+    /// Writes that count but were rejected, by reason.
     rejections: BTreeMap<RejectReason, u64>,
-    /// Writes that count but were never made, because the node went down first.
-    unmade: u64,
+    /// Counted writes that were never issued because the writer went down first.
+    unissued: u64,
     /// Whether latencies start when the origin has the write, instead of at the scheduled time.
-    pub(crate) from_origin: bool,
+    pub(crate) measures_latency_from_issue: bool,
     /// Whether the protocol spreads each write separately, so that a node can lack earlier writes.
     is_unordered: bool,
-    /// Nodes whose writes do not count, and that need no writes.
+    /// Nodes that are ignored both as writers and as receivers.
     pub(crate) ignored_nodes: NodeSet,
     /// Whether the final inspection took place. It does not if the run is interrupted.
     is_inspected: bool,
 }
 
-/// A write that the driver has asked a node to make.
+/// A write that the harness has asked a node to issue.
 #[derive(Debug)]
 pub(crate) struct WriteRequest {
     pub(crate) writer: NodeId,
@@ -70,20 +72,19 @@ pub(crate) struct WriteRequest {
 /// A write with its arrivals. Reports from receivers can arrive before the report of the writer.
 #[derive(Debug, Default)]
 struct OpenWrite {
-    /// The number of the request.
     request_number: u64,
-    intended_at: Option<Time>,
+    scheduled_at: Option<Time>,
     /// The time of the next write to the same key.
     replaced_at: Option<Time>,
     /// Number of nodes that applied it.
     count: usize,
-    /// Numbers of the nodes that applied it during the warm-up.
-    early_receivers: Bits,
+    /// IDs of the nodes that applied it during the warm-up.
+    early_receivers: BitSet,
     /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
     arrivals: WriteArrivals,
     /// Whether a live node had it at the end.
-    is_held: bool,
-    /// Whether a live node lacked it at the end.
+    is_active: bool,
+    /// Whether a live node was missing it at the end.
     is_missing: bool,
 }
 
@@ -93,10 +94,10 @@ pub(crate) struct WriteProgress {
     /// The number of nodes that have applied it. 0 for writes that are not tracked.
     pub(crate) count: usize,
     /// The scheduled time, if the writer has reported the write.
-    pub(crate) intended_at: Option<Time>,
+    pub(crate) scheduled_at: Option<Time>,
 }
 
-/// The writes that earlier runs have made on a cluster.
+/// The writes that earlier runs have issued on a cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WriteHistory {
     /// The last write of each writer.
@@ -118,10 +119,10 @@ impl Writes {
             open: BTreeMap::new(),
             latest_by_key: BTreeMap::new(),
             forgotten: BTreeMap::new(),
-            goodbyes: BTreeMap::new(),
+            left_at: BTreeMap::new(),
             rejections: BTreeMap::new(),
-            unmade: 0,
-            from_origin: false,
+            unissued: 0,
+            measures_latency_from_issue: false,
             is_unordered: false,
             ignored_nodes: NodeSet::default(),
             is_inspected: false,
@@ -147,12 +148,12 @@ impl Writes {
         self.is_unordered = history.is_unordered;
     }
 
-    /// Whether a write was made before this run, by an earlier run on the same cluster.
+    /// Whether a write was issued before this run, by an earlier run on the same cluster.
     pub(crate) fn is_from_earlier_run(&self, dot: Dot) -> bool {
         self.earlier_runs.get(&dot.writer).is_some_and(|&last| dot.counter <= last)
     }
 
-    /// Returns the number of the requested write.
+    /// Registers a request and returns its sequence number.
     pub(crate) fn schedule_write(&mut self, request: WriteRequest) -> u64 {
         self.last_number += 1;
         if self.counts(request.at) {
@@ -171,12 +172,11 @@ impl Writes {
         self.initial.get(&writer).or(self.initial_versions.get(writer.index())).copied().unwrap_or(0)
     }
 
-    /// A node made one of its initial writes.
     pub(crate) fn record_initial_write(&mut self, dot: Dot) {
         self.initial.insert(dot.writer, dot.counter);
     }
 
-    /// The writer made a write. Returns the request that it belongs to.
+    /// Records an issued write and returns the matching request.
     pub(crate) fn record_write(&mut self, at: Time, number: u64, dot: Dot) -> Option<WriteRequest> {
         let request = self.pending.remove(&number);
         if let Some(request) = &request {
@@ -186,66 +186,67 @@ impl Writes {
                 previous.replaced_at = Some(at);
             }
         }
+
         let write = self.open.entry(dot).or_default();
         write.request_number = number;
-        write.intended_at = request.as_ref().map(|request| if self.from_origin { at } else { request.at });
+        write.scheduled_at =
+            request.as_ref().map(|request| if self.measures_latency_from_issue { at } else { request.at });
         request
     }
 
     /// The number and the scheduled time of an open write. `None` for other writes.
     pub(crate) fn request(&self, dot: Dot) -> Option<(u64, Time)> {
         let write = self.open.get(&dot)?;
-        write.intended_at.map(|intended| (write.request_number, intended))
+        write.scheduled_at.map(|scheduled| (write.request_number, scheduled))
     }
 
-    /// A node refused a requested write.
-    pub(crate) fn record_rejection(&mut self, number: u64, why: RejectReason) {
+    pub(crate) fn record_rejection(&mut self, number: u64, reason: RejectReason) {
         let request = self.pending.remove(&number);
         if request.is_some_and(|request| self.counts(request.at)) {
-            *self.rejections.entry(why).or_default() += 1;
+            *self.rejections.entry(reason).or_default() += 1;
         }
     }
 
-    /// The most frequent reason why nodes refused writes.
+    /// The most frequent reason why nodes rejected writes.
     pub(crate) fn rejection(&self) -> Option<RejectReason> {
-        self.rejections.iter().max_by_key(|(_, count)| **count).map(|(&why, _)| why)
+        self.rejections.iter().max_by_key(|(_, count)| **count).map(|(&reason, _)| reason)
     }
 
-    /// The number of counted writes that nodes were asked to make.
+    /// The number of counted writes that were requested.
     pub(crate) const fn count_offered(&self) -> u64 {
         self.offered_count
     }
 
-    /// The number of counted writes that nodes refused.
+    /// The number of counted writes that nodes rejected.
     pub(crate) fn count_rejected(&self) -> u64 {
         self.rejections.values().sum()
     }
 
-    /// The number of counted writes that nodes have neither made nor refused.
+    /// The number of counted writes that nodes have neither issued nor rejected.
     pub(crate) fn count_unissued(&self) -> u64 {
-        self.unmade + self.pending().count() as u64
+        self.unissued + self.pending().count() as u64
     }
 
-    /// The counted writes that live nodes have yet to make or refuse.
+    /// Counted writes that have been neither issued nor rejected yet.
     pub(crate) fn pending(&self) -> impl Iterator<Item = &WriteRequest> {
         self.pending.values().filter(|request| self.counts(request.at))
     }
 
-    /// A node went down, so it will never make its pending writes.
+    /// Marks the pending writes of a node that went down as unissued.
     pub(crate) fn record_down(&mut self, node: NodeId) {
-        self.unmade += self.pending().filter(|request| request.writer == node).count() as u64;
+        self.unissued += self.pending().filter(|request| request.writer == node).count() as u64;
         self.pending.retain(|_, request| request.writer != node);
     }
 
-    /// A node leaves the cluster, and its protocol lets the keys of such nodes expire.
+    /// Records a graceful leave under a protocol that expires the keys of departed nodes.
     pub(crate) fn record_leave(&mut self, node: NodeId, at: Time) {
-        self.goodbyes.insert(node, at);
+        self.left_at.insert(node, at);
     }
 
     /// Whether a writer has left since the scheduled time of a write.
     /// Nodes may drop such a write, so later nodes need not get it.
-    pub(crate) fn may_expire(&self, writer: NodeId, intended_at: Time) -> bool {
-        self.goodbyes.get(&writer).is_some_and(|&at| intended_at <= at)
+    pub(crate) fn may_expire(&self, writer: NodeId, scheduled_at: Time) -> bool {
+        self.left_at.get(&writer).is_some_and(|&at| scheduled_at <= at)
     }
 
     /// The time in which writes count.
@@ -258,11 +259,11 @@ impl Writes {
         self.counted_period.contains(&at)
     }
 
-    /// A node applied a write.
     pub(crate) fn record_applied(&mut self, dot: Dot, arrival: Arrival) -> WriteProgress {
         if dot.counter <= self.last_initial(dot.writer) {
             return WriteProgress::default();
         }
+
         let write = match self.open.get_mut(&dot) {
             Some(write) => write,
             None => {
@@ -272,16 +273,17 @@ impl Writes {
                 self.open.entry(dot).or_default()
             }
         };
+
         write.count += 1;
         if arrival.at < self.counted_period.start {
             write.early_receivers.insert(arrival.node.index());
         } else {
             write.arrivals.push(arrival);
         }
-        WriteProgress { count: write.count, intended_at: write.intended_at }
+        WriteProgress { count: write.count, scheduled_at: write.scheduled_at }
     }
 
-    /// A node received a write without earlier ones, so the protocol spreads each write separately.
+    /// Notes that the protocol can deliver writes out of order.
     pub(crate) const fn mark_unordered(&mut self) {
         self.is_unordered = true;
     }
@@ -291,27 +293,29 @@ impl Writes {
         !self.is_unordered
     }
 
-    /// A live node has the writes of `writer` up to `version` at the end.
-    pub(crate) fn record_held(&mut self, writer: NodeId, version: u64) {
+    /// Records that a live node ended with the writes of `writer` up to `version`.
+    pub(crate) fn record_stored(&mut self, writer: NodeId, version: u64) {
         if self.is_unordered {
-            // The version does not tell which single writes the node has.
+            // A version doesn't identify which unordered writes a node has.
             return;
         }
+
         self.is_inspected = true;
         if let Some(forgotten) = self.forgotten.get_mut(&writer) {
-            forgotten.record_held(version);
+            forgotten.record_stored(version);
         }
+
         let all = Dot { writer, counter: 0 }..=Dot { writer, counter: u64::MAX };
         for (dot, write) in self.open.range_mut(all) {
             if dot.counter <= version {
-                write.is_held = true;
+                write.is_active = true;
             } else {
                 write.is_missing = true;
             }
         }
     }
 
-    /// All nodes that made writes.
+    /// All nodes that issued writes.
     pub(crate) fn writers(&self) -> Vec<NodeId> {
         let open = self.open.keys().map(|dot| dot.writer);
         let mut writers: Vec<_> = open.chain(self.forgotten.keys().copied()).collect();
@@ -320,25 +324,26 @@ impl Writes {
         writers
     }
 
-    /// The number of open writes.
     pub(crate) fn count_open(&self) -> usize {
         self.open.len()
     }
 
-    /// Forgets these writes, and those that no metric needs. `finished` is in the order of [`all_since`](Self::all_since).
+    /// Forgets these writes, and those that no metric needs. `finished` is in the order of
+    /// [`all_since`](Self::all_since).
     pub(crate) fn forget(&mut self, finished: &[Dot], now: Time) {
         for &dot in finished.iter().rev() {
-            let intended = self.open.remove(&dot).and_then(|write| write.intended_at);
-            let is_inspected = !self.is_unordered && intended.is_some_and(|at| self.counts(at));
+            let scheduled = self.open.remove(&dot).and_then(|write| write.scheduled_at);
+            let is_inspected = !self.is_unordered && scheduled.is_some_and(|at| self.counts(at));
             self.forgotten.entry(dot.writer).or_default().add(dot.counter, is_inspected);
         }
-        self.open.retain(|dot, write| match write.intended_at {
+
+        self.open.retain(|dot, write| match write.scheduled_at {
             Some(at) if self.ignored_nodes.contains(dot.writer) && now - at > WAIT_MAX => {
                 self.forgotten.entry(dot.writer).or_default().add(dot.counter, false);
                 false
             }
             Some(_) => true,
-            // A node can make a write that nobody has requested.
+            // Nodes can issue writes that were never requested.
             None => {
                 self.is_unordered
                     || self.forgotten.get(&dot.writer).is_none_or(|writes| dot.counter > writes.last())
@@ -347,30 +352,31 @@ impl Writes {
         self.latest_by_key.retain(|_, dot| self.open.contains_key(dot));
     }
 
-    /// Whether a write was open, and is not any more.
+    /// Whether a write has been evicted and is no longer tracked.
     pub(crate) fn is_forgotten(&self, dot: Dot) -> bool {
         self.forgotten.get(&dot.writer).is_some_and(|writes| dot.counter <= writes.last())
             && dot.counter > self.last_initial(dot.writer)
             && !self.open.contains_key(&dot)
     }
 
-    /// The number of counted writes of ordered logs that are forgotten, but that a live node lacked in the final inspection.
+    /// Counts the forgotten writes that the final inspection found missing at a live node. Applies to ordered
+    /// logs only.
     pub(crate) fn count_forgotten_missing(&self, receivers: &Receivers) -> u64 {
-        let writers = self.forgotten.iter().filter(|(writer, _)| !self.goodbyes.contains_key(writer));
+        let writers = self.forgotten.iter().filter(|(writer, _)| !self.left_at.contains_key(writer));
         writers.map(|(&writer, writes)| writes.count_missing(receivers.is_always_up(writer))).sum()
     }
 
-    /// Whether the writer has made a later write than this one, or has been asked to.
+    /// Whether the writer has issued a later write than this one, or has been asked to.
     pub(crate) fn has_successor(&self, dot: Dot) -> bool {
         let later = Dot { counter: dot.counter.saturating_add(1), ..dot }..=Dot { counter: u64::MAX, ..dot };
         self.open.range(later).next().is_some()
             || self.pending.values().any(|request| request.writer == dot.writer)
     }
 
-    /// Whether every counted write was made and has reached all live nodes.
+    /// Whether every counted write was issued and has reached all live nodes.
     #[allow(
         clippy::redundant_closure_for_method_calls,
-        reason = "the path of the method fits only one lifetime"
+        reason = "the method path isn't generic over the lifetime"
     )]
     pub(crate) fn is_settled(&self, receivers: &Receivers) -> bool {
         self.pending.is_empty()
@@ -378,16 +384,17 @@ impl Writes {
     }
 
     /// Visits all open writes that count, in the order of [`all_since`](Self::all_since).
-    pub(crate) fn for_each(&self, receivers: &Receivers, visit: impl FnMut(&Reach<'_>)) {
+    pub(crate) fn for_each(&self, receivers: &Receivers, visit: impl FnMut(&WriteCoverage<'_>)) {
         self.for_each_since(self.counted_period.start, receivers, visit);
     }
 
-    /// Visits all open writes from `start` to the end of the measured phase, in the order of [`all_since`](Self::all_since).
+    /// Visits all open writes from `start` to the end of the measured phase, in the order of
+    /// [`all_since`](Self::all_since).
     pub(crate) fn for_each_since(
         &self,
         start: Time,
         receivers: &Receivers,
-        mut visit: impl FnMut(&Reach<'_>),
+        mut visit: impl FnMut(&WriteCoverage<'_>),
     ) {
         self.all_since(start, receivers, |reach| {
             visit(reach);
@@ -395,7 +402,8 @@ impl Writes {
         });
     }
 
-    /// Whether all open writes from `start` to the end of the measured phase pass `check`. Stops at the first write that fails.
+    /// Whether all open writes from `start` to the end of the measured phase pass `check`. Stops at the first
+    /// write that fails.
     ///
     /// The order is by writer, and from the last write of each writer to the first. With an ordered log, a
     /// node that applied a write also has all earlier ones. This includes overwritten writes, which the node
@@ -404,45 +412,50 @@ impl Writes {
         &self,
         start: Time,
         receivers: &Receivers,
-        mut check: impl FnMut(&Reach<'_>) -> bool,
+        mut check: impl FnMut(&WriteCoverage<'_>) -> bool,
     ) -> bool {
         let mut received_at = vec![None; receivers.all().len()];
         let mut reported = vec![None; receivers.all().len()];
         let mut writer = None;
-        // The earliest generation of a writer of which a visited write has arrived anywhere.
-        let mut heard_generation = None;
+        // The writer's earliest generation in which a visited write reached another node.
+        let mut delivered_generation = None;
+
         let writes = self.open.iter().rev();
-        for (&dot, write) in writes.filter(|(_, write)| write.intended_at.is_none_or(|at| at >= start)) {
+        for (&dot, write) in writes.filter(|(_, write)| write.scheduled_at.is_none_or(|at| at >= start)) {
             if writer.replace(dot.writer) != Some(dot.writer) || self.is_unordered {
                 received_at.fill(None);
-                heard_generation = None;
+                delivered_generation = None;
             }
-            let generation = write.intended_at.and_then(|at| receivers.index(dot.writer, at));
+
+            let generation = write.scheduled_at.and_then(|at| receivers.index(dot.writer, at));
             if write.count > 0 {
-                heard_generation = generation.or(heard_generation);
+                delivered_generation = generation.or(delivered_generation);
             }
-            // No node restarts during the warm-up, so each number is also the index of the receiver.
+
+            // No node restarts during the warm-up, so node IDs are also receiver indices.
             for index in write.early_receivers.iter() {
                 received_at[index] = Some(Time::ZERO);
                 reported[index] = Some(dot);
             }
-            // Ignore the writer, because a restarted writer can get its own writes back.
+            // Ignore the writer because a restarted writer can get its own writes back.
             for (node, at) in write.arrivals.times().filter(|(node, _)| *node != dot.writer) {
                 let Some(index) = receivers.index(node, at) else { continue };
                 received_at[index] = Some(received_at[index].map_or(at, |first: Time| first.min(at)));
                 reported[index] = Some(dot);
             }
-            let Some(intended) = write.intended_at.filter(|&at| at < self.counted_period.end) else {
+
+            let Some(scheduled) = write.scheduled_at.filter(|&at| at < self.counted_period.end) else {
                 continue;
             };
             if self.ignored_nodes.contains(dot.writer) {
                 continue;
             }
-            let reach = Reach {
+
+            let reach = WriteCoverage {
                 dot,
-                intended_at: intended,
-                is_writer_up: generation.is_some_and(|index| receivers.all()[index].is_up_at_end()),
-                has_left_writer: heard_generation == generation,
+                scheduled_at: scheduled,
+                is_writer_up: generation.is_some_and(|index| receivers.all()[index].is_still_up()),
+                has_left_writer: delivered_generation == generation,
                 write,
                 writes: self,
                 received_at: &received_at,

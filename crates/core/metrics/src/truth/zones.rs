@@ -1,3 +1,5 @@
+//! Maps nodes to zones.
+
 use rumormill_protocol::NodeId;
 use rumormill_scenario::Scenario;
 
@@ -5,7 +7,7 @@ use rumormill_scenario::Scenario;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ZoneMap {
     names: Vec<String>,
-    /// The index of the zone in `names`, by node number.
+    /// The index of the zone in `names`, by node ID.
     by_node: Vec<u8>,
     /// The number of nodes that start with the run. Others join later.
     pub(crate) initial_nodes: usize,

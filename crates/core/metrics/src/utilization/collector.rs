@@ -1,4 +1,6 @@
-//! Computes the utilization from the counters of the measured phase. It needs no observations, so it is no `Collector`.
+//! Computes utilization from the counters of the measured phase.
+//!
+//! This isn't a `Collector` because it needs no observations.
 
 use rumormill_net::{LinkCapacity, TrafficCounters};
 use rumormill_protocol::{IpVersion, NodeId, NodeSet};
@@ -7,8 +9,8 @@ use rumormill_scenario::Scenario;
 use super::{Busiest, Utilization};
 use crate::{collector::End, traffic::Traffic};
 
-/// A node that was up for a smaller share of the phase is never the busiest one, because its rates say little.
-const SHORTEST_FRACTION: f64 = 0.1;
+/// Nodes that were up for less than this fraction of the phase are ignored because their rates are noisy.
+const UPTIME_FRACTION_MIN: f64 = 0.1;
 
 /// The use of a link or a CPU by one node.
 struct Usage {
@@ -18,16 +20,17 @@ struct Usage {
     busy_seconds: Option<f64>,
 }
 
-/// Computes the block.
 pub(crate) fn finish(end: &End<'_>) -> Utilization {
     let traffic = end.traffic;
     let links = LinkRates::from_scenario(end.scenario);
     let has_cpu = end.capabilities.clock.is_none() && !end.scenario.cluster.cpu_per_packet.is_zero();
+
     let mut packets_per_second_max = 0.0f64;
-    for (_, counters, seconds) in lasting_nodes(traffic) {
+    for (_, counters, seconds) in long_lived_nodes(traffic) {
         let packets = counters.packets + counters.packets_received;
         packets_per_second_max = packets_per_second_max.max(packets as f64 / seconds);
     }
+
     Utilization {
         uplink: busiest(traffic, |node, counters| links.uplink(node, counters)),
         downlink: busiest(traffic, |node, counters| links.downlink(node, counters)),
@@ -40,34 +43,38 @@ pub(crate) fn finish(end: &End<'_>) -> Utilization {
     }
 }
 
-/// The nodes that were up for long enough, with their counters and these seconds.
-fn lasting_nodes<'a>(traffic: &'a Traffic<'_>) -> impl Iterator<Item = (NodeId, &'a TrafficCounters, f64)> {
-    let shortest = traffic.seconds() * SHORTEST_FRACTION;
+/// The nodes with enough uptime, with their counters and uptime in seconds.
+fn long_lived_nodes<'a>(
+    traffic: &'a Traffic<'_>,
+) -> impl Iterator<Item = (NodeId, &'a TrafficCounters, f64)> {
+    let shortest = traffic.seconds() * UPTIME_FRACTION_MIN;
     let nodes = (0..).map(NodeId).zip(&traffic.counters_by_node).zip(&traffic.live_seconds);
     nodes
         .filter(move |&(_, &seconds)| seconds > shortest)
         .map(|((node, counters), &seconds)| (node, counters, seconds))
 }
 
-/// The node whose resource was busy for the largest share of its time. `None` if no node has a limit.
+/// Finds the node with the highest utilization, or `None` if the resource is unlimited.
 fn busiest(traffic: &Traffic<'_>, usage: impl Fn(NodeId, &TrafficCounters) -> Usage) -> Option<Busiest> {
     let mut total_amount = 0.0;
     let mut total_seconds = 0.0;
-    let mut fullest: Option<(NodeId, f64)> = None;
-    let mut its_rate = 0.0;
-    for (node, counters, seconds) in lasting_nodes(traffic) {
+    let mut busiest: Option<(NodeId, f64)> = None;
+    let mut busiest_rate = 0.0;
+    for (node, counters, seconds) in long_lived_nodes(traffic) {
         let Usage { amount, busy_seconds } = usage(node, counters);
         total_amount += amount as f64;
         total_seconds += seconds;
         let Some(fraction) = busy_seconds.map(|busy| busy / seconds) else { continue };
-        if fullest.is_none_or(|(_, largest)| fraction > largest) {
-            fullest = Some((node, fraction));
-            its_rate = amount as f64 / seconds;
+        if busiest.is_none_or(|(_, largest)| fraction > largest) {
+            busiest = Some((node, fraction));
+            busiest_rate = amount as f64 / seconds;
         }
     }
-    let (node, fraction) = fullest?;
-    let imbalance = if total_amount > 0.0 { its_rate * total_seconds / total_amount } else { 1.0 };
-    // Received bytes count when they enter the queue, and modelled acknowledgements pass no queue. So a share can exceed 1.
+
+    let (node, fraction) = busiest?;
+    let imbalance = if total_amount > 0.0 { busiest_rate * total_seconds / total_amount } else { 1.0 };
+    // Utilization can exceed 1 because received bytes are counted when enqueued and modeled ACKs bypass the
+    // queue.
     Some(Busiest { node: node.0, fraction: fraction.min(1.0), imbalance })
 }
 
@@ -76,24 +83,26 @@ struct LinkRates {
     ip: IpVersion,
     default_access: LinkCapacity,
     groups: Vec<(NodeSet, LinkCapacity)>,
-    /// By the number of the node. Empty without zones.
+    /// Indexed by node ID. Empty without zones.
     zone_by_node: Vec<u8>,
-    /// By the zones of the sender and of the receiver. A path with a rate is a link of its own at each sender.
+    /// Indexed by source and destination zone. Each sender has a separate link for each rate-limited path.
     paths: Vec<Vec<Option<u64>>>,
 }
 
 impl LinkRates {
     fn from_scenario(scenario: &Scenario) -> Self {
         let network = &scenario.network;
-        let groups = scenario.rates().map(|(nodes, [up, down])| {
+        let groups = scenario.group_link_rates().map(|(nodes, [up, down])| {
             (nodes, LinkCapacity { up: up.bits_per_second, down: down.bits_per_second })
         });
+
         let zones = scenario.zones.len();
         let mut paths = Vec::new();
         for from in 0..zones {
             paths
                 .push((0..zones).map(|to| scenario.network_between(from, to).rate.bits_per_second).collect());
         }
+
         Self {
             ip: network.ip,
             default_access: LinkCapacity {
@@ -111,11 +120,12 @@ impl LinkRates {
         group.map_or(self.default_access, |(_, access)| *access)
     }
 
-    /// The usage of the fullest link over which a node sends.
+    /// The usage of a node's busiest outgoing link.
     fn uplink(&self, node: NodeId, counters: &TrafficCounters) -> Usage {
         let amount = counters.wire_bytes(self.ip);
         let paths =
             self.zone_by_node.get(node.index()).map_or(&[][..], |&zone| &self.paths[usize::from(zone)]);
+
         let mut common_bytes = amount;
         let mut busy_seconds = Vec::new();
         for (zone, rate) in paths.iter().enumerate() {
@@ -124,6 +134,7 @@ impl LinkRates {
             common_bytes = common_bytes.saturating_sub(bytes);
             busy_seconds.push(seconds_on_link(bytes, rate));
         }
+
         busy_seconds.extend(self.access(node).up.map(|rate| seconds_on_link(common_bytes, rate)));
         Usage { amount, busy_seconds: busy_seconds.into_iter().reduce(f64::max) }
     }

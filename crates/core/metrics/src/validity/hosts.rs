@@ -1,22 +1,23 @@
-//! Disturbances of a fleet: slow hosts, late actions, and the loss of the real network.
+//! Validity checks for fleets (clusters that span several processes or hosts): slow hosts, late actions and
+//! real packet loss.
 
 use std::mem;
 
 use statrs::distribution::{Binomial, DiscreteCDF};
 
 use super::{
-    LAG_SATURATED_US, LAG_WARNING_US, RealTime,
+    LAG_SATURATED_US, LAG_WARNING_US, RealTimeConditions,
     machine::{Machine, MachineRule},
 };
 use crate::{AgentResult, Direction, FleetResult, LostPackets, Problem, Severity, VariantResult, Verdict};
 
-/// The probability that chance makes a network at its limit of loss look worse, for all hosts together.
-const FALSE_ALARM_PROBABILITY: f64 = 0.001;
+/// Significance level of the packet loss test, across all hosts.
+const SIGNIFICANCE: f64 = 0.001;
 
-/// A host is named if it loses this many times the share of the others.
+/// A host is singled out if its loss exceeds that of the others by this factor.
 const OUTLIER_FACTOR: f64 = 1.5;
 
-/// The verdict of a run that has lost hosts. All other problems can follow from that.
+/// Reports only the lost hosts, since any other problem may be a consequence.
 pub(super) fn lost_hosts(variant: &VariantResult) -> Verdict {
     let lost = variant.fleet.iter().flat_map(|fleet| &fleet.agents).filter(|agent| agent.lost);
     lost.map(|agent| Problem::LostHost {
@@ -27,7 +28,8 @@ pub(super) fn lost_hosts(variant: &VariantResult) -> Verdict {
     .collect()
 }
 
-/// The problems that a rule finds on the worst host. They name it, and the other hosts with the same status.
+/// Applies `rule` to every host and returns the worst host's problems, listing other hosts with the same
+/// status.
 pub(super) fn worst_problems(fleet: &FleetResult, rule: MachineRule) -> Vec<Problem> {
     let mut affected = Vec::new();
     for agent in &fleet.agents {
@@ -37,11 +39,13 @@ pub(super) fn worst_problems(fleet: &FleetResult, rule: MachineRule) -> Vec<Prob
             affected.push((status, agent, problems));
         }
     }
+
     affected.sort_by_key(|(status, agent, _)| (*status, agent.scheduler_lag_us.p99));
     let Some((worst_status, worst, problems)) = affected.pop() else { return Vec::new() };
     affected.retain(|(status, ..)| *status == worst_status);
     let mut other_hosts: Vec<_> = affected.iter().map(|(_, agent, _)| agent.name.clone()).collect();
     other_hosts.sort();
+
     let mut on_host = Vec::new();
     for problem in problems {
         // Only the first of the worst problems names the other hosts.
@@ -58,29 +62,32 @@ pub(super) fn stalled(fleet: &FleetResult) -> Option<&str> {
     (agent.stall_us_max > 0).then_some(&agent.name)
 }
 
-/// Times count from the schedule. So a late action changes them like lag, and has the same limits.
-pub(super) fn check_actions(verdict: &mut Verdict, fleet: &FleetResult, conditions: &RealTime) {
+/// Checks for late writes and faults. Latency is measured from the scheduled time, so these have the same
+/// effect and thresholds as scheduler lag.
+pub(super) fn check_actions(verdict: &mut Verdict, fleet: &FleetResult, conditions: &RealTimeConditions) {
     if fleet.has_slow_coordinator() {
         verdict.add(Problem::SlowCoordinator { busy_fraction: fleet.coordinator_busy_fraction });
     }
+
     let Some(agent) = fleet.agents.iter().max_by_key(|agent| late_us(agent)) else { return };
     let late_us = late_us(agent);
-    // The lag of the nodes or a stall explains the delay, and is already named.
-    let is_named =
+
+    // Skip delays caused by a stall or lag that has already been reported.
+    let is_reported =
         conditions.stall.is_some() || conditions.has_hosts && agent.scheduler_lag_us.p99 > LAG_SATURATED_US;
-    if late_us > LAG_WARNING_US && !is_named {
+    if late_us > LAG_WARNING_US && !is_reported {
         let severity = if late_us > LAG_SATURATED_US { Severity::Delayed } else { Severity::Warning };
         verdict.add(Problem::LateActions { severity, host: agent.name.clone(), late_us });
     }
 }
 
-/// The delay of an agent's actions: the 99th percentile of its writes, or its latest fault.
+/// The larger of an agent's p99 write delay and its maximum fault delay.
 fn late_us(agent: &AgentResult) -> u64 {
     agent.actions_late_us.p99.max(agent.faults_late_us_max)
 }
 
-/// Tests the loss of the whole network and of each host against the allowed share.
-/// Names a host only if it loses more than the others.
+/// Tests the loss of the whole network and of each host against the allowed fraction. Names a host only if it
+/// loses more than the others.
 pub(super) fn check_loss(verdict: &mut Verdict, fleet: &FleetResult, allowed_fraction: f64) {
     let Some(total) = FleetResult::total_loss(&fleet.agents).filter(|total| total.lost > 0) else { return };
     let mut paths = Vec::new();
@@ -90,8 +97,9 @@ pub(super) fn check_loss(verdict: &mut Verdict, fleet: &FleetResult, allowed_fra
             paths.push((agent, Direction::Incoming, loss.incoming));
         }
     }
-    // Each test gets an equal part of the false alarms (Bonferroni).
-    let level = FALSE_ALARM_PROBABILITY / (paths.len() + 1) as f64;
+
+    // Bonferroni correction: one test per path, plus one for the total.
+    let level = SIGNIFICANCE / (paths.len() + 1) as f64;
     let exceeds = |packets: LostPackets, fraction: f64| {
         packets.lost > 0
             && Binomial::new(fraction, packets.sent).is_ok_and(|losses| losses.sf(packets.lost - 1) < level)
@@ -99,16 +107,18 @@ pub(super) fn check_loss(verdict: &mut Verdict, fleet: &FleetResult, allowed_fra
     let is_too_lossy = exceeds(total, allowed_fraction)
         || paths.iter().any(|(.., packets)| exceeds(*packets, allowed_fraction));
     let severity = if is_too_lossy { Severity::Invalid } else { Severity::Warning };
+
     paths.retain(|(.., packets)| {
-        let of_others = total.lost.saturating_sub(packets.lost) as f64
+        let loss_elsewhere = total.lost.saturating_sub(packets.lost) as f64
             / total.sent.saturating_sub(packets.sent).max(1) as f64;
-        exceeds(*packets, allowed_fraction.max(OUTLIER_FACTOR * of_others))
+        exceeds(*packets, allowed_fraction.max(OUTLIER_FACTOR * loss_elsewhere))
     });
-    // Between two hosts, the packets from one are those to the other. The receiver is named then.
-    let worst = paths.iter().max_by(|(_, left_way, left), (_, right_way, right)| {
-        left.fraction.total_cmp(&right.fraction).then(left_way.cmp(right_way))
+    // With two hosts, one's outgoing loss ties with the other's incoming loss. Blame the receiver.
+    let worst = paths.iter().max_by(|(_, left_direction, left), (_, right_direction, right)| {
+        left.fraction.total_cmp(&right.fraction).then(left_direction.cmp(right_direction))
     });
     let host = worst.map(|(agent, direction, _)| (*direction, agent.name.clone()));
+
     verdict.add(Problem::NetworkLoss {
         severity,
         host,

@@ -21,12 +21,13 @@ pub(super) fn validate(verdict: &mut Verdict, variant: &VariantResult, condition
         false_positive_pairs: variant.membership.false_positive_pairs,
         may_lose_writes: conditions.may_lose_writes,
     };
+
     if !events.is_empty() {
         verdict.add(Problem::NotConverged(events));
     }
 }
 
-/// Slots that no node settled, because at least half of the nodes had lost their votes.
+/// Counts the slots left undecided because at least half of the nodes lost their votes.
 fn without_majority(consensus: &ConsensusResult) -> u64 {
     let lost = consensus.open.iter().filter(|open| open.reason == OpenReason::VotesLost);
     lost.map(|open| open.slots.len() as u64).sum()

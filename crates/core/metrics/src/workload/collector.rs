@@ -1,3 +1,5 @@
+//! Measures state size and write rate.
+
 use std::collections::BTreeMap;
 
 use rumormill_protocol::{Key, NodeId, Time};
@@ -10,7 +12,6 @@ use crate::{
     truth::{GroundTruth, WriteRequest},
 };
 
-/// Adds up the stores of the nodes, and the writes of the measured phase.
 #[derive(Debug, Default)]
 pub(crate) struct WorkloadCollector {
     /// The bytes of one node's own values, for each node in each snapshot.
@@ -18,7 +19,7 @@ pub(crate) struct WorkloadCollector {
     /// The sizes of the written values in bytes.
     sizes: Moments,
     deletes: u64,
-    /// The present second of the measured phase.
+    /// The current second of the measured phase.
     second: u64,
     /// The keys that were written in it, with the size of their last value.
     changed_keys: BTreeMap<(NodeId, Key), usize>,
@@ -43,6 +44,7 @@ impl WorkloadCollector {
             return;
         };
         self.sizes.add(bytes as f64);
+
         let second = (request.at - truth.measured.start).as_secs();
         if second > self.second {
             self.second = second;
@@ -59,7 +61,7 @@ impl Collector for WorkloadCollector {
     #[inline]
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
-            Observation::Counted(snapshot) => self.add_stores(snapshot, at, truth),
+            Observation::CountersSampled(snapshot) => self.add_stores(snapshot, at, truth),
             Observation::Wrote { request: Some(request), .. } if truth.writes.counts(request.at) => {
                 self.add_write(request, truth);
             }
@@ -69,12 +71,13 @@ impl Collector for WorkloadCollector {
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<WorkloadResult> {
         let node_seconds: f64 = end.traffic.live_seconds.iter().sum();
-        let state_bytes = self.stores.mean().filter(|bytes| *bytes > 0.0 && end.scenario.owners() > 0);
+        let state_bytes = self.stores.mean().filter(|bytes| *bytes > 0.0 && end.scenario.owner_count() > 0);
         let writers = end.scenario.writers.nodes().len();
         let writes = self.sizes.count() + self.deletes;
         if node_seconds <= 0.0 || state_bytes.is_none() && writes == 0 {
             return None;
         }
+
         let changed_bytes = self.changed_bytes + self.changed_keys.values().sum::<usize>();
         Some(WorkloadResult {
             values: end.scenario.values.name().to_owned(),

@@ -1,22 +1,25 @@
+//! Keeps jitter from reordering packets to the same destination.
+
 use rumormill_protocol::{NodeId, Time};
 
-/// Minimum number of entries before outdated ones are removed.
+/// Tables smaller than this aren't worth pruning.
 const PRUNE_THRESHOLD_MIN: usize = 8;
 
-/// The earliest possible arrival of later packets for each destination, so that packets stay in order. Times
-/// in the past have no effect. Usually all are in the past, and no lookup is needed.
+/// The last scheduled arrival for each destination, which later packets must not precede.
+///
+/// Usually all of them are in the past, in which case the lookup is skipped.
 #[derive(Debug, Default)]
 pub(super) struct ArrivalOrder {
-    /// In ascending order of destinations.
+    /// Sorted by destination.
     times: Vec<(Option<NodeId>, Time)>,
-    /// The latest of all times.
+    /// The maximum of `times`.
     latest: Time,
-    /// Number of entries at which outdated ones are removed.
+    /// The size at which past entries are next pruned.
     prune_threshold: usize,
 }
 
 impl ArrivalOrder {
-    /// The earliest arrival at a destination. `now` or earlier if there is no restriction.
+    /// The earliest time that a packet may arrive at `to`. Anything up to `now` means there is no constraint.
     pub(super) fn earliest_arrival(&self, now: Time, to: Option<NodeId>) -> Time {
         if self.latest <= now {
             return Time::ZERO;
@@ -24,14 +27,15 @@ impl ArrivalOrder {
         self.index(to).map_or(Time::ZERO, |position| self.times[position].1)
     }
 
-    /// Records the arrival of a packet.
+    /// Records a packet's scheduled arrival.
     pub(super) fn raise(&mut self, now: Time, to: Option<NodeId>, arrival: Time) {
         if self.latest <= now {
             self.times.clear();
         } else if self.times.len() >= self.prune_threshold {
-            self.times.retain(|(_, floor)| *floor > now);
+            self.times.retain(|(_, bound)| *bound > now);
             self.prune_threshold = (2 * self.times.len()).max(PRUNE_THRESHOLD_MIN);
         }
+
         match self.index(to) {
             Ok(position) => self.times[position].1 = arrival,
             Err(position) => self.times.insert(position, (to, arrival)),
@@ -49,32 +53,37 @@ mod tests {
     use std::collections::BTreeMap;
 
     use rand::RngExt;
-    use rumormill_protocol::generator;
+    use rumormill_protocol::seeded_rng;
 
     use super::*;
 
     #[test]
-    fn floors_equal_a_map_without_past_times() {
-        let mut random = generator(1);
+    fn matches_a_reference_map() {
+        let mut random = seeded_rng(1);
         let mut arrival_order = ArrivalOrder::default();
         let mut model = BTreeMap::new();
         let mut now = Time(1);
-        let mut standing = 0;
+        let mut constrained = 0;
+
         for _ in 0..10_000 {
             now.0 += random.random_range(0..3);
             let id: u32 = random.random_range(0..40);
             let to = if id > 0 { Some(NodeId(id)) } else { None };
-            let ahead = |floor: &Time| *floor > now;
+
+            let ahead = |bound: &Time| *bound > now;
             let found = arrival_order.earliest_arrival(now, to);
-            let future_floor = if ahead(&found) { Some(found) } else { None };
-            assert_eq!(future_floor, model.get(&to).copied().filter(ahead));
-            standing += usize::from(ahead(&found));
+            let future_bound = if ahead(&found) { Some(found) } else { None };
+            assert_eq!(future_bound, model.get(&to).copied().filter(ahead));
+            constrained += usize::from(ahead(&found));
+
             // Sometimes so much time passes that all earlier packets have arrived.
             now.0 += if random.random_bool(0.02) { 100 } else { 0 };
             let arrival = Time(now.0 + random.random_range(1..40)).max(found);
             arrival_order.raise(now, to, arrival);
             model.insert(to, arrival);
         }
-        assert!(standing > 1_000 && arrival_order.times.len() <= 40, "{standing}");
+
+        assert!(constrained > 1_000, "{constrained}");
+        assert!(arrival_order.times.len() <= 40);
     }
 }

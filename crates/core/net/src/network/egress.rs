@@ -1,3 +1,5 @@
+//! Holds outgoing packets until the network model lets them arrive.
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use rumormill_protocol::{NodeId, Time};
@@ -5,20 +7,19 @@ use rumormill_protocol::{NodeId, Time};
 use super::{Impairment, NetworkConfig, PacketProtocol, Uplink};
 use crate::TrafficCounters;
 
-/// Maximum number of packets in flight per sender, including duplicates. They take up to 20 MB. Further
-/// packets are lost.
+/// Maximum number of packets in flight per sender, including duplicates, which amounts to about 20 MB. Any
+/// more are lost.
 pub const PACKETS_IN_FLIGHT_MAX: usize = 16_384;
 
-/// The packets of one sender in flight, with its [`Uplink`]. `P` is the type of a packet.
+/// An [`Uplink`] combined with a delay queue for packets of type `P`.
 ///
-/// # Driving it
-/// While [`is_perfect`](Self::is_perfect) returns true, packets can be sent directly. Otherwise pass each
-/// packet to [`send`](Self::send). After that, and at [`poll_timeout`](Self::poll_timeout), call
-/// [`poll_due`](Self::poll_due) until it returns `None`, and deliver these packets.
+/// While [`is_perfect`](Self::is_perfect) holds, packets may bypass the queue. Otherwise, pass them to
+/// [`send`](Self::send). Drain [`poll_due`](Self::poll_due) after sending and at each
+/// [`poll_timeout`](Self::poll_timeout) deadline, delivering the packets that it returns.
 #[derive(Debug)]
 pub struct Egress<P> {
     uplink: Uplink,
-    /// Packets by arrival time. Packets with the same time are in the order of sending.
+    /// Ordered by arrival time and then by send order.
     in_flight: BTreeMap<(Time, u64), P>,
     sent: u64,
 }
@@ -39,25 +40,24 @@ impl<P: Clone> Egress<P> {
         self.uplink.heal(fault);
     }
 
-    /// Whether a packet would arrive immediately, after all earlier packets.
+    /// Whether a packet would arrive immediately, with none in flight ahead of it.
     pub fn is_perfect(&self) -> bool {
         self.uplink.is_perfect() && self.in_flight.is_empty()
     }
 
-    /// Sends a packet with this many bytes of UDP payload. `to` is `None` if the destination is not a node of
-    /// the cluster.
+    /// Sends a packet with `bytes` of UDP payload. `to` is `None` for destinations outside the cluster.
     pub fn send(&mut self, now: Time, to: Option<NodeId>, bytes: usize, packet: P) {
-        let fate = self.uplink.send(now, to, PacketProtocol::Udp, bytes);
-        let copy = fate.copy.map(|at| (at, packet.clone()));
-        if fate.arrival.is_some_and(|at| !self.launch(at, packet)) {
-            self.uplink.lose(bytes);
+        let outcome = self.uplink.send(now, to, PacketProtocol::Udp, bytes);
+        let copy = outcome.copy.map(|at| (at, packet.clone()));
+        if outcome.arrival.is_some_and(|at| !self.enqueue(at, packet)) {
+            self.uplink.record_loss(bytes);
         }
-        if copy.is_some_and(|(at, copy)| !self.launch(at, copy)) {
-            self.uplink.lose_copy(bytes);
+        if copy.is_some_and(|(at, copy)| !self.enqueue(at, copy)) {
+            self.uplink.record_duplicate_loss(bytes);
         }
     }
 
-    /// The next packet that has arrived by `now`.
+    /// Pops the next packet that is due by `now`.
     pub fn poll_due(&mut self, now: Time) -> Option<P> {
         let first = self.in_flight.first_entry().filter(|first| first.key().0 <= now)?;
         Some(first.remove())
@@ -68,13 +68,13 @@ impl<P: Clone> Egress<P> {
         self.in_flight.first_key_value().map(|(&(arrival, _), _)| arrival)
     }
 
-    /// See [`Uplink::withdraw`].
-    pub const fn withdraw(&mut self, packets: usize, bytes: usize) {
-        self.uplink.withdraw(packets, bytes);
+    /// See [`Uplink::record_unsent`].
+    pub const fn record_unsent(&mut self, packets: usize, bytes: usize) {
+        self.uplink.record_unsent(packets, bytes);
     }
 
-    /// Reports that the operating system did not accept a packet to `to`. [`poll_due`](Self::poll_due) had returned the packet.
-    pub fn refused(&mut self, to: Option<NodeId>, bytes: usize) {
+    /// Reports that the OS failed to send a packet returned by [`poll_due`](Self::poll_due).
+    pub fn record_send_error(&mut self, to: Option<NodeId>, bytes: usize) {
         self.uplink.record_send_error(to, bytes);
     }
 
@@ -83,8 +83,8 @@ impl<P: Clone> Egress<P> {
         self.uplink.add_traffic_to(now, traffic_counters);
     }
 
-    /// Puts a packet in flight until `arrival`. Returns whether there was room for it.
-    fn launch(&mut self, arrival: Time, packet: P) -> bool {
+    /// Queues a packet until `arrival`, or returns `false` if the queue is full.
+    fn enqueue(&mut self, arrival: Time, packet: P) -> bool {
         if self.in_flight.len() >= PACKETS_IN_FLIGHT_MAX {
             return false;
         }

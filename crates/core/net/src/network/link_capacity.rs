@@ -1,67 +1,69 @@
+//! Link rates, transmission times and the receive-side queue.
+
 use std::time::Duration;
 
 use rumormill_protocol::{IpVersion, NodeId, Time};
 
 use super::NetworkConfig;
 
-/// Maximum queue of a rate limit. The larger of both values counts.
+/// A link's queue holds this much traffic or `QUEUE_BYTES_MAX`, whichever is more.
 const QUEUE_MAX: Duration = Duration::from_secs(1);
 const QUEUE_BYTES_MAX: usize = 256 * 1024;
 
-/// The rates at which a node can send and receive, in bits per second, at least 1. Headers count. `None` means no limit.
+/// A node's link rates in bits per second, including headers. Each is at least 1, or `None` for unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkCapacity {
-    /// The rate of the uplink.
+    /// The uplink rate.
     pub up: Option<u64>,
-    /// The rate of the downlink.
+    /// The downlink rate.
     pub down: Option<u64>,
 }
 
-/// The downlink of a node. Packets pass it one after the other.
+/// A rate-limited FIFO queue for a node's incoming packets.
 #[derive(Debug)]
 pub struct Downlink {
     bits_per_second: u64,
     ip: IpVersion,
-    /// When the last packet has passed.
+    /// When the queue will have drained.
     free_at: Time,
-    /// Packets that found no room in the queue.
     dropped: u64,
 }
 
 impl Downlink {
-    /// The downlink of a node. `None` without a limit.
+    /// Returns the downlink of `node`, or `None` if it is unlimited.
     pub fn for_node(node: NodeId, network: &NetworkConfig) -> Option<Self> {
-        let down = network.access(node).down?;
+        let down = network.link_capacity(node).down?;
         Some(Self { bits_per_second: down.max(1), ip: network.ip, free_at: Time::ZERO, dropped: 0 })
     }
 
-    /// Returns when packets have passed that arrive now. `bytes` is their total UDP payload.
+    /// Queues packets with `bytes` of total UDP payload, and returns when the last one is delivered.
     ///
     /// # Errors
-    /// If the queue has no room for the first of them. Then all are lost. Returns when the queue will be empty.
-    pub fn pass(&mut self, now: Time, packets: usize, bytes: usize) -> Result<Time, Time> {
+    /// If the first packet doesn't fit, all are dropped and the error is the time at which the queue drains.
+    pub fn enqueue(&mut self, now: Time, packets: usize, bytes: usize) -> Result<Time, Time> {
         let begins = self.free_at.max(now);
         let first = transmission_time(self.bits_per_second, self.ip, 1, bytes / packets.max(1));
-        if begins + first - now > longest_queue(self.bits_per_second, self.ip) {
+        if begins + first - now > max_queue_delay(self.bits_per_second, self.ip) {
             self.dropped += packets as u64;
             return Err(begins);
         }
+
         self.free_at = begins + transmission_time(self.bits_per_second, self.ip, packets, bytes);
         Ok(self.free_at)
     }
 
-    /// The number of packets that found no room in the queue.
+    /// The number of packets dropped because the queue was full.
     pub const fn dropped(&self) -> u64 {
         self.dropped
     }
 }
 
-/// How long a packet can wait for a rate limit. Without room for it, the packet is lost.
-pub(super) fn longest_queue(bits_per_second: u64, ip: IpVersion) -> Duration {
+/// The queueing delay beyond which packets are dropped.
+pub(super) fn max_queue_delay(bits_per_second: u64, ip: IpVersion) -> Duration {
     QUEUE_MAX.max(transmission_time(bits_per_second, ip, 0, QUEUE_BYTES_MAX))
 }
 
-/// The time that packets occupy a line. `bytes` is their total UDP payload.
+/// The serialization delay for packets with `bytes` of total UDP payload.
 pub(super) fn transmission_time(
     bits_per_second: u64,
     ip: IpVersion,

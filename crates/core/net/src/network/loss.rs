@@ -1,8 +1,9 @@
+//! Bursty packet loss.
+
 use rand::RngExt;
 use rumormill_protocol::Random;
 
-/// Bursts of packet loss (Gilbert model). The model has one state in which all packets are lost, and one
-/// without loss. The state can change between two packets.
+/// The Gilbert model: a two-state Markov chain that loses every packet in one state and none in the other.
 #[derive(Debug)]
 pub(super) struct BurstLoss {
     enter: f64,
@@ -11,9 +12,8 @@ pub(super) struct BurstLoss {
 }
 
 impl BurstLoss {
-    /// Creates the model. `loss` is the long-term share of lost packets, and `burst` the mean length of a
-    /// burst. Bursts are at least as long as those of independent losses. The first state is random with the
-    /// long-term probabilities.
+    /// Creates a model with long-run loss rate `loss` and mean burst length `burst`, which is raised to that
+    /// of independent losses if necessary. The initial state is drawn from the stationary distribution.
     pub(super) fn new(loss: f64, burst: f64, random: &mut Random) -> Self {
         let leave = (1.0 - loss).min(1.0 / burst);
         let enter = if loss < 1.0 { leave * loss / (1.0 - loss) } else { 1.0 };
@@ -28,7 +28,7 @@ impl BurstLoss {
     }
 }
 
-/// True with this probability. For a probability of 0, no random number is used.
+/// Returns `true` with the given probability. A probability of 0 consumes no randomness.
 pub(super) fn chance(probability: f64, random: &mut Random) -> bool {
     probability > 0.0 && random.random::<f64>() < probability
 }

@@ -1,7 +1,9 @@
+//! Decides whether and when each of a sender's packets arrives.
+
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use rand::RngExt;
-use rumormill_protocol::{NodeId, NodeSet, Random, Time, generator};
+use rumormill_protocol::{NodeId, NodeSet, Random, Time, seeded_rng};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -12,24 +14,25 @@ use super::{
 };
 use crate::TrafficCounters;
 
-/// Minimum additional delay of a packet that later packets can overtake.
-const HOLD_BACK_MIN: Duration = Duration::from_millis(1);
+/// Minimum extra delay of a reordered packet.
+const REORDER_DELAY_MIN: Duration = Duration::from_millis(1);
 
-/// The network conditions of one sender, including faults. Decides for each packet whether and when it
-/// arrives. The packets themselves are stored elsewhere.
+/// The network as seen by one sender, including any active faults.
+///
+/// It computes whether and when each packet arrives, but leaves storing packets to the caller.
 #[derive(Debug)]
 pub struct Uplink {
-    /// One copy of these settings serves all senders of a process.
+    /// Shared by all senders in the process.
     config: Arc<NetworkConfig>,
     perfect: bool,
     random: Random,
     bursts: BurstLoss,
-    line: Option<RateLimit>,
-    /// By the zone of the receiver. Empty without zones.
+    limiter: Option<RateLimit>,
+    /// Indexed by destination zone, and empty if there are no zones.
     routes: Vec<Route>,
-    /// The zone of the sender.
+    /// The sender's zone.
     zone: usize,
-    /// The active network faults, by number.
+    /// Active network faults by ID.
     impairments: BTreeMap<u32, Impairment>,
     arrival_order: ArrivalOrder,
     /// See [`delay_until`](Self::delay_until).
@@ -37,80 +40,82 @@ pub struct Uplink {
     counters: LossCounters,
 }
 
-/// The network conditions from one sender to one zone, and the bytes that it sent there.
+/// A sender's state for one destination zone.
 #[derive(Debug)]
 struct Route {
     path: Path,
-    /// Set if the path has another loss rate than the network.
+    /// Set if the path overrides the network's loss rate.
     bursts: Option<BurstLoss>,
     /// Set if the path has its own rate limit.
-    line: Option<RateLimit>,
+    limiter: Option<RateLimit>,
     /// Bytes sent so far, including IP and UDP headers.
     wire_bytes: u64,
 }
 
-/// Counters for [`TrafficCounters`]. They take much less memory than that whole struct.
+/// The few [`TrafficCounters`] that an uplink needs, kept separately to save memory.
 #[derive(Debug, Default)]
 struct LossCounters {
     lost_packets: u64,
     lost_quic_bytes: u64,
-    /// Packets that the sender counted as sent, but that never left it.
+    /// Packets that the node counted as sent but that were never transmitted.
     withdrawn_packets: u64,
     withdrawn_quic_bytes: u64,
     uplink_drops: u64,
-    copied_packets: u64,
-    copied_quic_bytes: u64,
+    duplicated_packets: u64,
+    duplicated_quic_bytes: u64,
     send_errors: u64,
 }
 
-/// The result for one packet. By default, it is lost.
+/// What happens to one packet. The default is a loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PacketOutcome {
-    /// Arrival time. `None` if the packet is lost.
+    /// The arrival time, or `None` if the packet is lost.
     pub arrival: Option<Time>,
     /// Arrival time of a duplicate, if there is one.
     pub copy: Option<Time>,
 }
 
-/// The protocol of a packet.
+/// A packet's transport protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PacketProtocol {
-    /// UDP, also below QUIC.
+    /// UDP, including QUIC.
     Udp,
     /// The IP fragments of one UDP datagram.
     Fragments {
-        /// The length of each fragment but the last one, as a UDP payload.
+        /// The size of every fragment but the last, expressed as a UDP payload length.
         full_bytes: usize,
     },
     /// TCP.
     Tcp,
 }
 
-/// The effect of a network fault on packets that one node sends.
+/// The effect of a network fault on a node's outgoing packets.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Impairment {
-    /// Applies only to packets for these nodes. `None` means all packets. Is not part of the serialized form.
+    /// The affected destinations, or `None` for all. Not serialized.
     #[serde(skip)]
     pub toward: Option<Arc<NodeSet>>,
     /// The probability that a packet is lost, from 0 to 1.
     pub loss: f64,
     /// The delay that is added to each packet.
     pub delay: Duration,
-    /// The longest UDP payload that passes, in bytes. `None` means no limit.
+    /// Drops UDP packets whose payload exceeds this many bytes.
     pub udp_bytes_max: Option<usize>,
-    /// Whether packets that leave in this time arrive, whatever else happens to them. Is not part of the serialized form.
+    /// Forces packets sent during this interval to arrive (`true`) or be lost (`false`), overriding all other
+    /// conditions. Not serialized.
     #[serde(skip)]
-    pub decides: Option<(Range<Time>, bool)>,
+    pub delivery_override: Option<(Range<Time>, bool)>,
 }
 
 impl Uplink {
-    /// Creates the conditions of one sender. Each sender has its own `seed`, so the packets of other senders
-    /// do not change its results.
+    /// Creates the uplink for `sender`. Each sender has its own `seed`, so its outcomes don't depend on other
+    /// nodes' traffic.
     pub fn new(config: impl Into<Arc<NetworkConfig>>, sender: NodeId, seed: u64) -> Self {
         let config = config.into();
-        let mut random = generator(seed);
-        let bursts = BurstLoss::new(config.loss, config.burst, &mut random);
-        let line = |rate: Option<u64>| rate.map(|rate| RateLimit::new(rate, config.ip));
+        let mut random = seeded_rng(seed);
+        let bursts = BurstLoss::new(config.loss, config.loss_burst, &mut random);
+        let limiter = |rate: Option<u64>| rate.map(|rate| RateLimit::new(rate, config.ip));
+
         let mut routes = Vec::new();
         let mut zone = 0;
         if let Some(zones) = &config.zones {
@@ -120,15 +125,21 @@ impl Uplink {
                 let route_bursts = if path.loss == config.loss {
                     None
                 } else {
-                    Some(BurstLoss::new(path.loss, config.burst, &mut random))
+                    Some(BurstLoss::new(path.loss, config.loss_burst, &mut random))
                 };
-                Route { path, bursts: route_bursts, line: line(path.rate_bits_per_second), wire_bytes: 0 }
+                Route {
+                    path,
+                    bursts: route_bursts,
+                    limiter: limiter(path.rate_bits_per_second),
+                    wire_bytes: 0,
+                }
             }));
         }
+
         Self {
             perfect: config.is_perfect(),
             bursts,
-            line: line(config.access(sender).up),
+            limiter: limiter(config.link_capacity(sender).up),
             routes,
             zone,
             config,
@@ -140,17 +151,17 @@ impl Uplink {
         }
     }
 
-    /// Adds a fault, or replaces the fault with this number. It adds to all other conditions.
+    /// Adds a fault on top of all other conditions, replacing any with the same ID.
     pub fn impair(&mut self, fault: u32, impairment: Impairment) {
         self.impairments.insert(fault, impairment);
     }
 
-    /// Removes a fault. Packets that it delayed stay late, and later packets do not overtake them.
+    /// Removes a fault. Packets that it already delayed stay delayed, and later ones don't overtake them.
     pub fn heal(&mut self, fault: u32) {
         self.impairments.remove(&fault);
     }
 
-    /// Lets the next packets reach the uplink no earlier than `ready_at`, because the sender's CPU is busy until then.
+    /// Holds subsequent packets until `ready_at`, to model a busy CPU.
     pub const fn delay_until(&mut self, ready_at: Time) {
         self.ready_at = ready_at;
     }
@@ -160,23 +171,25 @@ impl Uplink {
         self.perfect && self.impairments.is_empty()
     }
 
-    /// Sends a packet with this many bytes of UDP payload. For TCP, the payload includes the headers beyond the length of
-    /// UDP's. `to` is `None` if the destination is not a node of the cluster.
+    /// Sends a packet with `bytes` of UDP payload. `to` is `None` for destinations outside the cluster.
+    ///
+    /// For TCP, `bytes` includes the amount by which its header exceeds UDP's.
     pub fn send(
         &mut self,
         now: Time,
         to: Option<NodeId>,
-        carrier: PacketProtocol,
+        protocol: PacketProtocol,
         bytes: usize,
     ) -> PacketOutcome {
-        let fate = self.draw_outcome(now, to, carrier, bytes);
-        // This needs no random numbers, so later packets travel as they would without the decision.
+        let outcome = self.draw_outcome(now, to, protocol, bytes);
+
+        // Overriding only after the draw leaves the random stream, and hence all later packets, unchanged.
         match self.forced_outcome(now, to) {
-            Some(ForcedOutcome::Arrives) if fate.arrival.is_none() => {
+            Some(ForcedOutcome::Arrives) if outcome.arrival.is_none() => {
                 PacketOutcome { arrival: Some(now + self.path_to(self.zone_of(to)).latency), copy: None }
             }
             Some(ForcedOutcome::Lost) => PacketOutcome::default(),
-            _ => fate,
+            _ => outcome,
         }
     }
 
@@ -185,44 +198,47 @@ impl Uplink {
         &mut self,
         now: Time,
         to: Option<NodeId>,
-        carrier: PacketProtocol,
+        protocol: PacketProtocol,
         bytes: usize,
     ) -> PacketOutcome {
         let zone = self.zone_of(to);
         let ready_at = now.max(self.ready_at);
         let departure = match self.rate_limit_mut(zone) {
-            Some(line) => line.enqueue(ready_at, zone, bytes),
+            Some(limiter) => limiter.enqueue(ready_at, zone, bytes),
             None => Some(ready_at),
         };
         let Some(departure) = departure else {
             self.counters.uplink_drops += 1;
-            self.withdraw(1, bytes);
+            self.record_unsent(1, bytes);
             return PacketOutcome::default();
         };
         self.count(zone, 1, bytes);
-        if self.draw_loss(zone, to, carrier, bytes) {
-            self.lose(bytes);
+
+        if self.draw_loss(zone, to, protocol, bytes) {
+            self.record_loss(bytes);
             return PacketOutcome::default();
         }
+
         let is_duplicated = chance(self.config.duplicate, &mut self.random);
         let path = self.path_to(zone);
         let arrival = Some(self.schedule_arrival(now, departure, to, path));
         let mut copy = None;
         if is_duplicated {
             copy = Some(self.schedule_arrival(now, departure, to, path));
-            self.counters.copied_packets += 1;
-            self.counters.copied_quic_bytes += bytes as u64;
+            self.counters.duplicated_packets += 1;
+            self.counters.duplicated_quic_bytes += bytes as u64;
         }
+
         PacketOutcome { arrival, copy }
     }
 
-    /// Sends several packets one after the other. `bytes` is their total UDP payload. Returns the latest
-    /// arrival time, and the number of lost packets.
+    /// Sends back-to-back packets with `bytes` of total UDP payload. Returns the latest arrival time and the
+    /// number of packets lost.
     pub fn send_many(
         &mut self,
         now: Time,
         to: Option<NodeId>,
-        carrier: PacketProtocol,
+        protocol: PacketProtocol,
         packets: usize,
         bytes: usize,
     ) -> (Option<Time>, usize) {
@@ -230,48 +246,52 @@ impl Uplink {
         let path = self.path_to(zone);
         let never_lost = path.loss == 0.0 && self.impairments.is_empty();
         // Without loss, jitter, reordering, duplicates or a rate limit, all packets arrive at the same time.
-        let is_even = path.jitter.is_zero() && self.config.reorder == 0.0 && self.config.duplicate == 0.0;
-        if never_lost && is_even && self.rate_limit_mut(zone).is_none() {
+        let is_uniform = path.jitter.is_zero() && self.config.reorder == 0.0 && self.config.duplicate == 0.0;
+        if never_lost && is_uniform && self.rate_limit_mut(zone).is_none() {
             self.count(zone, packets - 1, 0);
-            return (self.send(now, to, carrier, bytes).arrival, 0);
+            return (self.send(now, to, protocol, bytes).arrival, 0);
         }
+
         let mut last = None;
         let mut lost = 0;
         for number in 0..packets {
-            let size = match carrier {
+            let size = match protocol {
                 PacketProtocol::Fragments { full_bytes } => {
                     bytes.saturating_sub(number * full_bytes).min(full_bytes)
                 }
-                // The last packet also has the remainder of the division.
+                // Split evenly, giving the remainder to the last packet.
                 PacketProtocol::Udp | PacketProtocol::Tcp => {
                     bytes / packets + if number + 1 == packets { bytes % packets } else { 0 }
                 }
             };
-            let fate = self.send(now, to, carrier, size);
-            if fate.arrival.is_none() {
+
+            let outcome = self.send(now, to, protocol, size);
+            if outcome.arrival.is_none() {
                 lost += 1;
             }
-            last = last.max(fate.arrival);
+            last = last.max(outcome.arrival);
         }
+
         (last, lost)
     }
 
-    /// Lets a packet use the sender's rate limit, without a decision about its arrival. Returns whether the
-    /// queue had room.
-    pub fn occupy(&mut self, now: Time, to: Option<NodeId>, bytes: usize) -> bool {
+    /// Consumes uplink capacity for a packet without modeling its delivery. Returns `false` if the queue is
+    /// full.
+    pub fn consume_capacity(&mut self, now: Time, to: Option<NodeId>, bytes: usize) -> bool {
         let zone = self.zone_of(to);
         let ready_at = now.max(self.ready_at);
-        let has_room =
-            self.rate_limit_mut(zone).is_none_or(|line| line.enqueue(ready_at, zone, bytes).is_some());
-        if has_room {
+        let fits =
+            self.rate_limit_mut(zone).is_none_or(|limiter| limiter.enqueue(ready_at, zone, bytes).is_some());
+
+        if fits {
             self.count(zone, 1, bytes);
         } else {
             self.counters.uplink_drops += 1;
         }
-        has_room
+        fits
     }
 
-    /// Number of packets that exceeded the rate limit.
+    /// The number of packets dropped because the queue was full.
     pub const fn uplink_drops(&self) -> u64 {
         self.counters.uplink_drops
     }
@@ -279,106 +299,116 @@ impl Uplink {
     /// Whether the sender has a rate limit, for all packets or for those to one zone.
     #[inline]
     pub fn is_limited(&self) -> bool {
-        self.line.is_some() || self.routes.iter().any(|route| route.line.is_some())
+        self.limiter.is_some() || self.routes.iter().any(|route| route.limiter.is_some())
     }
 
-    /// The settings of the network.
+    /// The base network conditions.
     pub fn network(&self) -> &NetworkConfig {
         &self.config
     }
 
-    /// The shortest time that a packet takes to a node.
+    /// The minimum one-way latency to `to`.
     pub fn latency_to(&self, to: NodeId) -> Duration {
         self.path_to(self.zone_of(Some(to))).latency
     }
 
-    /// The sending times of several flights that start at the same time. A flight is its receiver, a number of
-    /// packets and their total UDP payload. The first time of a flight applies if the flights share the rate
-    /// packet by packet. The second one applies if they are sent one after the other. Without a rate limit both
-    /// times are 0.
-    pub fn turns(&self, flights: impl Iterator<Item = (NodeId, usize, usize)>) -> Vec<(Duration, Duration)> {
-        // One list per zone with its own rate limit. The last list has the flights that share the sender's
-        // limit.
-        let mut fractions = vec![Vec::new(); self.routes.len() + 1];
-        let mut turns = Vec::new();
+    /// Computes how long several flights (bursts of packets) take to transmit if they start together.
+    ///
+    /// Each flight is `(receiver, packets, total UDP payload)`. The result has two completion times for each:
+    /// the first if flights are interleaved packet by packet, and the second if they are sent sequentially.
+    /// Both are zero without a rate limit.
+    pub fn flight_times(
+        &self,
+        flights: impl Iterator<Item = (NodeId, usize, usize)>,
+    ) -> Vec<(Duration, Duration)> {
+        // Group the flights by rate limit: one group per zone, plus a last one for the sender's shared limit.
+        let mut groups = vec![Vec::new(); self.routes.len() + 1];
+        let mut completions = Vec::new();
         for (to, packets, bytes) in flights {
             let zone = self.zone_of(Some(to));
-            let has_own = self.routes.get(zone).is_some_and(|route| route.line.is_some());
-            fractions[if has_own { zone } else { self.routes.len() }].push((turns.len(), (packets, bytes)));
-            turns.push((Duration::ZERO, Duration::ZERO));
+            let has_own = self.routes.get(zone).is_some_and(|route| route.limiter.is_some());
+            groups[if has_own { zone } else { self.routes.len() }]
+                .push((completions.len(), (packets, bytes)));
+            completions.push((Duration::ZERO, Duration::ZERO));
         }
-        let lines = self.routes.iter().map(|route| &route.line).chain([&self.line]);
-        for (line, fraction) in lines.zip(fractions) {
-            let (places, flights): (Vec<usize>, Vec<_>) = fraction.into_iter().unzip();
-            let times = line.as_ref().map(|line| line.turns(&flights));
-            for (index, time) in places.into_iter().zip(times.into_iter().flatten()) {
-                turns[index] = time;
+
+        let limiters = self.routes.iter().map(|route| &route.limiter).chain([&self.limiter]);
+        for (limiter, group) in limiters.zip(groups) {
+            let (indices, flights): (Vec<usize>, Vec<_>) = group.into_iter().unzip();
+            let times = limiter.as_ref().map(|limiter| limiter.flight_times(&flights));
+            for (index, time) in indices.into_iter().zip(times.into_iter().flatten()) {
+                completions[index] = time;
             }
         }
-        turns
+
+        completions
     }
 
-    /// Records packets that the sender counted as sent, but that never left it.
-    pub const fn withdraw(&mut self, packets: usize, bytes: usize) {
+    /// Records packets that the node counted as sent but that were never transmitted.
+    pub const fn record_unsent(&mut self, packets: usize, bytes: usize) {
         self.counters.withdrawn_packets += packets as u64;
         self.counters.withdrawn_quic_bytes += bytes as u64;
     }
 
     /// Records that a packet was lost.
-    pub fn lose(&mut self, bytes: usize) {
+    pub fn record_loss(&mut self, bytes: usize) {
         self.counters.lost_packets += 1;
         self.counters.lost_quic_bytes += bytes as u64;
     }
 
     /// Removes a duplicate from the counters, because it was lost.
-    pub(super) fn lose_copy(&mut self, bytes: usize) {
-        self.counters.copied_packets -= 1;
-        self.counters.copied_quic_bytes -= bytes as u64;
+    pub(super) fn record_duplicate_loss(&mut self, bytes: usize) {
+        self.counters.duplicated_packets -= 1;
+        self.counters.duplicated_quic_bytes -= bytes as u64;
     }
 
-    /// Records that the operating system did not accept a packet for `to`.
+    /// Records that the OS failed to send a packet to `to`.
     pub(super) fn record_send_error(&mut self, to: Option<NodeId>, bytes: usize) {
         self.counters.send_errors += 1;
-        self.withdraw(1, bytes);
+        self.record_unsent(1, bytes);
+
         let zone = self.zone_of(to);
         let wire_bytes = bytes as u64 + self.config.ip.header_bytes();
         if let Some(route) = self.routes.get_mut(zone) {
-            // The packet counted once, but the operating system may also have refused its duplicate.
+            // The packet was counted once, but its duplicate may have failed to send as well.
             route.wire_bytes = route.wire_bytes.saturating_sub(wire_bytes);
         }
     }
 
-    /// Corrects the traffic counters of this sender, which include all packets that the sender offered. Packets that
-    /// never left the sender or still wait for its rate limit do not count as sent.
+    /// Adjusts the sender's counters, which on entry include every packet that it submitted. Packets that
+    /// were dropped before transmission or are still queued don't count as sent.
     pub fn add_traffic_to(&self, now: Time, traffic_counters: &mut TrafficCounters) {
         traffic_counters.offered_packets = traffic_counters.packets;
         traffic_counters.offered_quic_bytes = traffic_counters.quic_bytes;
         for (zone, route) in self.routes.iter().enumerate() {
             *traffic_counters.zone_bytes_mut(zone) += route.wire_bytes;
         }
+
         let mut packets = 0;
         let mut quic_bytes = 0;
-        let lines = self.routes.iter().filter_map(|route| route.line.as_ref()).chain(&self.line);
-        for (zone, bytes) in lines.flat_map(|line| line.queued_packets(now)) {
+        let limiters = self.routes.iter().filter_map(|route| route.limiter.as_ref()).chain(&self.limiter);
+        for (zone, bytes) in limiters.flat_map(|limiter| limiter.queued_packets(now)) {
             packets += 1;
             quic_bytes += bytes;
             if !self.routes.is_empty() {
                 *traffic_counters.zone_bytes_mut(zone) -= bytes + self.config.ip.header_bytes();
             }
         }
+
         traffic_counters.packets =
             traffic_counters.packets.saturating_sub(self.counters.withdrawn_packets + packets);
         traffic_counters.quic_bytes =
             traffic_counters.quic_bytes.saturating_sub(self.counters.withdrawn_quic_bytes + quic_bytes);
+
         traffic_counters.lost_packets += self.counters.lost_packets;
         traffic_counters.lost_quic_bytes += self.counters.lost_quic_bytes;
         traffic_counters.uplink_drops += self.counters.uplink_drops;
-        traffic_counters.copied_packets += self.counters.copied_packets;
-        traffic_counters.copied_quic_bytes += self.counters.copied_quic_bytes;
+        traffic_counters.duplicated_packets += self.counters.duplicated_packets;
+        traffic_counters.duplicated_quic_bytes += self.counters.duplicated_quic_bytes;
         traffic_counters.send_errors += self.counters.send_errors;
     }
 
-    /// The zone of a receiver. Unknown receivers count as nodes of the sender's zone.
+    /// Unknown receivers are assumed to be in the sender's zone.
     #[inline]
     fn zone_of(&self, to: Option<NodeId>) -> usize {
         match (&self.config.zones, to) {
@@ -389,14 +419,14 @@ impl Uplink {
 
     #[inline]
     fn path_to(&self, zone: usize) -> Path {
-        self.routes.get(zone).map_or_else(|| self.config.own_path(), |route| route.path)
+        self.routes.get(zone).map_or_else(|| self.config.default_path(), |route| route.path)
     }
 
     /// The rate limit for packets to a zone, if there is one.
     #[inline]
     fn rate_limit_mut(&mut self, zone: usize) -> Option<&mut RateLimit> {
-        let route_line = self.routes.get_mut(zone).and_then(|route| route.line.as_mut());
-        route_line.or(self.line.as_mut())
+        let route_limiter = self.routes.get_mut(zone).and_then(|route| route.limiter.as_mut());
+        route_limiter.or(self.limiter.as_mut())
     }
 
     #[inline]
@@ -406,22 +436,22 @@ impl Uplink {
         }
     }
 
-    fn draw_loss(&mut self, zone: usize, to: Option<NodeId>, carrier: PacketProtocol, bytes: usize) -> bool {
+    fn draw_loss(&mut self, zone: usize, to: Option<NodeId>, protocol: PacketProtocol, bytes: usize) -> bool {
         let loss = self.path_to(zone).loss;
         let route_bursts = self.routes.get_mut(zone).and_then(|route| route.bursts.as_mut());
         let mut lost = loss > 0.0 && route_bursts.unwrap_or(&mut self.bursts).next(&mut self.random);
+
         for impairment in self.impairments.values().filter(|impairment| impairment.affects(to)) {
             lost |= chance(impairment.loss, &mut self.random);
             lost |=
-                carrier != PacketProtocol::Tcp && impairment.udp_bytes_max.is_some_and(|most| bytes > most);
+                protocol != PacketProtocol::Tcp && impairment.udp_bytes_max.is_some_and(|max| bytes > max);
         }
         lost
     }
 
-    /// Whether an impairment decides that a packet arrives, or that it is lost.
     fn forced_outcome(&self, now: Time, to: Option<NodeId>) -> Option<ForcedOutcome> {
         for impairment in self.impairments.values() {
-            if let Some((sent, arrives)) = &impairment.decides
+            if let Some((sent, arrives)) = &impairment.delivery_override
                 && impairment.affects(to)
                 && sent.contains(&now)
             {
@@ -431,24 +461,25 @@ impl Uplink {
         None
     }
 
-    /// Draws the arrival time of a packet. Unless it is reordered, later packets to this node cannot arrive before it.
+    /// Samples a packet's arrival time. Unless it is reordered, later packets to `to` can't overtake it.
     fn schedule_arrival(&mut self, now: Time, departure: Time, to: Option<NodeId>, path: Path) -> Time {
         let impaired = self.impairments.values().filter(|impairment| impairment.affects(to));
         let delay = impaired.fold(Duration::ZERO, |delay, impairment| delay.saturating_add(impairment.delay));
         let mut arrival =
-            self.arrival_order.earliest_arrival(now, to).max(departure + delay + self.draw_travel_time(path));
+            self.arrival_order.earliest_arrival(now, to).max(departure + delay + self.draw_latency(path));
+
         if chance(self.config.reorder, &mut self.random) {
-            arrival += self.draw_travel_time(path).max(HOLD_BACK_MIN);
+            arrival += self.draw_latency(path).max(REORDER_DELAY_MIN);
         } else if arrival > departure {
             self.arrival_order.raise(now, to, arrival);
         }
         arrival
     }
 
-    fn draw_travel_time(&mut self, path: Path) -> Duration {
+    fn draw_latency(&mut self, path: Path) -> Duration {
         let jitter = u64::try_from(path.jitter.as_nanos()).unwrap_or(u64::MAX);
-        let fraction = if jitter == 0 { 0 } else { self.random.random_range(0..jitter) };
-        path.latency.saturating_add(Duration::from_nanos(fraction))
+        let extra_ns = if jitter == 0 { 0 } else { self.random.random_range(0..jitter) };
+        path.latency.saturating_add(Duration::from_nanos(extra_ns))
     }
 }
 

@@ -1,3 +1,5 @@
+//! Network topologies with multiple zones or regions.
+
 use std::time::Duration;
 
 use rumormill_protocol::NodeId;
@@ -5,37 +7,35 @@ use rumormill_protocol::NodeId;
 /// The zone of each node, and the paths between zones.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Zones {
-    /// The zone of each node, by node number.
     zone_by_node: Vec<u8>,
     count: usize,
-    /// The paths between all zones: first those from zone 0 to each zone, then those from zone 1, and so on.
+    /// A `count` × `count` matrix in row-major order, with one row per source zone.
     paths: Vec<Path>,
 }
 
 /// The network conditions from one zone to another, or inside a zone.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Path {
-    /// Minimum latency.
+    /// Minimum one-way latency.
     pub latency: Duration,
-    /// Maximum additional latency. It is uniformly distributed.
+    /// Upper bound of the uniformly distributed extra latency.
     pub jitter: Duration,
-    /// Share of lost packets, from 0 to 1.
+    /// Packet loss rate, from 0 to 1.
     pub loss: f64,
-    /// Maximum rate of each sender on this path, in bits per second. `None` means that the packets share the
-    /// sender's common limit.
+    /// A per-sender rate limit for this path, or `None` to use the sender's regular uplink.
     pub rate_bits_per_second: Option<u64>,
 }
 
 impl Zones {
-    /// Creates zones. `zone_by_node` is the zone of each node, by node number. `paths[a][b]` is the path from zone a to
-    /// zone b.
+    /// Creates a topology. `zone_by_node` is indexed by node ID, and `paths[a][b]` leads from zone `a` to
+    /// `b`.
+    ///
+    /// # Panics
+    /// If `paths` is not square or a node's zone is out of range.
     pub fn new(zone_by_node: Vec<u8>, paths: Vec<Vec<Path>>) -> Self {
         let count = paths.len();
-        assert!(paths.iter().all(|row| row.len() == count), "there is a path from each zone to each");
-        assert!(
-            zone_by_node.iter().all(|zone| usize::from(*zone) < count),
-            "each node is in one of the zones"
-        );
+        assert!(paths.iter().all(|row| row.len() == count), "the path matrix must be square");
+        assert!(zone_by_node.iter().all(|zone| usize::from(*zone) < count), "zone out of range");
         Self { zone_by_node, count, paths: paths.concat() }
     }
 
@@ -44,7 +44,7 @@ impl Zones {
         self.count
     }
 
-    /// The zone of a node. Unknown nodes count as nodes of the first zone.
+    /// Returns the zone of `node`. Unknown nodes are placed in zone 0.
     #[inline]
     pub fn zone(&self, node: NodeId) -> usize {
         self.zone_by_node.get(node.index()).copied().unwrap_or(0).into()
@@ -56,12 +56,11 @@ impl Zones {
         &self.paths[from * self.count + to]
     }
 
-    /// All paths: first those from zone 0 to each zone, then those from zone 1, and so on.
+    /// All paths in row-major order, with one row per source zone.
     pub fn paths(&self) -> &[Path] {
         &self.paths
     }
 
-    /// The shortest latency of all paths.
     pub(super) fn latency_min(&self) -> Option<Duration> {
         self.paths.iter().map(|path| path.latency).min()
     }

@@ -1,3 +1,5 @@
+//! Handles connection timers, QUIC events and incoming messages.
+
 use quinn_proto::{ConnectionHandle, EndpointEvent, Event, Side, StreamEvent};
 use rumormill_protocol::{NodeId, Time};
 
@@ -8,10 +10,11 @@ use crate::{
 };
 
 impl QuicNode {
-    /// Runs the timers of a connection that has no more packets to send, and handles its events.
-    pub(super) fn settle(&mut self, now: Time, handle: ConnectionHandle) {
+    /// Runs a connection's timers and handles its events, once it has nothing left to transmit.
+    pub(super) fn process_events(&mut self, now: Time, handle: ConnectionHandle) {
         self.expire(now, handle);
-        let last = self.forward_endpoint_events(handle);
+        let drained = self.forward_endpoint_events(handle);
+
         let mut lost = false;
         while let Some(event) = self.connections.get_mut(handle).and_then(|connection| connection.quic.poll())
         {
@@ -24,15 +27,18 @@ impl QuicNode {
             }
         }
         self.receive(now, handle);
-        // The end of the connection is handled last, so that earlier messages are still delivered.
+
+        // Handle connection loss last, so that messages received before it are still delivered.
         if lost {
             self.handle_lost(now, handle);
         }
-        if let Some(last) = last {
-            self.endpoint.handle_event(handle, last);
+
+        if let Some(drained) = drained {
+            self.endpoint.handle_event(handle, drained);
             self.connections.remove(handle);
             return;
         }
+
         let Some(connection) = self.connections.get_mut(handle) else { return };
         let timeout = connection.quic.poll_timeout().map(|instant| self.clock.time(instant));
         let deadline = connection.refresh_deadline();
@@ -43,36 +49,39 @@ impl QuicNode {
         let instant = self.clock.instant(now);
         let Some(connection) = self.connections.get_mut(handle) else { return };
         let stage = connection.stage;
-        let is_late = connection.refresh_deadline().is_some_and(|deadline| deadline <= now);
+        let timed_out = connection.refresh_deadline().is_some_and(|deadline| deadline <= now);
+
         if connection.quic.poll_timeout().is_some_and(|timeout| timeout <= instant) {
             connection.quic.handle_timeout(instant);
             self.connections.mark_needs_transmit(handle);
         }
+
         match stage {
-            Stage::Up(peer) if is_late => self.abandon(now, peer, handle, CloseReason::TimedOut),
-            _ if is_late => self.close(now, handle, CloseReason::TimedOut),
+            Stage::Up(peer) if timed_out => self.abandon(now, peer, handle, CloseReason::TimedOut),
+            _ if timed_out => self.close(now, handle, CloseReason::TimedOut),
             _ => {}
         }
     }
 
-    /// Forwards events from the connection to the endpoint. The final event is returned instead, because the
-    /// endpoint may reuse the handle after it. The connection can still have other events.
+    /// Forwards a connection's events to the endpoint, except for the drained event, which is returned. That
+    /// one frees the handle for reuse, so it has to wait until the connection's other events are handled.
     fn forward_endpoint_events(&mut self, handle: ConnectionHandle) -> Option<EndpointEvent> {
         let Connection { quic, .. } = self.connections.get_mut(handle)?;
-        let mut last = None;
-        let mut answered = false;
+        let mut drained = None;
+        let mut responded = false;
         while let Some(event) = quic.poll_endpoint_events() {
             if event.is_drained() {
-                last = Some(event);
-            } else if let Some(answer) = self.endpoint.handle_event(handle, event) {
-                quic.handle_event(answer);
-                answered = true;
+                drained = Some(event);
+            } else if let Some(response) = self.endpoint.handle_event(handle, event) {
+                quic.handle_event(response);
+                responded = true;
             }
         }
-        if answered {
+
+        if responded {
             self.connections.mark_needs_transmit(handle);
         }
-        last
+        drained
     }
 
     fn handle_stream(&mut self, now: Time, handle: ConnectionHandle, event: &StreamEvent) {
@@ -94,15 +103,17 @@ impl QuicNode {
             self.handle_dial_failure(now, stage);
             return;
         };
+
         let dialer = match connection.quic.side() {
             Side::Client => self.me,
             Side::Server => peer,
         };
         connection.stage = Stage::Up(peer);
-        // The server gives up after this time if the client's last handshake packets do not arrive. So the
-        // client gives up too if the server has not confirmed the handshake. QUIC itself would retry until
-        // the idle timeout.
+
+        // If our final handshake packets are lost, the server gives up after `accept_timeout`. Do the same on
+        // the client, where QUIC would otherwise keep retransmitting until the idle timeout.
         connection.confirm_by = (dialer == self.me).then(|| now + self.accept_timeout);
+
         self.links.connected(now, peer, handle, dialer);
         // The protocol must learn about the connection before it receives messages on it.
         self.apply_link_actions(now);
@@ -112,7 +123,7 @@ impl QuicNode {
         let Some(connection) = self.connections.get_mut(handle) else { return };
         let stage = std::mem::replace(&mut connection.stage, Stage::Closed);
         match stage {
-            Stage::Up(peer) => self.links.lost(now, peer, handle),
+            Stage::Up(peer) => self.links.disconnected(now, peer, handle),
             Stage::Dialing(_) | Stage::Accepting(_) => {
                 self.traffic_counters.handshakes_failed += 1;
                 self.handle_dial_failure(now, stage);
@@ -127,10 +138,11 @@ impl QuicNode {
         }
     }
 
-    /// Delivers the messages of a connection to the protocol.
+    /// Delivers a connection's received messages to the protocol.
     fn receive(&mut self, now: Time, handle: ConnectionHandle) {
         let Some(connection) = self.connections.get_mut(handle) else { return };
         let Stage::Up(peer) = connection.stage else { return };
+
         let protocol = &mut self.protocol;
         let traffic_counters = &mut self.traffic_counters;
         let outcome = connection.receive(|bytes| {
@@ -141,12 +153,13 @@ impl QuicNode {
             protocol.handle_message(now, peer, message);
             true
         });
+
         match outcome {
             Ok(received) => {
                 if received.has_messages {
-                    self.links.received(now, peer);
+                    self.links.mark_active(now, peer);
                 }
-                if received.credit {
+                if received.should_transmit {
                     self.connections.mark_needs_transmit(handle);
                 }
             }
@@ -156,7 +169,6 @@ impl QuicNode {
 }
 
 impl Stage {
-    /// Whether this peer is acceptable at this stage.
     fn accepts_peer(self, peer: NodeId) -> bool {
         match self {
             Self::Dialing(expected) => expected == peer,

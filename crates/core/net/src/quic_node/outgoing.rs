@@ -1,12 +1,15 @@
+//! Carries out the sends, dials and closes requested by the protocol and the connection pool.
+
 use quinn_proto::ConnectionHandle;
 use rumormill_protocol::{
-    BoxedMessage, Cause, Channel, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output, Sizes, Time,
+    BoxedMessage, Channel, ConnectionEvent, MAX_MESSAGE_BYTES, MessageCategory, MessageSizes, NodeId, Output,
+    Time,
 };
 
 use super::QuicNode;
 use crate::{
     connection::{Connection, Stage},
-    links::{CloseReason, LinkAction},
+    links::{CloseReason, PoolAction},
     name::server_name,
 };
 
@@ -14,13 +17,13 @@ use crate::{
 #[derive(Debug)]
 pub(super) struct QueuedMessage<B> {
     channel: Channel,
-    cause: Cause,
-    sizes: Sizes,
+    category: MessageCategory,
+    sizes: MessageSizes,
     body: B,
 }
 
 impl QuicNode {
-    /// Executes all requests of the protocol and of the connection policy.
+    /// Drains the protocol's outputs and the pool's actions, each of which can trigger more of the other.
     pub(super) fn drain(&mut self, now: Time) {
         let mut body = std::mem::take(&mut self.scratch);
         loop {
@@ -36,65 +39,68 @@ impl QuicNode {
 
     fn apply_output(&mut self, now: Time, output: Output<BoxedMessage>, body: &mut Vec<u8>) {
         match output {
-            Output::Connect(peer) => self.links.pin(now, peer),
-            Output::Disconnect(peer) => self.links.unpin(now, peer),
-            Output::Release(peer) => self.links.release(peer),
-            Output::Introduce { id, address } => self.directory.introduce(id, address),
-            Output::Send { to, channel, cause, message } => {
+            Output::Pin(peer) => self.links.pin(now, peer),
+            Output::Unpin(peer) => self.links.unpin(now, peer),
+            Output::Close(peer) => self.links.close_if_unpinned(peer),
+            Output::SetAddress { id, address } => self.directory.set_address(id, address),
+            Output::Send { to, channel, category, message } => {
                 body.clear();
                 let sizes = message.encode(body);
-                self.dispatch(now, to, QueuedMessage { channel, cause, sizes, body });
+                self.dispatch(now, to, QueuedMessage { channel, category, sizes, body });
             }
             Output::Event(event) => self.events.push_back(event),
         }
     }
 
-    /// Executes the actions of the connection policy. Returns whether there were any.
+    /// Performs the pool's pending actions, returning whether there were any.
     pub(super) fn apply_link_actions(&mut self, now: Time) -> bool {
         let mut any = false;
         while let Some(action) = self.links.poll_action() {
             any = true;
             match action {
-                LinkAction::Dial(peer) => self.dial(now, peer),
-                LinkAction::Close(handle, reason) => self.close(now, handle, reason),
-                LinkAction::Notify(peer, link) => {
-                    if link == LinkEvent::Up {
+                PoolAction::Dial(peer) => self.dial(now, peer),
+                PoolAction::Close(handle, reason) => self.close(now, handle, reason),
+                PoolAction::Notify(peer, link) => {
+                    if link == ConnectionEvent::Up {
                         self.send_waiting(now, peer);
                     }
-                    self.protocol.handle_link(now, peer, link);
+                    self.protocol.handle_connection_event(now, peer, link);
                 }
             }
         }
+
         any
     }
 
     fn dispatch(&mut self, now: Time, to: NodeId, queued: QueuedMessage<&[u8]>) {
-        let QueuedMessage { channel, cause, sizes, body } = queued;
-        if cause == Cause::Probe {
-            self.traffic_counters.checks += 1;
+        let QueuedMessage { channel, category, sizes, body } = queued;
+        if category == MessageCategory::Probe {
+            self.traffic_counters.probes += 1;
         }
+
         assert!(body.len() <= MAX_MESSAGE_BYTES, "a protocol must split larger data");
         assert!(to != self.me, "a protocol must not send to itself");
+
         if let Some(handle) = self.links.use_connection(now, to) {
-            self.hand_over(now, to, handle, &queued);
+            self.submit(now, to, handle, &queued);
         } else {
-            self.links.wait(
+            self.links.enqueue(
                 now,
                 to,
                 body.len(),
-                QueuedMessage { channel, cause, sizes, body: Box::from(body) },
+                QueuedMessage { channel, category, sizes, body: Box::from(body) },
             );
         }
     }
 
     fn send_waiting(&mut self, now: Time, peer: NodeId) {
         while let Some(handle) = self.links.use_connection(now, peer) {
-            let Some(queued) = self.links.pop_waiting(peer) else { return };
-            self.hand_over(now, peer, handle, &queued);
+            let Some(queued) = self.links.pop_queued(peer) else { return };
+            self.submit(now, peer, handle, &queued);
         }
     }
 
-    fn hand_over<B: AsRef<[u8]>>(
+    fn submit<B: AsRef<[u8]>>(
         &mut self,
         now: Time,
         to: NodeId,
@@ -102,8 +108,8 @@ impl QuicNode {
         queued: &QueuedMessage<B>,
     ) {
         let Some(connection) = self.connections.get_mut(handle) else { return };
-        self.traffic_counters.begin_message(queued.cause, queued.sizes);
-        let sent = connection.send(queued.channel, queued.cause, queued.body.as_ref());
+        self.traffic_counters.begin_message(queued.category, queued.sizes);
+        let sent = connection.send(queued.channel, queued.category, queued.body.as_ref());
         self.connections.mark_needs_transmit(handle);
         if let Err(reason) = sent {
             self.abandon(now, to, handle, reason);
@@ -115,6 +121,7 @@ impl QuicNode {
             self.links.dial_failed(now, peer);
             return;
         }
+
         let address = self.directory.address(peer);
         let instant = self.clock.instant(now);
         let dialed = address.and_then(|address| {
@@ -124,21 +131,22 @@ impl QuicNode {
             self.links.dial_failed(now, peer);
             return;
         };
+
         self.traffic_counters.dials += 1;
         self.connections.insert(handle, Connection::new(quic, Stage::Dialing(peer)));
         self.links.dialing(peer, handle);
     }
 
-    /// Closes an established connection because of an error, and tells the connection policy.
+    /// Closes an established connection after an error, and notifies the pool.
     pub(super) fn abandon(&mut self, now: Time, peer: NodeId, handle: ConnectionHandle, reason: CloseReason) {
         if reason == CloseReason::Overflow {
             self.traffic_counters.overflows += 1;
         }
         self.close(now, handle, reason);
-        self.links.lost(now, peer, handle);
+        self.links.disconnected(now, peer, handle);
     }
 
-    /// Closes a connection. The connection policy has removed it or will do so next.
+    /// Closes a connection without notifying the pool, which is left to the caller.
     pub(super) fn close(&mut self, now: Time, handle: ConnectionHandle, reason: CloseReason) {
         let Some(connection) = self.connections.get_mut(handle) else { return };
         if matches!(connection.stage, Stage::Dialing(_) | Stage::Accepting(_)) {

@@ -1,7 +1,8 @@
-//! Checks the authority's signature of each certificate once for all nodes of a process.
+//! A process-wide cache of verified certificate signatures.
 //!
-//! A node shows its certificate to 8 partners, and each check takes a fifth of a handshake. Names, dates and the
-//! signatures of the handshake itself are checked each time.
+//! Each node presents its certificate to about 8 neighbors, and verifying the CA's signature accounts for a
+//! fifth of a handshake's cost. Names, validity periods and handshake signatures are still checked every
+//! time.
 
 use std::{
     collections::BTreeSet,
@@ -15,20 +16,20 @@ use rustls::{
 };
 use webpki::ring::ED25519;
 
-/// The number of remembered signatures. With more, all are forgotten.
+/// The cache is cleared when it reaches this size.
 const CACHED_MAX: usize = 1 << 18;
 
 type Fingerprint = [u8; SHA256_OUTPUT_LEN];
 
-static REMEMBERED_ED25519: CachingVerifier = CachingVerifier { valid: Mutex::new(BTreeSet::new()) };
+static CACHING_ED25519: CachingVerifier = CachingVerifier { valid: Mutex::new(BTreeSet::new()) };
 
-/// `algorithms` with another check of certificates. The schemes that a handshake offers stay the same.
+/// Swaps in the caching verifier for certificates, without changing the schemes offered in a handshake.
 pub(super) fn caching_verifier(algorithms: WebPkiSupportedAlgorithms) -> WebPkiSupportedAlgorithms {
-    static FOR_CERTIFICATES: [&dyn SignatureVerificationAlgorithm; 1] = [&REMEMBERED_ED25519];
+    static FOR_CERTIFICATES: [&dyn SignatureVerificationAlgorithm; 1] = [&CACHING_ED25519];
     WebPkiSupportedAlgorithms { all: &FOR_CERTIFICATES, ..algorithms }
 }
 
-/// Ed25519 that remembers valid signatures.
+/// An Ed25519 verifier that caches valid signatures.
 #[derive(Debug)]
 struct CachingVerifier {
     valid: Mutex<BTreeSet<Fingerprint>>,
@@ -52,6 +53,7 @@ impl SignatureVerificationAlgorithm for CachingVerifier {
             return Ok(());
         }
         ED25519.verify_signature(public_key, message, signature)?;
+
         let mut valid = self.valid();
         if valid.len() >= CACHED_MAX {
             valid.clear();
@@ -75,7 +77,7 @@ fn fingerprint(parts: [&[u8]; 3]) -> Fingerprint {
         hash.update(&(part.len() as u64).to_le_bytes());
         hash.update(part);
     }
-    hash.finish().as_ref().try_into().expect("the length is that of the hash")
+    hash.finish().as_ref().try_into().expect("SHA-256 has a fixed output length")
 }
 
 #[cfg(test)]
@@ -85,15 +87,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_remembered_signature_holds_only_for_its_key_and_message() {
+    fn cached_signature_is_bound_to_its_key_and_message() {
         let [signer, other] =
             [1, 2].map(|seed| Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).expect("32 bytes"));
         let signature = signer.sign(b"n1");
         let is_valid = |key: &Ed25519KeyPair, message: &[u8]| {
-            REMEMBERED_ED25519
-                .verify_signature(key.public_key().as_ref(), message, signature.as_ref())
-                .is_ok()
+            CACHING_ED25519.verify_signature(key.public_key().as_ref(), message, signature.as_ref()).is_ok()
         };
+
         for _ in 0..2 {
             assert!(is_valid(&signer, b"n1"));
             assert!(!is_valid(&signer, b"n2"));

@@ -1,12 +1,11 @@
-//! Replaces [`real`](super::real) in virtual time. Handshakes and packets have exactly the same sizes, but
-//! need much less CPU time and memory. Nothing is encrypted.
+//! A null crypto provider for simulations. It **does not encrypt**, but produces handshakes and packets of
+//! exactly the same size as [`real`](super::real) for much less CPU time and memory.
 //!
-//! QUIC's behaviour depends on the sizes of TLS messages and not on their content. So a handshake message
-//! here contains only the node and its transport parameters, and is padded to the size of the TLS message.
-//! Packets are not encrypted. Their tag is a checksum, so packets with a wrong key or changed content are
-//! still detected. Nothing is random, so equal inputs give equal bytes.
+//! QUIC's behavior depends only on the size of TLS messages, so ours carry just the node ID and transport
+//! parameters, padded to the real length. The AEAD tag is replaced by a checksum, which still detects wrong
+//! keys and corrupted packets. The output is fully deterministic.
 //!
-//! There is no session resumption and no retry, as in [`real`](super::real).
+//! As with [`real`](super::real), session resumption and Retry packets are not used.
 
 mod flight;
 mod keys;
@@ -22,22 +21,22 @@ use rumormill_protocol::NodeId;
 use session::NullIdentity;
 use tokens::{ResetKey, TokenKey};
 
-/// Name of the cryptography provider.
+/// The name of this crypto provider.
 pub const CRYPTO_PROVIDER: &str = "null";
 
-/// The credentials of a node.
+/// Returns the credentials for `node`.
 pub fn credentials(node: NodeId) -> Credentials {
     let identity = Arc::new(NullIdentity(node));
     Credentials { server: ServerConfig::new(identity.clone(), Arc::new(TokenKey)), client: identity }
 }
 
-/// The settings of all endpoints. They share the key for stateless resets, so that a restarted node can reset
-/// connections of its previous generation.
+/// Returns the base endpoint configuration. All endpoints share a stateless reset key, so a restarted node
+/// can reset its previous generation's connections.
 pub fn endpoint_config() -> EndpointConfig {
     EndpointConfig::new(Arc::new(ResetKey))
 }
 
-/// The node number that the peer of a connection claims. `None` before the handshake has reached that point.
+/// Returns the node ID that the peer claims, or `None` if the handshake hasn't gotten that far.
 pub fn identify(connection: &quinn_proto::Connection) -> Option<NodeId> {
     let identity = connection.crypto_session().peer_identity()?;
     identity.downcast::<NodeId>().ok().map(|node| *node)

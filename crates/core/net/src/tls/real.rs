@@ -1,10 +1,9 @@
-//! TLS 1.3 with rustls and *ring*. Every node has a certificate, and presents it on dialled and accepted
-//! connections.
+//! Mutual TLS 1.3 using rustls and *ring*, with one certificate per node.
 
 use std::sync::Arc;
 
 use super::certificate_checks::caching_verifier;
-use crate::{Credentials, node_named, server_name};
+use crate::{Credentials, parse_server_name, server_name};
 use ::ring::{hkdf, hmac};
 use quinn_proto::{
     EndpointConfig, ServerConfig,
@@ -28,47 +27,47 @@ use rustls::{
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// ALPN name of the connections between nodes.
+/// The ALPN protocol ID for connections between nodes.
 pub const ALPN: &[u8] = b"rumormill/1";
 
-/// Name of the cryptography provider.
+/// The name of this crypto provider.
 pub const CRYPTO_PROVIDER: &str = "rustls/ring";
 
-/// The certificate authority of one run. It signs the certificates of all nodes, and nodes accept no others.
+/// A run's certificate authority (CA), which signs every node's certificate and is their only trust anchor.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     provider: Arc<CryptoProvider>,
     servers: Arc<WebPkiServerVerifier>,
     clients: Arc<dyn ClientCertVerifier>,
-    /// The base for the keys of tokens and stateless resets.
+    /// The secret from which token and stateless reset keys are derived.
     secret: hkdf::Prk,
 }
 
-/// An [`Authority`] in a form that can be sent to other processes of the run.
+/// An [`Authority`] that can be sent to the run's other processes.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct SerializedAuthority {
-    /// Secret from which the keys for tokens and stateless resets are derived.
+    /// The secret from which token and stateless reset keys are derived.
     pub secret: [u8; 32],
-    /// Private key of the authority in PKCS #8 format.
+    /// The CA's private key, in PKCS #8 format.
     pub key: Vec<u8>,
-    /// Certificate of the authority.
+    /// The CA's DER-encoded certificate.
     pub certificate: Vec<u8>,
 }
 
-/// The reason why credentials could not be created.
+/// An error while creating TLS credentials.
 #[derive(Debug, Error)]
 pub enum IdentityError {
     /// A key or a certificate could not be created.
-    #[error("making a certificate: {0}")]
+    #[error("failed to create a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
     /// rustls rejected a certificate or a setting.
-    #[error("setting up TLS: {0}")]
+    #[error("failed to configure TLS: {0}")]
     Tls(#[from] rustls::Error),
     /// The certificate verifier could not be created.
-    #[error("setting up the verification of certificates: {0}")]
+    #[error("failed to configure certificate verification: {0}")]
     Verifier(#[from] VerifierBuilderError),
-    /// The cryptography provider lacks the cipher suite for QUIC's initial packets.
-    #[error("setting up QUIC: {0}")]
+    /// The crypto provider doesn't support the cipher suite for QUIC's Initial packets.
+    #[error("failed to configure QUIC: {0}")]
     Cipher(#[from] NoInitialCipherSuite),
 }
 
@@ -76,18 +75,18 @@ impl Authority {
     /// Creates an authority with a new key.
     ///
     /// # Errors
-    /// If the cryptography fails.
+    /// Fails if the key or certificate cannot be generated.
     pub fn new() -> Result<Self, IdentityError> {
         let mut secret = [0; 32];
         provider().secure_random.fill(&mut secret).map_err(rustls::Error::from)?;
         Self::with_secret(&secret)
     }
 
-    /// Creates an authority for virtual time. The keys for tokens and stateless resets come from the seed, so
-    /// they are repeatable but not secret.
+    /// Creates an authority for simulations. Token and stateless reset keys are derived from `seed`, which
+    /// makes them reproducible but not secret.
     ///
     /// # Errors
-    /// If the cryptography fails.
+    /// Fails if the key or certificate cannot be generated.
     pub fn seeded(seed: u64) -> Result<Self, IdentityError> {
         Self::with_secret(&seed.to_be_bytes())
     }
@@ -106,12 +105,12 @@ impl Authority {
         params
     }
 
-    /// Creates an authority for several processes. Whoever has it can create valid certificates for this run,
-    /// so it must stay secret.
+    /// Generates an authority to share between processes. It can issue valid certificates for the run, so it
+    /// must be kept secret.
     ///
     /// # Errors
-    /// If the cryptography fails.
-    pub fn to_serialized() -> Result<SerializedAuthority, IdentityError> {
+    /// Fails if the key or certificate cannot be generated.
+    pub fn generate_serialized() -> Result<SerializedAuthority, IdentityError> {
         let mut secret = [0; 32];
         provider().secure_random.fill(&mut secret).map_err(rustls::Error::from)?;
         let key = KeyPair::generate_for(&PKCS_ED25519)?;
@@ -119,14 +118,14 @@ impl Authority {
         Ok(SerializedAuthority { secret, key: key.serialize_der(), certificate })
     }
 
-    /// The authority of a [`to_serialized`](Self::to_serialized).
+    /// Loads an authority created by [`generate_serialized`](Self::generate_serialized).
     ///
     /// # Errors
-    /// If the seal is not valid.
-    pub fn from_serialized(seal: &SerializedAuthority) -> Result<Self, IdentityError> {
-        let key = PrivatePkcs8KeyDer::from(seal.key.as_slice());
+    /// Fails if the key or certificate is invalid.
+    pub fn from_serialized(serialized: &SerializedAuthority) -> Result<Self, IdentityError> {
+        let key = PrivatePkcs8KeyDer::from(serialized.key.as_slice());
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &PKCS_ED25519)?;
-        Self::assemble(&seal.secret, key, seal.certificate.clone().into())
+        Self::assemble(&serialized.secret, key, serialized.certificate.clone().into())
     }
 
     fn assemble(
@@ -140,22 +139,24 @@ impl Authority {
         let provider = Arc::new(provider());
         let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
         let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build()?;
+
         let secret = hkdf::Salt::new(hkdf::HKDF_SHA256, b"rumormill").extract(secret);
         Ok(Self { issuer: Issuer::new(Self::params(), key), provider, servers, clients, secret })
     }
 
-    /// The settings of all endpoints. They share the key for stateless resets, so that a restarted node can
-    /// reset connections of its previous generation.
+    /// Returns the base endpoint configuration. All endpoints share a stateless reset key, so a restarted
+    /// node can reset its previous generation's connections.
     pub fn endpoint_config(&self) -> EndpointConfig {
         let info: [&[u8]; 1] = [b"stateless reset"];
-        let key = self.secret.expand(&info, hmac::HMAC_SHA256).expect("the length is that of the hash");
+        let key =
+            self.secret.expand(&info, hmac::HMAC_SHA256).expect("one hash length is within HKDF's limit");
         EndpointConfig::new(Arc::new(hmac::Key::from(key)))
     }
 
-    /// Creates the key and the certificate of a node.
+    /// Issues a key and certificate for `node`.
     ///
     /// # Errors
-    /// If the cryptography fails.
+    /// Fails if they cannot be generated or rustls rejects them.
     pub fn credentials(&self, node: NodeId) -> Result<Credentials, IdentityError> {
         let key = KeyPair::generate_for(&PKCS_ED25519)?;
         let mut params = CertificateParams::new([server_name(node)])?;
@@ -163,9 +164,11 @@ impl Authority {
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let chain = vec![params.signed_by(&key, &self.issuer)?.der().clone()];
+
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
         let server = self.server(chain.clone(), key.clone_key())?;
         let client = self.client(chain, key)?;
+
         Ok(Credentials {
             server: ServerConfig::new(
                 Arc::new(QuicServerConfig::try_from(server)?),
@@ -184,6 +187,7 @@ impl Authority {
             .with_protocol_versions(&[&TLS13])?
             .with_client_cert_verifier(self.clients.clone())
             .with_single_cert(chain, key)?;
+
         // Session resumption would save no bytes, and its caches would take 42 KiB per node.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -206,19 +210,18 @@ impl Authority {
     }
 }
 
-/// The node in the verified certificate of the peer. `None` if the certificate has no node name or several
-/// names.
+/// Returns the node named in the peer's verified certificate, or `None` unless the certificate has exactly
+/// one name and that name is a node's.
 pub fn identify(connection: &quinn_proto::Connection) -> Option<NodeId> {
     let chain = connection.crypto_session().peer_identity()?;
     let chain = chain.downcast::<Vec<CertificateDer<'static>>>().ok()?;
     let certificate = webpki::EndEntityCert::try_from(chain.first()?).ok()?;
     let mut names = certificate.valid_dns_names();
-    let node = node_named(names.next()?)?;
+    let node = parse_server_name(names.next()?)?;
     names.next().is_none().then_some(node)
 }
 
-/// A serial number with the same length in every certificate. A random number could be shorter, because
-/// leading zeros are not encoded.
+/// Returns a fixed-length serial number. Random ones vary in length because DER strips leading zeros.
 fn serial_number(node: NodeId) -> SerialNumber {
     let mut bytes = [1; 1 + WIRE_ID_BYTES];
     bytes[1..].copy_from_slice(&node.to_wire());

@@ -1,4 +1,5 @@
-//! Compares the handshakes of the stand-in with those of TLS, without QUIC.
+//! Compares handshakes of the simulator's non-encrypting (null) crypto provider with TLS handshakes, without
+//! involving QUIC.
 
 use std::{collections::VecDeque, io::Cursor};
 
@@ -13,16 +14,16 @@ use rumormill_protocol::NodeId;
 /// QUIC version 1.
 const VERSION: u32 = 1;
 
-/// Everything that QUIC observes of a handshake.
+/// Everything that QUIC can observe about a handshake.
 #[derive(Debug, PartialEq, Eq)]
-struct Script {
+struct Transcript {
     steps: Vec<Step>,
     /// Number of bytes that the client and the server read.
     read: [usize; 2],
     end: Result<(), TransportError>,
 }
 
-/// Result of one call for handshake data.
+/// The result of one `write_handshake` call.
 #[derive(Debug, PartialEq, Eq)]
 struct Step {
     side: Side,
@@ -41,7 +42,7 @@ struct KeySizes {
     integrity_limit: u64,
 }
 
-struct Ends {
+struct Peers {
     dialer: Credentials,
     name: String,
     acceptor: Credentials,
@@ -49,28 +50,30 @@ struct Ends {
     params: [TransportParameters; 2],
 }
 
-impl Ends {
+impl Peers {
     /// Runs a handshake whose flights are split into pieces of at most `piece` bytes.
-    fn shake(&self, piece: usize) -> Script {
+    fn handshake(&self, piece: usize) -> Transcript {
         let client = self.dialer.client.clone().start_session(VERSION, &self.name, &self.params[0]);
         let server = self.acceptor.server.crypto.clone().start_session(VERSION, &self.params[1]);
         let mut ends = [client.expect("a valid name"), server];
-        let mut script = Script { steps: Vec::new(), read: [0; 2], end: Ok(()) };
+        let mut transcript = Transcript { steps: Vec::new(), read: [0; 2], end: Ok(()) };
         let mut pieces = VecDeque::new();
-        write_all(&mut ends, 0, piece, &mut pieces, &mut script.steps);
+        write_all(&mut ends, 0, piece, &mut pieces, &mut transcript.steps);
+
         while let Some((to, bytes)) = pieces.pop_front() {
-            script.read[to] += bytes.len();
+            transcript.read[to] += bytes.len();
             if let Err(error) = ends[to].read_handshake(&bytes) {
-                script.end = Err(error);
+                transcript.end = Err(error);
                 break;
             }
-            write_all(&mut ends, to, piece, &mut pieces, &mut script.steps);
+            write_all(&mut ends, to, piece, &mut pieces, &mut transcript.steps);
         }
-        script
+
+        transcript
     }
 }
 
-/// Reads all output of one end, as QUIC does after each input.
+/// Drains one side's output, as QUIC does after each input.
 fn write_all(
     ends: &mut [Box<dyn Session>; 2],
     from: usize,
@@ -85,6 +88,7 @@ fn write_all(
         if flight.is_empty() && keys.is_none() {
             return;
         }
+
         steps.push(Step {
             side: [Side::Client, Side::Server][from],
             bytes: flight.len(),
@@ -97,7 +101,7 @@ fn write_all(
     }
 }
 
-impl Script {
+impl Transcript {
     /// Sizes of the flights in order.
     fn flights(&self) -> Vec<usize> {
         self.steps.iter().map(|step| step.bytes).filter(|&bytes| bytes > 0).collect()
@@ -122,6 +126,7 @@ fn params(idle_ms: u32, id: &[u8]) -> TransportParameters {
         64..16_384 => (0x4000 | idle_ms as u16).to_be_bytes().to_vec(),
         _ => (0x8000_0000 | idle_ms).to_be_bytes().to_vec(),
     };
+
     let mut bytes = vec![0x01, idle.len() as u8];
     bytes.extend(idle);
     bytes.extend([0x0f, id.len() as u8]);
@@ -129,48 +134,50 @@ fn params(idle_ms: u32, id: &[u8]) -> TransportParameters {
     TransportParameters::read(Side::Client, &mut Cursor::new(bytes)).expect("well-formed parameters")
 }
 
-/// The same two ends with real and with null credentials.
-fn both(authority: &Authority, dialer: NodeId, dialed: NodeId, acceptor: NodeId) -> [Ends; 2] {
-    let real = |node| authority.credentials(node).expect("the cryptography works");
+/// The same pair of peers, with real and with null credentials.
+fn both(authority: &Authority, dialer: NodeId, dialed: NodeId, acceptor: NodeId) -> [Peers; 2] {
+    let real = |node| authority.credentials(node).expect("key generation succeeds");
     let params = [params(30_000, &[1; 8]), params(30_000, &[2; 8])];
     [[real(dialer), real(acceptor)], [null::credentials(dialer), null::credentials(acceptor)]]
-        .map(|[dialer, acceptor]| Ends { dialer, name: server_name(dialed), acceptor, params })
+        .map(|[dialer, acceptor]| Peers { dialer, name: server_name(dialed), acceptor, params })
 }
 
 fn authority() -> Authority {
-    Authority::new().expect("the cryptography works")
+    Authority::new().expect("key generation succeeds")
 }
 
 #[test]
 fn flights_have_the_same_size_as_with_tls() {
     let authority = authority();
-    // Node numbers with one to ten digits, and 256 consecutive ones. With random serial numbers, some of
-    // these certificates would have another length.
+    // Cover IDs of one to ten digits, plus enough certificates that random serial numbers would make some of
+    // them shorter.
     let nodes = [1, 9, 31_415, 1_234_567, u32::MAX].into_iter().chain(100..356);
     for (node, peer) in nodes.zip((0..7).cycle()) {
         let [real, null] = both(&authority, NodeId(node), NodeId(peer + 10), NodeId(peer + 10));
-        let [real, null] = [real, null].map(|ends| ends.shake(usize::MAX));
-        assert_eq!(null.flights(), real.flights(), "the stand-in's flights, and TLS's; node {node}");
+        let [real, null] = [real, null].map(|ends| ends.handshake(usize::MAX));
+        assert_eq!(null.flights(), real.flights(), "null vs. TLS flight sizes for node {node}");
         assert_eq!(null, real, "node {node}");
     }
 }
 
 #[test]
-fn longer_parameters_have_the_same_effect_on_both() {
+fn null_crypto_matches_tls_with_longer_transport_parameters() {
     let authority = authority();
     let variants = [params(5, &[]), params(900, &[1; 8]), params(30_000, &[2; 20])];
     let mut sizes = Vec::new();
+
     for ours in variants {
         for theirs in variants {
             let mut ends = both(&authority, NodeId(1), NodeId(2), NodeId(2));
             for ends in &mut ends {
                 ends.params = [ours, theirs];
             }
-            let [real, null] = ends.map(|ends| ends.shake(usize::MAX));
+            let [real, null] = ends.map(|ends| ends.handshake(usize::MAX));
             assert_eq!(null, real);
             sizes.push(real.read);
         }
     }
+
     sizes.sort_unstable();
     sizes.dedup();
     assert_eq!(sizes.len(), 9, "the variants differ in length");
@@ -180,17 +187,17 @@ fn longer_parameters_have_the_same_effect_on_both() {
 fn flights_can_arrive_in_pieces() {
     let ends = both(&authority(), NodeId(1), NodeId(2), NodeId(2));
     for piece in [1, 2, 89, 90, 91, 500] {
-        let [real, null] = ends.each_ref().map(|ends| ends.shake(piece));
+        let [real, null] = ends.each_ref().map(|ends| ends.handshake(piece));
         assert_eq!(null, real);
         assert_eq!(null.end, Ok(()));
     }
 }
 
 #[test]
-fn a_wrong_node_is_rejected_at_the_same_byte_with_the_same_text() {
+fn null_crypto_rejects_wrong_peer_exactly_like_tls() {
     let ends = both(&authority(), NodeId(1), NodeId(2), NodeId(3));
     for piece in [1, 7, usize::MAX] {
-        let [real, null] = ends.each_ref().map(|ends| ends.shake(piece));
+        let [real, null] = ends.each_ref().map(|ends| ends.handshake(piece));
         assert!(real.end.is_err());
         assert_eq!(null, real);
     }

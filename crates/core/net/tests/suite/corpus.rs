@@ -1,4 +1,4 @@
-//! Runs the fuzz target with the stored inputs in `fuzz/corpus`.
+//! Replays the saved inputs in `fuzz/corpus` through the fuzz target.
 
 #[path = "../fuzz/frames.rs"]
 mod frames;
@@ -6,7 +6,7 @@ mod frames;
 mod packed_inputs;
 
 #[test]
-fn streams_of_the_corpus_give_the_same_messages_with_any_chunks() {
+fn frames_corpus() {
     packed_inputs::inputs(include_str!("../../../../../fuzz/corpus/frames.hex"))
         .for_each(|input| frames::frames(&input));
 }

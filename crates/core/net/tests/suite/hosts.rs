@@ -1,21 +1,21 @@
-//! Tests of several hosts with real QUIC in virtual time.
+//! Tests of `QuicNode`s talking real QUIC to each other in virtual time.
 
 use std::time::Duration;
 
 use rumormill_net::NodeGeneration;
 use rumormill_protocol::{
-    Cause, Channel, IpVersion, LinkConfig, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output,
+    Channel, ConnectionEvent, IpVersion, MAX_MESSAGE_BYTES, MessageCategory, NodeId, Output, PoolConfig,
 };
 
 use crate::world::{IDLE, Note, World, at, connect, send};
 
-/// Two hosts that have dialled each other at the same time. All packets have been delivered.
+/// Two nodes that dialed each other simultaneously and have finished connecting.
 fn pair() -> World {
     let mut world = World::new(2);
     world.emit(0, [connect(1)]);
     world.emit(1, [connect(0)]);
     world.run_until(at(1.0));
-    assert_eq!((world.hosts[0].links_up(), world.hosts[1].links_up()), (1, 1));
+    assert_eq!((world.hosts[0].open_connections(), world.hosts[1].open_connections()), (1, 1));
     world
 }
 
@@ -23,15 +23,16 @@ fn pair() -> World {
 fn both_ends_report_a_connection_once() {
     let mut world = World::new(2);
     world.emit(0, [connect(1)]);
-    assert_eq!(world.hosts[0].links_pending(), 1);
+    assert_eq!(world.hosts[0].pending_connections(), 1);
+
     world.run_until(at(1.0));
     for (node, peer) in [(0, 1), (1, 0)] {
-        assert_eq!(world.link_events(node, peer, LinkEvent::Up), 1);
-        assert_eq!(world.link_events(node, peer, LinkEvent::Down), 0);
-        assert_eq!(world.hosts[node].links_up(), 1);
+        assert_eq!(world.link_events(node, peer, ConnectionEvent::Up), 1);
+        assert_eq!(world.link_events(node, peer, ConnectionEvent::Down), 0);
+        assert_eq!(world.hosts[node].open_connections(), 1);
         assert_eq!(world.hosts[node].traffic_counters().handshakes_failed, 0);
     }
-    assert_eq!(world.hosts[0].links_pending(), 0);
+    assert_eq!(world.hosts[0].pending_connections(), 0);
     assert_eq!((world.hosts[0].traffic_counters().dials, world.hosts[1].traffic_counters().dials), (1, 0));
 }
 
@@ -43,8 +44,8 @@ fn a_message_without_a_connection_dials_and_arrives() {
     world.run_until(at(1.0));
     assert_eq!(world.received_notes(1, 0), notes, "one datagram, and one message that is too large for it");
     world.run_until(at(40.0));
-    assert_eq!(world.hosts[0].links_up(), 0, "the protocol did not request the connection");
-    assert_eq!(world.link_events(1, 0, LinkEvent::Down), 1);
+    assert_eq!(world.hosts[0].open_connections(), 0, "the connection is not pinned");
+    assert_eq!(world.link_events(1, 0, ConnectionEvent::Down), 1);
 }
 
 #[test]
@@ -52,11 +53,12 @@ fn two_simultaneous_dials_leave_one_connection() {
     let mut world = pair();
     assert_eq!((world.hosts[0].traffic_counters().dials, world.hosts[1].traffic_counters().dials), (1, 1));
     for (node, peer) in [(0, 1), (1, 0)] {
-        let ups = world.link_events(node, peer, LinkEvent::Up);
-        let downs = world.link_events(node, peer, LinkEvent::Down);
+        let ups = world.link_events(node, peer, ConnectionEvent::Up);
+        let downs = world.link_events(node, peer, ConnectionEvent::Down);
         assert_eq!(ups, downs + 1);
         assert_eq!(world.hosts[node].traffic_counters().handshakes_failed, 0);
     }
+
     world.emit(0, [send(1, Channel::Stream, vec![1])]);
     world.emit(1, [send(0, Channel::Stream, vec![2])]);
     world.run_until(at(2.0));
@@ -64,7 +66,7 @@ fn two_simultaneous_dials_leave_one_connection() {
 }
 
 #[test]
-fn messages_of_the_same_time_share_a_packet() {
+fn simultaneous_messages_share_a_packet() {
     let mut world = pair();
     let before = world.sent(0).1;
     let notes = [(Channel::Datagram, 1), (Channel::Stream, 2), (Channel::Datagram, 3)];
@@ -76,69 +78,76 @@ fn messages_of_the_same_time_share_a_packet() {
 }
 
 #[test]
-fn a_dial_without_an_answer_fails_after_three_seconds() {
+fn dial_times_out_after_three_seconds() {
     let mut world = World::new(2);
-    world.deaf.insert(1);
+    world.isolated.insert(1);
     world.emit(0, [send(1, Channel::Datagram, vec![1])]);
+
     world.run_until(at(2.99));
-    assert_eq!(world.link_events(0, 1, LinkEvent::DialFailed), 0);
+    assert_eq!(world.link_events(0, 1, ConnectionEvent::DialFailed), 0);
+
     world.run_until(at(3.01));
-    assert_eq!(world.link_events(0, 1, LinkEvent::DialFailed), 1);
+    assert_eq!(world.link_events(0, 1, ConnectionEvent::DialFailed), 1);
     assert_eq!(world.hosts[0].traffic_counters().handshakes_failed, 1);
     assert_eq!(world.hosts[0].messages_dropped(), 1);
+
     world.run_until(at(60.0));
-    assert_eq!(
-        world.link_events(0, 1, LinkEvent::DialFailed),
-        1,
-        "the protocol did not request another attempt"
-    );
-    assert_eq!(world.hosts[0].traffic_counters().messages[Cause::Other.index()], 0);
+    assert_eq!(world.link_events(0, 1, ConnectionEvent::DialFailed), 1, "unpinned peers are not redialed");
+    assert_eq!(world.hosts[0].traffic_counters().messages[MessageCategory::Other.index()], 0);
 }
 
 #[test]
 fn a_handshake_with_lost_confirmation_is_repeated() {
     let mut world = World::new(2);
     world.emit(0, [connect(1)]);
-    // The server's answer is in flight. The client's next packets are lost.
+
+    // With the server's response in flight, drop the client's next packets.
     world.run_until(at(0.015));
-    world.deaf.insert(1);
+    world.isolated.insert(1);
     world.run_until(at(3.0));
-    assert_eq!((world.link_events(0, 1, LinkEvent::Up), world.link_events(1, 0, LinkEvent::Up)), (1, 0));
+    assert_eq!(
+        (world.link_events(0, 1, ConnectionEvent::Up), world.link_events(1, 0, ConnectionEvent::Up)),
+        (1, 0)
+    );
+
     world.run_until(at(3.1));
-    assert_eq!(world.link_events(0, 1, LinkEvent::Down), 1);
-    world.deaf.clear();
+    assert_eq!(world.link_events(0, 1, ConnectionEvent::Down), 1);
+
+    world.isolated.clear();
     world.run_until(at(10.0));
-    assert_eq!((world.hosts[0].links_up(), world.hosts[1].links_up()), (1, 1));
+    assert_eq!((world.hosts[0].open_connections(), world.hosts[1].open_connections()), (1, 1));
 }
 
 #[test]
-fn a_silent_peer_is_down_after_the_idle_timeout_and_dialled_again() {
+fn silent_peer_times_out_and_is_redialed() {
     let mut world = pair();
-    let ups = world.link_events(0, 1, LinkEvent::Up);
-    let downs = world.link_events(0, 1, LinkEvent::Down);
-    world.deaf.insert(1);
+    let ups = world.link_events(0, 1, ConnectionEvent::Up);
+    let downs = world.link_events(0, 1, ConnectionEvent::Down);
+
+    world.isolated.insert(1);
     world.run_until(world.now + IDLE + Duration::from_secs(1));
-    assert_eq!(world.link_events(0, 1, LinkEvent::Down), downs + 1);
-    assert_eq!(world.hosts[0].links_pending(), 1);
-    world.deaf.clear();
+    assert_eq!(world.link_events(0, 1, ConnectionEvent::Down), downs + 1);
+    assert_eq!(world.hosts[0].pending_connections(), 1);
+
+    world.isolated.clear();
     world.run_until(world.now + Duration::from_secs(10));
     // Both dial again, possibly at the same time.
-    assert!(world.link_events(0, 1, LinkEvent::Up) > ups);
-    assert_eq!((world.hosts[0].links_up(), world.hosts[1].links_up()), (1, 1));
+    assert!(world.link_events(0, 1, ConnectionEvent::Up) > ups);
+    assert_eq!((world.hosts[0].open_connections(), world.hosts[1].open_connections()), (1, 1));
 }
 
 #[test]
 fn a_connection_is_closed_if_the_peer_does_not_keep_up() {
     let mut world = pair();
-    let downs = world.link_events(0, 1, LinkEvent::Down);
-    world.deaf.insert(1);
+    let downs = world.link_events(0, 1, ConnectionEvent::Down);
+    world.isolated.insert(1);
     let megabyte = || send(1, Channel::Stream, vec![1; MAX_MESSAGE_BYTES]);
     world.emit(0, (0..16).map(|_| megabyte()));
     assert_eq!(world.hosts[0].traffic_counters().overflows, 0);
     world.emit(0, (0..2).map(|_| megabyte()));
     assert_eq!(world.hosts[0].traffic_counters().overflows, 1);
     assert!(world.hosts[0].traffic_counters().close_bytes > 0, "the close packet must be counted");
-    assert_eq!(world.link_events(0, 1, LinkEvent::Down), downs + 1);
+    assert_eq!(world.link_events(0, 1, ConnectionEvent::Down), downs + 1);
 }
 
 #[test]
@@ -148,11 +157,11 @@ fn a_stream_delivers_large_messages_in_order() {
     world.emit(0, notes.iter().map(|note| send(1, Channel::Stream, note.clone())));
     world.run_until(world.now + Duration::from_secs(60));
     assert!(world.received_notes(1, 0) == notes);
-    assert_eq!(world.hosts[0].traffic_counters().messages[Cause::Other.index()], 40);
+    assert_eq!(world.hosts[0].traffic_counters().messages[MessageCategory::Other.index()], 40);
 }
 
 #[test]
-fn the_traffic_counters_counts_every_byte_once_at_its_sender() {
+fn every_byte_is_counted_once_by_its_sender() {
     let mut world = World::new(3);
     world.emit(0, [connect(1), connect(2)]);
     for round in 0..20 {
@@ -161,6 +170,7 @@ fn the_traffic_counters_counts_every_byte_once_at_its_sender() {
         world.run_until(at(f64::from(round) * 0.3));
     }
     world.run_until(at(60.0));
+
     let mut received = (0, 0);
     let mut sent = (0, 0);
     for node in 0..3 {
@@ -178,11 +188,12 @@ fn the_traffic_counters_counts_every_byte_once_at_its_sender() {
         );
         assert_eq!(traffic_counters.stray_packets, 0);
     }
+
     assert_eq!(sent, received, "no packet was lost");
     assert!(world.hosts[1].traffic_counters().ack_bytes > 0);
     let traffic_counters = world.hosts[0].traffic_counters();
-    assert_eq!(traffic_counters.messages[Cause::Other.index()], 40);
-    assert_eq!(traffic_counters.compressed[Cause::Other.index()], 20 * 3_300);
+    assert_eq!(traffic_counters.messages[MessageCategory::Other.index()], 40);
+    assert_eq!(traffic_counters.compressed[MessageCategory::Other.index()], 20 * 3_300);
 }
 
 #[test]
@@ -193,22 +204,23 @@ fn invalid_messages_are_counted_and_too_many_close_the_connection() {
     world.inject(1, &[0xc3; 1_300]);
     assert_eq!(world.hosts[1].traffic_counters().stray_packets, 2);
     assert_eq!(world.scripts[1].inputs().len(), before);
+
     for (round, downs) in [(50, 0), (50, 0), (1, 1)] {
-        let before = world.link_events(1, 0, LinkEvent::Down);
+        let before = world.link_events(1, 0, ConnectionEvent::Down);
         world.emit(0, (0..round).map(|_| send(1, Channel::Stream, vec![0xff])));
         world.run_until(world.now + Duration::from_millis(500));
-        assert_eq!(world.link_events(1, 0, LinkEvent::Down) - before, downs);
+        assert_eq!(world.link_events(1, 0, ConnectionEvent::Down) - before, downs);
     }
     assert_eq!(world.hosts[1].traffic_counters().malformed_messages, 101);
 }
 
 #[test]
-fn a_node_at_the_address_of_another_is_rejected() {
+fn peer_with_unexpected_identity_is_rejected() {
     let mut world = World::new(3);
     let address = std::net::SocketAddr::from(([10, 0, 0, 1], 1_002));
-    world.emit(0, [Output::Introduce { id: NodeId(1), address }, connect(1)]);
+    world.emit(0, [Output::SetAddress { id: NodeId(1), address }, connect(1)]);
     world.run_until(at(0.5));
-    assert_eq!(world.link_events(0, 1, LinkEvent::DialFailed), 1);
+    assert_eq!(world.link_events(0, 1, ConnectionEvent::DialFailed), 1);
     assert_eq!(world.hosts[0].traffic_counters().handshakes_failed, 1);
     assert_eq!(world.hosts[2].traffic_counters().handshakes_failed, 1);
     assert!(world.scripts[2].inputs().is_empty());
@@ -218,37 +230,39 @@ fn a_node_at_the_address_of_another_is_rejected() {
 fn a_dial_without_an_address_fails_immediately() {
     let mut world = World::new(1);
     world.emit(0, [connect(77), send(88, Channel::Stream, vec![1])]);
-    assert_eq!(world.link_events(0, 77, LinkEvent::DialFailed), 1);
-    assert_eq!(world.link_events(0, 88, LinkEvent::DialFailed), 1);
+    assert_eq!(world.link_events(0, 77, ConnectionEvent::DialFailed), 1);
+    assert_eq!(world.link_events(0, 88, ConnectionEvent::DialFailed), 1);
     assert_eq!(world.sent(0), (0, 0));
 }
 
 #[test]
-fn checks_count_when_requested_and_messages_when_sent() {
+fn probes_count_when_requested_and_messages_when_sent() {
     let mut world = World::new(1);
     let probe = || Output::Send {
         to: NodeId(88),
         channel: Channel::Datagram,
-        cause: Cause::Probe,
+        category: MessageCategory::Probe,
         message: Note(vec![1]),
     };
+
     world.emit(0, [probe(), probe(), send(88, Channel::Datagram, vec![1])]);
     let traffic_counters = world.hosts[0].traffic_counters();
-    assert_eq!((traffic_counters.checks, traffic_counters.messages), (2, [0; Cause::ALL.len()]));
+    assert_eq!((traffic_counters.probes, traffic_counters.messages), (2, [0; MessageCategory::ALL.len()]));
 }
 
 #[test]
-fn a_full_host_neither_dials_nor_accepts() {
-    let mut world = World::with(4, &LinkConfig { connections: 1, ..LinkConfig::default() });
+fn node_at_connection_limit_neither_dials_nor_accepts() {
+    let mut world = World::with(4, &PoolConfig { connections: 1, ..PoolConfig::default() });
     world.emit(0, [connect(1)]);
     world.run_until(at(0.5));
+
     world.emit(0, [connect(2)]);
     world.emit(3, [connect(1)]);
     world.run_until(at(1.0));
-    assert_eq!((world.hosts[0].links_up(), world.hosts[0].traffic_counters().dials), (1, 1));
+    assert_eq!((world.hosts[0].open_connections(), world.hosts[0].traffic_counters().dials), (1, 1));
     assert_eq!(
-        (world.link_events(0, 2, LinkEvent::DialFailed), world.link_events(3, 1, LinkEvent::Up)),
+        (world.link_events(0, 2, ConnectionEvent::DialFailed), world.link_events(3, 1, ConnectionEvent::Up)),
         (1, 0)
     );
-    assert_eq!((world.hosts[1].links_up(), world.hosts[3].traffic_counters().dials), (1, 1));
+    assert_eq!((world.hosts[1].open_connections(), world.hosts[3].traffic_counters().dials), (1, 1));
 }

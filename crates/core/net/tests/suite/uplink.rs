@@ -1,4 +1,4 @@
-//! Compares the modelled network of one sender with closed forms.
+//! Checks the network model against closed-form results.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,10 +16,10 @@ fn the_packets_of_each_sender_are_delayed_by_latency_and_jitter() {
         let packets = 2_000;
         let mut delays = Duration::ZERO;
         for number in 0..packets {
-            // The intervals are long, so that no packet waits for an earlier one.
+            // Space the packets out so that none is held up by its predecessor.
             let now = Time::ZERO + Duration::from_millis(100) * number;
-            let fate = uplink.send(now, Some(NodeId(sender + 1)), PacketProtocol::Udp, 1_000);
-            delays += fate.arrival.expect("nothing is lost") - now;
+            let outcome = uplink.send(now, Some(NodeId(sender + 1)), PacketProtocol::Udp, 1_000);
+            delays += outcome.arrival.expect("nothing is lost") - now;
         }
         // The standard deviation of the mean is 10 ms / √12 / √2,000 = 65 µs.
         let mean = delays / packets;
@@ -29,21 +29,23 @@ fn the_packets_of_each_sender_are_delayed_by_latency_and_jitter() {
 }
 
 #[test]
-fn packets_without_room_in_the_queue_do_not_count_for_the_zone_of_their_receiver() {
+fn dropped_packets_do_not_count_as_zone_traffic() {
     let near = Path { latency: LATENCY, jitter: JITTER, loss: 0.1, rate_bits_per_second: None };
     let far = Path { rate_bits_per_second: Some(1_000_000), ..near };
     let zones = Zones::new(vec![0, 0, 1], vec![vec![near, far], vec![far, near]]);
     let config = NetworkConfig { zones: Some(Arc::new(zones)), ..NetworkConfig::default() };
     let mut uplink = Uplink::new(config, NodeId(0), 1);
+
     for receiver in [1, 2] {
         for _ in 0..1_000 {
             uplink.send(Time::ZERO, Some(NodeId(receiver)), PacketProtocol::Udp, 1_000);
         }
     }
+
     let mut traffic_counters =
         TrafficCounters { packets: 2_000, quic_bytes: 2_000 * 1_000, ..TrafficCounters::default() };
     uplink.add_traffic_to(Time(u64::MAX), &mut traffic_counters);
-    // A packet has 28 bytes of headers. The queue to the other zone has room for 262,144 bytes, which are 255 packets.
+    // With 28 bytes of headers each, 255 packets fit in the 256 KiB queue to the other zone.
     assert_eq!(traffic_counters.wire_bytes_to_zones, [1_000 * 1_028, 255 * 1_028]);
     assert_eq!((traffic_counters.packets, traffic_counters.uplink_drops), (1_255, 745));
 }

@@ -1,4 +1,4 @@
-//! Hosts in virtual time with real QUIC. The network is a queue of packets.
+//! A minimal simulator that connects `QuicNode`s through a packet queue.
 
 mod scripted;
 
@@ -15,14 +15,15 @@ use rumormill_net::{
     tls::real::Authority, transport,
 };
 use rumormill_protocol::{
-    Cause, Channel, Command, Configs, Contact, LinkConfig, LinkEvent, NodeId, Output, Time, make_nodes, mix,
+    Channel, Command, Configs, ConnectionEvent, Contact, MessageCategory, NodeId, Output, PoolConfig, Time,
+    make_nodes, mix,
 };
 pub(crate) use scripted::{Input, Note, Script, Scripted};
 
 pub(crate) const LATENCY: Duration = Duration::from_millis(10);
 pub(crate) const IDLE: Duration = Duration::from_secs(30);
 
-/// The cryptography of the hosts.
+/// The crypto provider under test.
 pub(crate) struct Crypto {
     credentials: Box<dyn Fn(NodeId) -> Credentials + Send + Sync>,
     endpoint: EndpointConfig,
@@ -30,15 +31,13 @@ pub(crate) struct Crypto {
 }
 
 impl Crypto {
-    /// TLS, as between real nodes.
     pub(crate) fn real() -> Self {
-        let authority = Authority::seeded(1).expect("the cryptography works");
+        let authority = Authority::seeded(1).expect("key generation succeeds");
         let endpoint = authority.endpoint_config();
-        let credentials = move |node| authority.credentials(node).expect("the cryptography works");
+        let credentials = move |node| authority.credentials(node).expect("key generation succeeds");
         Self { credentials: Box::new(credentials), endpoint, identify: rumormill_net::tls::real::identify }
     }
 
-    /// The stand-in for TLS.
     pub(crate) fn null() -> Self {
         Self {
             credentials: Box::new(null::credentials),
@@ -55,7 +54,7 @@ pub(crate) struct World {
     /// The time, sender, destination and UDP payload bytes of each packet that a host has sent.
     pub(crate) packets: Vec<(Time, usize, SocketAddr, usize)>,
     /// Hosts that lose all incoming and outgoing packets.
-    pub(crate) deaf: BTreeSet<usize>,
+    pub(crate) isolated: BTreeSet<usize>,
     loss_percent: u64,
     template: QuicTemplate,
     restarts: u32,
@@ -80,20 +79,20 @@ pub(crate) fn address(node: usize) -> SocketAddr {
 impl World {
     /// Creates hosts that know each other's addresses.
     pub(crate) fn new(nodes: usize) -> Self {
-        Self::with(nodes, &LinkConfig::default())
+        Self::with(nodes, &PoolConfig::default())
     }
 
-    /// Creates hosts with another connection policy.
-    pub(crate) fn with(nodes: usize, links: &LinkConfig) -> Self {
+    /// Like [`new`](Self::new), with custom connection pool limits.
+    pub(crate) fn with(nodes: usize, links: &PoolConfig) -> Self {
         let mut world = Self::idle(nodes, links, Crypto::real(), 1, 0);
         (0..nodes).for_each(|node| world.start(node));
         world
     }
 
-    /// Creates hosts that have not started, on a network that loses this share of packets.
+    /// Creates hosts without starting them.
     pub(crate) fn idle(
         nodes: usize,
-        links: &LinkConfig,
+        links: &PoolConfig,
         crypto: Crypto,
         seed: u64,
         loss_percent: u64,
@@ -101,18 +100,20 @@ impl World {
         let scripts: Vec<Script> = (0..nodes).map(|_| Script::default()).collect();
         let groups = (0..nodes as u32).map(|node| [NodeId(node)].into_iter().collect());
         let configs = Configs::new(Script::default(), groups.zip(scripts.iter().cloned()).collect());
-        #[expect(clippy::disallowed_methods, reason = "an instant to count from; nothing reads it")]
+
+        #[expect(clippy::disallowed_methods, reason = "only used as an arbitrary epoch")]
         let template = QuicTemplate {
             seed,
             make: make_nodes::<Scripted>(configs),
             links: links.clone(),
-            transport: transport(IDLE, LinkConfig::DEFAULT_ACK_DELAY),
+            transport: transport(IDLE, PoolConfig::DEFAULT_ACK_DELAY),
             epoch: Instant::now(),
             endpoint: crypto.endpoint,
             credentials: crypto.credentials,
             identify: crypto.identify,
             address_book: (0..nodes).map(address).collect(),
         };
+
         let ids = (0..nodes as u32).map(NodeId);
         let hosts = ids.map(|id| QuicNode::new(&template, Generation::first(id), Time::ZERO)).collect();
         Self {
@@ -120,7 +121,7 @@ impl World {
             hosts,
             scripts,
             packets: Vec::new(),
-            deaf: BTreeSet::new(),
+            isolated: BTreeSet::new(),
             loss_percent,
             template,
             restarts: 0,
@@ -136,14 +137,14 @@ impl World {
         self.command(node, Command::Join { seeds });
     }
 
-    /// Ends a node without notice, and creates its next generation, which has not started.
+    /// Crashes a node and creates its next generation without starting it.
     pub(crate) fn restart(&mut self, node: usize) {
         self.restarts += 1;
         let generation = Generation { number: self.restarts, ..Generation::first(NodeId(node as u32)) };
         self.hosts[node] = QuicNode::new(&self.template, generation, self.now);
     }
 
-    /// Queues outputs of a node's protocol, which are read together, and sends the resulting packets.
+    /// Makes a node's protocol emit `outputs` as one batch, and sends the resulting packets.
     pub(crate) fn emit(&mut self, node: usize, outputs: impl IntoIterator<Item = Output<Note>>) {
         self.scripts[node].push_outputs(outputs);
         self.command(node, Command::Leave);
@@ -166,6 +167,7 @@ impl World {
             let timeout = timeouts.min();
             let next = arrival.into_iter().chain(timeout.map(|(time, _)| time)).min();
             let Some(next) = next.filter(|&next| next <= until) else { break };
+
             self.now = self.now.max(next);
             if arrival == Some(next) {
                 self.deliver();
@@ -174,29 +176,30 @@ impl World {
                 self.transmit(node);
             }
         }
+
         self.now = until;
     }
 
-    /// Delivers a packet that no host has sent.
+    /// Delivers a packet from outside the cluster.
     pub(crate) fn inject(&mut self, node: usize, data: &[u8]) {
         let from = SocketAddr::from(([10, 9, 9, 9], 9));
         self.hosts[node].handle_datagram(self.now, from, None, BytesMut::from(data));
         self.transmit(node);
     }
 
-    /// UDP payload bytes and number of the packets that a host has sent.
+    /// The UDP payload bytes and packets sent by a host.
     pub(crate) fn sent(&self, node: usize) -> (u64, u64) {
         let from_node = self.packets.iter().filter(|(_, from, ..)| *from == node);
         from_node.fold((0, 0), |(bytes, packets), (.., size)| (bytes + *size as u64, packets + 1))
     }
 
-    /// How often a node's protocol got this event about a peer.
-    pub(crate) fn link_events(&self, node: usize, peer: usize, link: LinkEvent) -> usize {
+    /// How many times `node` saw this event for `peer`.
+    pub(crate) fn link_events(&self, node: usize, peer: usize, link: ConnectionEvent) -> usize {
         let input = Input::Link(NodeId(peer as u32), link);
         self.scripts[node].inputs().iter().filter(|(_, other)| *other == input).count()
     }
 
-    /// The messages that a node got from a peer.
+    /// The messages that `node` received from `peer`.
     pub(crate) fn received_notes(&self, node: usize, peer: usize) -> Vec<Vec<u8>> {
         let from = NodeId(peer as u32);
         let notes = self.scripts[node].inputs().into_iter().filter_map(|(_, input)| match input {
@@ -217,6 +220,7 @@ impl World {
             .filter(|(_, packet)| packet.to == node)
             .map(|(&key, _)| key)
             .collect();
+
         for key in batch {
             let packet = self.in_flight.remove(&key).expect("the key exists");
             self.hosts[node].handle_datagram(self.now, packet.from, None, packet.data);
@@ -230,11 +234,17 @@ impl World {
             assert!(transmit.size <= usize::from(rumormill_net::MAX_PACKET_BYTES));
             let number = self.packets.len();
             self.packets.push((self.now, node, transmit.destination, transmit.size));
+
             let to = usize::from(transmit.destination.port()).wrapping_sub(1_000);
             let is_lost = mix(self.template.seed ^ mix(number as u64)) % 100 < self.loss_percent;
-            if is_lost || self.deaf.contains(&node) || self.deaf.contains(&to) || to >= self.hosts.len() {
+            if is_lost
+                || self.isolated.contains(&node)
+                || self.isolated.contains(&to)
+                || to >= self.hosts.len()
+            {
                 continue;
             }
+
             let packet = Packet { from: address(node), to, data: BytesMut::from(&self.buffer[..]) };
             self.in_flight.insert((self.now + LATENCY, number), packet);
         }
@@ -242,9 +252,9 @@ impl World {
 }
 
 pub(crate) fn connect(to: u32) -> Output<Note> {
-    Output::Connect(NodeId(to))
+    Output::Pin(NodeId(to))
 }
 
 pub(crate) fn send(to: u32, channel: Channel, bytes: Vec<u8>) -> Output<Note> {
-    Output::Send { to: NodeId(to), channel, cause: Cause::Other, message: Note(bytes) }
+    Output::Send { to: NodeId(to), channel, category: MessageCategory::Other, message: Note(bytes) }
 }

@@ -1,4 +1,6 @@
-use rumormill_metrics::{VariantResult, causes};
+//! Bandwidth breakdowns by protocol layer and by category (message type or transport overhead).
+
+use rumormill_metrics::{VariantResult, categories};
 use rumormill_protocol::units;
 
 use super::{
@@ -8,24 +10,26 @@ use super::{
     variant_colors,
 };
 
-/// Number of colours for causes. Further causes share the last colour.
-pub(super) const CAUSE_COLORS: usize = 8;
+/// Number of colors for categories. Further categories share the last color.
+pub(super) const CATEGORY_COLORS: usize = 8;
 
-/// Height of the name above the layers of a variant.
+/// Height of the variant name above its bars.
 const NAME_HEIGHT: f64 = 20.0;
 
-/// The sent bytes, measured at each layer from the message to the wire. Each variant has its own scale.
+/// Plots sent bytes at each layer, from message to wire. Each variant has its own scale.
 pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
     let drawn = &variants[..variants.len().min(VARIANTS_MAX)];
     if drawn.iter().all(|variant| variant.bandwidth.layers_bytes_per_node_per_second.wire <= 0.0) {
         return None;
     }
+
     let mut all = Vec::new();
     for (variant, color) in drawn.iter().zip(variant_colors(variants)) {
         let layers = &variant.bandwidth.layers_bytes_per_node_per_second;
         let layers = [("messages", layers.compressed), ("transport", layers.quic), ("wire", layers.wire)];
         all.push((variant, layer_bars(layers, color)));
     }
+
     let mut svg = Svg::new(WIDTH, all.iter().map(|(_, bars)| NAME_HEIGHT + bars.height()).sum());
     let mut top = 0.0;
     for (variant, bars) in all {
@@ -33,11 +37,15 @@ pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
         svg.nest((0.0, top + NAME_HEIGHT), &bars);
         top += NAME_HEIGHT + bars.height();
     }
+
     Some(Chart {
         kind: "layers",
         title: "Bytes by layer".into(),
-        captions: vec!["Messages, with the headers of QUIC or TCP, and with UDP and IP headers. Each variant has its own scale."
-            .into()],
+        captions: vec![
+            "Messages, with the headers of QUIC or TCP, and with UDP and IP headers. Each \
+            variant has its own scale."
+                .into(),
+        ],
         legend: Vec::new(),
         svg,
     })
@@ -63,57 +71,60 @@ fn layer_bars(layers: [(&str, f64); 3], color: usize) -> Svg {
     svg
 }
 
-/// The wire bytes by cause, as shares of each variant's bytes.
-pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
+/// Plots each category as a fraction of the variant's wire bytes.
+pub(crate) fn by_category(variants: &[VariantResult]) -> Option<Chart> {
     let drawn = &variants[..variants.len().min(VARIANTS_MAX)];
-    let causes: Vec<_> = causes(drawn).into_iter().take(CAUSE_COLORS - 1).collect();
-    if causes.is_empty() {
+    let categories: Vec<_> = categories(drawn).into_iter().take(CATEGORY_COLORS - 1).collect();
+    if categories.is_empty() {
         return None;
     }
+
     let mut svg = Svg::new(WIDTH, ROW_HEIGHT * drawn.len() as f64);
     for (index, variant) in drawn.iter().enumerate() {
         let top = ROW_HEIGHT * index as f64;
         let total = variant.bandwidth.layers_bytes_per_node_per_second.wire;
         draw_labels(&mut svg, top, &variant.name, &units::bytes_per_second(total));
+
         let mut parts = Vec::new();
-        for cause in &causes {
-            let bytes = variant.bandwidth.by_cause_bytes_per_node_per_second.get(cause).unwrap_or(&0.0);
-            parts.push((cause.as_str(), bytes.max(0.0) / total));
+        for category in &categories {
+            let bytes = variant.bandwidth.by_cause_bytes_per_node_per_second.get(category).unwrap_or(&0.0);
+            parts.push((category.as_str(), bytes.max(0.0) / total));
         }
         let rest = 1.0 - parts.iter().map(|(_, fraction)| fraction).sum::<f64>();
         parts.push((OTHERS, rest.max(0.0)));
+
         let mut left = 0.0;
-        for (cause, (label, fraction)) in
+        for (category, (label, fraction)) in
             parts.into_iter().enumerate().filter(|(_, (_, fraction))| *fraction > 0.0)
         {
             let width = (WIDTH * fraction).min(WIDTH - left);
             let title = format!("{}: {label} {}", variant.name, units::percent(fraction));
-            let color = cause_color(if label == OTHERS { CAUSE_COLORS - 1 } else { cause });
+            let color = category_color(if label == OTHERS { CATEGORY_COLORS - 1 } else { category });
             svg.rect(&format!("fill {color}"), (left, top + 20.0), (width, BAR_HEIGHT), &title);
             left += width;
         }
     }
+
     Some(Chart {
         kind: "causes",
         title: "Bytes by cause".into(),
         captions: vec![
             "Shares of each variant's wire bytes. The transport adds quic-* and ip-udp-headers.".into(),
         ],
-        legend: legend_of_causes(&causes),
+        legend: category_legend(&categories),
         svg,
     })
 }
 
-/// The name of all further causes.
+/// The label for categories that don't get their own color.
 pub(super) const OTHERS: &str = "all others";
 
-/// The colours of these causes, and of all others.
-pub(super) fn legend_of_causes(causes: &[String]) -> Vec<(String, String)> {
-    let named = (0..).zip(causes).map(|(index, cause)| (cause_color(index), cause.clone()));
-    named.chain([(cause_color(CAUSE_COLORS - 1), OTHERS.to_owned())]).collect()
+pub(super) fn category_legend(categories: &[String]) -> Vec<(String, String)> {
+    let named = (0..).zip(categories).map(|(index, category)| (category_color(index), category.clone()));
+    named.chain([(category_color(CATEGORY_COLORS - 1), OTHERS.to_owned())]).collect()
 }
 
-/// CSS class for the colour of a cause, by its position.
-pub(super) fn cause_color(index: usize) -> String {
-    format!("c{}", index.min(CAUSE_COLORS - 1))
+/// The CSS color class for the category at `index`.
+pub(super) fn category_color(index: usize) -> String {
+    format!("c{}", index.min(CATEGORY_COLORS - 1))
 }

@@ -1,10 +1,11 @@
-//! Protocols and the two sides of a diff keep their color on every page. Other names take the free colors in order.
+//! Color assignment. Protocols and the two sides of a diff have fixed colors, and other names take the free
+//! ones in order.
 
 use rumormill_metrics::VariantResult;
 
 use super::VARIANTS_MAX;
 
-/// The variant names that own each colour. Names that share a colour never appear in the same chart.
+/// The variant names that own each color. Names that share a color never appear in the same chart.
 const OWNERS: [&[&str]; VARIANTS_MAX] = [
     &["rumormill", "new"],
     &["memberlist"],
@@ -24,16 +25,17 @@ const OWNERS: [&[&str]; VARIANTS_MAX] = [
     &["serf"],
 ];
 
-/// The number of the colour that a name owns.
+/// The color index reserved for `name`, if any.
 fn own_color(name: &str) -> Option<usize> {
     OWNERS.iter().position(|owners| owners.contains(&name))
 }
 
-/// The number of the colour of each name. The first [`VARIANTS_MAX`] names have different ones.
+/// Assigns a color index to each name. Up to [`VARIANTS_MAX`] names get distinct colors.
 pub(crate) fn colors<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize> {
     let names: Vec<_> = names.into_iter().collect();
     let mut order: Vec<_> = (0..names.len()).collect();
     order.sort_by_key(|&at| own_color(names[at]).is_none());
+
     let mut colors = vec![None; names.len()];
     for at in order {
         let name = names[at];
@@ -45,12 +47,11 @@ pub(crate) fn colors<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize>
     colors.into_iter().map(Option::unwrap_or_default).collect()
 }
 
-/// The number of the colour of each variant.
 pub(crate) fn variant_colors(variants: &[VariantResult]) -> Vec<usize> {
     colors(variants.iter().map(|variant| variant.name.as_str()))
 }
 
-/// The CSS class of a colour.
+/// The CSS class of a color.
 pub(crate) fn color(number: usize) -> String {
     format!("s{number}")
 }

@@ -1,4 +1,6 @@
-use rumormill_metrics::{Record, VariantResult};
+//! The delivery latency CDF.
+
+use rumormill_metrics::{RawData, VariantResult};
 
 use super::{
     Chart, Size, color, drawn_variants,
@@ -9,12 +11,12 @@ use super::{
 };
 use crate::export::curve::curve;
 
-/// The axis begins at the time when the first variant reached this share.
+/// The time axis starts when the fastest variant reaches this fraction of nodes.
 const FIRST_FRACTION: f64 = 0.005;
 
-/// The share of nodes that have a write, over the time since the write.
-pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Option<Chart> {
-    let curves = drawn_variants(variants, records, curve);
+/// Plots the fraction of nodes that have received a write against the time since it was issued.
+pub(crate) fn convergence(variants: &[VariantResult], raw_data: &[RawData]) -> Option<Chart> {
+    let curves = drawn_variants(variants, raw_data, curve);
     let mut first = f64::INFINITY;
     let mut last = 0.0;
     for (.., curve) in &curves {
@@ -27,6 +29,7 @@ pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Opt
     if !first.is_finite() || last <= 0.0 {
         return None;
     }
+
     let scale = Scale::Log(first * 0.9, (last * 1.1).max(first * 2.0));
     let x = Axis { scale, label: time, name: "time since the write" };
     let y = Axis { scale: Scale::Linear(0.0, 1.0), label: percent, name: "nodes with the write" };
@@ -35,12 +38,15 @@ pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Opt
         let shown = curve.iter().copied().filter(|&(seconds, _)| seconds >= first * 0.9);
         frame.path(&format!("line {}", color(variant_colors(variants)[*index])), shown);
     }
+
     Some(Chart {
         kind: "delivery",
         title: "Delivery: nodes that have a write".into(),
-        captions: vec!["Share of the other nodes that have a write, by the time since the write, over all writes of the \
-             measured phase."
-                .into()],
+        captions: vec![
+            "Share of the other nodes that have a write, by the time since the write, over \
+            all writes of the measured phase."
+                .into(),
+        ],
         legend: legend(variants, &curves),
         svg: frame.svg,
     })

@@ -1,4 +1,4 @@
-//! The large chart of one of the three histograms. Each variant has a row, and all rows have the same axis.
+//! Histogram charts, with one row per variant on a shared axis.
 
 use rumormill_metrics::{Histogram, Metric, Statistic, bandwidth, convergence, detection};
 use rumormill_protocol::{Unit, units};
@@ -17,23 +17,22 @@ use crate::{
     summary::{self, Report},
 };
 
-/// Least height of a row.
 const ROW_HEIGHT_MIN: f64 = 62.0;
-/// Height of the texts above the bars of a row.
+/// Height of the labels above a row's bars.
 const TEXT_HEIGHT: f64 = 26.0;
-/// Space below the rows for the labels of the axis.
+/// Space for the axis labels.
 const AXIS_HEIGHT: f64 = 20.0;
 /// Approximate width of a bin.
 const BIN_WIDTH: f64 = 8.0;
-/// Approximate distance of two labels on the axis.
+/// Approximate spacing between axis labels.
 const TICK_SPACING: f64 = 80.0;
-/// Distance of two texts in a row.
+/// Spacing between labels in a row.
 const GAP: f64 = 14.0;
 
-/// The metric that stands for a distribution, and that a vertical line marks.
+/// The statistic that summarizes a distribution, marked by a vertical line.
 struct Headline {
     metric: Metric,
-    /// Words before the value.
+    /// The label before the value.
     words: &'static str,
     caption: &'static str,
 }
@@ -47,21 +46,22 @@ impl Headline {
                 "Bandwidth has one sample for each node and second, and a line at the mean.",
             ),
             Distribution::Convergence => (
-                convergence::T100.at(Statistic::P50),
+                convergence::TIME_TO_ALL.at(Statistic::P50),
                 "median",
                 "Convergence has one sample for each write, and a line at the median.",
             ),
             Distribution::Detection => (
                 detection::ALL_DEAD.at(Statistic::Max),
                 "all know after",
-                "Detection has one sample for each pair of a live and a dead node. At its line, all nodes know of all deaths.",
+                "Detection has one sample for each pair of a live and a dead node. At its line, all \
+                 nodes know of all deaths.",
             ),
         };
         Self { metric: row.metric(), words, caption }
     }
 }
 
-/// The chart, which is higher than `size` if its rows need it. `None` if no variant has samples.
+/// Draws the chart, growing taller than `size` if needed. Returns `None` if no variant has samples.
 pub(super) fn distribution(distribution: Distribution, report: &Report, size: Size) -> Option<Chart> {
     let all = &report.summary.rows;
     let colors = colors(all.iter().map(|row| row.variant.as_str()));
@@ -85,10 +85,12 @@ pub(super) fn distribution(distribution: Distribution, report: &Report, size: Si
         distribution,
         headline: Headline::new(distribution),
     };
+
     plot.axis(bottom);
     for (line, row) in rows.iter().enumerate() {
         plot.row(height * line as f64, row);
     }
+
     let scale = if logarithmic.is_some() { ", log scale" } else { "" };
     Some(Chart {
         kind: distribution.name(),
@@ -142,7 +144,7 @@ impl Plot {
         }
     }
 
-    /// The name and the main metric on the left. The percentiles follow on the right if there is room.
+    /// Draws the name and headline on the left, and the percentiles on the right if they fit.
     fn texts(&mut self, y: f64, row: &Row<'_>) {
         let width = self.svg.width();
         let unit = self.distribution.unit();
@@ -151,6 +153,7 @@ impl Plot {
             .values
             .get(&self.headline.metric)
             .map_or_else(|| NO_VALUE.to_owned(), |value| value.show(unit));
+
         let metric = format!("{} {value}", self.headline.words);
         let mut left = format!("{}: {metric}", row.summary.variant);
         if text_width(&left) * BOLD > width {
@@ -181,6 +184,7 @@ impl Plot {
         let step = self.svg.width() / bins.len() as f64;
         let samples_max = bins.iter().map(|bin| bin.samples).max().unwrap_or(0).max(1) as f64;
         let class = format!("fill {}", color(row.color));
+
         for (position, bin) in bins.iter().enumerate().filter(|(_, bin)| bin.samples > 0) {
             let height = ((self.row_height - TEXT_HEIGHT) * bin.samples as f64 / samples_max).max(1.5);
             let up_to = self.distribution.unit().show(bin.up_to);

@@ -1,4 +1,4 @@
-//! A plot area with two axes, and the formats of their labels.
+//! A plot area with two axes, and tick label formatting.
 
 use rumormill_protocol::{Unit, units};
 
@@ -13,9 +13,9 @@ pub(super) use crate::{
     format::{bytes, percent, rate, time},
 };
 
-/// Space above the plot for the name of the vertical axis.
+/// Space for the y-axis title.
 const TOP_MARGIN: f64 = 30.0;
-/// Space below the plot for the labels and the name of the horizontal axis.
+/// Space for the x-axis labels and title.
 const BOTTOM_MARGIN: f64 = 40.0;
 const RIGHT_MARGIN: f64 = 10.0;
 /// Approximate number of labels on the vertical axis.
@@ -23,7 +23,6 @@ const Y_TICKS: usize = 6;
 
 /// A plot area with axes.
 pub(super) struct Frame {
-    /// The drawing so far.
     pub(super) svg: Svg,
     x: Scale,
     y: Scale,
@@ -31,13 +30,12 @@ pub(super) struct Frame {
     right: f64,
 }
 
-/// An axis: its scale, the format of its labels, and its name.
 pub(super) struct Axis<'a> {
     /// Maps values to positions.
     pub(super) scale: Scale,
     /// Formats the value of a tick.
     pub(super) label: fn(f64) -> String,
-    /// The words beside the axis.
+    /// The axis title.
     pub(super) name: &'a str,
 }
 
@@ -48,7 +46,7 @@ impl Frame {
         Self::with_ticks(x, y, ticks.collect(), size, 0.0)
     }
 
-    /// A plot area with these labels on the horizontal axis, and with `room` on its right.
+    /// Like [`new`](Self::new), with custom x-axis ticks and a right margin of at least `room`.
     pub(super) fn with_ticks(
         x: &Axis<'_>,
         y: &Axis<'_>,
@@ -61,12 +59,14 @@ impl Frame {
         let left = y_ticks.iter().map(|(_, label)| text_width(label)).fold(18.0, f64::max) + 8.0;
         let right = size.width - room.max(RIGHT_MARGIN);
         let mut frame = Self { svg: Svg::new(size.width, size.height), x: x.scale, y: y.scale, left, right };
+
         frame.svg.text("name", Anchor::Start, (0.0, 12.0), y.name);
         frame.svg.text("name", Anchor::End, (right, size.height - 4.0), x.name);
         for (tick, label) in y_ticks {
             frame.horizontal("grid", tick);
             frame.svg.text("tick", Anchor::End, (left - 6.0, frame.y(tick) + 4.0), &label);
         }
+
         let ticks: Vec<_> = ticks.into_iter().map(|(tick, label)| (frame.x(tick), label)).collect();
         frame.svg.axis(ticks, (TOP_MARGIN, frame.bottom()));
         frame
@@ -93,7 +93,7 @@ impl Frame {
         self.bottom() - self.y.position(value) * (self.bottom() - TOP_MARGIN)
     }
 
-    /// The position of a pair of values, in CSS pixels.
+    /// Converts data coordinates to CSS pixels.
     pub(super) fn to_pixels(&self, (x, y): (f64, f64)) -> (f64, f64) {
         (self.x(x), self.y(y))
     }
@@ -106,14 +106,14 @@ impl Frame {
         self.svg.height() - BOTTOM_MARGIN
     }
 
-    /// Draws a line with these CSS classes through pairs of values.
+    /// Draws a polyline through points in data coordinates.
     pub(super) fn path(&mut self, class: &str, values: impl IntoIterator<Item = (f64, f64)>) {
         let points: Vec<_> = values.into_iter().map(|value| self.to_pixels(value)).collect();
         self.svg.path(class, &points);
     }
 }
 
-/// Seconds, always shown in seconds.
+/// Formats seconds without switching to another unit.
 pub(super) fn seconds(seconds: f64) -> String {
     format!("{} s", plain(seconds))
 }
@@ -122,7 +122,7 @@ pub(super) fn count(value: f64) -> String {
     if value.fract() == 0.0 { units::count(value as u64) } else { String::new() }
 }
 
-/// The factor from a metric to the unit of its axis, and the format for the axis.
+/// The conversion factor and tick formatter for an axis in `unit`.
 pub(super) const fn in_unit(unit: Unit) -> (f64, fn(f64) -> String) {
     match unit {
         Unit::Bytes => (1.0, bytes),

@@ -1,4 +1,4 @@
-//! Two metrics against each other. The best settings of a variant are its Pareto front.
+//! Computes each variant's Pareto front over two metrics.
 
 use rumormill_metrics::{Better, Metric};
 
@@ -7,7 +7,7 @@ use crate::summary::{Parameter, Row, Status, Value};
 
 /// The variants under the same conditions.
 pub(super) struct Panel {
-    /// The values of the parameters that are no settings, such as `packet loss 5 %`. Empty without any.
+    /// The parameters that are fixed in this panel, such as `packet loss 5%`. May be empty.
     pub(super) conditions: String,
     pub(super) all_series: Vec<Series>,
 }
@@ -16,7 +16,7 @@ pub(super) struct Panel {
 pub(super) struct Series {
     pub(super) name: String,
     pub(super) is_model: bool,
-    /// In the order of the first metric.
+    /// Sorted by the first metric.
     pub(super) settings: Vec<Setting>,
 }
 
@@ -27,31 +27,32 @@ pub(super) struct Setting {
     pub(super) values: [Value; 2],
     pub(super) is_default: bool,
     pub(super) has_failed: bool,
-    /// Whether no other setting of the contender is better in one metric, and as good in the other. A lower bound is never best.
+    /// Whether the point is on its series' Pareto front. A lower bound never is.
     pub(super) is_best: bool,
 }
 
-/// The parameters that move a point in its chart. These are the settings of the nodes, or the only parameter of a single variant.
+/// The parameters that vary within a series: the node settings, or a single variant's only parameter.
 pub(super) fn setting_parameters<'a>(sweep: &'a Sweep<'_>) -> Vec<&'a Parameter> {
     let is_only = sweep.parameters.len() == 1 && !sweep.has_variants;
     let moves = |parameter: &&Parameter| !names_series(parameter) && (is_only || is_setting(parameter));
     sweep.parameters.iter().filter(moves).collect()
 }
 
-/// Whether one point can beat another. That needs settings to choose from, and metrics with a better direction.
+/// Whether one point can dominate another, which requires tunable settings and metrics with a preferred
+/// direction.
 pub(super) fn has_order(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> bool {
     sweep.parameters.iter().any(is_setting) && metrics.iter().all(|metric| metric.better != Better::Neither)
 }
 
 fn is_setting(parameter: &Parameter) -> bool {
-    parameter.is_node_setting() || parameter.is_of_epidemic()
+    parameter.is_node_setting() || parameter.is_epidemic_setting()
 }
 
 fn names_series(parameter: &Parameter) -> bool {
     ["protocol", "spread"].contains(&parameter.key.as_str())
 }
 
-/// The rows in which both metrics are valid, by their conditions.
+/// Groups the rows where both metrics are valid by their conditions.
 pub(super) fn panels(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> Vec<Panel> {
     let settings = setting_parameters(sweep);
     let unnamed: Vec<_> = sweep.parameters.iter().filter(|parameter| !names_series(parameter)).collect();
@@ -59,8 +60,10 @@ pub(super) fn panels(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> Vec<Panel> {
         let others = unnamed.iter().filter(|parameter| settings.iter().all(|own| own.key != parameter.key));
         others.map(|parameter| parameter.phrase(&row.point)).collect::<Vec<_>>().join(", ")
     };
+
     let measured =
         sweep.summary.rows.iter().filter_map(|row| Some((row, Setting::new(row, metrics, &settings)?)));
+
     let mut panels = Vec::new();
     for (conditions, rows) in group_by(measured, |(row, _)| conditions_of(row)) {
         let named = group_by(rows, |(row, _)| sweep.name(row, &unnamed)).into_iter();
@@ -77,6 +80,7 @@ impl Series {
             rows.iter().filter_map(|(row, _)| row.cluster()).any(|cluster| cluster.model_of.is_some());
         let mut settings: Vec<_> = rows.into_iter().map(|(_, setting)| setting).collect();
         settings.sort_by(|left, right| left.mean(0).total_cmp(&right.mean(0)));
+
         let all_costs: Vec<_> = settings.iter().filter_map(|setting| setting.costs(metrics)).collect();
         let is_beaten = |own: [f64; 2]| {
             has_order
@@ -85,6 +89,7 @@ impl Series {
         for setting in &mut settings {
             setting.is_best = setting.costs(metrics).is_some_and(|own| !is_beaten(own));
         }
+
         Self { name, is_model, settings }
     }
 }
@@ -110,15 +115,15 @@ impl Setting {
         self.values[axis].number
     }
 
-    pub(super) fn is_bound(&self) -> bool {
+    pub(super) fn is_lower_bound(&self) -> bool {
         self.values.iter().any(|value| value.is_lower_bound)
     }
 
-    /// Both means, with signs for which less is better. `None` for a lower bound.
+    /// Both means, negated where needed so that lower is better. `None` for a lower bound.
     fn costs(&self, metrics: &[Metric; 2]) -> Option<[f64; 2]> {
         let cost = |axis: usize| {
             if metrics[axis].better == Better::Higher { -self.mean(axis) } else { self.mean(axis) }
         };
-        if self.is_bound() { None } else { Some([cost(0), cost(1)]) }
+        if self.is_lower_bound() { None } else { Some([cost(0), cost(1)]) }
     }
 }

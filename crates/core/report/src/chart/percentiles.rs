@@ -1,4 +1,6 @@
-use rumormill_metrics::{Percentiles, Record, VariantResult};
+//! HdrHistogram-style percentile plots.
+
+use rumormill_metrics::{DistributionSpec, RawData, VariantResult};
 use rumormill_protocol::units;
 
 use super::{
@@ -9,41 +11,45 @@ use super::{
     variant_colors,
 };
 
-/// The maximum number of nines on an axis, as in 99.9999 %.
+/// The maximum number of nines on an axis, as in 99.9999%.
 const NINES_MAX: f64 = 6.0;
 
 /// Times below this percentile are drawn at the lower edge.
 const FIRST_FRACTION: f64 = 0.05;
-/// From this ratio of the longest to the shortest time on, the vertical axis is logarithmic.
+/// The max/min ratio at which the y-axis becomes logarithmic.
 const LOG_SCALE_RATIO: f64 = 20.0;
 
 /// A metric by percentile, with the percentile axis of HdrHistogram's plots.
 pub(crate) fn percentiles(
     name: &str,
-    metric: Percentiles,
+    metric: DistributionSpec,
     variants: &[VariantResult],
-    records: &[Record],
+    raw_data: &[RawData],
 ) -> Option<Chart> {
-    let lines = drawn_variants(variants, records, |_, record| record.histograms.get(metric));
+    let lines = drawn_variants(variants, raw_data, |_, raw_data| raw_data.histograms.get(metric));
     let count_max = lines.iter().map(|(.., line)| line.count()).max().filter(|&count| count > 1)?;
     if lines.iter().all(|(.., line)| (line.quantile(1.0) as f64) < FLAT_FACTOR * line.quantile(0.0) as f64) {
         return None;
     }
+
     let nines = (count_max as f64).log10().ceil().clamp(2.0, NINES_MAX);
     let smallest =
         lines.iter().map(|(.., line)| line.quantile(FIRST_FRACTION)).min().unwrap_or(0).max(1) as f64 / 1e6;
     let largest = lines.iter().map(|(.., line)| line.quantile(1.0)).max().unwrap_or(1) as f64 / 1e6;
+
     let x = Axis { scale: Scale::Nines(nines), label: percent, name: "percentile" };
     let y = Axis { scale: Scale::fitting(smallest, largest, LOG_SCALE_RATIO), label: time, name: "at most" };
     let mut frame = Frame::new(&x, &y, Size::SMALL);
+
     for (index, variant, line) in &lines {
-        // A line ends at the highest percentile for which it has a time.
+        // Stop at the highest percentile that the sample count supports.
         let last = Scale::Nines(nines).position(1.0 - 1.0 / line.count() as f64);
         let points = (0..=POINTS_MAX).map(|step| {
             let fraction = Scale::Nines(nines).value(last * step as f64 / POINTS_MAX as f64);
             (fraction, line.quantile(fraction) as f64 / 1e6)
         });
         frame.path(&format!("line {}", color(variant_colors(variants)[*index])), points.collect::<Vec<_>>());
+
         let summary = metric.summary(variant);
         for (fraction, key, us) in [
             (0.5, "p50", summary.p50),
@@ -62,6 +68,7 @@ pub(crate) fn percentiles(
             }
         }
     }
+
     Some(Chart {
         kind: "percentiles",
         title: format!("{name} by percentile"),

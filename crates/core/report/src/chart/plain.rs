@@ -1,10 +1,10 @@
-//! Replaces the CSS classes of a chart by plain attributes, so that every program draws a file in the same way. Lines
-//! differ by their dashes too, because papers are often printed without colours.
+//! Inlines CSS classes as SVG attributes, so that standalone files look the same in every viewer. Lines also
+//! get distinct dash patterns for grayscale printing.
 
-/// Fonts of a file. The last name works everywhere.
+/// The font stack for standalone files.
 pub(super) const FONTS: &str = "Inter, Helvetica, Arial, 'Liberation Sans', 'DejaVu Sans', sans-serif";
 
-/// The colours `s0` to `s15`, as a page has them in light mode.
+/// The light-mode values of classes `s0` to `s15`.
 #[rustfmt::skip]
 const COLORS: [&str; super::VARIANTS_MAX] = [
     "#2b62b0", "#d4621e", "#12866a", "#8a47b0", "#c0356b", "#7c6a10", "#2f8298", "#6b7078",
@@ -15,7 +15,7 @@ const DASHES: [&str; 8] = ["", "7 3", "2 3", "9 3 2 3", "4 4", "12 3", "1 4", "9
 const INK: &str = "#1c2024";
 const SOFT: &str = "#545b63";
 
-/// The attributes for each class that files contain. `COLOUR` and `DASHES` are those of the variant.
+/// The attributes for each class. The uppercase words are placeholders that [`attributes`] fills in.
 const CLASSES: [(&str, &str); 16] = [
     ("title", r#"fill="INK" font-size="18" font-weight="bold""#),
     ("small", r#"fill="SOFT" font-size="11.5""#),
@@ -31,25 +31,24 @@ const CLASSES: [(&str, &str); 16] = [
     ("interval", r#"stroke="INK" stroke-width="1.5""#),
     ("limit", r##"stroke="#b3261e" stroke-width="1.5" stroke-dasharray="6 3""##),
     ("theory-dot", r#"fill="none" stroke="SOFT" stroke-width="1.5""#),
-    ("tag", r#"fill="COLOUR" font-size="13" font-weight="bold""#),
-    ("fill", r#"fill="COLOUR""#),
+    ("tag", r#"fill="COLOR" font-size="13" font-weight="bold""#),
+    ("fill", r#"fill="COLOR""#),
 ];
 
 /// Classes whose attributes also depend on the variant.
 const VARIANT_CLASSES: [(&str, &str); 7] = [
     (
         "line",
-        r#"fill="none" stroke="COLOUR" stroke-width="2" stroke-linejoin="round" stroke-dasharray="DASHES""#,
+        r#"fill="none" stroke="COLOR" stroke-width="2" stroke-linejoin="round" stroke-dasharray="DASHES""#,
     ),
-    ("solid", r#"fill="none" stroke="COLOUR" stroke-width="2" stroke-linejoin="round""#),
-    ("dashed", r#"fill="none" stroke="COLOUR" stroke-width="2" stroke-dasharray="3 3""#),
-    ("hint", r#"fill="COLOUR" font-size="10""#),
-    ("spot", r#"fill="COLOUR" stroke="COLOUR" stroke-width="2""#),
-    ("dot", r##"fill="#ffffff" stroke="COLOUR" stroke-width="2""##),
-    ("range", r#"fill="none" stroke="COLOUR" stroke-width="1""#),
+    ("solid", r#"fill="none" stroke="COLOR" stroke-width="2" stroke-linejoin="round""#),
+    ("dashed", r#"fill="none" stroke="COLOR" stroke-width="2" stroke-dasharray="3 3""#),
+    ("hint", r#"fill="COLOR" font-size="10""#),
+    ("spot", r#"fill="COLOR" stroke="COLOR" stroke-width="2""#),
+    ("dot", r##"fill="#ffffff" stroke="COLOR" stroke-width="2""##),
+    ("range", r#"fill="none" stroke="COLOR" stroke-width="1""#),
 ];
 
-/// The chart with attributes instead of classes.
 pub(super) fn inline_styles(svg: &str) -> String {
     let mut plain = String::with_capacity(svg.len());
     let mut rest = svg;
@@ -66,16 +65,18 @@ fn attributes(classes: &str) -> String {
     let variant = classes.split(' ').find_map(|class| class.strip_prefix('s')?.parse::<usize>().ok());
     let color = COLORS[variant.unwrap_or(0) % COLORS.len()];
     let dashes = DASHES[variant.unwrap_or(0) % DASHES.len()];
-    // The last class decides, as in a style sheet.
+
+    // The last known class wins.
     let known = CLASSES.iter().chain(&VARIANT_CLASSES);
     let found = classes.rsplit(' ').find_map(|class| known.clone().find(|(name, _)| *name == class));
     let attributes = found.map_or("", |(_, attributes)| attributes);
+
     let attributes = if dashes.is_empty() {
         attributes.replace(r#" stroke-dasharray="DASHES""#, "")
     } else {
         attributes.replace("DASHES", dashes)
     };
-    attributes.replace("COLOUR", color).replace("INK", INK).replace("SOFT", SOFT)
+    attributes.replace("COLOR", color).replace("INK", INK).replace("SOFT", SOFT)
 }
 
 #[cfg(test)]
@@ -85,9 +86,8 @@ mod tests {
     #[test]
     fn classes_become_attributes() {
         let dashed = inline_styles(r#"<path class="line s1" d="M0,0"/><rect class="bar main" x="1"/>"#);
-        assert!(
-            dashed.contains(r##"stroke="#d4621e""##) && dashed.contains(r#"stroke-dasharray="7 3" d="M0,0""#)
-        );
+        assert!(dashed.contains(r##"stroke="#d4621e""##));
+        assert!(dashed.contains(r#"stroke-dasharray="7 3" d="M0,0""#));
         assert!(dashed.ends_with(r##"<rect fill="#1f4e8c" x="1"/>"##), "{dashed}");
     }
 }

@@ -1,4 +1,4 @@
-//! One chart of a result as a file, for `--plot`.
+//! Standalone SVG output for `--plot`.
 
 use rumormill_metrics::{Measurement, Metric};
 
@@ -27,7 +27,7 @@ pub struct Plot {
 impl Plot {
     /// The SVG file, or `None` if the result has no data for it.
     pub fn draw(&self, report: &Report) -> Option<String> {
-        let layout = Layout::without_figures(&report.summary);
+        let layout = Layout::without_blocks(&report.summary);
         let title = self
             .title
             .clone()
@@ -53,7 +53,7 @@ impl Plot {
     }
 }
 
-/// The three histograms, or the spread of an epidemic. A histogram is left out if it would be a single bar.
+/// The three histograms, or an epidemic's spread curve. Histograms with a single bar are omitted.
 pub(crate) fn histogram_charts(report: &Report) -> Vec<Drawing<'_>> {
     if let [Measurement::Epidemic(run)] = &report.first_runs[..] {
         return vec![Box::new(move |size| rounds(&run.epidemic, size))];

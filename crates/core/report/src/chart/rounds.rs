@@ -1,3 +1,5 @@
+//! Plots how a rumor spreads, round by round, in the abstract epidemic simulation.
+
 use rumormill_metrics::{EpidemicResult, Milestone};
 
 use super::{
@@ -6,13 +8,14 @@ use super::{
     scale::Scale,
 };
 
-/// For an epidemic: the share of nodes that knew the rumor after each round, with the theoretical values.
+/// Plots the informed fraction after each round, along with the theoretical values.
 pub(super) fn rounds(epidemic: &EpidemicResult, size: Size) -> Option<Chart> {
     let means = epidemic.milestones().map(|milestone| milestone.rounds.mean);
     let last = curve(epidemic).map(|(round, _)| round).chain(means).fold(0.0, f64::max);
     if last <= 0.0 {
         return None;
     }
+
     let x = Axis { scale: Scale::up_to(last), label: plain, name: "rounds" };
     let y = Axis { scale: Scale::Linear(0.0, 1.0), label: percent, name: "nodes that know" };
     let mut frame = Frame::new(&x, &y, size);
@@ -31,6 +34,7 @@ pub(super) fn rounds(epidemic: &EpidemicResult, size: Size) -> Option<Chart> {
             frame.svg.dot("theory-dot", at, &format!("theory: {} rounds", plain(rounds)), "");
         }
     }
+
     Some(Chart {
         kind: "rounds",
         title: "Dissemination of the rumor".into(),
@@ -44,8 +48,8 @@ pub(super) fn rounds(epidemic: &EpidemicResult, size: Size) -> Option<Chart> {
     })
 }
 
-/// Rounds, with the share of nodes that knew the rumor after them. With synchronous rounds the curve has
-/// steps, because no node learns the rumor between rounds.
+/// Yields `(round, informed fraction)` points. Synchronous rounds give a step function, because nothing
+/// spreads between them.
 fn curve(epidemic: &EpidemicResult) -> impl Iterator<Item = (f64, f64)> {
     let known = &epidemic.known_by_round;
     let in_steps = epidemic.calls == "rounds";

@@ -1,4 +1,4 @@
-//! Bars with a common axis. Each has its name and its value above it.
+//! Labeled horizontal bar charts.
 
 use super::{
     Size, TICKS, color,
@@ -9,18 +9,18 @@ use super::{
 /// Height of a bar with the text above it.
 pub(super) const ROW_HEIGHT: f64 = 42.0;
 pub(super) const BAR_HEIGHT: f64 = 14.0;
-/// Space below the bars for the labels of the axis.
+/// Space for the axis labels.
 const AXIS_HEIGHT: f64 = 22.0;
-/// From this ratio of the largest to the smallest value on, the axis is logarithmic.
+/// The max/min ratio at which the axis becomes logarithmic.
 const LOG_SCALE_RATIO: f64 = 20.0;
 /// On a logarithmic axis, the shortest bar spans this factor.
 const SHORTEST_BAR_FACTOR: f64 = 3.0;
-/// Length of the arrow behind a lower bound.
+/// Length of the arrow that marks a lower bound.
 const ARROW_LENGTH: f64 = 14.0;
 
 /// A bar, with its values in the unit of the axis.
 pub(super) struct Row {
-    /// The number of its colour.
+    /// The palette index.
     pub(super) color: usize,
     pub(super) name: String,
     pub(super) text: String,
@@ -29,12 +29,12 @@ pub(super) struct Row {
     pub(super) low: f64,
     /// The upper end of its error bar.
     pub(super) high: f64,
-    /// Whether the value is a lower bound. It then has an arrow.
-    pub(super) is_bound: bool,
+    /// Whether the value is a lower bound, which is marked with an arrow.
+    pub(super) is_lower_bound: bool,
 }
 
-/// Draws bars on a common axis. If their values differ strongly, the axis is logarithmic, so small bars stay visible.
-/// Also returns the suffix of the title that names the scale. `None` if all values are 0.
+/// Draws bars on a shared axis, using a log scale if small bars would otherwise vanish. Returns the chart and
+/// a title suffix naming the scale, or `None` if all values are 0.
 pub(super) fn rows(
     rows: &[Row],
     thresholds: &[f64],
@@ -52,15 +52,18 @@ pub(super) fn rows(
         .map(|row| row.high.min(2.0 * row.value))
         .chain(thresholds.iter().copied())
         .fold(0.0, f64::max);
-    let by_factors =
-        Scale::by_factors(value_min / SHORTEST_BAR_FACTOR, value_max, SHORTEST_BAR_FACTOR * LOG_SCALE_RATIO);
-    let scale = by_factors.unwrap_or_else(|| Scale::up_to(value_max));
+
+    let logarithmic =
+        Scale::logarithmic(value_min / SHORTEST_BAR_FACTOR, value_max, SHORTEST_BAR_FACTOR * LOG_SCALE_RATIO);
+    let scale = logarithmic.unwrap_or_else(|| Scale::up_to(value_max));
     let x = |value: f64| scale.position(value) * (size.width - ARROW_LENGTH);
+
     let height = ((size.height - AXIS_HEIGHT) / rows.len() as f64).max(ROW_HEIGHT);
     let thickness = BAR_HEIGHT + 0.6 * (height - ROW_HEIGHT);
     let bottom = height * rows.len() as f64;
     let mut svg = Svg::new(size.width, bottom + AXIS_HEIGHT);
     svg.axis(scale.ticks(TICKS).into_iter().map(|tick| (x(tick), label(tick))), (0.0, bottom));
+
     for (line, row) in rows.iter().enumerate() {
         let top = height * line as f64;
         let end = x(row.value).max(1.0);
@@ -68,6 +71,7 @@ pub(super) fn rows(
         draw_labels(&mut svg, top, &row.name, &row.text);
         let title = format!("{}: {}", row.name, row.text);
         svg.rect(&format!("fill {}", color(row.color)), (0.0, top + 20.0), (end, thickness), &title);
+
         let low = x(row.low);
         let high = x(row.high);
         if low < high {
@@ -76,11 +80,12 @@ pub(super) fn rows(
         for &threshold in thresholds {
             svg.line("limit", (x(threshold), top + 18.0), (x(threshold), top + height));
         }
-        if row.is_bound {
+        if row.is_lower_bound {
             svg.arrow("interval", (end, middle), (end + ARROW_LENGTH, middle));
         }
     }
-    Some((svg, if by_factors.is_some() { ", log scale" } else { "" }))
+
+    Some((svg, if logarithmic.is_some() { ", log scale" } else { "" }))
 }
 
 /// Width of bold letters relative to other labels.

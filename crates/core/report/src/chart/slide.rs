@@ -1,4 +1,4 @@
-//! Charts as files, for slides and papers.
+//! Lays out charts as a standalone SVG for slides and papers.
 
 use super::{
     Chart, Drawing, Size,
@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{format::distinct, layout::Layout, summary::Status};
 
-/// The smallest and the largest slide, in units of 16 × 9 CSS pixels. A larger slide has smaller letters.
+/// Slide size limits, in multiples of 16 × 9 CSS pixels. Text looks smaller on a larger slide.
 const UNITS_MIN: u32 = 56;
 const UNITS_MAX: u32 = 400;
 /// A slide grows in steps of this size until its charts fit.
@@ -16,15 +16,14 @@ const UNITS_STEP: usize = 4;
 
 const MARGIN: f64 = 24.0;
 const GAP: f64 = 28.0;
-/// Height of a line of the title.
 const TITLE_LINE_HEIGHT: f64 = 24.0;
-/// Width of the letters of the title, relative to other labels.
+/// Title character width relative to other labels.
 const TITLE_WIDTH_FACTOR: f64 = 1.5;
 const LINE_HEIGHT: f64 = 16.0;
 const CHART_SIZE_MIN: Size = Size { width: 260.0, height: 200.0 };
 
-/// Charts below a title and the conditions, as a 16:9 SVG file. The default title is the headline, or else the
-/// scenario's name. Returns `None` if no chart has data.
+/// Charts below a title and the conditions, as a 16:9 SVG file. The default title is the headline, or else
+/// the scenario's name. Returns `None` if no chart has data.
 pub fn slide(layout: &Layout, title: Option<&str>, drawings: &[Drawing<'_>]) -> Option<String> {
     let (drawings, drafts): (Vec<_>, Vec<_>) =
         drawings.iter().filter_map(|draw| Some((draw, draw(Size::SMALL)?))).unzip();
@@ -47,7 +46,7 @@ pub fn slide(layout: &Layout, title: Option<&str>, drawings: &[Drawing<'_>]) -> 
         distinct(drafts.iter().flat_map(|chart| chart.captions.iter().map(String::as_str))).join(" ");
     let slide = Slide { title, conditions: conditions.join(" · "), caption, drawings, drafts: &drafts };
     let svg = (UNITS_MIN..=UNITS_MAX).step_by(UNITS_STEP).find_map(|units| slide.draw(units))?;
-    Some(inline_styles(&svg.finish_alone(title, FONTS)))
+    Some(inline_styles(&svg.finish_standalone(title, FONTS)))
 }
 
 struct Slide<'a> {
@@ -55,7 +54,7 @@ struct Slide<'a> {
     conditions: String,
     caption: String,
     drawings: Vec<&'a Drawing<'a>>,
-    /// The charts in any size, for their texts.
+    /// The charts rendered at an arbitrary size, to get their titles.
     drafts: &'a [Chart],
 }
 
@@ -65,6 +64,7 @@ impl Slide<'_> {
         let mut svg = Svg::new(f64::from(16 * units), f64::from(9 * units));
         svg.background("card");
         let inner_width = svg.width() - 2.0 * MARGIN;
+
         let below_title = write(
             &mut svg,
             "title",
@@ -79,6 +79,7 @@ impl Slide<'_> {
             LINE_HEIGHT,
             &wrap(&self.conditions, inner_width),
         ) + 8.0;
+
         let caption = wrap(&self.caption, inner_width * 1.15);
         let bottom = svg.height() - MARGIN / 2.0 - LINE_HEIGHT * caption.len() as f64;
         write(&mut svg, "small", (MARGIN, bottom), LINE_HEIGHT, &caption);
@@ -90,23 +91,26 @@ impl Slide<'_> {
         let titles: Vec<_> = self.drafts.iter().map(|chart| wrap(&chart.title, width / BOLD)).collect();
         let title_height = LINE_HEIGHT * titles.iter().map(Vec::len).max()? as f64 + 6.0;
         let size = Size { width, height: row_height - title_height - 2.0 };
+
         let mut fits = size.width >= CHART_SIZE_MIN.width && size.height >= CHART_SIZE_MIN.height;
         for (position, (draw, title)) in self.drawings.iter().zip(&titles).enumerate() {
             let chart = draw(size)?;
-            // A slide has no legend, so lines need the room for their labels.
+            // Slides have no legend, so there must be space to label lines directly.
             fits &= chart.svg.width() <= size.width + 0.5
                 && chart.svg.height() <= size.height + 0.5
                 && chart.legend.is_empty();
+
             let x = MARGIN + (width + GAP) * (position % columns) as f64;
             let y = top + row_height * (position / columns) as f64;
             write(&mut svg, "label", (x, y), LINE_HEIGHT, title);
             svg.nest((x, y + title_height), &chart.svg);
         }
+
         (fits || units == UNITS_MAX).then_some(svg)
     }
 }
 
-/// Writes lines below a point, and returns the height of the last one.
+/// Writes lines of text below a point, and returns the last baseline.
 fn write(svg: &mut Svg, class: &str, (x, mut y): (f64, f64), line_height: f64, lines: &[String]) -> f64 {
     for line in lines {
         y += line_height;

@@ -1,3 +1,5 @@
+//! A minimal SVG writer.
+
 use std::fmt::Write;
 
 use rumormill_protocol::is_hidden;
@@ -7,13 +9,13 @@ use super::color;
 /// Approximate width of a character in labels.
 const CHARACTER_PX: f64 = 7.4;
 
-/// Smallest distance between two labels of an axis.
+/// Minimum spacing between axis labels.
 const GAP: f64 = 2.0;
 
-/// Half the length of the cross lines of an error bar.
+/// Half the length of an error bar's caps.
 const CROSS: f64 = 4.0;
 
-/// The corners of each variant's marker, relative to its centre. The first one is a circle.
+/// Marker vertices relative to the center. The empty shape is a circle.
 const SHAPES: [&[(f64, f64)]; 8] = [
     &[],
     &[(-3.2, -3.2), (3.2, -3.2), (3.2, 3.2), (-3.2, 3.2)],
@@ -25,7 +27,7 @@ const SHAPES: [&[(f64, f64)]; 8] = [
     &[(-5.0, -5.0), (0.0, -2.8), (5.0, -5.0), (2.8, 0.0), (5.0, 5.0), (0.0, 2.8), (-5.0, 5.0), (-2.8, 0.0)],
 ];
 
-/// An SVG chart. It contains only numbers and escaped texts.
+/// An SVG document under construction. All text is escaped.
 #[derive(Clone, Debug)]
 pub struct Svg {
     width: f64,
@@ -33,7 +35,7 @@ pub struct Svg {
     body: String,
 }
 
-/// Horizontal alignment of a text at its position.
+/// Horizontal text alignment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Anchor {
     Start,
@@ -67,7 +69,7 @@ impl Svg {
         self.put(&format!(r#"<line class="{class}" x1="{x1}" y1="{y1}" x2="{x2}" y2="{y2}"/>"#));
     }
 
-    /// An error bar, which is a horizontal or vertical line with a short cross line at each end.
+    /// Draws a horizontal or vertical error bar with caps.
     pub(super) fn interval(&mut self, class: &str, low: (f64, f64), high: (f64, f64)) {
         self.line(class, low, high);
         let (across, along) = if low.0 == high.0 { (CROSS, 0.0) } else { (0.0, CROSS) };
@@ -115,7 +117,7 @@ impl Svg {
         }
     }
 
-    /// A point that represents a metric of a result.
+    /// Draws a data point with a tooltip.
     pub(super) fn dot(&mut self, class: &str, at: (f64, f64), title: &str, data: &str) {
         let x = px(at.0);
         let y = px(at.1);
@@ -133,10 +135,16 @@ impl Svg {
         ));
     }
 
-    /// Marks the mean of a variant. Each variant has its own shape, because charts are often printed without colours.
-    /// Lower bounds are open shapes.
-    pub(super) fn marker(&mut self, variant: usize, is_bound: bool, at: (f64, f64), title: &str, data: &str) {
-        let class = format!("{} {}", if is_bound { "dot" } else { "spot" }, color(variant));
+    /// Draws a marker whose shape identifies the variant even in grayscale. Lower bounds are hollow.
+    pub(super) fn marker(
+        &mut self,
+        variant: usize,
+        is_lower_bound: bool,
+        at: (f64, f64),
+        title: &str,
+        data: &str,
+    ) {
+        let class = format!("{} {}", if is_lower_bound { "dot" } else { "spot" }, color(variant));
         let corners = SHAPES[variant % SHAPES.len()];
         if corners.is_empty() {
             return self.dot(&class, at, title, data);
@@ -147,14 +155,14 @@ impl Svg {
         self.put(&format!(r#"<path class="{class}" d="{path}Z" {data}><title>{title}</title></path>"#));
     }
 
-    /// A label. If it would exceed a side of the chart, it is moved inwards, but never beyond the left side.
+    /// Draws a label, shifting it to stay inside the chart. If it can't fit, it overflows on the right.
     pub(super) fn text(&mut self, class: &str, anchor: Anchor, at: (f64, f64), text: &str) {
         let (left, right) = extent(anchor, at.0, text);
         let inwards = (right - self.width).clamp(0.0, left.max(0.0));
         self.text_at(class, anchor, (at.0 - left.min(0.0) - inwards, at.1), text);
     }
 
-    /// A text at exactly this position.
+    /// Draws a label without adjusting its position.
     pub(super) fn text_at(&mut self, class: &str, anchor: Anchor, at: (f64, f64), text: &str) {
         let x = px(at.0);
         let anchor = format!("{anchor:?}").to_lowercase();
@@ -163,8 +171,7 @@ impl Svg {
         self.put(&format!(r#"<text class="{class}" text-anchor="{anchor}" x="{x}" y="{y}">{text}</text>"#));
     }
 
-    /// The vertical grid lines of an axis, with labels below. A label that would touch the previous one is
-    /// left out.
+    /// Draws vertical grid lines and their labels, skipping labels that would overlap.
     pub(super) fn axis(&mut self, ticks: impl IntoIterator<Item = (f64, String)>, (top, bottom): (f64, f64)) {
         let mut end = f64::NEG_INFINITY;
         for (x, label) in ticks {
@@ -187,13 +194,13 @@ impl Svg {
         self.put(&format!(r#"<g transform="translate({x} {y})">{inside}</g>"#));
     }
 
-    /// Draws another chart of the same size over this one, in pale colours.
+    /// Overlays another chart of the same size at reduced opacity.
     pub(super) fn overlay_pale(&mut self, svg: &Self) {
         self.put(&format!(r#"<g opacity="0.4">{}</g>"#, svg.body));
     }
 
-    /// The chart as a file.
-    pub(super) fn finish_alone(&self, label: &str, fonts: &str) -> String {
+    /// Serializes the chart as a standalone file.
+    pub(super) fn finish_standalone(&self, label: &str, fonts: &str) -> String {
         let root = format!(r#"<svg xmlns="http://www.w3.org/2000/svg" font-family="{fonts}" "#);
         self.finish(label).replacen("<svg ", &root, 1) + "\n"
     }
@@ -204,7 +211,8 @@ impl Svg {
         let height = px(self.height);
         let label = escape(label);
         format!(
-            r#"<svg viewBox="0 0 {width} {height}" width="{width}" height="{height}" role="img" aria-label="{label}">{}</svg>"#,
+            "<svg viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" role=\"img\" \
+             aria-label=\"{label}\">{}</svg>",
             self.body
         )
     }
@@ -221,7 +229,7 @@ pub(super) fn text_width(text: &str) -> f64 {
     (text.chars().count() + text.matches('%').count()) as f64 * CHARACTER_PX
 }
 
-/// Breaks a text into lines of this width.
+/// Word-wraps `text` to `width` pixels.
 pub(super) fn wrap(text: &str, width: f64) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split(' ').filter(|word| !word.is_empty()) {
@@ -243,7 +251,7 @@ fn extent(anchor: Anchor, x: f64, text: &str) -> (f64, f64) {
     }
 }
 
-/// Escapes a text for XML content and quoted attributes. Control characters and invisible ones become spaces.
+/// Escapes text for XML content and quoted attributes. Control and invisible characters become spaces.
 pub(crate) fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
@@ -287,16 +295,19 @@ mod tests {
         let mut svg = Svg::new(10.0, 10.0);
         svg.rect("a", (0.0, 0.0), (1.0, 1.0), "<b>\u{0}");
         let text = svg.finish("\"><img>");
-        assert!(!text.contains("<b>") && !text.contains("<img>") && !text.contains('\u{0}'), "{text}");
+        assert!(!text.contains("<b>"), "{text}");
+        assert!(!text.contains("<img>"), "{text}");
+        assert!(!text.contains('\u{0}'), "{text}");
     }
 
     #[test]
-    fn a_label_at_the_side_is_moved_in() {
+    fn edge_labels_are_shifted_inside_the_chart() {
         let mut svg = Svg::new(100.0, 10.0);
         svg.text("a", Anchor::Middle, (0.0, 5.0), "0123456789");
         svg.text("a", Anchor::Middle, (100.0, 5.0), "0123456789");
         let text = svg.finish("");
-        assert!(text.contains(r#"x="37" y="5""#) && text.contains(r#"x="63" y="5""#), "{text}");
+        assert!(text.contains(r#"x="37" y="5""#), "{text}");
+        assert!(text.contains(r#"x="63" y="5""#), "{text}");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use rumormill_metrics::{Level, Metric, Threshold};
 
 use super::{
-    Chart, Drawing, Line, LineChart, Mark, Size, VARIANTS_MAX, colors, escape,
+    Chart, DataPoint, Drawing, Line, LineChart, Size, VARIANTS_MAX, colors, escape,
     frame::in_unit,
     group_by, is_flat,
     rows::{self, rows},
@@ -15,7 +15,7 @@ use crate::{
 
 /// With more lines, a metric gets one chart per value of another parameter.
 const LINES_MAX: usize = 5;
-/// The most metrics that lead a report.
+/// Maximum number of metrics charted at the top of a report.
 const MAIN_METRICS_MAX: usize = 3;
 
 pub(super) const STDDEV_CAPTION: &str = "Thin lines show one standard deviation across runs.";
@@ -99,11 +99,14 @@ impl<'a> Sweep<'a> {
             });
         }
 
-        let covered: Vec<_> = charts.iter().flat_map(LineChart::values).collect();
-        charts.into_iter().map(|chart| LineChart { covered: covered.clone(), ..chart }.drawing()).collect()
+        let y_axis_includes: Vec<_> = charts.iter().flat_map(LineChart::values).collect();
+        charts
+            .into_iter()
+            .map(|chart| LineChart { y_axis_includes: y_axis_includes.clone(), ..chart }.drawing())
+            .collect()
     }
 
-    /// The words that tell a row from the others, leaving out the `known` parameters.
+    /// A label that distinguishes `row` from the others, omitting the `known` parameters.
     pub(super) fn name(&self, row: &Row, known: &[&Parameter]) -> String {
         let others =
             self.parameters.iter().filter(|parameter| known.iter().all(|other| other.key != parameter.key));
@@ -149,7 +152,7 @@ impl<'a> Sweep<'a> {
                     value: value.number * factor,
                     low,
                     high,
-                    is_bound: value.is_lower_bound,
+                    is_lower_bound: value.is_lower_bound,
                 });
             }
         }
@@ -177,8 +180,8 @@ impl<'a> Sweep<'a> {
     }
 }
 
-fn mark(row: &Row, metric: &Metric, axis: &Parameter) -> Option<Mark> {
-    let mut mark = Mark::new(axis.position(&row.point)?, row.values.valid(metric)?);
+fn mark(row: &Row, metric: &Metric, axis: &Parameter) -> Option<DataPoint> {
+    let mut mark = DataPoint::new(axis.position(&row.point)?, row.values.valid(metric)?);
     mark.has_failed = row.status == Status::Fail;
     mark.attributes = format!(
         r#"data-row="{}" data-metric="{}" data-value="{}""#,

@@ -1,8 +1,10 @@
-use rumormill_metrics::{FaultReport, Record, Span, VariantResult, causes};
+//! Time series charts with phases and faults marked.
+
+use rumormill_metrics::{FaultReport, RawData, SeriesInterval, VariantResult, categories};
 
 use super::{
-    Chart, Drawn, POINTS_MAX, Size, VARIANTS_MAX,
-    bytes::{CAUSE_COLORS, OTHERS, cause_color, legend_of_causes},
+    Chart, POINTS_MAX, PlottedVariant, Size, VARIANTS_MAX,
+    bytes::{CATEGORY_COLORS, OTHERS, category_color, category_legend},
     color, drawn_variants,
     frame::{Axis, Frame, bytes, count, percent, seconds, time},
     legend,
@@ -11,22 +13,20 @@ use super::{
     variant_colors,
 };
 
-/// Reliability gets a panel if writes reached a smaller fraction of the live nodes at some time.
+/// Reliability is only plotted if it drops below this value.
 const OUTAGE_RELIABILITY: f64 = 0.999;
 /// The maximum number of marked faults.
 const MARKS_MAX: usize = 200;
-/// From this ratio of the largest to the smallest value on, an axis of times or bytes is logarithmic.
+/// The max/min ratio at which a latency or bandwidth axis becomes logarithmic.
 const LOG_SCALE_RATIO: f64 = 30.0;
 
 /// A variant with its time series.
-type TimelineSeries<'a> = Drawn<'a, &'a [Span]>;
+type TimelineSeries<'a> = PlottedVariant<'a, &'a [SeriesInterval]>;
 
-fn all_series<'a>(variants: &'a [VariantResult], records: &'a [Record]) -> Vec<TimelineSeries<'a>> {
-    drawn_variants(
-        variants,
-        records,
-        |_, record| if record.spans.len() > 1 { Some(&record.spans[..]) } else { None },
-    )
+fn all_series<'a>(variants: &'a [VariantResult], raw_data: &'a [RawData]) -> Vec<TimelineSeries<'a>> {
+    drawn_variants(variants, raw_data, |_, raw_data| {
+        if raw_data.time_series.len() > 1 { Some(&raw_data.time_series[..]) } else { None }
+    })
 }
 
 /// A chart of one value over time.
@@ -34,7 +34,8 @@ struct Panel {
     title: &'static str,
     caption: &'static str,
     name: &'static str,
-    /// The time since the start of the measured phase, and the value. Empty if the chart says nothing about the variant.
+    /// Extracts `(seconds into the measured phase, value)` points. Empty if the panel doesn't apply to the
+    /// variant.
     points: fn(&TimelineSeries<'_>) -> Vec<(f64, f64)>,
     label: fn(f64) -> String,
     /// Creates the scale from the smallest value above 0 and the largest value.
@@ -44,13 +45,16 @@ struct Panel {
 const PANELS: [Panel; 6] = [
     Panel {
         title: "Convergence over time",
-        caption: "Time until all nodes have a write, 99th percentile of the writes that reach their last node in each second.",
+        caption: "Time until all nodes have a write, 99th percentile of the writes that reach their \
+            last node in each second.",
         name: "convergence, p99",
-        points: |(.., spans)| {
-            let spans = downsample(spans, POINTS_MAX);
-            spans
+        points: |(.., intervals)| {
+            let intervals = downsample(intervals, POINTS_MAX);
+            intervals
                 .iter()
-                .filter_map(|span| Some((span.time_seconds, span.convergence_p99_us? as f64 / 1e6)))
+                .filter_map(|interval| {
+                    Some((interval.time_seconds, interval.convergence_p99_us? as f64 / 1e6))
+                })
                 .collect()
         },
         label: time,
@@ -61,7 +65,7 @@ const PANELS: [Panel; 6] = [
         caption: "Sent per live node and second. Shaded: the measured phase. Numbers: faults, listed below.",
         name: "bytes per node and second",
         points: |series| {
-            sample_points(series, |span| span.wire_bytes_per_second / span.nodes_up.max(1) as f64)
+            sample_points(series, |interval| interval.wire_bytes_per_second / interval.nodes_up.max(1) as f64)
         },
         label: bytes,
         scale: |smallest, largest| Scale::fitting(smallest, largest, LOG_SCALE_RATIO),
@@ -70,18 +74,20 @@ const PANELS: [Panel; 6] = [
         title: "Live nodes over time",
         caption: "Nodes that are up. The axis may not begin at 0.",
         name: "nodes",
-        points: |series| sample_points(series, |span| span.nodes_up as f64),
+        points: |series| sample_points(series, |interval| interval.nodes_up as f64),
         label: count,
         scale: Scale::around,
     },
     Panel {
         title: "Known members over time",
-        caption: "Pairs of a live node and a member that it considers alive, divided by the square of the \
-                  live nodes. 100% means that all nodes know all. Dead members that are still considered alive \
-                  add to it. The axis may not begin at 0.",
+        caption: "Pairs of a live node and a member that it considers alive, divided by the square of \
+            the live nodes. 100% means that all nodes know all. Dead members that are still considered \
+            alive add to it. The axis may not begin at 0.",
         name: "known pairs",
         points: |series| {
-            sample_points(series, |span| span.known_pairs as f64 / (span.nodes_up.max(1) as f64).powi(2))
+            sample_points(series, |interval| {
+                interval.live_member_entries as f64 / (interval.nodes_up.max(1) as f64).powi(2)
+            })
         },
         label: percent,
         scale: Scale::around,
@@ -90,7 +96,7 @@ const PANELS: [Panel; 6] = [
         title: "Scheduler lag over time",
         caption: "How late nodes woke up, 99th percentile. All measured times include this delay.",
         name: "lag, p99",
-        points: |series| sample_points(series, |span| span.lag_p99_us as f64 / 1e6),
+        points: |series| sample_points(series, |interval| interval.lag_p99_us as f64 / 1e6),
         label: time,
         scale: |_, largest| Scale::up_to(largest),
     },
@@ -105,11 +111,14 @@ const PANELS: [Panel; 6] = [
     },
 ];
 
-fn sample_points((.., spans): &TimelineSeries<'_>, value: fn(&Span) -> f64) -> Vec<(f64, f64)> {
-    downsample(spans, POINTS_MAX).iter().map(|span| (span.time_seconds, value(span))).collect()
+fn sample_points((.., intervals): &TimelineSeries<'_>, value: fn(&SeriesInterval) -> f64) -> Vec<(f64, f64)> {
+    downsample(intervals, POINTS_MAX)
+        .iter()
+        .map(|interval| (interval.time_seconds, value(interval)))
+        .collect()
 }
 
-/// The share of live nodes that writes reached. Empty if they always reached nearly all.
+/// The fraction of live nodes that writes reached. Empty unless there was an outage.
 fn reliability((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
     if !variant.convergence.min_reliability.is_some_and(|lowest| lowest < OUTAGE_RELIABILITY) {
         return Vec::new();
@@ -117,9 +126,9 @@ fn reliability((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
     variant.convergence.over_time.iter().map(|part| (part.from_us as f64 / 1e6, part.reliability)).collect()
 }
 
-/// The time series of all variants. Charts without data or with flat lines are left out.
-pub(crate) fn timelines(variants: &[VariantResult], records: &[Record]) -> Vec<Chart> {
-    let all_series = all_series(variants, records);
+/// Plots all variants over time, omitting charts that are empty or flat.
+pub(crate) fn timelines(variants: &[VariantResult], raw_data: &[RawData]) -> Vec<Chart> {
+    let all_series = all_series(variants, raw_data);
     PANELS.iter().filter_map(|panel| over_time(panel, variants, &all_series)).collect()
 }
 
@@ -128,6 +137,7 @@ fn over_time(panel: &Panel, variants: &[VariantResult], all_series: &[TimelineSe
     if lines.iter().all(|line| line.iter().all(|(_, value)| *value == line[0].1)) {
         return None;
     }
+
     let values = lines.iter().flatten().map(|(_, value)| *value).filter(|&value| value > 0.0);
     let smallest = values.clone().reduce(f64::min)?;
     let scale = (panel.scale)(smallest, values.fold(0.0, f64::max));
@@ -135,6 +145,7 @@ fn over_time(panel: &Panel, variants: &[VariantResult], all_series: &[TimelineSe
     for (series, line) in all_series.iter().zip(lines) {
         frame.path(&format!("line {}", color(variant_colors(variants)[series.0])), line);
     }
+
     Some(Chart {
         kind: "timeline",
         title: panel.title.to_owned(),
@@ -144,53 +155,57 @@ fn over_time(panel: &Panel, variants: &[VariantResult], all_series: &[TimelineSe
     })
 }
 
-/// The bytes of each variant by cause, as stacked areas.
-pub(crate) fn causes_over_time(variants: &[VariantResult], records: &[Record]) -> Vec<Chart> {
-    let causes: Vec<_> =
-        causes(&variants[..variants.len().min(VARIANTS_MAX)]).into_iter().take(CAUSE_COLORS - 1).collect();
-    all_series(variants, records).iter().map(|series| stacked_chart(series, &causes)).collect()
+/// The bytes of each variant by category, as stacked areas.
+pub(crate) fn categories_over_time(variants: &[VariantResult], raw_data: &[RawData]) -> Vec<Chart> {
+    let categories: Vec<_> = categories(&variants[..variants.len().min(VARIANTS_MAX)])
+        .into_iter()
+        .take(CATEGORY_COLORS - 1)
+        .collect();
+    all_series(variants, raw_data).iter().map(|series| stacked_chart(series, &categories)).collect()
 }
 
-fn stacked_chart(series: &TimelineSeries<'_>, causes: &[String]) -> Chart {
-    let spans = downsample(series.2, POINTS_MAX / 2);
+fn stacked_chart(series: &TimelineSeries<'_>, categories: &[String]) -> Chart {
+    let intervals = downsample(series.2, POINTS_MAX / 2);
+
     // The upper edge of each layer over time, from the bottom.
-    let mut edges = vec![vec![0.0; spans.len()]];
-    for cause in causes.iter().map(Some).chain([None]) {
+    let mut edges = vec![vec![0.0; intervals.len()]];
+    for category in categories.iter().map(Some).chain([None]) {
         let mut edge = edges.last().cloned().unwrap_or_default();
-        for (span, height) in spans.iter().zip(&mut edge) {
-            let bytes = span.by_cause_bytes_per_second.iter().filter(|(name, _)| match cause {
-                Some(cause) => name == cause,
-                None => !causes.contains(name),
+        for (interval, height) in intervals.iter().zip(&mut edge) {
+            let bytes = interval.bytes_per_second_by_category.iter().filter(|(name, _)| match category {
+                Some(category) => name == category,
+                None => !categories.contains(name),
             });
             let bytes: f64 = bytes.map(|(_, bytes)| bytes.max(0.0)).sum();
-            *height += bytes.max(0.0) / span.nodes_up.max(1) as f64;
+            *height += bytes.max(0.0) / interval.nodes_up.max(1) as f64;
         }
         edges.push(edge);
     }
+
     let largest = edges.last().into_iter().flatten().copied().fold(0.0, f64::max);
     let y = Axis { scale: Scale::up_to(largest), label: bytes, name: "bytes per node and second" };
     let mut frame = time_frame(&y, std::slice::from_ref(series));
     for (layer, pair) in edges.windows(2).enumerate() {
-        let bottom = edge_points(&frame, spans.iter().map(|span| span.time_seconds), &pair[0]);
-        let top = edge_points(&frame, spans.iter().map(|span| span.time_seconds), &pair[1]);
-        let title = causes.get(layer).map_or(OTHERS, String::as_str);
+        let bottom = edge_points(&frame, intervals.iter().map(|interval| interval.time_seconds), &pair[0]);
+        let top = edge_points(&frame, intervals.iter().map(|interval| interval.time_seconds), &pair[1]);
+        let title = categories.get(layer).map_or(OTHERS, String::as_str);
         if pair[1] != pair[0] {
-            frame.svg.area(&format!("fill {}", cause_color(layer)), &top, &bottom, title);
+            frame.svg.area(&format!("fill {}", category_color(layer)), &top, &bottom, title);
         }
     }
+
     Chart {
         kind: "causes-over-time",
         title: format!("{}: bytes by cause over time", series.1.name),
         captions: vec!["Sent per live node and second, stacked.".to_owned()],
-        legend: legend_of_causes(causes),
+        legend: category_legend(categories),
         svg: frame.svg,
     }
 }
 
-/// A frame over the time of all series, with the phases and faults of the first. All variants of a run have
-/// the same ones.
+/// Creates a frame spanning all series. Phases and faults come from the first, since all variants share them.
 fn time_frame(y: &Axis<'_>, all_series: &[TimelineSeries<'_>]) -> Frame {
-    let times = all_series.iter().flat_map(|series| series.2.iter().map(|span| span.time_seconds));
+    let times = all_series.iter().flat_map(|series| series.2.iter().map(|interval| interval.time_seconds));
     let first = times.clone().fold(f64::INFINITY, f64::min);
     let last = times.fold(f64::NEG_INFINITY, f64::max);
     let scale = Scale::Linear(first, if last > first { last } else { first + 1.0 });
@@ -212,14 +227,16 @@ fn phases(frame: &mut Frame, series: &TimelineSeries<'_>, first: f64, last: f64)
         let to = frame.x(measured.min(last));
         frame.svg.rect("phase", (from, top), (to - from, bottom - top), "the measured phase");
     }
+
     // The last sample of a phase marks its end. The warm-up and the measured phase have exact ends.
     let mut ends: Vec<(&str, f64)> = Vec::new();
-    for span in series.2 {
+    for interval in series.2 {
         match ends.last_mut() {
-            Some((name, end)) if *name == span.phase => *end = span.time_seconds,
-            _ => ends.push((&span.phase, span.time_seconds)),
+            Some((name, end)) if *name == interval.phase => *end = interval.time_seconds,
+            _ => ends.push((&interval.phase, interval.time_seconds)),
         }
     }
+
     let mut start_seconds = first;
     for (name, end) in ends {
         let end = match name {
@@ -240,6 +257,7 @@ fn phases(frame: &mut Frame, series: &TimelineSeries<'_>, first: f64, last: f64)
 fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
     let top = frame.top();
     let bottom = frame.bottom();
+
     // Faults that begin at about the same time have a common label.
     let mut labels: Vec<(f64, usize, usize)> = Vec::new();
     for (index, fault) in (1..).zip(faults.iter().take(MARKS_MAX)) {
@@ -255,6 +273,7 @@ fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
             _ => labels.push((from, index, index)),
         }
     }
+
     let mut free_from_x = f64::NEG_INFINITY;
     for (at, first, end) in labels {
         let label = if first == end { first.to_string() } else { format!("{first}–{end}") };
@@ -270,33 +289,42 @@ fn edge_points(frame: &Frame, times: impl Iterator<Item = f64>, values: &[f64]) 
     times.zip(values).map(|(time, &value)| frame.to_pixels((time, value))).collect()
 }
 
-/// Merges neighbouring spans into at most `count_max` spans. Rates become means, the lag becomes the maximum, and
-/// other values are those at the end.
-fn downsample(spans: &[Span], count_max: usize) -> Vec<Span> {
-    let chunk_size = spans.len().div_ceil(count_max.max(2)).max(1);
-    let mut start_seconds = spans.first().map_or(0.0, |span| span.run_seconds);
-    spans
+/// Merges adjacent intervals into at most `count_max`. Rates are averaged, p99 values take the maximum, and
+/// everything else takes the last value.
+fn downsample(intervals: &[SeriesInterval], count_max: usize) -> Vec<SeriesInterval> {
+    let chunk_size = intervals.len().div_ceil(count_max.max(2)).max(1);
+    let mut start_seconds = intervals.first().map_or(0.0, |interval| interval.run_seconds);
+
+    intervals
         .chunks(chunk_size)
         .filter_map(|chunk| {
             let mut merged = chunk.last()?.clone();
             let chunk_seconds = merged.run_seconds - start_seconds;
             if chunk.len() > 1 && chunk_seconds > 0.0 {
                 merged.wire_bytes_per_second = 0.0;
-                merged.by_cause_bytes_per_second.clear();
-                merged.lag_p99_us = chunk.iter().map(|span| span.lag_p99_us).max()?;
-                merged.convergence_p99_us = chunk.iter().map(|span| span.convergence_p99_us).max()?;
-                for span in chunk {
-                    let fraction = (span.run_seconds - start_seconds) / chunk_seconds;
-                    start_seconds = span.run_seconds;
-                    merged.wire_bytes_per_second += span.wire_bytes_per_second * fraction;
-                    for (cause, rate) in &span.by_cause_bytes_per_second {
-                        match merged.by_cause_bytes_per_second.iter_mut().find(|(name, _)| name == cause) {
+                merged.bytes_per_second_by_category.clear();
+                merged.lag_p99_us = chunk.iter().map(|interval| interval.lag_p99_us).max()?;
+                merged.convergence_p99_us = chunk.iter().map(|interval| interval.convergence_p99_us).max()?;
+
+                for interval in chunk {
+                    let fraction = (interval.run_seconds - start_seconds) / chunk_seconds;
+                    start_seconds = interval.run_seconds;
+                    merged.wire_bytes_per_second += interval.wire_bytes_per_second * fraction;
+                    for (category, rate) in &interval.bytes_per_second_by_category {
+                        match merged
+                            .bytes_per_second_by_category
+                            .iter_mut()
+                            .find(|(name, _)| name == category)
+                        {
                             Some((_, sum)) => *sum += rate * fraction,
-                            None => merged.by_cause_bytes_per_second.push((cause.clone(), rate * fraction)),
+                            None => {
+                                merged.bytes_per_second_by_category.push((category.clone(), rate * fraction))
+                            }
                         }
                     }
                 }
             }
+
             start_seconds = merged.run_seconds;
             Some(merged)
         })
@@ -309,27 +337,30 @@ mod tests {
 
     #[test]
     fn merged_spans_have_the_same_total_bytes() {
-        let span = |second: u32| Span {
+        let interval = |second: u32| SeriesInterval {
             time_seconds: f64::from(second),
             run_seconds: f64::from(second),
             wire_bytes_per_second: f64::from(second % 7),
-            by_cause_bytes_per_second: vec![("probe".to_owned(), f64::from(second % 7))],
-            ..Span::default()
+            bytes_per_second_by_category: vec![("probe".to_owned(), f64::from(second % 7))],
+            ..SeriesInterval::default()
         };
-        let spans: Vec<_> = (1..=1_000).map(span).collect();
-        let total = |spans: &[Span]| {
+        let intervals: Vec<_> = (1..=1_000).map(interval).collect();
+        let total = |intervals: &[SeriesInterval]| {
             let mut began = 1.0;
             let mut sum = 0.0;
-            for span in spans {
-                sum += (span.run_seconds - began) * span.wire_bytes_per_second;
-                began = span.run_seconds;
-                let causes: f64 = span.by_cause_bytes_per_second.iter().map(|(_, rate)| rate).sum();
-                assert!((causes - span.wire_bytes_per_second).abs() < 1e-9);
+            for interval in intervals {
+                sum += (interval.run_seconds - began) * interval.wire_bytes_per_second;
+                began = interval.run_seconds;
+                let categories: f64 =
+                    interval.bytes_per_second_by_category.iter().map(|(_, rate)| rate).sum();
+                assert!((categories - interval.wire_bytes_per_second).abs() < 1e-9);
             }
             sum
         };
-        let thin = downsample(&spans, 100);
-        assert!(thin.len() == 100 && (total(&thin) - total(&spans)).abs() < 1e-6 * total(&spans));
-        assert_eq!(downsample(&spans[..50], 100), spans[..50]);
+
+        let thin = downsample(&intervals, 100);
+        assert_eq!(thin.len(), 100);
+        assert!((total(&thin) - total(&intervals)).abs() < 1e-6 * total(&intervals));
+        assert_eq!(downsample(&intervals[..50], 100), intervals[..50]);
     }
 }

@@ -1,4 +1,4 @@
-//! One metric against another. Each variant has a mark for each setting, and a line through the best ones.
+//! Trade-off plots of two metrics, with a marker per configuration and a line along each Pareto front.
 
 use rumormill_metrics::Metric;
 
@@ -12,17 +12,17 @@ use super::{
     sweep::STDDEV_CAPTION,
 };
 
-/// From this ratio of the largest to the smallest value on, an axis is logarithmic.
+/// The max/min ratio at which an axis becomes logarithmic.
 const LOG_SCALE_RATIO: f64 = 10.0;
 const RING_RADIUS: f64 = 8.5;
-/// Length of the arrow of a lower bound.
+/// Length of the arrow that marks a lower bound.
 const ARROW_LENGTH: f64 = 12.0;
 const LABEL_HEIGHT: f64 = 12.0;
 const KEY_ROW_HEIGHT: f64 = 18.0;
-/// Length of the line before a name in the key.
+/// Length of a line sample in the legend.
 const KEY_LINE_LENGTH: f64 = 30.0;
 const KEY_GAP: f64 = 5.0;
-/// The least height of the plot above the key.
+/// Minimum plot height, excluding the legend.
 const PLOT_HEIGHT_MIN: f64 = 380.0;
 
 /// The parts that all charts of a sweep have in common.
@@ -30,25 +30,27 @@ const PLOT_HEIGHT_MIN: f64 = 380.0;
 struct Shared {
     metrics: [Metric; 2],
     scales: [Scale; 2],
-    /// The name of each contender that is drawn, with the number of its colour.
+    /// The name and color index of each plotted series.
     colors: Vec<(String, usize)>,
     caption: String,
 }
 
-/// A chart for each combination of the parameters that are no settings. There is none with fewer than two valid rows.
+/// Creates one chart per combination of the non-tunable parameters. Requires at least two valid rows.
 pub(crate) fn trade_off_charts<'a>(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> Vec<Drawing<'a>> {
     let panels = panels(sweep, metrics);
     let all_series: Vec<_> = panels.iter().flat_map(|panel| &panel.all_series).collect();
-    let settings: Vec<_> = all_series.iter().flat_map(|contender| &contender.settings).collect();
+    let settings: Vec<_> = all_series.iter().flat_map(|series| &series.settings).collect();
     if settings.len() < 2 {
         return Vec::new();
     }
+
     let names: Vec<_> =
-        group_by(&all_series, |contender| contender.name.clone()).into_iter().map(|(name, _)| name).collect();
+        group_by(&all_series, |series| series.name.clone()).into_iter().map(|(name, _)| name).collect();
     let mut caption = caption(sweep, metrics, &all_series, &settings);
     if names.len() > VARIANTS_MAX {
         caption += &format!(" The chart has the first {VARIANTS_MAX} of {} variants.", names.len());
     }
+
     let numbers = colors(names.iter().take(VARIANTS_MAX).map(String::as_str));
     let shared = Shared {
         metrics: metrics.clone(),
@@ -56,6 +58,7 @@ pub(crate) fn trade_off_charts<'a>(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> 
         colors: names.into_iter().zip(numbers).collect(),
         caption,
     };
+
     let drawing = |panel: Panel| -> Drawing<'a> {
         let shared = shared.clone();
         Box::new(move |size| Some(shared.draw(&panel, size)))
@@ -71,6 +74,7 @@ fn scale(settings: &[&Setting], axis: usize, metric: &Metric) -> Scale {
         means.fold(0.0, f64::max),
         LOG_SCALE_RATIO,
     );
+
     if settings.iter().any(|setting| setting.values[axis].is_lower_bound) {
         scale.with_room_above()
     } else {
@@ -78,7 +82,7 @@ fn scale(settings: &[&Setting], axis: usize, metric: &Metric) -> Scale {
     }
 }
 
-/// The meaning of each kind of mark that the charts have.
+/// Explains the marker styles that appear in the charts.
 fn caption(
     sweep: &Sweep<'_>,
     metrics: &[Metric; 2],
@@ -96,13 +100,14 @@ fn caption(
     let thresholds: Vec<_> =
         sweep.summary.thresholds.iter().map(|result| result.threshold.as_str()).collect();
     let failed = format!("A hollow mark failed {}.", thresholds.join(" or "));
+
     let sentences = [
         (has_order(sweep, metrics), "A line joins the best settings of a variant, and the others are pale."),
         (!nouns.is_empty(), labels.as_str()),
         (has(|setting| setting.is_default), "A ring marks the default."),
-        (all_series.iter().any(|contender| contender.is_model), "A dashed line marks a model."),
+        (all_series.iter().any(|series| series.is_model), "A dashed line marks a model."),
         (has(|setting| setting.has_failed), failed.as_str()),
-        (has(Setting::is_bound), "An arrow marks a lower bound."),
+        (has(Setting::is_lower_bound), "An arrow marks a lower bound."),
         (has(|setting| setting.values.iter().any(|value| value.stddev.is_some())), STDDEV_CAPTION),
         (settings.len() < sweep.summary.rows.len(), omitted.as_str()),
     ];
@@ -120,6 +125,7 @@ impl Shared {
             .collect();
         let key = key(&drawn, size.width);
         let height = (size.height - key.height()).max(PLOT_HEIGHT_MIN);
+
         let names = [0, 1].map(|axis| {
             self.metrics[axis].label.clone()
                 + if matches!(self.scales[axis], Scale::Log(..)) { ", log scale" } else { "" }
@@ -130,22 +136,25 @@ impl Shared {
             name: &names[axis],
         });
         let mut frame = Frame::new(&x, &y, Size { height, ..size });
-        for &(contender, number) in &drawn {
-            let best = contender.settings.iter().filter(|setting| setting.is_best);
+
+        for &(series, number) in &drawn {
+            let best = series.settings.iter().filter(|setting| setting.is_best);
             let points: Vec<_> = best.map(|setting| self.place(&frame, setting)).collect();
-            frame.svg.path(&line_class(contender, number), &points);
+            frame.svg.path(&line_class(series, number), &points);
         }
-        for &(contender, number) in &drawn {
-            for setting in &contender.settings {
-                self.draw_setting(&mut frame, &contender.name, setting, number);
+        for &(series, number) in &drawn {
+            for setting in &series.settings {
+                self.draw_setting(&mut frame, &series.name, setting, number);
             }
         }
         self.add_labels(&mut frame, &drawn);
+
         // A slide grows until the name of each axis fits.
         let width = names.iter().map(|name| 0.8 * text_width(name)).fold(size.width, f64::max);
         let mut svg = Svg::new(width, height + key.height());
         svg.nest((0.0, 0.0), &frame.svg);
         svg.nest((0.0, height), &key);
+
         Chart {
             kind: "trade-off",
             title: panel.conditions.clone(),
@@ -165,6 +174,7 @@ impl Shared {
             .map(|axis| setting.values[axis].range().map(|end| end * in_unit(self.metrics[axis].unit).0));
         let thin = format!("range {}", color(number));
         let mut pale = Svg::new(frame.svg.width(), frame.svg.height());
+
         if setting.values[0].is_lower_bound {
             pale.arrow(&thin, (x, y), (x + RING_RADIUS + ARROW_LENGTH, y));
         } else {
@@ -175,6 +185,7 @@ impl Shared {
         } else {
             pale.line(&thin, (x, frame.y(up[0])), (x, frame.y(up[1])));
         }
+
         let values = [0, 1].map(|axis| setting.values[axis].show(self.metrics[axis].unit)).join(", ");
         let title = format!("{}: {values}", format!("{name} {}", setting.label).trim_end());
         let data = format!(r#"data-best="{}" data-default="{}""#, setting.is_best, setting.is_default);
@@ -186,16 +197,16 @@ impl Shared {
         }
     }
 
-    /// Writes the label of each setting beside its mark, unless it would touch another mark or label.
+    /// Labels each marker, unless the label would overlap something.
     fn add_labels(&self, frame: &mut Frame, drawn: &[(&Series, usize)]) {
         let mut marks = Vec::new();
-        for (contender, number) in drawn {
-            marks.extend(
-                contender.settings.iter().map(|setting| (self.place(frame, setting), setting, *number)),
-            );
+        for (series, number) in drawn {
+            marks
+                .extend(series.settings.iter().map(|setting| (self.place(frame, setting), setting, *number)));
         }
         marks.sort_by_key(|(_, setting, _)| !setting.is_best);
-        // The centre and half the width of each mark and label.
+
+        // The center and half the width of each mark and label.
         let mut taken: Vec<_> = marks.iter().map(|(place, ..)| (*place, RING_RADIUS)).collect();
         for ((x, y), setting, number) in marks.into_iter().filter(|(_, setting, _)| !setting.label.is_empty())
         {
@@ -207,6 +218,7 @@ impl Shared {
                         (center - other.0).abs() >= half_width + half || (y - other.1).abs() >= LABEL_HEIGHT
                     })
             };
+
             if let Some(center) = [x + distance, x - distance].into_iter().find(is_free) {
                 frame.svg.text(
                     &format!("hint {}", color(number)),
@@ -220,17 +232,17 @@ impl Shared {
     }
 }
 
-fn line_class(contender: &Series, number: usize) -> String {
-    format!("{} {}", if contender.is_model { "dashed" } else { "solid" }, color(number))
+fn line_class(series: &Series, number: usize) -> String {
+    format!("{} {}", if series.is_model { "dashed" } else { "solid" }, color(number))
 }
 
-/// The line, the mark and the name of each contender, in rows of this width.
+/// Draws the legend, wrapped to `width`.
 fn key(drawn: &[(&Series, usize)], width: f64) -> Svg {
     let mut places = Vec::new();
     let mut x = 0.0;
     let mut y = KEY_ROW_HEIGHT / 2.0;
-    for (contender, _) in drawn {
-        let length = KEY_LINE_LENGTH + text_width(&contender.name) + 3.0 * KEY_GAP;
+    for (series, _) in drawn {
+        let length = KEY_LINE_LENGTH + text_width(&series.name) + 3.0 * KEY_GAP;
         if x > 0.0 && x + length > width {
             x = 0.0;
             y += KEY_ROW_HEIGHT;
@@ -238,11 +250,12 @@ fn key(drawn: &[(&Series, usize)], width: f64) -> Svg {
         places.push((x, y));
         x += length;
     }
+
     let mut svg = Svg::new(width, y + KEY_ROW_HEIGHT / 2.0);
-    for (&(contender, number), (x, y)) in drawn.iter().zip(places) {
-        svg.line(&line_class(contender, number), (x, y), (x + KEY_LINE_LENGTH, y));
+    for (&(series, number), (x, y)) in drawn.iter().zip(places) {
+        svg.line(&line_class(series, number), (x, y), (x + KEY_LINE_LENGTH, y));
         svg.marker(number, false, (x + KEY_LINE_LENGTH / 2.0, y), "", "");
-        svg.text("step", Anchor::Start, (x + KEY_LINE_LENGTH + KEY_GAP, y + 4.0), &contender.name);
+        svg.text("step", Anchor::Start, (x + KEY_LINE_LENGTH + KEY_GAP, y + 4.0), &series.name);
     }
     svg
 }

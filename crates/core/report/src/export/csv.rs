@@ -1,14 +1,14 @@
-//! Comma-separated values (RFC 4180), as far as our tables use them.
+//! Helpers for reading and writing CSV (RFC 4180).
 
 use rumormill_protocol::printable_lines;
 
 use super::error::FileProblem;
 
-/// The largest number that a table may contain, in seconds or bytes per second. No cluster sends a petabyte per second.
+/// A sanity limit for parsed numbers, in seconds or bytes per second. No cluster sends a petabyte per second.
 pub(crate) const NUMBER_MAX: f64 = 1e15;
 
-/// Formats a field, with quotes if necessary. Control characters are escaped.
-/// An apostrophe in front of `=`, `+`, `-`, `@` or a tab prevents spreadsheets from running the text as a formula.
+/// Formats a field, with quotes if necessary. Control characters are escaped. An apostrophe in front of `=`,
+/// `+`, `-`, `@` or a tab prevents spreadsheets from running the text as a formula.
 pub fn field(text: &str) -> String {
     let mut text = printable_lines(text);
     if text.starts_with(['=', '+', '-', '@', '\t']) && text.parse::<f64>().is_err() {
@@ -20,7 +20,7 @@ pub fn field(text: &str) -> String {
 /// Parses a table into rows of fields. The first row is the header.
 ///
 /// # Errors
-/// If the text is no table or is truncated.
+/// If the input is malformed, empty or truncated.
 pub(crate) fn rows(text: &str) -> Result<Vec<Vec<String>>, FileProblem> {
     let lines = csv::ReaderBuilder::new().has_headers(false).from_reader(text.as_bytes()).into_deserialize();
     let rows: Result<Vec<_>, csv::Error> = lines.collect();
@@ -28,7 +28,7 @@ pub(crate) fn rows(text: &str) -> Result<Vec<Vec<String>>, FileProblem> {
     if !text.ends_with('\n') || rows.as_ref().is_ok_and(Vec::is_empty) {
         return Err(FileProblem::Truncated);
     }
-    rows.map_err(FileProblem::NoTable)
+    rows.map_err(FileProblem::InvalidCsv)
 }
 
 /// Formats a number with at most 3 decimals and no trailing zeros.
@@ -43,11 +43,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn written_fields_read_back_unchanged() {
+    fn written_fields_round_trip() {
         let fields = ["plain", "a,b", "say \"so\"", "two\nlines", "-1.5", ""];
         let line: Vec<_> = fields.map(field).into();
         let text = format!("1,2,3,4,5,6\r\n{}\r\n", line.join(","));
-        assert_eq!(rows(&text).expect("written above")[1], fields);
+        assert_eq!(rows(&text).expect("serialized output should parse")[1], fields);
     }
 
     #[test]
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn a_formula_becomes_text() {
+    fn spreadsheet_formulas_are_escaped() {
         assert_eq!(field("=1+1"), "'=1+1");
         assert_eq!(field("@now"), "'@now");
         assert_eq!(field("\t=1+1"), "'\t=1+1");

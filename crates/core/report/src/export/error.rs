@@ -1,8 +1,10 @@
+//! Errors from reading a saved result's data files.
+
 use std::io;
 
 use thiserror::Error;
 
-/// A file beside a result that cannot be read back.
+/// A data file in a saved result is unreadable or corrupt.
 #[derive(Debug, Error)]
 #[error("{file}: {problem}")]
 pub struct SavedFileError {
@@ -10,7 +12,6 @@ pub struct SavedFileError {
     problem: FileProblem,
 }
 
-/// The problem of a file.
 #[derive(Debug, Error)]
 pub(crate) enum FileProblem {
     #[error(transparent)]
@@ -18,21 +19,21 @@ pub(crate) enum FileProblem {
     #[error("the file is empty or truncated")]
     Truncated,
     #[error(transparent)]
-    NoTable(csv::Error),
-    #[error("the column {0} is missing")]
+    InvalidCsv(csv::Error),
+    #[error("missing column `{0}`")]
     MissingColumn(String),
-    #[error("{0:.20} is not a number")]
-    NoNumber(String),
-    #[error("{0:.20} is not a whole number")]
-    NoWholeNumber(String),
-    #[error("{text:.20} is not a possible value of {column}")]
-    Impossible { text: String, column: String },
-    #[error("a line does not have HdrHistogram's log format")]
-    NoHistogramLog,
-    #[error("its percentiles differ from those in result.json, so it belongs to another run")]
+    #[error("expected a number, found `{0:.20}`")]
+    InvalidNumber(String),
+    #[error("expected an integer, found `{0:.20}`")]
+    InvalidInteger(String),
+    #[error("value `{text:.20}` is out of range for column `{column}`")]
+    OutOfRange { text: String, column: String },
+    #[error("not a valid HdrHistogram log")]
+    InvalidHistogramLog,
+    #[error("percentiles don't match `result.json`, so the file belongs to another run")]
     OtherRun,
-    #[error("the histogram {0} cannot be decoded")]
-    NoHistogram(String),
+    #[error("cannot decode histogram `{0}`")]
+    InvalidHistogram(String),
 }
 
 impl FileProblem {

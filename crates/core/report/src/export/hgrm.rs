@@ -1,22 +1,22 @@
 //! A percentile distribution in the text format of HdrHistogram's tools and plotters. Times are in
 //! milliseconds, and bandwidth is in bytes per second.
 
-use rumormill_metrics::{Histogram, Percentiles};
+use rumormill_metrics::{DistributionSpec, Histogram};
 use rumormill_protocol::Unit;
 
-/// Number of lines per halving of the distance to 100 %, as in HdrHistogram's tools.
+/// Number of lines per halving of the distance to 100%, as in HdrHistogram's tools.
 const TICKS_PER_HALF_DISTANCE: f64 = 5.0;
 
 const MICROS_PER_MILLI: f64 = 1_000.0;
 
-pub(crate) fn write(histogram: &Histogram, metric: Percentiles) -> String {
+pub(crate) fn write(histogram: &Histogram, metric: DistributionSpec) -> String {
     let scale = if metric.unit() == Unit::Rate { 1.0 } else { MICROS_PER_MILLI };
     let counts = histogram.counts();
     let total = histogram.count();
     let mut text =
         format!("{:>12} {:>14} {:>10} {:>14}\n\n", "Value", "Percentile", "TotalCount", "1/(1-Percentile)");
-    // Uses percent like HdrHistogram's tools, because the first steps are then whole numbers and their sums
-    // are exact.
+
+    // Work in percent like HdrHistogram's tools, so that the first steps are integers and add up exactly.
     let mut percent = 0.0;
     let mut cumulative_count = 0;
     for step in counts.iter_recorded() {
@@ -33,8 +33,10 @@ pub(crate) fn write(histogram: &Histogram, metric: Percentiles) -> String {
             }
         }
     }
-    // The last line has no value of 1/(1-Percentile), which would be infinite. Plotters ignore this line.
+
+    // The last line omits 1/(1-Percentile), which would be infinite. Plotters ignore it.
     text += &(format_line(counts.max() as f64 / scale, 100.0, total) + "\n");
+
     let mean = counts.mean() / scale;
     let deviation = counts.stdev() / scale;
     let max = counts.max() as f64 / scale;
@@ -46,7 +48,7 @@ fn format_line(value: f64, percent: f64, cumulative_count: u64) -> String {
     format!("{value:12.3} {:2.12} {cumulative_count:10}", percent / 100.0)
 }
 
-/// The next percentile. Steps become half as long with each halving of the distance to 100 %.
+/// The next percentile. Steps become half as long with each halving of the distance to 100%.
 fn next(percent: f64) -> f64 {
     let halvings = (100.0 / (100.0 - percent)).log2().floor() + 1.0;
     percent + 100.0 / (TICKS_PER_HALF_DISTANCE * halvings.exp2())
@@ -61,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_thousand_times_give_the_same_lines_as_the_reference() {
+    fn output_matches_the_reference_implementation() {
         let mut histogram = Histogram::default();
         (1..=1_000).for_each(|us| histogram.record(Duration::from_micros(us)));
         let text = write(&histogram, detection::ALL_DEAD);

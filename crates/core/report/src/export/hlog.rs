@@ -1,9 +1,8 @@
 //! HdrHistogram's log format, for `HistogramLogProcessor`, `HistogramLogAnalyzer` and plotters.
 //!
-//! A log has one interval per stored distribution of a variant. It is tagged with the path of the metric, and uses
-//! HdrHistogram's V2 compressed encoding. The log stores the complete distributions of a run. Times are in
-//! microseconds, and bandwidth is in bytes per second. An interval begins at 0 and is as long as the measured phase.
-//! Each stage has a further interval. A metric takes at most 40 kB.
+//! Each of a variant's histograms is one interval spanning the measured phase, tagged with its metric path
+//! and stored in the V2 compressed encoding (at most 40 kB). Each load stage adds another interval. Times are
+//! in microseconds, and bandwidth is in bytes per second.
 
 use std::time::Duration;
 
@@ -20,10 +19,10 @@ use super::error::FileProblem;
 /// Maximum length of an encoded histogram, in characters. Longer ones are rejected.
 const ENCODED_MAX: usize = 1 << 20;
 
-/// The tag of the intervals of stages. Each has the times until all nodes had the writes of its stage.
+/// The tag for per-stage convergence latency intervals.
 const STAGE_TAG: &str = "stages.convergence_us";
 
-/// The log of a measured phase of `seconds`, or `None` without distributions. `name` must be a file stem.
+/// Encodes a log spanning `seconds`, or returns `None` without histograms. `name` must be a file stem.
 pub(crate) fn write(
     name: &str,
     seconds: f64,
@@ -31,6 +30,7 @@ pub(crate) fn write(
     histograms: &Histograms,
 ) -> Option<Vec<u8>> {
     histograms.iter().next()?;
+
     let mut log = Vec::new();
     let mut serializer = V2DeflateSerializer::new();
     let mut head = IntervalLogWriterBuilder::new();
@@ -38,14 +38,16 @@ pub(crate) fn write(
         "[rumormill: variant {name}, times in microseconds, bandwidth in bytes per second]"
     ));
     let mut writer = head.begin_log_with(&mut log, &mut serializer).expect("writing to memory cannot fail");
+
     // A result file may contain a number that is too large for `Duration`.
-    let lasted = Duration::try_from_secs_f64(seconds).unwrap_or_default();
+    let duration = Duration::try_from_secs_f64(seconds).unwrap_or_default();
     let whole =
-        histograms.iter().map(|(metric, histogram)| (metric.path(), [Duration::ZERO, lasted], histogram));
+        histograms.iter().map(|(metric, histogram)| (metric.path(), [Duration::ZERO, duration], histogram));
     let stages = stages.iter().zip(&histograms.stages);
     let stages = stages.map(|(stage, histogram)| {
         (STAGE_TAG, [stage.from_us, stage.duration_us].map(Duration::from_micros), histogram)
     });
+
     for (tag, [start, length], histogram) in whole.chain(stages) {
         let written = writer.write_histogram(&histogram.with_full_range(), start, length, Tag::new(tag));
         written.expect("writing to memory cannot fail, and the encoding has room for all counts");
@@ -58,20 +60,22 @@ pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
     let mut histograms = Histograms::default();
     let mut deserializer = Deserializer::new();
     for entry in IntervalLogIterator::new(log) {
-        let LogEntry::Interval(interval) = entry.map_err(|_| FileProblem::NoHistogramLog)? else {
+        let LogEntry::Interval(interval) = entry.map_err(|_| FileProblem::InvalidHistogramLog)? else {
             continue;
         };
+
         let tag = interval.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
         let mut histogram = || {
             decode(&mut deserializer, interval.encoded_histogram())
-                .ok_or_else(|| FileProblem::NoHistogram(tag.clone()))
+                .ok_or_else(|| FileProblem::InvalidHistogram(tag.clone()))
         };
         if let Some(metric) = Histograms::rows().find(|metric| metric.path() == tag) {
-            histograms.keep(metric, histogram()?);
+            histograms.insert_and_summarize(metric, histogram()?);
         } else if tag == STAGE_TAG && histograms.stages.len() < WriteStage::COUNT_MAX {
             histograms.stages.push(histogram()?);
         }
     }
+
     Ok(histograms)
 }
 
@@ -90,14 +94,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_log_gives_back_the_longest_and_the_shortest_times() {
+    fn extreme_latencies_round_trip() {
         for all_us in [[0, 0, 0], [0, 5, 1_000_000], [1, 2, 3], [0, 7_000, u64::MAX]] {
             let mut histogram = Histogram::default();
             all_us.into_iter().for_each(|us| histogram.record(Duration::from_micros(us)));
             let mut histograms = Histograms::default();
-            histograms.keep(detection::ALL_DEAD, histogram.clone());
+            histograms.insert_and_summarize(detection::ALL_DEAD, histogram.clone());
             let log = write("delta", 0.0, &[], &histograms).expect("there is a distribution");
-            let read = read(&log).expect("written above").get(detection::ALL_DEAD).map(Histogram::summary);
+            let read = read(&log)
+                .expect("serialized output should parse")
+                .get(detection::ALL_DEAD)
+                .map(Histogram::summary);
             assert_eq!(read, Some(histogram.summary()), "{all_us:?}");
         }
     }

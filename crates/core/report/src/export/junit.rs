@@ -5,8 +5,8 @@ use rumormill_protocol::printable;
 
 use crate::{layout::Layout, summary::Status};
 
-/// One test per threshold and row, or a single one for the status if there are no thresholds. In an invalid result,
-/// every test is an error.
+/// One test per threshold and row, or a single one for the status if there are no thresholds. In an invalid
+/// result, every test is an error.
 pub fn render(layout: &Layout) -> String {
     let Layout { title, status, .. } = layout;
     let mut tests = Vec::new();

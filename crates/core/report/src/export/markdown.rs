@@ -4,7 +4,7 @@ use rumormill_protocol::is_hidden;
 
 use crate::layout::{Block, Fact, Layout, Table, threshold_line};
 
-/// The start of every summary, which tells it from a user's file.
+/// The prefix that distinguishes our summaries from a user's files.
 pub(crate) const BEGINNING: &str = "### rumormill ";
 
 /// The status as a heading, followed by conditions, tables, headlines, thresholds and warnings.
@@ -40,12 +40,12 @@ pub fn table(table: &Table) -> String {
     text
 }
 
-/// A line of a table.
+/// Formats one table row.
 pub fn line(first: &str, cells: Vec<String>) -> String {
     format!("| {first} | {} |\n", cells.join(" | "))
 }
 
-/// Escapes a text for Markdown. It stays on one line and cannot mention users.
+/// Escapes text so that it stays on one line and can't inject Markdown or @-mentions.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {

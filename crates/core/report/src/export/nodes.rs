@@ -1,19 +1,19 @@
-//! `nodes.csv`: the traffic of the measured phase, with one row for each node.
+//! `nodes.csv`: per-node traffic during the measured phase.
 //!
-//! Bytes include UDP and IP headers. `zone` is empty without zones. `up_s` is the time for which the node was up.
+//! Byte counts include UDP and IP headers. `zone` is empty without zones, and `up_s` is the node's uptime.
 
-use rumormill_metrics::{NodeTraffic, Record, VariantResult};
+use rumormill_metrics::{NodeTraffic, RawData, VariantResult};
 
 use super::csv::{field, format_number};
 
-const HEAD: &str = "variant,node,zone,up_s,sent_bytes,received_bytes\n";
+const HEADER: &str = "variant,node,zone,up_s,sent_bytes,received_bytes\n";
 
-/// The table. `None` if the record has no nodes.
-pub(crate) fn write(variant: &VariantResult, record: &Record) -> Option<String> {
+/// Returns `None` if the raw data has no per-node data.
+pub(crate) fn write(variant: &VariantResult, raw_data: &RawData) -> Option<String> {
     let mut rows = String::new();
 
     let name = field(&variant.name);
-    for (node, traffic) in record.nodes.iter().enumerate() {
+    for (node, traffic) in raw_data.nodes.iter().enumerate() {
         let NodeTraffic { zone, up_seconds, sent_wire_bytes, received_wire_bytes } = traffic;
         let zone = zone.as_deref().map(field).unwrap_or_default();
         rows += &format!(
@@ -21,5 +21,5 @@ pub(crate) fn write(variant: &VariantResult, record: &Record) -> Option<String> 
             format_number(*up_seconds)
         );
     }
-    (!rows.is_empty()).then(|| HEAD.to_owned() + &rows)
+    (!rows.is_empty()).then(|| HEADER.to_owned() + &rows)
 }

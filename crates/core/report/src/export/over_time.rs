@@ -1,10 +1,11 @@
-//! `writes.csv`: how writes spread over the measured phase, with one line for each fiftieth of the phase that has writes.
+//! `writes.csv`: dissemination over time. The measured phase is split into 50 windows, and each one with
+//! writes gets a row.
 //!
-//! - `time_s` is the start of the part.
-//! - `reliability` is the mean share of live nodes that a write reached.
-//! - `convergence_95_s` is the median time until 95 % of the live nodes had a write.
-//! - `hops` is the mean number of hops of the last delivery.
-//! - `duplicates` and `control_messages` are the metrics of these names for the tenth of the phase that contains the part.
+//! - `time_s` is the start of the window.
+//! - `reliability` is the mean fraction of live nodes that a write reached.
+//! - `convergence_95_s` is the median time to reach 95% of live nodes.
+//! - `hops` is the mean hop count of a write's last delivery.
+//! - `duplicates` and `control_messages` are per write, over the enclosing tenth of the phase.
 //!
 //! A field is empty if the protocol has no such metric.
 
@@ -12,10 +13,10 @@ use rumormill_metrics::{ConvergenceWindow, VariantResult};
 
 use super::csv::{field, format_number};
 
-const HEAD: &str = "variant,time_s,writes,reliability,convergence_95_s,hops,duplicates,control_messages\n";
+const HEADER: &str = "variant,time_s,writes,reliability,convergence_95_s,hops,duplicates,control_messages\n";
 
 pub(crate) fn write(variant: &VariantResult) -> Option<String> {
-    let mut table = HEAD.to_owned();
+    let mut table = HEADER.to_owned();
 
     for at in &variant.convergence.over_time {
         let ConvergenceWindow { from_us, writes, reliability, t95_us, last_hops, .. } = at;
@@ -31,5 +32,5 @@ pub(crate) fn write(variant: &VariantResult) -> Option<String> {
         }
         table += &(fields.join(",") + "\n");
     }
-    (table != HEAD).then_some(table)
+    (table != HEADER).then_some(table)
 }

@@ -31,7 +31,7 @@ impl Exposition {
         self.families[index].samples += &format!("{name}{} {value}\n", self::labels(labels));
     }
 
-    /// The complete text.
+    /// Renders all samples in the exposition format.
     pub fn text(&self) -> String {
         self.families.iter().flat_map(|family| [family.head.as_str(), family.samples.as_str()]).collect()
     }
@@ -39,7 +39,7 @@ impl Exposition {
 
 fn labels(labels: &[(&str, &str)]) -> String {
     let quoted = labels.iter().map(|(name, value)| {
-        // The format allows control characters, but a terminal would carry them out.
+        // The format allows control characters, but a terminal would interpret them.
         let value = printable_lines(value).replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
         format!("{name}=\"{value}\"")
     });
@@ -47,7 +47,7 @@ fn labels(labels: &[(&str, &str)]) -> String {
     if all.is_empty() { String::new() } else { format!("{{{}}}", all.join(",")) }
 }
 
-/// The metrics of a result. The names are those of `result.json`, except that times are in seconds.
+/// Exports a result's metrics, named as in `result.json` but with times in seconds.
 pub(crate) fn write(result: &RunResult) -> String {
     let mut exposition = Exposition::default();
     let backend = result.backend.to_string();
@@ -59,28 +59,36 @@ pub(crate) fn write(result: &RunResult) -> String {
         ("backend", &backend),
         ("seed", &seed),
     ];
-    exposition.add("rumormill_result_info", "Program, scenario, backend and seed of the run.", &build, 1.0);
+    exposition.add(
+        "rumormill_result_info",
+        "The run's tool version, scenario, backend and seed.",
+        &build,
+        1.0,
+    );
+
     for variant in &result.variants {
         let labels =
             [("scenario", &*result.scenario), ("variant", &variant.name), ("protocol", &variant.protocol)];
         add_verdict(&mut exposition, &labels, variant.verdict.status);
+
         for section in sections(std::slice::from_ref(variant)) {
-            // Metrics of single nodes and faults have no short name.
+            // Skip per-node and per-fault metrics, which have no short name.
             for metric in section.metrics.iter().filter(|metric| !metric.name.is_empty()) {
                 let Some(value) = metric.value(variant) else { continue };
                 let quantile =
                     metric.statistic.and_then(Statistic::quantile).map(|fraction| fraction.to_string());
                 let (path, label) = family(metric, quantile.as_deref());
                 let (name, value) = name_and_value(path, value);
-                let help = format!("{}: {path} of result.json.", section.title);
+                let help = format!("{}: {path} in result.json.", section.title);
                 exposition.add(&name, &help, &[&labels, label.as_slice()].concat(), value);
             }
         }
     }
+
     exposition.text()
 }
 
-/// The means of an epidemic.
+/// Exports an epidemic's means.
 pub(crate) fn write_epidemic(run: &EpidemicRun) -> String {
     let mut exposition = Exposition::default();
     let labels = [("scenario", run.scenario.as_str()), ("variant", EpidemicRun::VARIANT)];
@@ -89,7 +97,7 @@ pub(crate) fn write_epidemic(run: &EpidemicRun) -> String {
     for metric in metrics() {
         let Some(estimate) = run.epidemic.estimate(metric) else { continue };
         let (name, value) = name_and_value(&metric.path, estimate.mean);
-        exposition.add(&name, &format!("{}: {} of result.json.", metric.label, metric.path), &labels, value);
+        exposition.add(&name, &format!("{}: {} in result.json.", metric.label, metric.path), &labels, value);
     }
     exposition.text()
 }
@@ -99,11 +107,16 @@ fn add_verdict(exposition: &mut Exposition, labels: &[(&str, &str)], verdict: Ve
         let name = status.to_string();
         let has_status = f64::from(u8::from(verdict == status));
         let labels = [labels, &[("status", &name)]].concat();
-        exposition.add("rumormill_verdict", "1 for the verdict of the variant.", &labels, has_status);
+        exposition.add(
+            "rumormill_verdict",
+            "1 if the variant has this verdict, otherwise 0.",
+            &labels,
+            has_status,
+        );
     }
 }
 
-/// The name of a metric with this path, and its value in base units. `pairs_us.mean` becomes `pairs_mean_seconds`.
+/// Converts a metric to a Prometheus name and base units, so `pairs_us.mean` becomes `pairs_mean_seconds`.
 fn name_and_value(path: &str, value: f64) -> (String, f64) {
     let mut words: Vec<_> = path.split(['.', '_']).collect();
     let is_time = words.contains(&"us");
@@ -114,10 +127,10 @@ fn name_and_value(path: &str, value: f64) -> (String, f64) {
     (format!("rumormill_{}", words.join("_")), if is_time { value / 1e6 } else { value })
 }
 
-/// Splits the path of a metric into the name of its family and a label. Causes and quantiles are labels.
+/// Splits a metric path into its family name and an optional `cause` or `quantile` label.
 fn family<'a>(metric: &'a Metric, quantile: Option<&'a str>) -> (&'a str, Option<(&'a str, &'a str)>) {
-    match (metric.cause(), quantile) {
-        (Some(cause), _) => (metric.field, Some(("cause", cause))),
+    match (metric.category(), quantile) {
+        (Some(category), _) => (metric.field, Some(("cause", category))),
         (_, Some(quantile)) => (metric.field, Some((QUANTILE, quantile))),
         _ => (&metric.path, None),
     }

@@ -1,7 +1,7 @@
 //! `summary.csv`, with a line per row, and `runs.csv`, with a line per run.
 //!
-//! Numbers are in base units: bytes, seconds and fractions from 0 to 1. A field is empty if its metric is missing,
-//! invalid or only a lower bound.
+//! Numbers are in base units: bytes, seconds and fractions from 0 to 1. A field is empty if its metric is
+//! missing, invalid or only a lower bound.
 
 use rumormill_metrics::Level;
 
@@ -25,7 +25,7 @@ pub struct Line<'a> {
     pub warnings: Vec<&'a str>,
 }
 
-/// A file with these columns between the variant and the status.
+/// Renders a CSV file with `columns` between the variant and status columns.
 pub fn table(columns: &[impl AsRef<str>], lines: &[Line<'_>]) -> String {
     let keys = lines.iter().take(1).flat_map(|line| line.point.pairs()).map(|(key, _)| key);
     let head = keys.chain(["variant"]).chain(columns.iter().map(AsRef::as_ref)).chain(["status", "warnings"]);
@@ -80,8 +80,9 @@ pub(crate) fn runs(summary: &Summary) -> String {
 
 /// The fixed columns, followed by any other metric that has a threshold.
 fn metric_names(summary: &Summary) -> Vec<String> {
-    let judged = summary.parsed_thresholds().into_iter().map(|threshold| threshold.metric().name.clone());
-    distinct(summary.catalog(Level::Listed).map(|metric| metric.name.clone()).chain(judged))
+    let with_threshold =
+        summary.parsed_thresholds().into_iter().map(|threshold| threshold.metric().name.clone());
+    distinct(summary.catalog(Level::Listed).map(|metric| metric.name.clone()).chain(with_threshold))
 }
 
 fn numbers(values: &Values, metrics: &[String]) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! Places charts on a page.
+//! Chart layout for the HTML report.
 
 use maud::{Markup, PreEscaped, html};
 
@@ -10,15 +10,16 @@ const LARGE_WIDTH: f64 = 1_080.0;
 
 const CHART_GAP: f64 = 30.0;
 
-/// Least height of a histogram.
+/// Minimum height of a histogram.
 const HISTOGRAM_HEIGHT: f64 = 200.0;
 
-/// Charts that fill the width of the page together.
+/// Lays out charts in a full-width grid.
 pub fn large_charts(drawings: &[Drawing<'_>]) -> Markup {
     let drawings: Vec<_> = drawings.iter().filter(|draw| draw(Size::SMALL).is_some()).collect();
     let columns = if drawings.len() == 4 { 2 } else { drawings.len().clamp(1, 3) };
     let width = (LARGE_WIDTH + CHART_GAP) / columns as f64 - CHART_GAP;
     let wide = Size { width, height: 170.0 + width / 5.0 };
+
     html! {
         @if !drawings.is_empty() {
             div.large style={ "--columns: " (columns) } {
@@ -28,13 +29,13 @@ pub fn large_charts(drawings: &[Drawing<'_>]) -> Markup {
     }
 }
 
-/// Flat charts, one below the other.
+/// Stacks full-width histograms vertically.
 pub(super) fn histograms(drawings: &[Drawing<'_>]) -> Markup {
     let size = Size { width: LARGE_WIDTH, height: HISTOGRAM_HEIGHT };
     html! { div id="histograms" { @for drawing in drawings { (large_figure(drawing, size)) } } }
 }
 
-/// A chart that is drawn twice. The style sheet shows the one that fits the page.
+/// Renders a wide and a narrow version, so that CSS can show whichever fits.
 fn large_figure(draw: &Drawing<'_>, size: Size) -> Markup {
     let narrow_size = Size { height: size.height.min(Size::SMALL.height), ..Size::SMALL };
     let Some((wide, narrow)) = draw(size).zip(draw(narrow_size)) else { return Markup::default() };
@@ -79,7 +80,7 @@ fn figure(chart: &Chart) -> Markup {
     }
 }
 
-/// A chart as a part of a page. [`Svg`] has already escaped its texts.
+/// Embeds a chart. [`Svg`] has already escaped its text.
 fn inline_svg(svg: &Svg, label: &str) -> Markup {
     PreEscaped(svg.finish(label))
 }
@@ -96,7 +97,7 @@ fn legend(entries: &[(String, String)]) -> Markup {
     }
 }
 
-/// A small square in the colour of a CSS class.
+/// A small square in the color of a CSS class.
 fn swatch(color: &str) -> Markup {
     html! { span class={ "swatch " (color) } {} }
 }

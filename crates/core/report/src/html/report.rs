@@ -1,7 +1,7 @@
 //! The charts and details below the summary of `run`, `compare` and `diff`.
 
 use maud::{Markup, PreEscaped, html};
-use rumormill_metrics::{Record, VariantResult, convergence, detection, usage};
+use rumormill_metrics::{RawData, VariantResult, convergence, detection, usage};
 
 use super::{
     block,
@@ -21,19 +21,23 @@ use crate::{
 pub fn report(report: &Report, layout: &Layout) -> String {
     let summary = &report.summary;
     let sweep = Sweep::new(summary);
-    let (runs, records) = report.first_clusters();
+    let (runs, raw_data) = report.first_clusters();
     let is_repeated = summary.rows.iter().any(|row| row.samples.runs > 1);
 
     let body = html! {
         (large_charts(&sweep.main_charts()))
         (histograms(&chart::histogram_charts(report)))
         @if summary.is_sweep() {
-            (chart_section("More charts", "more", sweep.other_charts().iter().filter_map(|draw| draw(Size::SMALL))))
+            (chart_section(
+                "More charts",
+                "more",
+                sweep.other_charts().iter().filter_map(|draw| draw(Size::SMALL)),
+            ))
         } @else if is_repeated && !runs.is_empty() {
             p.note { "The following charts show the first seed." }
         }
         (zones(&runs))
-        (run_charts(&runs, &records))
+        (run_charts(&runs, &raw_data))
         details id="all-metrics" {
             summary { "All metrics and the machine" }
             @for content in all_metrics(report) { (block(&content)) }
@@ -46,25 +50,26 @@ pub fn report(report: &Report, layout: &Layout) -> String {
         }
         footer {
             "Each byte counts once, at its sender. A > marks a lower bound, and a ! marks an invalid value. "
-            code { "rumormill report DIR" } " recreates this page, or creates one for a single run's subdirectory."
+            code { "rumormill report DIR" }
+            " recreates this page, or creates one for a single run's subdirectory."
         }
         script type="application/json" id="summary" { (embedded_json(&summary.json())) }
     };
     page(layout, body)
 }
 
-fn run_charts(runs: &[VariantResult], records: &[Record]) -> Markup {
-    let bandwidth = [chart::by_cause(runs), chart::by_layer(runs)];
+fn run_charts(runs: &[VariantResult], raw_data: &[RawData]) -> Markup {
+    let bandwidth = [chart::by_category(runs), chart::by_layer(runs)];
     let times = [
-        chart::convergence(runs, records),
-        chart::percentiles("Delivery latency", convergence::DELIVERY, runs, records),
-        chart::percentiles("Convergence", convergence::T100, runs, records),
-        chart::percentiles("Detection per observer", detection::PAIRS, runs, records),
+        chart::convergence(runs, raw_data),
+        chart::percentiles("Delivery latency", convergence::DELIVERY, runs, raw_data),
+        chart::percentiles("Convergence", convergence::TIME_TO_ALL, runs, raw_data),
+        chart::percentiles("Detection per observer", detection::PER_OBSERVER, runs, raw_data),
     ];
-    let over_time = chart::timelines(runs, records)
+    let over_time = chart::timelines(runs, raw_data)
         .into_iter()
-        .chain(chart::causes_over_time(runs, records))
-        .chain(chart::percentiles("Scheduler lag", usage::SCHEDULER_LAG, runs, records));
+        .chain(chart::categories_over_time(runs, raw_data))
+        .chain(chart::percentiles("Scheduler lag", usage::SCHEDULER_LAG, runs, raw_data));
 
     html! {
         (chart_section("Bandwidth", "bytes", bandwidth.into_iter().flatten()))
@@ -89,13 +94,18 @@ fn heatmap(matrix: &ZoneMatrix) -> Markup {
     let darkest = matrix.rows.iter().flatten().flatten().map(|cell| cell.value).fold(1, u64::max) as f64;
     html! {
         div.scroll { table.heat {
-            thead { tr { td {} @for zone in &matrix.zones { th scope="col" { (matrix.prefixes.column) " " (zone) } } } }
+            thead { tr {
+                td {}
+                @for zone in &matrix.zones { th scope="col" { (matrix.prefixes.column) " " (zone) } }
+            } }
             @for (zone, cells) in matrix.zones.iter().zip(&matrix.rows) {
                 tr {
                     th scope="row" { (matrix.prefixes.row) " " (zone) }
                     @for cell in cells {
                         @if let Some(cell) = cell {
-                            td style=(format!("--heat: {:.0}%", 100.0 * cell.value as f64 / darkest)) { (cell.text) }
+                            td style=(format!("--heat: {:.0}%", 100.0 * cell.value as f64 / darkest)) {
+                                (cell.text)
+                            }
                         } @else {
                             td { (crate::format::NO_VALUE) }
                         }

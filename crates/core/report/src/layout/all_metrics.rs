@@ -3,7 +3,7 @@
 use rumormill_metrics::{Environment, Level, Metric, Optimization, VariantResult, all_sections, sections};
 use rumormill_protocol::units;
 
-use super::{Block, Fact, Table, marked, zones};
+use super::{Block, Fact, Table, with_warning_markers, zones};
 use crate::{
     format::{NO_VALUE, distinct},
     summary::{Report, Summary, Value},
@@ -24,16 +24,18 @@ pub(crate) fn all_metrics(report: &Report) -> Vec<Block> {
 /// Every named metric, with a column per row. It includes percentiles that have few samples.
 fn aggregates(summary: &Summary) -> Table {
     let rows = &summary.rows;
-    let mut table =
-        Table::new("", rows.iter().map(|row| marked(&row.name(), &[row.name()], &summary.warnings)));
+    let mut table = Table::new(
+        "",
+        rows.iter().map(|row| with_warning_markers(&row.name(), &[row.name()], &summary.warnings)),
+    );
 
     let nonzero = rows.iter().flat_map(|row| row.values.metrics.iter()).filter(|(_, number)| **number != 0.0);
     let names = distinct(nonzero.map(|(name, _)| name));
-    let causes =
-        names.into_iter().filter_map(|name| Metric::find(name)).filter(|metric| metric.cause().is_some());
+    let categories =
+        names.into_iter().filter_map(|name| Metric::find(name)).filter(|metric| metric.category().is_some());
 
     let sections = all_sections().into_iter().map(|section| (section.title, section.metrics));
-    for (title, mut metrics) in sections.chain([("Bandwidth by message type", causes.collect())]) {
+    for (title, mut metrics) in sections.chain([("Bandwidth by message type", categories.collect())]) {
         metrics.retain(|metric| metric.level >= Level::Full && summary.has(metric));
         if !metrics.is_empty() {
             table.heading(title);

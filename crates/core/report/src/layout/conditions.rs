@@ -1,4 +1,4 @@
-//! The lines that say what was measured. A quantity that differs between rows, zones or groups appears as a range.
+//! Describes the benchmark conditions. Quantities that differ between rows, zones or groups appear as ranges.
 
 use rumormill_protocol::units;
 use rumormill_scenario::Clock;
@@ -9,7 +9,7 @@ use crate::{
     summary::{Cluster, Conditions, Epidemic, Network, Row, Summary},
 };
 
-/// A scenario can have any number of settings. Its file has them all.
+/// Further settings are only counted, since the scenario file lists them all.
 const SETTINGS_MAX: usize = 6;
 
 pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
@@ -28,7 +28,8 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     facts
 }
 
-/// The cluster, network and workload of these rows, plus their faults, common settings and models if they have any.
+/// The cluster, network and workload of these rows, plus their faults, common settings and models if they
+/// have any.
 pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
     let Some(nodes) = range(clusters.iter().map(|cluster| cluster.nodes as f64), short_number) else {
         return Vec::new();
@@ -46,6 +47,7 @@ pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
         Fact::new("program", programs.join(", ")),
         Fact::new("model of", models.join(", ")),
     ];
+
     let caveats = distinct(clusters.iter().filter_map(|cluster| cluster.limitations.as_ref()));
     facts.extend(caveats.into_iter().map(|text| Fact::new("caveat", text)));
     facts.retain(|fact| !fact.text.is_empty());

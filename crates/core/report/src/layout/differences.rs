@@ -38,6 +38,7 @@ fn cells(difference: &Difference, mark: &str) -> Vec<String> {
         (None, Some(_)) => "few samples",
         (None, None) => NO_VALUE,
     };
+
     vec![
         difference.fraction().map_or_else(|| "from 0".to_owned(), units::change) + mark,
         difference.allowed_fraction().map_or_else(|| NO_VALUE.to_owned(), units::percent),

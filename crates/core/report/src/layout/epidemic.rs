@@ -1,4 +1,5 @@
-//! A single epidemic next to the values that theory predicts.
+//! Lays out the result of one epidemic (an abstract rumor-spreading simulation) next to its theoretical
+//! values.
 
 use rumormill_metrics::{EpidemicResult, EpidemicRun};
 use rumormill_protocol::units;

@@ -1,4 +1,4 @@
-//! The fixed rules by which metrics join bandwidth, convergence and detection in a summary.
+//! Rules for which metrics a summary shows in addition to bandwidth, convergence and detection.
 
 use rumormill_metrics::Metric;
 
@@ -21,7 +21,7 @@ const EXTRAS: [(&str, [&str; 2], Rule); 22] = [
     ("undelivered", ["undelivered", "writes"], NONZERO),
     ("undelivered-new", ["undelivered", "to new nodes"], NONZERO),
     ("disappeared", ["disappeared", "writes"], NONZERO),
-    ("rejected-writes", ["refused", "writes"], NONZERO),
+    ("rejected-writes", ["rejected", "writes"], NONZERO),
     ("lost-keys", ["lost", "keys"], NONZERO),
     ("diverged", ["diverged", "nodes"], NONZERO),
     ("false-positives", ["false", "positives"], NONZERO),
@@ -77,5 +77,5 @@ pub(super) fn shown_value(row: &Row, metric: &Metric) -> Option<Value> {
 
 /// A row's value with its standard deviation.
 pub(super) fn cell(row: &Row, metric: &Metric) -> Option<String> {
-    Some(shown_value(row, metric)?.show_with_spread(metric.unit))
+    Some(shown_value(row, metric)?.show_with_stddev(metric.unit))
 }

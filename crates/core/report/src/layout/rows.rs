@@ -6,7 +6,7 @@ use rumormill_protocol::units;
 use super::{
     Table,
     extras::{cell, extras, named},
-    marked,
+    with_warning_markers,
 };
 use crate::summary::{Parameter, Point, Status, Summary, Warning};
 
@@ -18,10 +18,12 @@ const MAIN_COLUMNS: [(&str, [&str; 2]); 4] = [
 ];
 
 impl Table {
-    /// Starts a table whose rows are variants at sweep points, with their warning markers and parameter values.
+    /// Starts a table whose rows are variants at sweep points, with their warning markers and parameter
+    /// values.
     pub fn with_variants(rows: &[(&Point, &str)], warnings: &[Warning]) -> Self {
-        let labels =
-            rows.iter().map(|(point, variant)| marked(variant, &[point.row_name(variant)], warnings));
+        let labels = rows
+            .iter()
+            .map(|(point, variant)| with_warning_markers(variant, &[point.row_name(variant)], warnings));
         let mut table = Self::with_labels("variant", labels);
 
         for parameter in Parameter::varied_by(rows.iter().map(|(point, _)| *point)) {
@@ -30,7 +32,7 @@ impl Table {
             let values = rows.iter().map(|(point, _)| Some(parameter.label(&point.value(&parameter.key))));
             table.column(["", if parameter.is_write_rate() { "writes/s" } else { key }], values);
         }
-        table.end_keys();
+        table.end_key_columns();
         table
     }
 }

@@ -1,11 +1,11 @@
-//! A summary with one row, which leaves room for percentiles and histograms.
+//! Lays out a summary with a single row, which leaves room for percentiles and histograms.
 
-use rumormill_metrics::{Histograms, content, detection::FALSE_POSITIVES, throughput};
+use rumormill_metrics::{Histograms, consistency, detection::FALSE_POSITIVES, throughput};
 
 use super::{
     Block, Fact, Table,
     extras::{cell, extras, named, shown_value},
-    marked,
+    with_warning_markers,
 };
 use crate::{
     distribution::Distribution,
@@ -23,7 +23,7 @@ const LINES: [(&str, &str, &str); 3] = [
 ];
 
 pub(super) fn blocks(row: &Row, warnings: &[Warning], histograms: Option<&Histograms>) -> Vec<Block> {
-    let mut table = Table::new(&marked(&row.variant, &[row.name()], warnings), STATISTICS);
+    let mut table = Table::new(&with_warning_markers(&row.variant, &[row.name()], warnings), STATISTICS);
     for (label, prefix, mean) in LINES {
         let cells = STATISTICS.map(|statistic| {
             // Only the mean has room for its standard deviation.
@@ -70,9 +70,9 @@ fn throughput(row: &Row) -> Option<String> {
     Some(format!("{} of {} writes/s{superseded}", delivered?, offered?))
 }
 
-/// `None` if the replicas are damaged, because the counts then have lines of their own.
+/// Returns `None` if replicas diverged or lost keys, because those counts get their own lines.
 fn consistency(row: &Row) -> Option<String> {
-    let counts = [content::DIVERGED, content::LOST_KEYS].map(|spec| row.values.get(&spec.metric()));
+    let counts = [consistency::DIVERGED, consistency::LOST_KEYS].map(|spec| row.values.get(&spec.metric()));
     if counts.iter().flatten().any(|count| count.number > 0.0) {
         return None;
     }

@@ -2,7 +2,8 @@
 
 use rumormill_protocol::printable;
 
-/// Rows of a label and one cell per column. Control characters are escaped on entry, because names come from files.
+/// Rows of a label and one cell per column. Control characters are escaped on entry, because names come from
+/// files.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     /// The heading of the labels.
@@ -43,7 +44,7 @@ impl Table {
     }
 
     /// Declares that the columns so far identify a row, so that a continuation of the table repeats them.
-    pub const fn end_keys(&mut self) {
+    pub const fn end_key_columns(&mut self) {
         self.keys = self.columns.len();
     }
 

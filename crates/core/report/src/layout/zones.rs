@@ -1,5 +1,4 @@
-//! Tables with a row and a column for each zone: traffic, delays of writes, and live nodes that were declared
-//! dead.
+//! Zone-by-zone tables of traffic, delivery latency and false positives.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +16,7 @@ pub(crate) struct ZoneMatrix {
     pub(crate) rows: Vec<Vec<Option<Cell>>>,
 }
 
-/// The words in front of a zone's name.
+/// Prefixes for the zone names in row and column headings.
 pub(crate) struct Prefixes {
     pub(crate) row: &'static str,
     pub(crate) column: &'static str,
@@ -30,7 +29,7 @@ pub(crate) struct Cell {
     pub(crate) value: u64,
 }
 
-/// The terminal shows tables with pairs of zones up to this number of zones. The HTML report always has them.
+/// The terminal omits zone matrices above this size. The HTML report always shows them.
 const TERMINAL_ZONES_MAX: usize = 4;
 
 /// The tables of these runs, which are empty without zones.
@@ -55,7 +54,7 @@ pub(super) fn tables(runs: &[VariantResult]) -> Vec<Table> {
     tables
 }
 
-/// The time until all nodes of a zone have a write.
+/// Median convergence latency within each zone.
 fn arrivals(runs: &[VariantResult]) -> Table {
     let zones: BTreeSet<&String> = runs.iter().flat_map(|run| run.convergence.by_zone.keys()).collect();
     let mut table =
@@ -76,7 +75,7 @@ pub(crate) fn matrices(variant: &VariantResult) -> Vec<ZoneMatrix> {
         matrix(variant, "Time until a write reaches a node, p50", FROM_TO, delay),
         matrix(
             variant,
-            "False positives of live nodes, share of all pairs",
+            "False positives, as a fraction of live pairs",
             Prefixes { row: "nodes of", column: "declare" },
             false_positives,
         ),

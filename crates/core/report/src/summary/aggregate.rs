@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 
 use rumormill_metrics::{
-    Family, Histogram, Histograms, Metric, Percentiles, Statistic, VariantResult, metrics,
+    DistributionSpec, Histogram, Histograms, Metric, MetricGroup, Statistic, VariantResult, metrics,
 };
 
 use super::{Value, Values};
 
-/// The merged histograms of a row. They are stored as sparse counts, because a sweep can have thousands of rows.
+/// The merged histograms of a row. They are stored as sparse counts, because a sweep can have thousands of
+/// rows.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MergedHistograms {
-    counts: Vec<(Percentiles, Vec<(u64, u64)>)>,
-    /// Distributions that lack some of the row's samples, so that their percentiles would mislead.
+    counts: Vec<(DistributionSpec, Vec<(u64, u64)>)>,
+    /// Distributions that are missing samples, so their merged percentiles would be misleading.
     incomplete: BTreeSet<&'static str>,
 }
 
@@ -45,7 +46,7 @@ impl MergedHistograms {
         for (distribution, counts) in &self.counts {
             let mut histogram = Histogram::default();
             histogram.add_entries(counts.iter().copied());
-            histograms.keep(*distribution, histogram);
+            histograms.insert_and_summarize(*distribution, histogram);
         }
         histograms
     }
@@ -54,7 +55,7 @@ impl MergedHistograms {
 /// Combines the runs of a row.
 ///
 /// - Counts of lost or wrong data are summed, so that a single bad run can't be averaged away.
-/// - Tail percentiles come from the merged histogram. Without a complete one, they are those of the worst run.
+/// - Tail percentiles come from the merged histogram, or from the worst run if it is incomplete.
 /// - Everything else is the mean, with the standard deviation across runs.
 ///
 /// Except in sums, invalid values count only if no run has a valid one.
@@ -66,7 +67,7 @@ pub(super) fn aggregate(runs: &[&Values], merged: &MergedHistograms) -> Values {
     let mut names: BTreeSet<&String> = runs.iter().flat_map(|run| run.metrics.keys()).collect();
     let mut measured: Vec<Metric> =
         metrics().iter().filter(|metric| names.remove(&metric.name)).cloned().collect();
-    // The rest are the bytes by cause, which the catalog doesn't list.
+    // The rest are the bytes by category, which the catalog doesn't list.
     measured.extend(names.into_iter().filter_map(|name| Metric::find(name)));
 
     let histograms = merged.expand();
@@ -86,7 +87,7 @@ pub(super) fn aggregate(runs: &[&Values], merged: &MergedHistograms) -> Values {
 fn combine(metric: &Metric, runs: &[&Values], histogram: Option<&Histogram>) -> Value {
     let mut values: Vec<Value> = runs.iter().filter_map(|run| run.get(metric)).collect();
     // A run whose replicas weren't compared may hide any amount of divergence.
-    let is_partly_checked = metric.family == Family::Content && values.len() < runs.len();
+    let is_partly_checked = metric.group == MetricGroup::Consistency && values.len() < runs.len();
     if !metric.is_error_count() && values.iter().any(|value| !value.is_invalid) {
         values.retain(|value| !value.is_invalid);
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_metrics::{
     Difference, Histograms, Level, Measurement, Metric, Problem, Threshold, Verdict, bandwidth::WIRE, mean,
-    metrics, workload::CHANGED,
+    metrics, workload::STATE_CHANGE_RATE,
 };
 
 use super::{
@@ -19,7 +19,7 @@ const LOSSES: [&str; 6] =
 
 /// The variants that ratios refer to.
 #[derive(Clone, Copy, Debug)]
-pub struct Reference {
+pub struct RatioVariants {
     /// The denominator of the `relative` column. Where this variant is absent, the first row takes its place.
     pub baseline: &'static str,
     /// The numerator and the denominator of the headline.
@@ -29,11 +29,11 @@ pub struct Reference {
 /// Collects runs. Create it with the plan, call [`add`](Self::add) for each result, and take a
 /// [`summary`](Self::summary) at any time. Runs that are still missing make their rows invalid.
 pub struct Collector {
-    /// The thresholds to judge.
+    /// The thresholds to evaluate.
     pub thresholds: Vec<Threshold>,
     /// The rows to compare with. Without them, the summary has no ratios.
-    pub reference: Option<Reference>,
-    /// Metrics that each run should list in addition to the usual columns.
+    pub reference: Option<RatioVariants>,
+    /// Metrics to list for each run in addition to the default columns.
     pub extra_metrics: Vec<Metric>,
     /// The summary without aggregates and run metrics.
     outline: Summary,
@@ -57,8 +57,8 @@ struct RunData {
 }
 
 impl Collector {
-    /// Starts a summary of these planned runs, each given by its point, variant and seed. Rows appear in the order
-    /// of their first runs.
+    /// Starts a summary of these planned runs, each given by its point, variant and seed. Rows appear in the
+    /// order of their first runs.
     pub fn new(
         scenario: &str,
         invocation: Invocation,
@@ -143,7 +143,7 @@ impl Collector {
                 row.not_checked = row.not_checked.or(variant.content.not_checked);
                 // In an interrupted run, writes that were still in flight look like anomalies.
                 row.has_anomaly |= !variant.verdict.unfinished
-                    && variant.anomalies.iter().any(rumormill_metrics::Anomaly::is_bad);
+                    && variant.anomalies.iter().any(rumormill_metrics::Anomaly::is_unexpected);
                 if is_first {
                     row.stages.clone_from(&variant.stages);
                 }
@@ -188,7 +188,7 @@ impl Collector {
         }
     }
 
-    /// Aggregates and judges the runs so far.
+    /// Aggregates the runs so far and evaluates the thresholds.
     pub fn summary(&self) -> Summary {
         let mut summary = self.outline.clone();
 
@@ -236,7 +236,8 @@ impl Collector {
         summary
     }
 
-    /// Compares the variants within each point. If every point has just one, compares the points with the first.
+    /// Compares the variants within each point. If every point has just one, compares the points with the
+    /// first.
     fn add_ratios(&self, summary: &mut Summary, baseline: &str) {
         let has_variants = summary.has_variants();
         let rows = &mut summary.rows;
@@ -248,6 +249,7 @@ impl Collector {
                 .or_default()
                 .push(index);
         }
+
         for group in groups.into_values() {
             let baseline =
                 group.iter().copied().find(|&index| rows[index].variant == baseline).unwrap_or(group[0]);
@@ -268,11 +270,12 @@ impl Collector {
             subject: subject.to_owned(),
             baseline: baseline.to_owned(),
             ratio: self.ratio(rows, numerator, denominator)?,
-            state_changes: rows[denominator].values.valid(&CHANGED.metric())?.number,
+            state_changes: rows[denominator].values.valid(&STATE_CHANGE_RATE.metric())?.number,
         })
     }
 
-    /// The mean of the per-seed bandwidth ratios, or `None` if either row's bandwidth can't be taken at face value.
+    /// The mean of the per-seed bandwidth ratios, or `None` if either row's bandwidth can't be taken at face
+    /// value.
     fn ratio(&self, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
         if !is_comparable(&rows[numerator]) || !is_comparable(&rows[denominator]) {
             return None;
@@ -294,7 +297,7 @@ fn is_comparable(row: &Row) -> bool {
 }
 
 impl From<Measurement> for Report {
-    /// The report of a single run, which knows neither its command nor its thresholds.
+    /// Builds a report for a single run, without a command line or thresholds.
     fn from(run: Measurement) -> Self {
         let machine = run.environment().clone();
         let invocation = Invocation { version: machine.version.clone(), machine, ..Invocation::default() };

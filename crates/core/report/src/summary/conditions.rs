@@ -1,4 +1,4 @@
-//! What a row measured. Values come from the run where it measured them, and otherwise from its scenario.
+//! A row's benchmark conditions, as measured where possible and otherwise as configured.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::format::distinct;
 
 /// The prefixes of settings that can appear in [`Cluster::settings`].
 const LISTED: [&str; 6] = ["cluster.", "group ", "network.", "node.", "price_per_gb", "workload."];
-/// The settings that have their own field, or say little about a result.
+/// The prefixes of settings that have their own field, or say little about a result.
 const UNLISTED: [&str; 14] = [
     "cluster.age",
     "cluster.keys_per_node",
@@ -21,7 +21,7 @@ const UNLISTED: [&str; 14] = [
     "network.downlink_rate",
     "network.jitter",
     "network.latency",
-    "network.loss",
+    "network.loss=",
     "network.rate",
     "workload.trace",
     "workload.values",
@@ -44,11 +44,11 @@ pub enum Conditions {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Cluster {
-    /// The number of nodes after the boot.
+    /// The initial cluster size.
     pub nodes: u64,
     /// Where the nodes ran.
     pub backend: BackendKind,
-    /// The clock of real nodes.
+    /// Whether the nodes used the wall clock or the stepped clock, unless they were simulated.
     pub clock: Option<Clock>,
     /// The fidelity of a simulation.
     pub fidelity: Option<String>,
@@ -58,21 +58,22 @@ pub struct Cluster {
     pub program: Option<String>,
     /// The implementation that the nodes imitate, if they are our model of it.
     pub model_of: Option<String>,
-    /// What the model leaves out.
+    /// The model's known limitations.
     pub limitations: Option<String>,
-    /// The modeled network. In real time, the real network's latency and loss come on top.
+    /// The modeled network. On a physical network, its latency and loss are added to these.
     pub network: Network,
     /// The measured workload.
     pub workload: Workload,
     /// The length of the measured phase.
     pub measured_seconds: f64,
-    /// The number of nodes that joined, left or were hit by each kind of fault. A node counts once per fault.
+    /// The number of nodes that joined, left or were targeted by each fault kind. A node counts once per
+    /// fault.
     pub faults: BTreeMap<String, u64>,
     /// Other settings that differ from the defaults, as `key=value`.
     pub settings: Vec<String>,
 }
 
-/// The links between nodes. A list has each distinct value, because zones and groups can have their own.
+/// Link properties. Each list holds the distinct values across zones and groups.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Network {
@@ -98,7 +99,7 @@ pub struct Workload {
     pub writes_per_second: f64,
     /// The number of nodes that write, unless all do.
     pub writers: Option<u64>,
-    /// `json`, `random` or `file`.
+    /// The kind of values written: `json`, `random` or `file`.
     pub values: String,
     /// The mean size of a written value.
     pub write_bytes: Option<f64>,
@@ -173,7 +174,8 @@ impl Cluster {
             fidelity: run.fidelity.clone(),
             agents: run.fleet.as_ref().map_or(0, |fleet| fleet.agents.len() as u64),
             program: run.program_version.as_ref().map(|version| format!("{} {version}", run.protocol)),
-            // For a library, this field holds its command line, which may contain secrets.
+            // If the nodes ran in an external process, the result reuses `model_of` for that process's
+            // command line. Omit it, because it may contain secrets.
             model_of: if run.is_library() { None } else { run.model_of.clone() },
             limitations: run.limitations.clone(),
             network: Network::new(&scenario_toml.parse().unwrap_or_default()),
@@ -193,17 +195,18 @@ impl Cluster {
 
 impl Network {
     fn new(scenario: &Table) -> Self {
-        let common = scenario.get("network");
+        let defaults = scenario.get("network");
         let zones = list(scenario.get("zones")).len();
         let groups = list(scenario.get("group"));
 
-        // The common table describes every pair of zones that has no table of its own.
-        let mut links: Vec<&Value> = list(common.and_then(|network| network.get("between"))).iter().collect();
+        // The `[network]` defaults apply to every pair of zones that has no table of its own.
+        let mut links: Vec<&Value> =
+            list(defaults.and_then(|network| network.get("between"))).iter().collect();
         if zones == 0 || links.len() < zones * (zones + 1) / 2 {
-            links.extend(common);
+            links.extend(defaults);
         }
         let values =
-            |key: &'static str| links.iter().map(move |link| link.get(key).or_else(|| common?.get(key)));
+            |key: &'static str| links.iter().map(move |link| link.get(key).or_else(|| defaults?.get(key)));
         let of_groups = |key: &'static str| groups.iter().filter_map(move |group| group.get(key)).map(Some);
 
         Self {

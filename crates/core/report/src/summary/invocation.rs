@@ -1,4 +1,5 @@
-//! When, how and where a result was made. Summaries get published, so this leaves out secrets and private paths.
+//! When, how and where a result was produced. Secrets and private paths are redacted, because summaries get
+//! published.
 
 use std::path::{Component, Path};
 
@@ -36,8 +37,8 @@ pub struct Invocation {
     pub machine: Environment,
 }
 
-/// Quotes a command's arguments for a shell. Secrets are redacted, paths inside `working_directory` become relative,
-/// and all other paths are reduced to their file name.
+/// Quotes a command's arguments for a shell. Secrets are redacted, paths inside `working_directory` become
+/// relative, and all other paths are reduced to their file name.
 pub fn command_line(arguments: &[String], working_directory: &Path) -> String {
     let mut line = "rumormill".to_owned();
     let mut previous = "";
@@ -90,6 +91,7 @@ pub fn is_secret(key: &str) -> bool {
         }
         lowercase.push(letter.to_ascii_lowercase());
     }
+
     OPAQUE_OPTIONS.contains(&key)
         || lowercase.split(|c: char| !c.is_alphanumeric()).any(|word| SECRET_WORDS.contains(&word))
 }
@@ -114,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_and_foreign_paths_are_left_out() {
+    fn secrets_and_outside_paths_are_redacted() {
         for (arguments, expected) in [
             (
                 &["--rate", "1/node", "--threshold", "bandwidth <= 2kB/s"][..],

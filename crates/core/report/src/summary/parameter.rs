@@ -8,26 +8,26 @@ use crate::format::{bits, bytes, percent, short_number, time};
 const NODES: &str = "cluster.nodes";
 const RATE: &str = "workload.writes_per_second";
 
-/// Keys whose names say too little or too much.
+/// Display names for keys whose last segment would be unclear.
 const NOUNS: [(&str, &str); 13] = [
     (RATE, "writes per second"),
     ("cluster.state_bytes", "state per node"),
-    ("cluster.value_bytes", "size of a value"),
+    ("cluster.value_bytes", "value size"),
     ("network.loss", "packet loss"),
     ("network.rate", "upload rate"),
-    ("workload.write_bytes", "size of a write"),
-    ("fault.nodes", "nodes with the fault"),
-    ("fault.loss", "packet loss of the fault"),
-    ("fault.at", "time of the fault"),
-    ("fault.for", "length of the fault"),
-    ("node.suspicion_mult", "suspicion factor"),
-    ("node.retransmit_mult", "retransmission factor"),
-    ("node.sync_interval", "interval of exchanges"),
+    ("workload.write_bytes", "write size"),
+    ("fault.nodes", "faulty nodes"),
+    ("fault.loss", "fault packet loss"),
+    ("fault.at", "fault start"),
+    ("fault.for", "fault duration"),
+    ("node.suspicion_mult", "suspicion multiplier"),
+    ("node.retransmit_mult", "retransmit multiplier"),
+    ("node.sync_interval", "sync interval"),
 ];
 
-/// Keys whose values are shares from 0 to 1.
+/// Keys whose values are fractions from 0 to 1.
 const FRACTIONS: [&str; 6] =
-    ["loss", "duplicate", "reorder", "delete_fraction", "hot_key_fraction", "gossip_factor"];
+    ["loss", "duplicate", "reorder", "delete_fraction", "hot_fraction", "gossip_factor"];
 
 /// A key with at least two values.
 #[derive(Clone, Debug)]
@@ -38,17 +38,17 @@ pub struct Parameter {
     pub values: Vec<String>,
 }
 
-/// A value that is a number.
+/// A numeric parameter value.
 pub(crate) struct Quantity<'a> {
-    /// In the base unit: bytes, seconds, bits per second, or a share from 0 to 1.
+    /// The value in base units: bytes, seconds, bits per second or a fraction.
     pub(crate) number: f64,
     show: fn(f64) -> String,
-    /// The rest of a relative value, such as `%` or `/node`. Empty for other values.
+    /// The suffix of a relative value, such as `%` or `/node`. Otherwise empty.
     pub(crate) suffix: &'a str,
 }
 
 impl<'a> Quantity<'a> {
-    /// Reads a value of a key. `None` if it is no number.
+    /// Parses a value of `key`, or returns `None` if it isn't numeric.
     pub(crate) fn read(key: &str, value: &'a str) -> Option<Self> {
         let (digits, suffix) = value.split_at(value.find(['%', '/']).unwrap_or(value.len()));
         if let Some(number) = digits.parse().ok().filter(|number: &f64| number.is_finite()) {
@@ -65,7 +65,7 @@ impl<'a> Quantity<'a> {
         }
     }
 
-    /// Another number with the unit of this one.
+    /// Formats `number` in this quantity's unit.
     fn label(&self, number: f64) -> String {
         (self.show)(number) + self.suffix
     }
@@ -82,6 +82,7 @@ impl Parameter {
                 None => all.push(Self { key: key.to_owned(), values: vec![value] }),
             }
         }
+
         all.retain(|parameter| parameter.values.len() > 1);
         for Self { key, values } in all.iter_mut().filter(|parameter| parameter.is_numeric()) {
             let number = |value: &str| Quantity::read(key, value).map_or(0.0, |quantity| quantity.number);
@@ -90,7 +91,7 @@ impl Parameter {
         all
     }
 
-    /// The parameter for the horizontal axis: the first one with the most numbers.
+    /// Chooses the x-axis: the numeric parameter with the most values, or the first on a tie.
     pub fn axis(all: &[Self]) -> Option<&Self> {
         all.iter()
             .rev()
@@ -105,7 +106,7 @@ impl Parameter {
         first.is_some() && self.values.iter().all(|value| suffix(value) == first)
     }
 
-    /// Whether the values are sizes, which differ by factors.
+    /// Whether the values are sizes, which suit a log scale.
     pub(crate) fn is_size(&self) -> bool {
         ["nodes", "keys_per_node"].contains(&last_key_segment(&self.key)) || self.key.ends_with("bytes")
     }
@@ -115,8 +116,8 @@ impl Parameter {
         self.key.starts_with("node.")
     }
 
-    /// Whether the key is a rule by which the nodes of an epidemic act.
-    pub(crate) fn is_of_epidemic(&self) -> bool {
+    /// Whether the key is a tunable epidemic setting.
+    pub(crate) fn is_epidemic_setting(&self) -> bool {
         ["fanout", "stop", "k"].contains(&self.key.as_str())
     }
 
@@ -134,19 +135,19 @@ impl Parameter {
         Quantity::read(&self.key, value).map(|quantity| quantity.number)
     }
 
-    /// The name in a sentence, such as `packet loss`.
+    /// The display name, such as `packet loss`.
     pub(crate) fn noun(&self) -> String {
         let known = NOUNS.iter().find(|(key, _)| *key == self.key);
         known.map_or_else(|| last_key_segment(&self.key).replace('_', " "), |(_, noun)| (*noun).to_owned())
     }
 
-    /// The name of an axis.
+    /// The axis title.
     pub(crate) fn title(&self) -> String {
-        let is_of_cluster = self.key == RATE && !self.values[0].contains('/');
-        self.noun() + if is_of_cluster { " in the cluster" } else { "" }
+        let is_cluster_wide = self.key == RATE && !self.values[0].contains('/');
+        self.noun() + if is_cluster_wide { " in the cluster" } else { "" }
     }
 
-    /// A value with its unit, such as `5 %`.
+    /// A value with its unit, such as `5%`.
     pub fn label(&self, value: &str) -> String {
         Quantity::read(&self.key, value)
             .map_or_else(|| value.to_owned(), |quantity| quantity.label(quantity.number))

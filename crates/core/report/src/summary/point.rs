@@ -23,8 +23,8 @@ impl<K: Into<String>> FromIterator<(K, String)> for Point {
 }
 
 impl Point {
-    /// The points of a matrix. They appear in every output, so secrets and paths are replaced by their position in
-    /// their list, as in `#2`.
+    /// The points of a matrix. They appear in every output, so secrets and paths are replaced by their
+    /// position in their list, as in `#2`.
     pub fn all(matrix: &Matrix) -> Vec<Self> {
         let public_value = |axis: usize, key: &str, value: &String| {
             let setting = format!("{key}={value}");

@@ -3,8 +3,8 @@
 /// The maximum length of a row's name in a file name.
 const STEM_MAX: usize = 120;
 
-/// The file name prefixes of rows with these names, in the same order. They contain only letters, digits, `-`,
-/// `_`, `=` and `.`. The prefixes are unique even if upper and lower case are the same.
+/// Converts row names to file name prefixes that are unique even on case-insensitive file systems. They
+/// contain only letters, digits, `-`, `_`, `=` and `.`.
 pub(crate) fn stems(names: impl IntoIterator<Item = String>) -> Vec<String> {
     let mut stems: Vec<String> = Vec::new();
     let mut taken = std::collections::BTreeSet::new();
@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_contain_only_plain_characters() {
+    fn file_stems_contain_only_safe_characters() {
         for (name, expected) in [
             ("delta", "delta"),
             ("nodes=100,loss=0.01", "nodes=100-loss=0.01"),

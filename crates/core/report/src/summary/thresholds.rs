@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Point, Row, Status, Value, values::to_base_unit};
 
-/// One threshold, judged in every row that it applies to.
+/// A threshold's outcome across all rows that it applies to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ThresholdResult {
     /// The threshold as the user wrote it.
@@ -33,7 +33,7 @@ pub struct Check {
     pub row: String,
     /// Whether the value meets the threshold.
     pub passed: bool,
-    /// The judged value, or `None` if the metric wasn't measured.
+    /// The observed value, or `None` if the metric wasn't measured.
     pub value: Option<f64>,
     /// The unit of the value. Times are in seconds.
     pub unit: Unit,
@@ -61,7 +61,7 @@ impl Check {
     }
 }
 
-/// The judged value.
+/// Formats the observed value.
 impl fmt::Display for Check {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(number) = self.value else { return out.write_str("not measured") };
@@ -78,7 +78,7 @@ impl fmt::Display for Check {
     }
 }
 
-/// Judges the aggregate of each selected row and updates its status. A missing or invalid value fails.
+/// Checks each selected row's aggregate and updates its status. A missing or invalid value fails.
 pub(super) fn evaluate(threshold: &Threshold, rows: &mut [Row]) -> ThresholdResult {
     let metric = threshold.metric();
     let mut checks = Vec::new();
@@ -98,7 +98,7 @@ pub(super) fn evaluate(threshold: &Threshold, rows: &mut [Row]) -> ThresholdResu
 
 /// A threshold that applies to no row, and so could never fail.
 #[derive(Debug, thiserror::Error)]
-#[error("the threshold \"{threshold}\" selects no row: choose from {}", choices.join(", "))]
+#[error("threshold `{threshold}` matches no rows\nhint: available selectors: {}", choices.join(", "))]
 pub struct UnmatchedSelector {
     threshold: String,
     choices: Vec<String>,

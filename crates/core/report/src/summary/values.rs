@@ -6,12 +6,12 @@ use std::{
 };
 
 use rumormill_metrics::{
-    Family, Measurement, Metric, Statistic, VariantResult, bandwidth, mean, metrics, sections,
+    Measurement, Metric, MetricGroup, Statistic, VariantResult, bandwidth, mean, metrics, sections,
 };
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
-/// Tables leave out a p99 with fewer samples, because fewer than ten of them would lie above it.
+/// Tables omit a p99 with fewer samples than this, because fewer than ten would exceed it.
 pub const P99_SAMPLES_MIN: u64 = 1_000;
 /// The same for a p90. It is more lenient because a run has at most a few dozen crashes.
 const P90_SAMPLES_MIN: u64 = 20;
@@ -48,7 +48,7 @@ impl Value {
         Some(Self {
             number: measured.value,
             stddev: None,
-            is_lower_bound: measured.is_bound,
+            is_lower_bound: measured.is_lower_bound,
             is_invalid: !run.trusts(metric),
         })
     }
@@ -67,7 +67,7 @@ impl Value {
     }
 
     /// Like [`show`](Self::show), followed by the standard deviation as a percentage of the number.
-    pub fn show_with_spread(&self, unit: Unit) -> String {
+    pub fn show_with_stddev(&self, unit: Unit) -> String {
         let shown = self.show(unit);
         // A relative deviation after a percentage would read as percentage points.
         match self.stddev {
@@ -202,10 +202,10 @@ impl Samples {
             Statistic::P999 => 10 * P99_SAMPLES_MIN,
             Statistic::Mean | Statistic::P50 | Statistic::Max => return None,
         };
-        let count = match metric.family {
-            Family::Convergence => self.writes,
-            Family::Detection => self.crashes,
-            Family::Bandwidth if metric.field == bandwidth::PER_SECOND.path() => self.node_seconds,
+        let count = match metric.group {
+            MetricGroup::Convergence => self.writes,
+            MetricGroup::Detection => self.crashes,
+            MetricGroup::Bandwidth if metric.field == bandwidth::SENT_PER_SECOND.path() => self.node_seconds,
             _ => return None,
         };
         (count < needed).then_some(count)

@@ -18,14 +18,8 @@ pub struct Warning {
     pub rows: Vec<String>,
 }
 
-impl Warning {
-    /// Whether this warning already covers the problem with this code and message.
-    pub fn reports(&self, code: &str, text: &str) -> bool {
-        Problem::is_same((&self.code, &self.text), (code, text))
-    }
-}
-
-/// One warning per problem, starting with those that invalidate a run. `runs` pairs each verdict with its row's name.
+/// One warning per code and severity, starting with those that invalidate a run. `runs` pairs each verdict
+/// with its row's name.
 pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
     let reasons = runs.iter().map(|(row, verdict)| (row, &verdict.reasons, true));
     let warnings = runs.iter().map(|(row, verdict)| (row, &verdict.warnings, false));
@@ -34,10 +28,12 @@ pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
     for (row, diagnostics, invalidates) in reasons.chain(warnings) {
         for diagnostic in diagnostics {
             // A run can report a code several times, for example once per lost host.
-            let same_problem = diagnostics.iter().filter(|other| other.is_same_problem(diagnostic));
-            let text = same_problem.map(|other| other.text.as_str()).collect::<Vec<_>>().join(" ");
+            let same_code = diagnostics.iter().filter(|other| other.code == diagnostic.code);
+            let text = same_code.map(|other| other.text.as_str()).collect::<Vec<_>>().join(" ");
 
-            let Some(known) = merged.iter_mut().find(|known| known.reports(&diagnostic.code, &text)) else {
+            let is_same =
+                |known: &&mut Warning| known.code == diagnostic.code && known.invalidates == invalidates;
+            let Some(known) = merged.iter_mut().find(is_same) else {
                 merged.push(Warning {
                     code: diagnostic.code.clone(),
                     invalidates,
@@ -56,7 +52,7 @@ pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
     merged
 }
 
-/// Whether this code says that sync rounds were left out, which makes a strategy look cheaper than it is.
+/// Whether `code` reports skipped sync rounds, which make a strategy look cheaper than it is.
 pub fn is_sync_behind(code: &str) -> bool {
     code == Problem::SyncBehind { fraction: 0.0 }.code()
 }

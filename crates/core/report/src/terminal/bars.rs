@@ -1,8 +1,9 @@
+//! Horizontal bars made of Unicode block characters.
+
 /// Length of a full bar, in columns.
 const FULL_BAR_COLUMNS: usize = 50;
 
-/// A bar for a share of the maximum, with a resolution of one eighth of a column. Every share above 0 is
-/// visible.
+/// Draws a bar at a resolution of one eighth of a column. Any nonzero fraction is visible.
 pub(crate) fn bar(fraction: f64) -> String {
     const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
     let eighths = (fraction * (FULL_BAR_COLUMNS * 8) as f64).round() as usize;
@@ -15,7 +16,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_length_of_a_bar_is_proportional_to_its_share() {
+    fn the_length_of_a_bar_is_proportional_to_its_fraction() {
         assert_eq!(bar(1.0), "█".repeat(FULL_BAR_COLUMNS));
         assert_eq!(bar(0.5), "█".repeat(FULL_BAR_COLUMNS / 2));
         assert_eq!(bar(0.51), "█".repeat(25) + "▌");

@@ -9,16 +9,16 @@ use crate::{
     scale::Scale,
 };
 
-/// Number of lines of a histogram.
 const BINS: usize = 5;
 
 pub(super) fn render(distribution: Distribution, histogram: &Histogram) -> String {
     let range = range([histogram]).unwrap_or(0.0..0.0);
     let scale = log_scale(&range).unwrap_or(Scale::Linear(range.start, range.end));
+
     let mut rows: Vec<(String, u64)> = Vec::new();
     for bin in bins(histogram, scale, BINS) {
         let label = format!("≤ {}", distribution.unit().show(bin.up_to));
-        // The bins of a narrow range can have the same rounded end.
+        // Merge bins whose upper bounds round to the same label.
         match rows.last_mut().filter(|(last, _)| *last == label) {
             Some((_, samples)) => *samples += bin.samples,
             None => rows.push((label, bin.samples)),

@@ -1,6 +1,6 @@
-//! Tables that continue below when their columns don't fit.
+//! Terminal tables. Columns that don't fit wrap into a second table below.
 
-use rumormill_protocol::text::{paragraph_within, width};
+use rumormill_protocol::text::{paragraph_with_width, width};
 
 use crate::layout::Table;
 
@@ -18,9 +18,9 @@ pub fn table(table: &Table, line_width: usize) -> String {
     let mut labels = Vec::new();
     for (label, cells) in &table.rows {
         if cells.is_empty() {
-            labels.push(paragraph_within(line_width, "", label));
+            labels.push(paragraph_with_width(line_width, "", label));
         } else {
-            let wrapped = paragraph_within(room, indent, label);
+            let wrapped = paragraph_with_width(room, indent, label);
             label_width = wrapped.lines().map(width).fold(label_width, usize::max);
             labels.push(wrapped);
         }
@@ -85,7 +85,7 @@ mod tests {
     fn columns_that_do_not_fit_continue_below_with_their_keys() {
         let mut content = Table::with_labels("variant", ["delta".to_owned()]);
         content.column(["", "nodes"], [Some("10".to_owned())]);
-        content.end_keys();
+        content.end_key_columns();
         content.column(["bandwidth", "per node"], [Some("1 kB/s".to_owned())]);
         content.column(["", "absent"], [None]);
         content.column(["", "status"], [Some("FAIL".to_owned())]);

@@ -1,11 +1,11 @@
-//! Checks that each metric of the catalog appears in all tables and files of its level. So a new metric
-//! needs only a line in the catalog.
+//! Checks that every metric appears in all outputs for its level, so that adding one takes only a catalog
+//! entry.
 
 use rumormill_diff::{ComparedPoint, Comparison, Criteria, Sides};
 use rumormill_metrics::{
     Busiest, Conflicts, ConsensusResult, CriticalPath, ElectionResult, EpidemicResult, FalsePositiveDetails,
     IntervalAdjustment, Level, Measurement, Metric, QueueDepths, Staleness, Throughput, Utilization,
-    VariantResult, cause_path, metrics,
+    VariantResult, category_path, metrics,
 };
 use rumormill_report::{
     Detail, Report, run_files,
@@ -15,8 +15,8 @@ use serde_json::Value;
 
 use crate::support::{epidemic, file, render, run};
 
-/// A run in which all these metrics have a value. Metrics that `diff` compares get a value that depends
-/// on the seed. Panics if `result.json` lacks the block of a metric.
+/// Gives every metric a value, which depends on the seed if `diff` compares it. Panics if a metric's parent
+/// object is missing from `result.json`.
 fn with_all(run: &Measurement, metrics: &[&Metric], seed: u64) -> Measurement {
     let mut result: Value = serde_json::from_str(&run.json()).expect("JSON");
     result["seed"] = seed.into();
@@ -24,6 +24,7 @@ fn with_all(run: &Measurement, metrics: &[&Metric], seed: u64) -> Measurement {
         Measurement::Cluster(..) => &mut result["variants"][0],
         Measurement::Epidemic(_) => &mut result,
     };
+
     for metric in metrics {
         let value = if metric.is_compared() { 1_000 * seed } else { 1_000 };
         let (block, key) = metric.path.rsplit_once('.').unwrap_or(("", &metric.path));
@@ -37,6 +38,7 @@ fn with_all(run: &Measurement, metrics: &[&Metric], seed: u64) -> Measurement {
             block.entry(recorded).and_modify(|count| *count = 1_000.into());
         }
     }
+
     Measurement::read(&result).expect("all metrics are numbers")
 }
 
@@ -79,17 +81,21 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         },
         ..VariantResult::default()
     };
+
     (cluster.boot.mode, cluster.membership.observers) = ("join".into(), 1);
     (cluster.churn.joined, cluster.churn.restarts) = (1, 1);
     cluster.bandwidth.interval_adjustment = Some(interval_adjustment);
     cluster.convergence.critical_path = Some(CriticalPath::default());
     cluster.detection.false_positive_details = Some(FalsePositiveDetails::default());
+
     let cluster = run("delta", 0.0).with(|variant| *variant = cluster).measurement();
     let epidemic = epidemic(EpidemicResult { repetitions: 1_000, ..EpidemicResult::default() });
+
     for (template, is_epidemic) in [(cluster, false), (epidemic, true)] {
         let all: Vec<_> =
             metrics().iter().filter(|metric| metric.path.starts_with("epidemic.") == is_epidemic).collect();
         assert!(all.len() > 10);
+
         let runs = [1, 2].map(|seed| with_all(&template, &all, seed));
         let report = Report::from(runs[0].clone());
         let terminal = render(&report, Detail::AllMetrics).split_whitespace().collect::<Vec<_>>().join(" ");
@@ -108,10 +114,11 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
             let Metric { name, path, label, level, .. } = metric;
             assert!(report.summary.has(metric), "{path} is not in summary.json");
             assert!(prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
-            // `promtool check metrics` refuses these names.
+            // `promtool check metrics` rejects these names.
             let reserved =
                 ["_count{", "_sum{", "_total{", "_bucket{", "_us_", "_ms_", "_ms{", "_s{", "_gb{", "_gb_"];
             assert!(reserved.iter().all(|part| !exposed(path).contains(part)), "{path} has a reserved name");
+
             if *level >= Level::Full {
                 assert!(terminal.contains(label.as_str()), "{path} is not in the terminal");
                 assert!(page.contains(&format!(">{label}<")), "{path} is not in report.html");
@@ -120,6 +127,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
                 let header = table.lines().next().expect("a header");
                 assert_eq!(header.split(',').any(|column| column == name), *level >= Level::Listed, "{path}");
             }
+
             let is_in_diff = found.diff.rows.iter().any(|row| row.metric == *metric)
                 && table.contains(&format!("| {name} |"));
             let is_listed = metric.is_compared() && !metric.is_machine_cost() && !name.ends_with("-p99");
@@ -139,14 +147,16 @@ fn metrics_are_found_by_short_name_and_by_path() {
             assert_eq!(path(name).as_ref(), Some(&metric.path), "two metrics have the name {name}");
         }
     }
+
     // A protocol sends deltas, and a program sends UDP packets.
     for name in ["bandwidth-for-delta", "bandwidth-for-udp"] {
-        let cause = path(name).expect("a cause");
-        assert_eq!(path(&cause), Some(cause));
+        let category = path(name).expect("a cause");
+        assert_eq!(path(&category), Some(category));
     }
     assert_eq!([path("bandwidth-for-nothing"), path("speed")], [None, None]);
-    // The result of another version can have a cause that this version does not know.
-    assert!(Metric::find(&cause_path("nothing")).is_some());
+
+    // Results from other versions may contain unknown categories.
+    assert!(Metric::find(&category_path("nothing")).is_some());
     let detect = Metric::find("detection.all_dead_us.p99").expect("a metric");
     assert_eq!(detect.unit.parse("15s").map(|value| detect.unit.show(value)), Ok("15.0 s".to_owned()));
 }

@@ -27,12 +27,16 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
         };
         nodes.iter().flat_map(|&nodes| ["2", "3"].map(|fanout| of(fanout, nodes))).collect()
     };
+
     let page = html(&points(&[20, 50, 200]));
-    assert!(page.contains(">nodes</text>") && !page.contains("log scale"), "{page}");
+    assert!(page.contains(">nodes</text>"), "{page}");
+    assert!(!page.contains("log scale"), "{page}");
     assert!([">fanout 2</text>", ">fanout 3</text>"].iter().all(|line| page.contains(line)), "{page}");
     assert_eq!(attributes(&page, "data-chart"), ["lines"], "a metric that is always 0 has no chart");
+
     let page = html(&points(&[20, 50, 2_000]));
     assert!(page.contains("log scale"), "{page}");
+
     // Both axes are logarithmic, so a value that is proportional to the number of nodes gives a straight
     // line.
     let dots = page.split("<circle").skip(1).map(|dot| {
@@ -46,7 +50,8 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
     let words = ["push", "pull"].map(|way| run("delta", 5.0).at(&format!("spread={way}")));
     let page = html(&words);
     assert_eq!(attributes(&page, "data-chart"), ["bars"], "keys with names get bars");
-    assert!(page.contains(">spread push</text>") && page.contains(">spread pull</text>"), "{page}");
+    assert!(page.contains(">spread push</text>"), "{page}");
+    assert!(page.contains(">spread pull</text>"), "{page}");
 }
 
 #[test]
@@ -60,23 +65,26 @@ fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() 
             }
         }
     }
+
     let chart = plot(&runs, "bandwidth");
-    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5%<", ">fanout<", "Bandwidth (sent per node)"] {
+    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5%<", ">fanout<", &metric("bandwidth").label] {
         assert!(chart.contains(text), "{text}: {chart}");
     }
-    assert!(!chart.contains("cluster.nodes<") && !chart.contains("Convergence"), "{chart}");
+    assert!(!chart.contains("cluster.nodes<"), "{chart}");
+    assert!(!chart.contains("Convergence"), "{chart}");
     assert_eq!(chart.matches(">1 kB/s<").count(), 3, "all panels have the same axis: {chart}");
-    // Programs such as Inkscape know neither CSS variables nor classes.
-    assert!(!chart.contains("var(") && !chart.contains("class="), "{chart}");
+    // Editors such as Inkscape don't reliably support CSS variables or classes.
+    assert!(!chart.contains("var("), "{chart}");
+    assert!(!chart.contains("class="), "{chart}");
 }
 
-/// A reader must not take the time until the end of a run for the time until an event.
+/// A latency that was cut short by the end of the run must not look like a measurement.
 #[test]
 fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
-    let chart = |is_bound| {
+    let chart = |is_lower_bound| {
         let runs = [10, 20, 40].map(|nodes| {
             let run = run("delta", 1.0).at(&format!("cluster.nodes={nodes}"));
-            if is_bound && nodes == 40 {
+            if is_lower_bound && nodes == 40 {
                 run.unfinished_write(14_000_000)
             } else {
                 run.writes(&[(1, 14_000_000)])
@@ -84,9 +92,12 @@ fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
         });
         plot(&runs, "convergence")
     };
+
     let [exact, bound] = [false, true].map(chart);
-    assert!(bound.contains(">&gt; 14.0 s</text>") && bound.contains("lower bound"), "{bound}");
-    assert!(!exact.contains("&gt; ") && !exact.contains("lower bound"), "{exact}");
+    assert!(bound.contains(">&gt; 14.0 s</text>"), "{bound}");
+    assert!(bound.contains("lower bound"), "{bound}");
+    assert!(!exact.contains("&gt; "), "{exact}");
+    assert!(!exact.contains("lower bound"), "{exact}");
     let open = |chart: &str| chart.matches("<circle fill=\"#ffffff\"").count();
     assert_eq!([open(&exact), open(&bound)], [0, 1], "{bound}");
 }
@@ -101,8 +112,11 @@ fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
             );
         }
     }
+
     let chart = plot(&runs, "bandwidth");
-    assert!(chart.contains(">memberlist</text>") && !chart.contains("Protocol"), "{chart}");
+    assert!(chart.contains(">memberlist</text>"), "{chart}");
+    assert!(!chart.contains("Protocol"), "{chart}");
+
     let x = |text: &str| {
         let (before, _) = chart.split_once(&format!(">{text}</text>")).expect("a label");
         attributes(before, "x").last().and_then(|x| x.parse::<f64>().ok()).expect("a position")
@@ -134,6 +148,7 @@ fn the_best_settings_are_the_pareto_front_of_the_valid_and_finished_runs() {
         trade("node.fanout=6", 1.0, 1.0).problem(SATURATED),
     ];
     runs[2].result.changed_settings = None;
+
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
     assert_eq!(attributes(&chart, "data-best"), ["false", "true", "true", "false", "true"]);
     assert_eq!(attributes(&chart, "data-default"), ["false", "false", "false", "true", "false"]);
@@ -141,7 +156,7 @@ fn the_best_settings_are_the_pareto_front_of_the_valid_and_finished_runs() {
 }
 
 #[test]
-fn more_is_better_on_the_axis_of_reliability() {
+fn pareto_front_maximizes_reliability() {
     let runs = [(1.0, 0.5), (2.0, 0.9), (3.0, 0.8)].map(|(wire, fraction)| {
         run("delta", wire)
             .at(&format!("node.fanout={wire}"))
@@ -152,7 +167,7 @@ fn more_is_better_on_the_axis_of_reliability() {
 }
 
 #[test]
-fn settings_compete_only_within_their_protocol_and_network() {
+fn pareto_fronts_are_per_protocol_and_network() {
     let mut runs = [
         trade("protocol=foca, network.loss=0", 1.0, 1.0),
         trade("protocol=foca, network.loss=0.05", 2.0, 2.0),
@@ -160,13 +175,15 @@ fn settings_compete_only_within_their_protocol_and_network() {
     ];
     runs[2].result.variants[0].model_of = Some("serf 0.10".into());
     assert_eq!(trade_off_chart(&runs[..1], "convergence"), None);
+
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
     assert_eq!(attributes(&chart, "data-best"), ["true"; 3]);
-    assert!(chart.contains("packet loss 5") && chart.contains("dasharray"));
+    assert!(chart.contains("packet loss 5"));
+    assert!(chart.contains("dasharray"));
 }
 
 #[test]
-fn a_small_cluster_does_not_beat_a_large_one() {
+fn pareto_front_does_not_compare_cluster_sizes() {
     let runs = [trade("cluster.nodes=10", 1.0, 1.0), trade("cluster.nodes=20", 2.0, 2.0)];
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
     assert_eq!(attributes(&chart, "data-best"), ["true"; 2]);
@@ -179,12 +196,13 @@ fn each_variant_has_its_own_color() {
     let (_, body) = page.split_once("<main>").expect("a page");
     for (name, color) in [("serf", "fill s15"), ("foca", "fill s2")] {
         let bars: Vec<_> = body.lines().filter(|line| line.contains(&format!("<title>{name}: "))).collect();
-        assert!(bars.len() > 1 && bars.iter().all(|bar| bar.contains(color)), "{bars:?}");
+        assert!(bars.len() > 1, "{bars:?}");
+        assert!(bars.iter().all(|bar| bar.contains(color)), "{bars:?}");
     }
 }
 
 #[test]
-fn a_chart_uses_only_what_every_program_can_draw() {
+fn standalone_charts_use_only_portable_svg() {
     let chart = Plot::default().draw(&report(&[run("serf", 5_590.0), run("foca", 300.0)])).expect("a chart");
     for needed in ["5.59 kB/s", "sans-serif"] {
         assert!(chart.contains(needed), "no {needed} in {chart}");

@@ -36,6 +36,7 @@ fn error_counts_are_summed_even_over_invalid_runs() {
             variant.detection.false_positives = 4 * count;
         })
     };
+
     let names = ["undelivered", "lost-keys", "diverged", "false-positives"];
     for last in [errors(2), errors(2).problem(SATURATED)] {
         let report = report(&[errors(1), errors(0), last]);
@@ -77,7 +78,7 @@ fn tail_percentiles_come_from_the_merged_histogram_or_else_the_worst_run() {
     assert_eq!(value(&merged, "convergence").number, 150.0);
     assert_eq!(column(&file(&merged, "summary.csv"), "convergence-p99"), ["0.0003"]);
 
-    runs[1].record.histograms = Histograms::default();
+    runs[1].raw_data.histograms = Histograms::default();
     assert_eq!(value(&report(&runs), "convergence-p99").number, 900.0);
 }
 
@@ -132,6 +133,7 @@ fn a_row_that_lost_data_fell_behind_or_is_invalid_has_no_ratio_and_no_headline()
         |variant| variant.verdict.add(SATURATED),
         |variant| variant.verdict.add(BUSY),
     ];
+
     let healthy = [run("full", 800.0).problem(OVERFLOW), run("digest", 100.0), run("delta", 200.0)];
     for (number, defect) in defects.into_iter().enumerate() {
         for (affected, expected, headline) in [
@@ -146,11 +148,12 @@ fn a_row_that_lost_data_fell_behind_or_is_invalid_has_no_ratio_and_no_headline()
             assert_eq!(summary.headline.map(|headline| headline.ratio), headline, "defect {number}");
         }
     }
+
     assert_eq!(ratios(&[run("full", 800.0), run("delta", 0.0)]), [None; 2]);
 }
 
 #[test]
-fn thresholds_judge_the_aggregate() {
+fn thresholds_apply_to_the_aggregate() {
     let runs = [100.0, 300.0]
         .map(|bandwidth| run("delta", bandwidth).with(|variant| variant.convergence.undelivered_writes = 1));
     assert_eq!(report(&runs).summary.status, Status::Ok);
@@ -211,6 +214,7 @@ fn each_warning_appears_once_in_every_output_and_marks_its_rows() {
         run("delta", 1.0),
         run("delta", 1.0),
     ]);
+
     let lag = SATURATED.code();
     let warnings = report.summary.warnings.iter();
     let warnings: Vec<_> = warnings
@@ -250,7 +254,7 @@ fn each_warning_appears_once_in_every_output_and_marks_its_rows() {
 }
 
 #[test]
-fn a_p99_with_too_few_samples_is_left_out_of_the_table_only() {
+fn a_p99_with_too_few_samples_is_omitted_from_the_table_only() {
     let runs = [("few", 500), ("few", 499), ("enough", 500), ("enough", 500)]
         .map(|(name, count)| run(name, 1.0).writes(&[(count - 50, 100), (50, 700)]));
     let report = evaluate(&runs, "convergence-p99 < 1s");
@@ -294,6 +298,7 @@ fn the_order_in_which_runs_finish_does_not_matter() {
             .with(|variant| variant.measured_seconds += number as f64)
             .problem(Problem::SendQueueOverflow { connections: number, is_by_fault: false })
     });
+
     let expected = report(&runs);
     for order in [[5, 4, 3, 2, 1, 0], [1, 5, 0, 3, 2, 4]] {
         let mut collector = plan(&runs);
@@ -303,6 +308,7 @@ fn the_order_in_which_runs_finish_does_not_matter() {
         assert_eq!(collector.summary(), expected.summary);
         assert!(file(&collector.report(), "report.html") == file(&expected, "report.html"), "{order:?}");
     }
+
     assert_eq!(
         serde_json::from_str::<Summary>(&expected.summary.json()).expect("a summary"),
         expected.summary

@@ -22,6 +22,7 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
         },
         ..EpidemicResult::default()
     });
+
     let text = render(&result.into(), Detail::Summary);
     for setting in ["spread=push", "fanout=1", "calls=rounds", "stop=never"] {
         assert!(text.contains(setting), "{text}");
@@ -29,7 +30,8 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
     assert_eq!(row(&text, "all know"), ["18.50", "0.5000", "0.7071", "–", "2", "17.87"]);
     assert_eq!(row(&text, "50% know"), ["–", "–", "–", "–", "0", "–"]);
     assert_eq!(row(&text, "copies per node until the last arrival"), ["7.960", "0", "–"]);
-    assert!(text.contains("log2 N + ln N + 1") && !text.contains("e^-traffic"));
+    assert!(text.contains("log2 N + ln N + 1"));
+    assert!(!text.contains("e^-traffic"));
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
     for word in ["bandwidth", "detection"] {
         assert!(!text.contains(word), "{text}");
@@ -46,6 +48,7 @@ fn small_residues_have_enough_digits() {
         theory: EpidemicTheory { residue_of_traffic: Some(0.0022), ..EpidemicTheory::default() },
         ..EpidemicResult::default()
     });
+
     let text = render(&result.into(), Detail::Summary);
     assert_eq!(row(&text, "residue (fraction never informed)"), ["4.0e-6", "1.0e-7", "–"]);
     assert_eq!(row(&text, "e^-traffic"), ["0.0022"]);

@@ -6,8 +6,8 @@ use std::{
 };
 
 use rumormill_metrics::{
-    CensoredHistogram, EpidemicResult, FaultReport, Measurement, NodeTraffic, Record, RunResult, SAMPLES_MAX,
-    Span, StatusChanges, VariantResult, convergence, detection, usage,
+    CensoredHistogram, EpidemicResult, FaultReport, Measurement, NodeTraffic, RawData, RunResult,
+    SAMPLES_MAX, SeriesInterval, StatusChanges, VariantResult, convergence, detection, usage,
 };
 use rumormill_report::{
     Detail, Export, Layout, Report, Summary,
@@ -26,22 +26,28 @@ type Files = BTreeMap<String, Vec<u8>>;
 /// A name that tries to break out of HTML, tables and file names.
 const HOSTILE: &str = "</script><b onload=\"x\">|'=cmd\n../a,";
 
-fn record(variant: &mut VariantResult, samples: usize) -> Record {
-    let mut record = Record::default();
-    let keep = &mut record.histograms;
+fn raw_data(variant: &mut VariantResult, samples: usize) -> RawData {
+    let mut raw_data = RawData::default();
+    let histograms = &mut raw_data.histograms;
     variant.convergence.writes = 20;
     variant.convergence.expected_deliveries = 2_000;
     variant.convergence.pairs_us =
-        keep.keep(convergence::DELIVERY, histogram((1..=1_990).map(|pair| pair * 350)));
-    variant.convergence.t100_us =
-        keep.keep(convergence::T100, histogram((1..=20).map(|write| write * 40_000)));
+        histograms.insert_and_summarize(convergence::DELIVERY, histogram((1..=1_990).map(|pair| pair * 350)));
+    variant.convergence.t100_us = histograms
+        .insert_and_summarize(convergence::TIME_TO_ALL, histogram((1..=20).map(|write| write * 40_000)));
+
     variant.detection.failures = 2;
-    variant.detection.first_suspect_us = keep.keep(detection::FIRST_SUSPECT, histogram([900_000, 1_700_000]));
-    variant.detection.pairs_us =
-        keep.keep(detection::PAIRS, histogram((1..=200).map(|pair| 2_000_000 + pair * 999)));
-    variant.scheduler_lag_us = keep.keep(usage::SCHEDULER_LAG, histogram((1..=500).map(|wake| wake * 3)));
-    record.spans = (0..samples)
-        .map(|second| Span {
+    variant.detection.first_suspect_us =
+        histograms.insert_and_summarize(detection::FIRST_SUSPECT, histogram([900_000, 1_700_000]));
+    variant.detection.pairs_us = histograms.insert_and_summarize(
+        detection::PER_OBSERVER,
+        histogram((1..=200).map(|pair| 2_000_000 + pair * 999)),
+    );
+    variant.scheduler_lag_us =
+        histograms.insert_and_summarize(usage::SCHEDULER_LAG, histogram((1..=500).map(|wake| wake * 3)));
+
+    raw_data.time_series = (0..samples)
+        .map(|second| SeriesInterval {
             delivered_per_second: 10.0,
             convergence_p99_us: Some(5_000),
             time_seconds: second as f64 - 10.0,
@@ -49,21 +55,25 @@ fn record(variant: &mut VariantResult, samples: usize) -> Record {
             wall_seconds: second as f64 / 8.0,
             phase: if second < 10 { "warm-up" } else { "measure" }.to_owned(),
             wire_bytes_per_second: 100.5 + second as f64,
-            by_cause_bytes_per_second: vec![("probe".into(), 100.0), ("delta".into(), 0.5 + second as f64)],
+            bytes_per_second_by_category: vec![
+                ("probe".into(), 100.0),
+                ("delta".into(), 0.5 + second as f64),
+            ],
             nodes_up: 100 - second as u64 / 40,
-            links_up: 400,
-            known_pairs: 9_900,
+            open_connections: 400,
+            live_member_entries: 9_900,
             lag_p99_us: 1_234,
         })
         .collect();
-    record.status_changes = Some(StatusChanges::default());
-    record.nodes = vec![NodeTraffic {
+
+    raw_data.status_changes = Some(StatusChanges::default());
+    raw_data.nodes = vec![NodeTraffic {
         zone: None,
         up_seconds: 30.0,
         sent_wire_bytes: 9_000,
         received_wire_bytes: 8_000,
     }];
-    record
+    raw_data
 }
 
 /// A run with data for every file, and a time series of this length.
@@ -78,8 +88,9 @@ fn recorded(name: &str, samples: usize) -> Run {
     bandwidth.layers_bytes_per_node_per_second.payload = 1_000.25;
     bandwidth.by_cause_bytes_per_node_per_second =
         [("probe", 1_000.0), ("delta", 234.0), ("quic-overhead", -1.0), ("other", 1.5)]
-            .map(|(cause, bytes)| (cause.to_owned(), bytes))
+            .map(|(category, bytes)| (category.to_owned(), bytes))
             .into();
+
     let fault = |at_us, until_us| FaultReport {
         kind: FaultKind::Loss,
         nodes: 3,
@@ -88,7 +99,7 @@ fn recorded(name: &str, samples: usize) -> Run {
         ..FaultReport::default()
     };
     variant.faults = vec![fault(2_000_000, Some(5_000_000)), fault(2_000_000, None)];
-    run.record = record(variant, samples);
+    run.raw_data = raw_data(variant, samples);
     run
 }
 
@@ -119,9 +130,9 @@ fn all_outputs(run: &Run) -> Files {
 }
 
 fn read_back(result: &RunResult, files: &Files) -> Result<Run, String> {
-    let record =
+    let raw_data =
         read_record(result, &|name| Ok(files.get(name).cloned())).map_err(|error| error.to_string())?;
-    Ok(Run { point: Default::default(), result: result.clone(), record })
+    Ok(Run { point: Default::default(), result: result.clone(), raw_data })
 }
 
 fn replacing(files: &Files, name: &str, content: &[u8]) -> Files {
@@ -139,12 +150,15 @@ fn all_files_can_be_regenerated_from_the_saved_files() {
     for name in ["delta", HOSTILE] {
         let run = recorded(name, 60);
         let mut files = all_outputs(&run);
-        // No other file needs the opinions or the bytes of each node, so they aren't read back.
-        assert!(files.remove("events.csv").is_some() && files.remove("nodes.csv").is_some());
-        let remade = all_outputs(&read_back(&run.result, &files).expect("written above"));
-        assert_eq!(files.keys().collect::<Vec<_>>(), remade.keys().collect::<Vec<_>>());
+        // Nothing is derived from status changes or per-node traffic, so they aren't read back.
+        assert!(files.remove("events.csv").is_some());
+        assert!(files.remove("nodes.csv").is_some());
+
+        let regenerated =
+            all_outputs(&read_back(&run.result, &files).expect("serialized output should parse"));
+        assert_eq!(files.keys().collect::<Vec<_>>(), regenerated.keys().collect::<Vec<_>>());
         for (name, content) in &files {
-            assert!(*content == remade[name], "{name} has changed");
+            assert!(*content == regenerated[name], "{name} has changed");
         }
     }
 }
@@ -152,17 +166,19 @@ fn all_files_can_be_regenerated_from_the_saved_files() {
 #[test]
 fn merged_histograms_have_the_samples_of_all_runs() {
     let files = files_of_summary(&report(&[recorded("delta", 0), recorded("delta", 0)]));
-    let merged = read_histograms("delta", &|name| Ok(files.get(name).cloned())).expect("written above");
-    assert_eq!(merged.get(convergence::T100).expect("a histogram").count(), 40);
+    let merged = read_histograms("delta", &|name| Ok(files.get(name).cloned()))
+        .expect("serialized output should parse");
+    assert_eq!(merged.get(convergence::TIME_TO_ALL).expect("a histogram").count(), 40);
 }
 
 #[test]
-fn distributions_with_missing_events_belong_to_their_run() {
+fn censored_histograms_match_their_result() {
     let mut run = recorded("delta", 60);
     let mut times = CensoredHistogram::default();
     times.record_observed(Duration::from_secs(3));
     times.record_censored(Duration::from_secs(20));
-    run.result.variants[0].detection.all_dead_us = run.record.histograms.keep(detection::ALL_DEAD, times);
+    run.result.variants[0].detection.all_dead_us =
+        run.raw_data.histograms.insert_and_summarize(detection::ALL_DEAD, times);
     let files = files_of_run(&run);
     assert_eq!(read_back(&run.result, &files).err(), None);
 }
@@ -181,11 +197,12 @@ fn missing_files_are_tolerated_and_histograms_of_other_runs_are_rejected() {
 }
 
 #[test]
-fn a_corrupt_file_is_an_error_and_no_panic() {
+fn a_corrupt_file_is_an_error_not_a_panic() {
     let run = recorded("delta", 60);
     let files = files_of_run(&run);
     let with =
         |broken: &str, content: &[u8]| read_back(&run.result, &replacing(&files, broken, content)).map(drop);
+
     for content in [
         &b"Tag=scheduler_lag_us,0.0,1.0,1.0,AAAA\n"[..],
         b"Tag=scheduler_lag_us,0.0,1.0,1.0,!!!!\n",
@@ -195,13 +212,12 @@ fn a_corrupt_file_is_an_error_and_no_panic() {
         let why = with("histograms/delta.hlog", content).expect_err("a corrupt file");
         assert!(why.starts_with("histograms/delta.hlog: "), "{why}");
     }
-    assert!(
-        with("series.csv", b"variant,phase\ndelta,boot\n")
-            .is_err_and(|why| why.contains("the column time_s is missing"))
-    );
+
+    assert!(with("series.csv", b"variant,phase\ndelta,boot\n").is_err_and(|why| why.contains("`time_s`")));
     let table = text(&files, "series.csv").replace("1234", "x");
-    assert!(with("series.csv", table.as_bytes()).is_err_and(|why| why.contains("x is not a whole number")));
+    assert!(with("series.csv", table.as_bytes()).is_err_and(|why| why.contains("`x`")));
     assert!([&b"\""[..], b""].iter().all(|content| with("series.csv", content).is_err()));
+
     let whole = &files["series.csv"];
     assert!(with("series.csv", &whole[..whole.len() / 2]).is_err_and(|why| why.starts_with("series.csv")));
     let whole = &files["histograms/delta.hlog"];
@@ -211,15 +227,16 @@ fn a_corrupt_file_is_an_error_and_no_panic() {
     }
 }
 
-/// Numbers that no run writes, but that a damaged or foreign file can contain.
+/// Numbers that no run produces, but that a corrupt or untrusted file may contain.
 const IMPOSSIBLE: [&str; 7] = ["1e308", "-1e308", "-1", "18446744073709551615", "nan", "inf", ""];
 
 #[test]
-fn impossible_numbers_in_a_table_are_an_error_and_no_panic() {
+fn impossible_numbers_in_a_table_are_an_error_not_a_panic() {
     let run = recorded("delta", 30);
     let files = files_of_run(&run);
     let name = "series.csv";
     let lines: Vec<Vec<&str>> = text(&files, name).lines().map(|line| line.split(',').collect()).collect();
+
     for column in 0..lines[0].len() {
         for number in IMPOSSIBLE {
             for changed in [9..10, 1..lines.len()] {
@@ -227,6 +244,7 @@ fn impossible_numbers_in_a_table_are_an_error_and_no_panic() {
                 lines[changed].iter_mut().for_each(|line| line[column] = number);
                 let table: String = lines.iter().map(|line| line.join(",") + "\n").collect();
                 let read = read_back(&run.result, &replacing(&files, name, table.as_bytes()));
+
                 match &read {
                     Ok(run) => drop(all_outputs(run)),
                     Err(error) => assert!(error.starts_with(name), "{error}"),
@@ -256,16 +274,18 @@ fn numbers(json: &Value, path: &str, found: &mut Vec<String>) {
 #[test]
 fn impossible_numbers_in_a_result_cause_no_panic() {
     let run = recorded("delta", 3);
-    let json = serde_json::to_value(&run.result).expect("a result is plain data");
+    let json = serde_json::to_value(&run.result).expect("serialization cannot fail");
     let files = files_of_run(&run);
     let mut paths = Vec::new();
     numbers(&json, "", &mut paths);
     assert!(paths.len() > 100, "{paths:?}");
+
     for path in paths {
         for number in IMPOSSIBLE {
             let Ok(number) = serde_json::from_str::<Value>(number) else { continue };
             let mut json = json.clone();
-            *json.pointer_mut(&path).expect("it was found") = number.clone();
+            *json.pointer_mut(&path).expect("the item should exist") = number.clone();
+
             let read = Measurement::read(&json);
             assert!(number.as_f64() != Some(1e308) || read.is_err(), "{path}");
             let Ok(Measurement::Cluster(result, _)) = read else { continue };
@@ -277,11 +297,11 @@ fn impossible_numbers_in_a_result_cause_no_panic() {
 }
 
 #[test]
-fn file_names_are_known_plain_and_unique() {
+fn file_names_are_declared_safe_and_unique() {
     let runs = ["delta", HOSTILE, "DELTA"].map(|name| recorded(name, 60));
     let report = report(&runs);
     let epidemic = epidemic(EpidemicResult { known_by_round: vec![0.1, 1.0], ..EpidemicResult::default() });
-    let is_plain = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.=".contains(c));
+    let is_safe = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.=".contains(c));
 
     for (files, known) in [
         (files_of_summary(&report), summary_file_names(&report.summary)),
@@ -291,30 +311,36 @@ fn file_names_are_known_plain_and_unique() {
         let folded: BTreeSet<_> = known.iter().map(|name| name.to_lowercase()).collect();
         assert_eq!(folded.len(), known.len(), "names collide on a case-insensitive file system");
         for (name, content) in files {
-            assert!(known.contains(&name) && is_plain(name.trim_start_matches("histograms/")), "{name}");
-            assert!(is_export(&name, &content) && !is_export(&name, b"mine"), "{name}");
+            assert!(known.contains(&name), "{name}");
+            assert!(is_safe(name.trim_start_matches("histograms/")), "{name}");
+            assert!(is_export(&name, &content), "{name}");
+            assert!(!is_export(&name, b"mine"), "{name}");
         }
     }
 
     let [first, hostile, last] = [0, 1, 2].map(|index| report.summary.runs[index].directory.as_str());
     assert_eq!([first, last], ["delta-r1", "DELTA-2-r1"]);
-    assert!(is_plain(hostile), "{hostile}");
+    assert!(is_safe(hostile), "{hostile}");
 }
 
 #[test]
-fn the_page_is_escaped_and_self_contained_and_embeds_the_summary() {
+fn the_html_report_is_escaped_and_self_contained_and_embeds_the_summary() {
     let report = report(&["delta", HOSTILE].map(|name| recorded(name, 60)));
     let page = file(&report, "report.html");
-    assert!(!page.contains("<b onload") && page.matches("</script>").count() == 1, "a name was not escaped");
+
+    assert!(!page.contains("<b onload"), "a name was not escaped");
+    assert_eq!(page.matches("</script>").count(), 1, "a name was not escaped");
     for outside in ["http://", "https://", "src=", "@import", "url("] {
         assert!(!page.contains(outside), "{outside}");
     }
+
     assert!(page.contains("\nlatency = &quot;300ms&quot;"));
     for kind in ["bars", "causes", "layers", "convergence", "percentiles", "timeline", "causes-over-time"] {
         assert!(page.contains(&format!("data-chart=\"{kind}\"")), "{kind}");
     }
+
     let (_, embedded) = page.split_once("id=\"summary\">").expect("the summary is embedded");
-    let embedded = embedded.split_once("</script>").expect("it ends").0;
+    let embedded = embedded.split_once("</script>").expect("the closing delimiter should exist").0;
     assert_eq!(serde_json::from_str::<Summary>(embedded).expect("valid JSON"), report.summary);
 }
 
@@ -324,15 +350,15 @@ fn files_of_a_long_run_have_a_limited_size() {
         .map(|name| recorded(name, SAMPLES_MAX));
     let mut files = files_of_summary(&report(&runs));
     files.extend(files_of_run(&runs[0]));
-    for (name, most) in
+    for (name, max_bytes) in
         [("report.html", 3 << 20), ("series.csv", 256 << 10), ("histograms/one.hlog", 64 << 10)]
     {
-        assert!(files[name].len() < most, "{name} takes {} B", files[name].len());
+        assert!(files[name].len() < max_bytes, "{name} takes {} B", files[name].len());
     }
 }
 
 #[test]
-fn causes_in_the_time_series_add_up_and_faults_are_marked() {
+fn categories_in_the_time_series_add_up_and_faults_are_marked() {
     let run = recorded("delta", 60);
     let files = files_of_run(&run);
     let lines: Vec<Vec<_>> =
@@ -342,6 +368,7 @@ fn causes_in_the_time_series_add_up_and_faults_are_marked() {
     let wire = index("wire_bytes_per_s");
     let probe = index("bytes_per_s:probe");
     let delta = index("bytes_per_s:delta");
+
     assert_eq!(lines.len(), 61);
     for line in &lines[1..] {
         // A list of two faults contains a comma.
@@ -350,7 +377,9 @@ fn causes_in_the_time_series_add_up_and_faults_are_marked() {
             line[index + if index > time { shift } else { 0 }].parse::<f64>().expect("a number")
         };
         assert_eq!(number(wire), number(probe) + number(delta));
+
         let faults = line[index("faults")..=index("faults") + shift].join(",");
+        // Each active fault is listed by number and kind, so "2 loss" is the second fault.
         let expected = match number(time) {
             time if time < 2.0 => "",
             time if time < 5.0 => "\"1 loss, 2 loss\"",
@@ -361,7 +390,7 @@ fn causes_in_the_time_series_add_up_and_faults_are_marked() {
 }
 
 #[test]
-fn the_curve_ends_at_the_share_of_nodes_that_received_the_write() {
+fn the_curve_ends_at_the_fraction_of_nodes_that_received_the_write() {
     let run = recorded("delta", 60);
     let files = files_of_run(&run);
     let curve: Vec<_> = text(&files, "convergence.csv").lines().skip(1).map(str::to_owned).collect();
@@ -369,7 +398,7 @@ fn the_curve_ends_at_the_share_of_nodes_that_received_the_write() {
         |line: &str, index: usize| line.split(',').nth(index).and_then(|text| text.parse::<f64>().ok());
     let fractions: Vec<_> = curve.iter().filter_map(|line| number(line, 2)).collect();
     assert!(fractions.windows(2).all(|two| two[0] <= two[1]));
-    // 1,990 of 2,000 pairs received the write.
+    // 1,990 of 2,000 expected deliveries happened.
     assert_eq!(fractions.last(), Some(&0.995));
 }
 
@@ -377,6 +406,7 @@ fn the_curve_ends_at_the_share_of_nodes_that_received_the_write() {
 fn metrics_follow_the_exposition_format() {
     let run = recorded(HOSTILE, 60);
     let files = files_of_run(&run);
+
     let mut families = Vec::new();
     for line in text(&files, "metrics.prom").lines() {
         if let Some(head) = line.strip_prefix("# TYPE ") {
@@ -392,6 +422,7 @@ fn metrics_follow_the_exposition_format() {
             assert!(value.parse::<f64>().is_ok_and(f64::is_finite), "{line}");
         }
     }
+
     let exposed = text(&files, "metrics.prom");
     assert!(exposed.contains("variant=\"</script><b onload=\\\"x\\\">|'=cmd\\n../a,\""), "{exposed}");
     let lag = run.result.variants[0].scheduler_lag_us;
@@ -404,12 +435,13 @@ fn markdown_tables_escape_names_and_mention_no_users() {
     let report = report(&["delta", "@someone|<b>"].map(|name| recorded(name, 60)));
     let markdown = markdown::render(&Layout::new(&report, Detail::AllMetrics));
     for table in markdown.split("\n\n").filter(|part| part.starts_with('|')) {
-        // Section headings leave out their empty cells.
+        // Section headings omit their empty cells.
         let rows = table.lines().filter(|row| !row.starts_with("| **"));
         let widths: BTreeSet<_> = rows.map(|row| row.replace("\\|", "").matches('|').count()).collect();
         assert_eq!(widths.len(), 1, "{table}");
     }
-    assert!(!markdown.contains('@') && !markdown.contains("<b>"), "{markdown}");
+    assert!(!markdown.contains('@'), "{markdown}");
+    assert!(!markdown.contains("<b>"), "{markdown}");
     assert!(markdown.contains("| 1.23 kB/s | 1.23 kB/s |"), "{markdown}");
 }
 
@@ -428,7 +460,7 @@ fn sweep_points_are_in_base_units_and_escaped() {
 }
 
 #[test]
-fn texts_of_a_foreign_result_reach_no_file_unescaped() {
+fn untrusted_strings_are_escaped_in_every_file() {
     const TEXT: &str = "<img src=x>\u{1b}[2J\u{202e}";
     let mut run = recorded(TEXT, 60);
     let result = &mut run.result;
@@ -441,24 +473,26 @@ fn texts_of_a_foreign_result_reach_no_file_unescaped() {
         variant.program_version = Some(TEXT.into());
         variant.congestion_control = Some(TEXT.into());
         variant.protocol = TEXT.into();
-        // A line break would begin a metric of its own.
+        // An unescaped newline would inject a metric.
         variant
             .bandwidth
             .by_cause_bytes_per_node_per_second
             .insert(format!("a.b{TEXT}\nown_metric 1"), 900.0);
     }
+
     let files = all_outputs(&run);
     for (name, content) in &files {
         let content = String::from_utf8_lossy(content);
         assert!(!content.contains('\u{1b}'), "{name} has control characters");
-        // The page contains summary.json as it is, but shows none of it.
+        // The report embeds `summary.json` verbatim, but doesn't display it.
         assert!(
             name == "report.html" || !content.contains('\u{202e}'),
             "{name} changes the direction of text"
         );
         let is_markup = [".md", ".html", ".svg", ".xml"].iter().any(|extension| name.ends_with(extension));
-        assert!(!is_markup || !content.contains("<img"), "{name} has foreign markup");
+        assert!(!is_markup || !content.contains("<img"), "{name} has unescaped markup");
     }
+
     let metrics = text(&files, "metrics.prom");
     assert!(
         metrics.lines().all(|line| line.starts_with("# ") || line.starts_with("rumormill_")),

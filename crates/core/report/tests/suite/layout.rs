@@ -21,7 +21,7 @@ fn a_busy_machine_invalidates_latencies_and_a_saturated_one_all_metrics() {
     let [full, digest, delta] = ["full", "digest", "delta"].map(|name| run(name, 500.0).writes(&[(30, 800)]));
     let text = summary(&[full.problem(SATURATED), digest.problem(BUSY), delta]);
     assert_eq!(row(&text, "full [1]"), ["500 B/s !", "–", "800 µs !", "INVALID"]);
-    assert_eq!(row(&text, "digest [2]"), ["500 B/s", "–", "800 µs !", "INVALID"]);
+    assert_eq!(row(&text, "digest [1]"), ["500 B/s", "–", "800 µs !", "INVALID"]);
     assert_eq!(row(&text, "delta"), ["500 B/s", "1.00×", "800 µs", "OK"]);
 }
 
@@ -31,16 +31,19 @@ fn extra_columns_appear_by_fixed_rules() {
         let text = summary(&[run("delta", 1.0), run("other", 1.0).with(change)]);
         row(&text, "other")[2..].join(", ")
     };
+
     for (count, shown) in [(0, ""), (7, "7")] {
         assert_eq!(extras(&|variant| variant.convergence.undelivered_writes = count), shown);
         assert_eq!(extras(&|variant| variant.content.lost_keys = Some(count)), shown);
         assert_eq!(extras(&|variant| variant.content.diverged = Some(count)), shown);
         assert_eq!(extras(&|variant| variant.detection.false_positives = count), shown);
     }
+
     for (superseded_fraction, shown) in [(0.05, ""), (0.06, "6.00%")] {
         let throughput = Throughput { superseded_fraction, ..Throughput::default() };
         assert_eq!(extras(&|variant| variant.throughput = Some(throughput)), shown);
     }
+
     assert_eq!(extras(&|variant| variant.bandwidth.cross_zone_cost_per_month = Some(12.5)), "12.50");
 }
 
@@ -71,13 +74,13 @@ fn columns_that_do_not_fit_continue_in_a_table_with_the_same_keys() {
 
 #[test]
 fn stale_reads_and_conflicts_have_rows_if_they_were_measured() {
-    assert!(!all_metrics(&[run("full", 1.0)]).contains("Stale reads"));
+    assert!(!all_metrics(&[run("full", 1.0)]).contains(&metric("stale").label));
     let shared = run("delta", 1.0).with(|variant| {
         variant.staleness = Some(Staleness { fraction: 0.0123 });
         variant.conflicts = Some(Conflicts { writes: 30, concurrent_pairs: 12, ..Conflicts::default() });
     });
     let text = all_metrics(&[run("full", 1.0), shared]);
-    assert_eq!(row(&text, "Stale reads"), ["–", "1.23%"]);
+    assert_eq!(row(&text, &metric("stale").label), ["–", "1.23%"]);
     assert_eq!(row(&text, &metric("conflicts.concurrent_pairs").label), ["–", "12"]);
 }
 
@@ -102,9 +105,10 @@ fn individual_faults_and_crashes_have_rows() {
             .map(|node| FailureTimes { node, all_dead_us: Some(7_000_000), ..FailureTimes::default() })
             .into();
     })]);
+
     assert_eq!(row(&text, "1: partition of 20 nodes, 5.00 s to 25.0 s"), ["3.00 s"]);
     assert_eq!(row(&text, "2: crash of 20 nodes, 6.00 s"), ["–"]);
-    assert_eq!(row(&text, "All nodes know that node 3 is dead"), ["7.00 s"]);
+    assert_eq!(row(&text, "Detection latency for node 3"), ["7.00 s"]);
 
     let restarts = (1..=50).map(|at| fault(FaultKind::Restart, at, Some(at + 1), Some(1))).collect();
     let text = all_metrics(&[run("full", 1.0).with(|variant| variant.faults = restarts)]);
@@ -112,7 +116,7 @@ fn individual_faults_and_crashes_have_rows() {
 }
 
 #[test]
-fn all_metrics_include_causes_cross_checks_and_the_commit() {
+fn all_metrics_include_traffic_categories_cross_checks_and_the_commit() {
     let mut run = run("delta", 10_000.0).with(|variant| {
         variant.bandwidth.by_cause_bytes_per_node_per_second.insert("delta".into(), 7_000.0);
         variant.bandwidth.submitted_wire_bytes = 1_000_000;
@@ -122,8 +126,9 @@ fn all_metrics_include_causes_cross_checks_and_the_commit() {
         variant.fleet = Some(FleetResult { time_uncertainty_us: 431, ..FleetResult::default() });
     });
     run.result.environment.commit = "0123456789ab-dirty".into();
+
     let text = all_metrics(&[run]);
-    assert_eq!(row(&text, "Sent for delta"), ["7.00 kB/s"]);
+    assert_eq!(row(&text, &metric("bandwidth-for-delta").label), ["7.00 kB/s"]);
     for value in ["1,000,000", "1,000,500", "1,234", "431 µs", "0123456789ab-dirty"] {
         assert!(text.contains(value), "{value}: {text}");
     }
@@ -147,6 +152,7 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
         difference("convergence.t100_us.p50", 1_000.0, Some(200.0), Some(false)),
         Difference { expected: 0.0, ..difference("detection.false_suspicions", 3.0, None, None) },
     ];
+
     let table = |local: Run| {
         let mut collector = collect(&[run("sim", 2_020.0), local]);
         collector.add_differences(&Point::default(), &differences);

@@ -1,5 +1,4 @@
-//! Checks that the documents quote the saved results correctly. If a table differs, the test prints the right
-//! one.
+//! Checks that the docs match the saved results. On a mismatch, the test prints the correct table.
 
 use std::{fs, path::Path};
 
@@ -57,6 +56,7 @@ fn the_readme_shows_the_output_of_a_saved_result() {
     let block = README.split("```").find(|block| block.contains("\ncluster   10,000 "));
     let lines =
         block.expect("the README shows the output").lines().skip_while(|line| !line.starts_with("cluster "));
+
     // The status line ends with a path, which isn't part of the result.
     for line in lines.filter(|line| !line.starts_with(&format!("{}  ", report.summary.status))) {
         assert!(
@@ -84,6 +84,7 @@ fn the_table_of_state_transfer_equals_the_saved_results() {
         });
         row([name.to_owned()].into_iter().chain(cells))
     });
+
     is_shown(&table(&["wire bytes per node and second", "100 nodes", "1,000", "10,000"], rows));
 }
 
@@ -107,6 +108,7 @@ fn the_table_of_detection_with_loss_equals_the_saved_results() {
             sum(|run| run.detection.false_positives),
         ])
     });
+
     is_shown(&table(
         &[
             "loss",
@@ -145,6 +147,7 @@ fn the_table_of_backends_equals_the_saved_result() {
         row([name.to_owned(), shown(local), shown(sim), format!("{sign}{:.1}%", difference.abs())])
     };
     let time = |us: f64| units::duration_us(us as u64);
+
     let rows = [
         of(
             "wire bytes per node and second",
@@ -155,6 +158,7 @@ fn the_table_of_backends_equals_the_saved_result() {
         of("crash until first declared dead, p50", |v| v.detection.first_dead_us.p50 as f64, time),
         of("a write reaches a node, p50", |v| v.convergence.pairs_us.p50 as f64, time),
     ];
+
     is_shown(&table(&["metric", "local", "sim", "difference"], rows));
 }
 
@@ -178,6 +182,7 @@ fn the_table_of_10_000_real_nodes_equals_the_saved_results() {
             units::seconds(number("/wall_seconds")),
         ])
     });
+
     is_shown(&table(&["scenario", "clock", "verdict", "bandwidth", "memory", "wall clock"], rows));
 }
 
@@ -193,6 +198,7 @@ fn simulated_memberlist_matches_the_library() {
         ("the first node declares a crashed one dead, p50", |v| v.detection.first_dead_us.p50 as f64, time),
         ("all nodes know of a crash, p50", |v| v.detection.all_dead_us.p50 as f64, time),
     ];
+
     for (name, metric, shown) in metrics {
         let mut cells = vec![name.to_owned()];
         for runs in &sizes {
@@ -203,6 +209,7 @@ fn simulated_memberlist_matches_the_library() {
         }
         rows.push(row(cells));
     }
+
     is_shown(&table(&["metric", "100 nodes", "simulated", "1,000 nodes", "simulated"], rows));
 }
 
@@ -212,8 +219,8 @@ type Read = fn(&VariantResult) -> f64;
 /// Formats a metric.
 type Show = fn(f64) -> String;
 
-/// Idle bytes differ by at most 25%, and times by at most 15%.
-/// A pause of 12 s kills no node, and all others notice one of 30 s.
+/// Idle bandwidth must agree within 25%, and latencies within 15%. A 12 s pause causes no false positive,
+/// while a 30 s pause is detected.
 #[test]
 fn simulated_cassandra_nodes_match_real_ones() {
     let sizes =
@@ -225,6 +232,7 @@ fn simulated_cassandra_nodes_match_real_ones() {
         ("a node knows of a crash, mean", |v| v.detection.pairs_us.mean as f64),
         ("all nodes know of a crash, mean", |v| v.detection.all_dead_us.mean as f64),
     ];
+
     let mut rows = Vec::new();
     for [real, sim] in sizes.map(|pair| pair.map(variant)) {
         assert_eq!((real.program_version.as_deref(), real.nodes), (Some("5.0.9"), sim.nodes));
@@ -236,19 +244,18 @@ fn simulated_cassandra_nodes_match_real_ones() {
             assert!((sim / real - 1.0).abs() <= limit, "{name}: {sim} simulated, {real} measured");
             rows.push(row([nodes.clone(), name.to_owned(), shown(real), shown(sim)]));
         }
+
         let [real, sim] = [&real, &sim].map(|v| {
-            let deaths = v.detection.false_positive_details.expect("a false positive");
+            let details = v.detection.false_positive_details.expect("a false positive");
             // The long pause begins after 82 s.
-            assert!(
-                deaths.nodes == 1
-                    && deaths.from_us > 82_000_000
-                    && v.detection.false_positives_multi_observer == 1,
-                "{deaths:?}"
-            );
-            units::duration_us(deaths.longest_us)
+            assert_eq!(details.nodes, 1, "{details:?}");
+            assert!(details.from_us > 82_000_000, "{details:?}");
+            assert_eq!(v.detection.false_positives_multi_observer, 1, "{details:?}");
+            units::duration_us(details.longest_us)
         });
         rows.push(row([nodes, "a node counts as dead in a pause of 30 s".to_owned(), real, sim]));
     }
+
     is_shown(&table(&["nodes", "metric", "real nodes", "simulated"], rows));
 }
 
@@ -257,7 +264,9 @@ fn the_table_of_real_load_tests_equals_the_saved_results() {
     let rows = ["rumormill", "chitchat", "libp2p", "serf"].map(|name| {
         let result: LoadResult = saved(&format!("real-load/{name}/load.json"));
         let [variant] = &result.variants[..] else { panic!("one variant") };
-        assert!(result.finished && variant.confirmed, "{}", variant.name);
+        assert!(result.finished, "{}", variant.name);
+        assert!(variant.confirmed, "{}", variant.name);
+
         // The last step at this rate is the one that confirmed it.
         let step = variant
             .steps
@@ -274,5 +283,6 @@ fn the_table_of_real_load_tests_equals_the_saved_results() {
             units::bytes_per_second(step.bandwidth_bytes_per_second),
         ])
     });
+
     is_shown(&table(&["real nodes", "sustained", "delivered", "p99", "sent per node"], rows));
 }

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use rumormill_metrics::{
     CensoredHistogram, Environment, EpidemicResult, EpidemicRun, Histogram, METHOD_VERSION, Measurement,
-    Metric, Problem, Record, Remedy, RunResult, SCHEMA_VERSION, Severity, Threshold, VariantResult, Verdict,
-    WorkloadResult, convergence::T100,
+    Metric, Problem, RawData, Remedy, RunResult, SCHEMA_VERSION, Severity, Threshold, VariantResult, Verdict,
+    WorkloadResult, convergence::TIME_TO_ALL,
 };
 use rumormill_report::{
     Collector, Detail, Layout, Report,
-    summary::{Invocation, Point, Reference},
+    summary::{Invocation, Point, RatioVariants},
     summary_files, terminal,
 };
 use rumormill_scenario::BackendKind;
@@ -18,19 +18,19 @@ use rumormill_scenario::BackendKind;
 pub(crate) const OVERFLOW: Problem = Problem::SendQueueOverflow { connections: 1, is_by_fault: false };
 /// Invalidates all metrics.
 pub(crate) const SATURATED: Problem =
-    Problem::Lag { severity: Severity::Saturated, p99_us: 180_000, changes_bytes: true, remedy: RELIEF };
+    Problem::Lag { severity: Severity::Saturated, p99_us: 180_000, changes_bytes: true, remedy: REMEDY };
 /// Invalidates only the latencies.
 pub(crate) const BUSY: Problem =
-    Problem::BusyCores { severity: Severity::Delayed, fraction: 1.0, remedy: RELIEF };
+    Problem::BusyCores { severity: Severity::Delayed, fraction: 1.0, remedy: REMEDY };
 
-const RELIEF: Remedy = Remedy::FewerNodes { fitting_nodes: None };
+const REMEDY: Remedy = Remedy::FewerNodes { fitting_nodes: None };
 
 /// A run of a cluster at a sweep point.
 #[derive(Clone)]
 pub(crate) struct Run {
     pub(crate) point: Point,
     pub(crate) result: RunResult,
-    pub(crate) record: Record,
+    pub(crate) raw_data: RawData,
 }
 
 /// A valid run in which each node sends `bandwidth` B/s and 2% of the state changes per second.
@@ -63,7 +63,7 @@ pub(crate) fn run(name: &str, bandwidth: f64) -> Run {
         verdict: Verdict::default(),
         variants: vec![variant],
     };
-    Run { point: Point::default(), result, record: Record::default() }
+    Run { point: Point::default(), result, raw_data: RawData::default() }
 }
 
 impl Run {
@@ -90,7 +90,7 @@ impl Run {
         let latencies = histogram(writes.iter().flat_map(|&(count, us)| vec![us; count]));
         let convergence = &mut self.result.variants[0].convergence;
         convergence.writes = latencies.count();
-        convergence.t100_us = self.record.histograms.keep(T100, latencies);
+        convergence.t100_us = self.raw_data.histograms.insert_and_summarize(TIME_TO_ALL, latencies);
         self
     }
 
@@ -100,12 +100,12 @@ impl Run {
         latencies.record_censored(Duration::from_micros(us));
         let convergence = &mut self.result.variants[0].convergence;
         convergence.writes = 1;
-        convergence.t100_us = self.record.histograms.keep(T100, latencies);
+        convergence.t100_us = self.raw_data.histograms.insert_and_summarize(TIME_TO_ALL, latencies);
         self
     }
 
     pub(crate) fn measurement(&self) -> Measurement {
-        Measurement::Cluster(Box::new(self.result.clone()), self.record.clone())
+        Measurement::Cluster(Box::new(self.result.clone()), self.raw_data.clone())
     }
 }
 
@@ -142,7 +142,7 @@ pub(crate) fn plan(runs: &[Run]) -> Collector {
     });
     let invocation = Invocation { machine: runs[0].result.environment.clone(), ..Invocation::default() };
     let mut collector = Collector::new(&runs[0].result.scenario, invocation, planned);
-    collector.reference = Some(Reference { baseline: "delta", headline: ["full", "delta"] });
+    collector.reference = Some(RatioVariants { baseline: "delta", headline: ["full", "delta"] });
     collector
 }
 

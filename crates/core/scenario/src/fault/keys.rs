@@ -1,23 +1,24 @@
+//! Descriptions and value ranges for the `[[fault]]` keys.
+
 use std::time::Duration;
 
-use rumormill_protocol::{Declared, Range};
+use rumormill_protocol::{DeclaredSettings, Range};
 use toml::Value;
 
 use super::{
     FaultKind, FaultSettings,
-    kind::{DAY, HOUR, MOMENT, Requirement, duration, keys_of},
+    kind::{DAY, HOUR, MILLISECOND, Requirement, duration, keys_of},
     sides,
 };
 use crate::{NodeSelector, values};
 
-/// A key of a fault.
 pub(crate) struct FaultKey {
     pub(crate) name: &'static str,
     pub(crate) description: &'static str,
     pub(crate) takes: FaultValueRange,
 }
 
-/// The allowed values of a key of a fault.
+/// The values that a fault key accepts.
 pub(crate) enum FaultValueRange {
     In(Range),
     NodeSelector,
@@ -25,41 +26,42 @@ pub(crate) enum FaultValueRange {
     Sides,
 }
 
-/// All keys of faults.
 pub(crate) fn keys() -> Vec<FaultKey> {
     let mut keys = Vec::new();
     for (name, description, takes) in [
         (
             "at",
-            "Time of the fault, counted from the start of the measured phase, or from `phases.fault_lead_time` before it.",
+            "Start time, relative to the start of the measured phase minus `phases.fault_lead_time`.",
             FaultValueRange::In(duration(Duration::ZERO, DAY)),
         ),
-        ("kind", "Kind of the fault.", FaultValueRange::In(FaultKind::RANGE)),
+        ("kind", "Type of fault to inject.", FaultValueRange::In(FaultKind::RANGE)),
         (
             "nodes",
-            "The nodes that are hit. A number or a percentage hits random nodes. \
-             A list or a range hits the same nodes with each seed: \"0-7\" is a rack with 8 nodes.",
+            "Target nodes. A count or percentage selects nodes at random, while a list or range selects \
+             the same ones for every seed. For example, \"0-7\" models an 8-node rack.",
             FaultValueRange::NodeSelector,
         ),
         (
             "between",
-            "Instead of nodes: two groups. Only packets between them are concerned, and both still reach all others.",
+            "Two groups of nodes, as an alternative to `nodes`. Only traffic between the groups is \
+             affected, so both can still reach all other nodes.",
             FaultValueRange::Sides,
         ),
         (
             "over",
-            "The nodes are hit one after the other, evenly over this time. \
-             Without it, all are hit at the same time. `rekey` needs it.",
-            FaultValueRange::In(duration(MOMENT, DAY)),
+            "Roll the fault out one node at a time, evenly spread over this duration. By default, all \
+             nodes are affected at once. Required for `rekey`.",
+            FaultValueRange::In(duration(MILLISECOND, DAY)),
         ),
         (
             "for",
-            "Length of the fault. A `leave` without it is final.",
-            FaultValueRange::In(duration(MOMENT, HOUR)),
+            "Duration of the fault. If omitted, a `leave` is permanent.",
+            FaultValueRange::In(duration(MILLISECOND, HOUR)),
         ),
     ] {
         keys.push(FaultKey { name, description, takes });
     }
+
     for setting in FaultSettings::SETTINGS {
         keys.push(FaultKey {
             name: setting.name,
@@ -70,7 +72,6 @@ pub(crate) fn keys() -> Vec<FaultKey> {
     keys
 }
 
-/// The key with this name.
 pub(crate) fn key(name: &str) -> Option<FaultKey> {
     keys().into_iter().find(|key| key.name == name)
 }
@@ -78,12 +79,13 @@ pub(crate) fn key(name: &str) -> Option<FaultKey> {
 /// The kinds that accept a key, with its default for each kind. Empty if all kinds accept it.
 pub(crate) fn kinds_with(name: &str) -> Vec<(&'static str, Option<String>)> {
     let fault_setting = FaultSettings::SETTINGS.iter().find(|setting| setting.name == name);
+
     let mut kinds = Vec::new();
     for kind in FaultKind::ALL {
-        for (key, need) in keys_of(*kind) {
-            let default = match need {
+        for (key, requirement) in keys_of(*kind) {
+            let default = match requirement {
                 Requirement::Default(text) => Some(text.to_owned()),
-                // The recurrence has no default, except for its timing.
+                // Of the recurrence keys, only `timing` has a default.
                 Requirement::Optional if !["every", "repeat_for"].contains(&name) => {
                     fault_setting.and_then(|setting| {
                         Some(values::to_toml_value((setting.default)()).as_str()?.to_owned())
@@ -100,7 +102,7 @@ pub(crate) fn kinds_with(name: &str) -> Vec<(&'static str, Option<String>)> {
 }
 
 impl FaultKey {
-    /// Normalises a value. `None` if the key does not allow it.
+    /// Normalizes a value, or returns `None` if it is invalid.
     pub(crate) fn accept(&self, value: &Value) -> Option<Value> {
         match &self.takes {
             FaultValueRange::In(range) => values::read(range, value).map(values::to_toml_value),
@@ -111,13 +113,13 @@ impl FaultKey {
         }
     }
 
-    /// The allowed values, as text after "must be".
+    /// Describes the valid values, phrased to follow "expected".
     pub(crate) fn expected_text(&self) -> String {
         match &self.takes {
             FaultValueRange::In(range) => values::expected_text(range),
-            FaultValueRange::NodeSelector => NodeSelector::WANTED.to_owned(),
+            FaultValueRange::NodeSelector => NodeSelector::EXPECTED.to_owned(),
             FaultValueRange::Sides => {
-                "two groups of zones and node numbers, such as [\"zone:a\", [\"zone:b\", 17]]".to_owned()
+                "two groups of zones and node IDs, such as [\"zone:a\", [\"zone:b\", 17]]".to_owned()
             }
         }
     }

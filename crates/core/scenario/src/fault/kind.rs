@@ -1,4 +1,7 @@
-//! The kinds of faults. A kind is a value of [`FaultKind`] and a row in `FaultKind::spec`. Its own keys are in [`FaultSettings`].
+//! The fault kinds and their properties.
+//!
+//! To add a kind, add a [`FaultKind`] variant and an arm in `FaultKind::spec`. Kind-specific keys go in
+//! [`FaultSettings`].
 
 use std::time::Duration;
 
@@ -8,102 +11,102 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 choices! {
     /// A kind of fault.
     pub enum FaultKind {
-        /// The nodes stop suddenly and do not return. Their packets on the way still arrive.
+        /// The nodes stop abruptly and permanently. Packets already in flight still arrive.
         Crash = "crash",
-        /// The nodes send a leave message and stop. With `for`, they start again without any state, and join.
+        /// The nodes leave gracefully. If `for` is set, they then restart with empty state and rejoin.
         Leave = "leave",
-        /// The nodes stop suddenly. After `for` they start again with the same ids, but without any state, and join
-        /// through the seed nodes.
+        /// The nodes crash, restart after `for` with the same IDs but empty state, and rejoin through the
+        /// seed nodes.
         Restart = "restart",
-        /// The nodes are suspended, and then continue as if no time had passed. Their packets wait in the kernel.
+        /// The nodes are suspended and later resume where they left off. Incoming packets queue in the
+        /// kernel.
         Pause = "pause",
-        /// The nodes continue, but their packets wait in both directions until the end of the fault (Lifeguard's anomaly).
+        /// The nodes keep running, but their packets are held in both directions until the fault ends (an
+        /// "anomaly" in the Lifeguard paper).
         Block = "block",
-        /// Packets between the nodes and all others are dropped. Packets among the nodes pass.
+        /// The nodes are partitioned from the rest of the cluster, but can still reach each other.
         Partition = "partition",
-        /// Packets between the nodes and all others are lost at random, in addition to network.loss.
+        /// Packets between the nodes and the rest of the cluster are lost at random, on top of
+        /// `network.loss`.
         Loss = "loss",
-        /// Packets between the nodes and all others are delayed.
+        /// Packets between the nodes and the rest of the cluster are delayed.
         Slow = "slow",
-        /// Long UDP packets between the nodes and all others are dropped silently, as by a firewall or a path with a small MTU.
-        /// TCP passes, because real hosts adapt the length of their segments.
+        /// Large UDP packets between the nodes and the rest of the cluster are silently dropped, as with a
+        /// firewall or a small path MTU. TCP is unaffected, because real hosts adapt their segment size.
         Filter = "filter",
-        /// The nodes get a new encryption key, one after the other. Nodes with different keys drop each other's
-        /// packets. At the end of `over`, all nodes of the cluster have the new key. Serf does this if agents restart
-        /// with a new key and no keyring.
+        /// The nodes switch to a new encryption key one at a time, and nodes with different keys drop each
+        /// other's packets. After `over`, the whole cluster has the new key. This models restarting Serf
+        /// agents with a new key and no keyring.
         Rekey = "rekey",
-        /// The clocks of the nodes run faster or slower.
+        /// The nodes' clocks run fast or slow.
         Skew = "skew",
-        /// This number of new nodes joins at the same time.
+        /// The given number of new nodes join at once.
         JoinStorm = "join_storm",
     }
 }
 
-/// All facts about one kind of fault.
+/// The static properties of a fault kind.
 struct FaultSpec {
     target: FaultTarget,
     drops: Drops,
-    /// The keys that only this kind and similar ones have. The target decides about the others.
+    /// Kind-specific keys. [`keys_of`] adds those implied by `target`.
     keys: &'static [(&'static str, Requirement)],
-    words: FaultWords,
+    phrases: FaultPhrases,
 }
 
-/// The things that a fault can disturb.
+/// What a fault acts on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultTarget {
     /// The nodes stop.
     Lifecycle,
-    /// The nodes are up, but held up.
+    /// The nodes stay up, but are paused or blocked.
     Activity,
     /// Packets between two groups of nodes.
-    Links,
-    /// The encryption keys of the nodes.
+    ConnectionPool,
+    /// Encryption keys.
     Keys,
-    /// The clocks of the nodes.
     Clocks,
-    /// New nodes join. The others do not change.
+    /// New nodes join, and existing ones are unaffected.
     Members,
 }
 
-/// The packets between two groups of nodes that a fault drops.
+/// How much of the traffic between two groups a fault drops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Drops {
     Nothing,
-    Part,
+    Partial,
     All,
 }
 
 /// Whether a fault needs a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Requirement {
-    /// The key must be set.
     Required,
-    /// Without the key, the default in `FaultSettings` applies, if there is one.
+    /// Falls back to the default in `FaultSettings`, if any.
     Optional,
-    /// Without the key, this value applies.
+    /// Falls back to this kind-specific value.
     Default(&'static str),
 }
 
-/// The words for a kind of fault, after the name or the number of its nodes.
+/// Verb phrases that describe a fault in `explain` and `hunt` output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FaultWords {
-    /// When it begins, as in "n1 stands still".
+pub struct FaultPhrases {
+    /// Describes the start of the fault, as in "n1 pauses".
     pub begins: Verb,
-    /// When it ends. `None` if the nodes are up again, or never return.
+    /// Describes its end. `None` for faults that stop or add nodes.
     pub ends: Option<Verb>,
 }
 
-/// The words that follow the subject of a sentence.
+/// A verb phrase in singular and plural form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Verb {
-    /// After one node.
-    pub one: &'static str,
-    /// After several nodes.
-    pub many: &'static str,
+    /// The singular form.
+    pub singular: &'static str,
+    /// The plural form.
+    pub plural: &'static str,
 }
 
 impl FaultKind {
-    /// The row of this kind.
     #[inline]
     const fn spec(self) -> &'static FaultSpec {
         use Requirement::{Optional, Required};
@@ -112,122 +115,128 @@ impl FaultKind {
                 target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
                 keys: &[("host", Optional)],
-                words: FaultWords { begins: Verb { one: "crashes", many: "crash" }, ends: None },
+                phrases: FaultPhrases { begins: Verb { singular: "crashes", plural: "crash" }, ends: None },
             },
             Self::Leave => &FaultSpec {
                 target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
                 keys: &[("for", Optional)],
-                words: FaultWords { begins: Verb { one: "leaves", many: "leave" }, ends: None },
+                phrases: FaultPhrases { begins: Verb { singular: "leaves", plural: "leave" }, ends: None },
             },
             Self::Restart => &FaultSpec {
                 target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
                 keys: &[("for", Requirement::Default("1s")), ("host", Optional), ("address", Optional)],
-                words: FaultWords { begins: Verb { one: "crashes", many: "crash" }, ends: None },
+                phrases: FaultPhrases { begins: Verb { singular: "crashes", plural: "crash" }, ends: None },
             },
             Self::Pause => &FaultSpec {
                 target: FaultTarget::Activity,
                 drops: Drops::Nothing,
                 keys: &[("for", Required)],
-                words: FaultWords {
-                    begins: Verb { one: "stands still", many: "stand still" },
-                    ends: Some(Verb { one: "continues", many: "continue" }),
+                phrases: FaultPhrases {
+                    begins: Verb { singular: "pauses", plural: "pause" },
+                    ends: Some(Verb { singular: "resumes", plural: "resume" }),
                 },
             },
             Self::Block => &FaultSpec {
                 target: FaultTarget::Activity,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("drain_per_packet", Optional)],
-                words: FaultWords {
+                phrases: FaultPhrases {
                     begins: Verb {
-                        one: "is blocked: its packets wait",
-                        many: "are blocked: their packets wait",
+                        singular: "has its traffic blocked",
+                        plural: "have their traffic blocked",
                     },
-                    ends: Some(Verb {
-                        one: "is released: its packets leave",
-                        many: "are released: their packets leave",
-                    }),
+                    ends: Some(Verb { singular: "is unblocked", plural: "are unblocked" }),
                 },
             },
             Self::Partition => &FaultSpec {
-                target: FaultTarget::Links,
+                target: FaultTarget::ConnectionPool,
                 drops: Drops::All,
                 keys: &[("for", Required), ("direction", Optional)],
-                words: FaultWords {
-                    begins: Verb { one: "is cut off from the others", many: "are cut off from the others" },
-                    ends: Some(Verb { one: "reaches the others again", many: "reach the others again" }),
+                phrases: FaultPhrases {
+                    begins: Verb {
+                        singular: "is partitioned from the others",
+                        plural: "are partitioned from the others",
+                    },
+                    ends: Some(Verb { singular: "is reachable again", plural: "are reachable again" }),
                 },
             },
             Self::Loss => &FaultSpec {
-                target: FaultTarget::Links,
-                drops: Drops::Part,
+                target: FaultTarget::ConnectionPool,
+                drops: Drops::Partial,
                 keys: &[("for", Required), ("direction", Optional), ("loss", Required)],
-                words: FaultWords {
-                    begins: Verb { one: "begins to lose packets", many: "begin to lose packets" },
-                    ends: Some(Verb { one: "has a good network again", many: "have a good network again" }),
+                phrases: FaultPhrases {
+                    begins: Verb { singular: "starts losing packets", plural: "start losing packets" },
+                    ends: Some(Verb {
+                        singular: "recovers from packet loss",
+                        plural: "recover from packet loss",
+                    }),
                 },
             },
             Self::Slow => &FaultSpec {
-                target: FaultTarget::Links,
+                target: FaultTarget::ConnectionPool,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("direction", Optional), ("delay", Required)],
-                words: FaultWords {
-                    begins: Verb {
-                        one: "has a slow network from now on",
-                        many: "have a slow network from now on",
-                    },
-                    ends: Some(Verb { one: "has a good network again", many: "have a good network again" }),
+                phrases: FaultPhrases {
+                    begins: Verb { singular: "gets extra latency", plural: "get extra latency" },
+                    ends: Some(Verb {
+                        singular: "has normal latency again",
+                        plural: "have normal latency again",
+                    }),
                 },
             },
             Self::Filter => &FaultSpec {
-                target: FaultTarget::Links,
-                drops: Drops::Part,
+                target: FaultTarget::ConnectionPool,
+                drops: Drops::Partial,
                 keys: &[("for", Required), ("direction", Optional), ("max_udp_bytes", Required)],
-                words: FaultWords {
+                phrases: FaultPhrases {
                     begins: Verb {
-                        one: "cannot exchange long packets",
-                        many: "cannot exchange long packets with others",
+                        singular: "cannot exchange large packets",
+                        plural: "cannot exchange large packets with other nodes",
                     },
-                    ends: Some(Verb { one: "has a good network again", many: "have a good network again" }),
+                    ends: Some(Verb {
+                        singular: "can exchange large packets again",
+                        plural: "can exchange large packets again",
+                    }),
                 },
             },
             Self::Rekey => &FaultSpec {
                 target: FaultTarget::Keys,
                 drops: Drops::All,
                 keys: &[("over", Required)],
-                words: FaultWords {
+                phrases: FaultPhrases {
                     begins: Verb {
-                        one: "has a new key, and the others drop its packets",
-                        many: "have a new key, and the others drop their packets",
+                        singular: "switches to a key that the others reject",
+                        plural: "switch to a key that the others reject",
                     },
-                    ends: Some(Verb { one: "reaches the others again", many: "reach the others again" }),
+                    ends: Some(Verb { singular: "is reachable again", plural: "are reachable again" }),
                 },
             },
             Self::Skew => &FaultSpec {
                 target: FaultTarget::Clocks,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("drift", Required)],
-                words: FaultWords {
-                    begins: Verb {
-                        one: "has a wrong clock from now on",
-                        many: "have a wrong clock from now on",
-                    },
-                    ends: Some(Verb { one: "has a normal clock again", many: "have normal clocks again" }),
+                phrases: FaultPhrases {
+                    begins: Verb { singular: "has a drifting clock", plural: "have drifting clocks" },
+                    ends: Some(Verb {
+                        singular: "has a normal clock again",
+                        plural: "have normal clocks again",
+                    }),
                 },
             },
             Self::JoinStorm => &FaultSpec {
                 target: FaultTarget::Members,
                 drops: Drops::Nothing,
                 keys: &[],
-                words: FaultWords { begins: Verb { one: "joins", many: "join" }, ends: None },
+                phrases: FaultPhrases { begins: Verb { singular: "joins", plural: "join" }, ends: None },
             },
         }
     }
 
-    /// The words for this kind of fault.
-    pub const fn words(self) -> FaultWords {
-        self.spec().words
+    /// Returns the phrases that describe this fault.
+    pub const fn phrases(self) -> FaultPhrases {
+        self.spec().phrases
     }
 
     /// Whether the fault stops its nodes. A node can be stopped at most once in a run, except by a recurring
@@ -237,19 +246,19 @@ impl FaultKind {
         matches!(self.spec().target, FaultTarget::Lifecycle)
     }
 
-    /// Whether the fault holds up its nodes. It has no effect on a node that is down.
+    /// Whether the fault pauses or blocks its nodes. Such a fault has no effect on a node that is down.
     #[inline]
     pub const fn suspends_nodes(self) -> bool {
         matches!(self.spec().target, FaultTarget::Activity)
     }
 
-    /// Whether the fault concerns packets between two groups of nodes.
+    /// Whether the fault affects traffic between two groups of nodes.
     #[inline]
     pub const fn affects_links(self) -> bool {
-        matches!(self.spec().target, FaultTarget::Links)
+        matches!(self.spec().target, FaultTarget::ConnectionPool)
     }
 
-    /// Whether the fault concerns the clocks of the nodes.
+    /// Whether the fault skews node clocks.
     #[inline]
     pub const fn affects_clocks(self) -> bool {
         matches!(self.spec().target, FaultTarget::Clocks)
@@ -261,9 +270,9 @@ impl FaultKind {
         matches!(self.spec().drops, Drops::All)
     }
 
-    /// Whether the fault can divide the cluster into groups that do not reach each other.
+    /// Whether the fault drops packets between two groups, and so may split the cluster.
     #[inline]
-    pub const fn divides(self) -> bool {
+    pub const fn may_split_cluster(self) -> bool {
         !matches!(self.spec().drops, Drops::Nothing)
     }
 }
@@ -284,22 +293,25 @@ impl<'de> Deserialize<'de> for FaultKind {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let name = String::deserialize(deserializer)?;
         let found = Self::ALL.iter().find(|kind| kind.name() == name);
-        found.copied().ok_or_else(|| D::Error::custom(format!("{name} is not a kind of fault")))
+        found.copied().ok_or_else(|| D::Error::custom(format!("unknown fault kind `{name}`")))
     }
 }
 
-/// All keys of this kind, besides `at`, `kind` and `nodes`.
+/// The keys that `kind` accepts in addition to `at`, `kind` and `nodes`.
 pub(super) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Requirement)> {
     let kind_keys = kind.spec().keys;
     let mut keys = kind_keys.to_vec();
     if kind.stops_nodes() || kind == FaultKind::JoinStorm {
         keys.push(("over", Requirement::Optional));
     }
-    // Only faults from which nodes recover can recur, so only they get the keys of a recurrence.
-    let always_ends = kind_keys.iter().any(|(name, need)| *name == "for" && *need != Requirement::Optional);
+
+    // A fault can only recur if its nodes always recover from it.
+    let always_ends =
+        kind_keys.iter().any(|(name, requirement)| *name == "for" && *requirement != Requirement::Optional);
     if kind.suspends_nodes() || kind.stops_nodes() && always_ends {
         keys.extend(["every", "repeat_for", "timing"].map(|name| (name, Requirement::Optional)));
     }
+
     if kind.affects_links() {
         keys.push(("between", Requirement::Optional));
     }
@@ -308,48 +320,49 @@ pub(super) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Requirement)> {
 
 pub(super) const HOUR: Duration = Duration::from_secs(3_600);
 pub(super) const DAY: Duration = Duration::from_secs(24 * 3_600);
-pub(super) const MOMENT: Duration = Duration::from_millis(1);
+pub(super) const MILLISECOND: Duration = Duration::from_millis(1);
 
-pub(super) const fn duration(least: Duration, most: Duration) -> Range {
-    Range::Duration { least, most }
+pub(super) const fn duration(min: Duration, max: Duration) -> Range {
+    Range::Duration { min, max }
 }
 
 settings! {
-    /// The settings of a fault that only some kinds have.
+    /// Settings that apply only to some fault kinds.
     pub struct FaultSettings {
-        /// State of the host while its node is down.
-        host: Host = Host::Down, Host::RANGE;
-        /// Address of the nodes after a restart.
+        /// Whether the host stays up when its node crashes.
+        host: HostState = HostState::Down, HostState::RANGE;
+        /// Whether nodes keep their address across a restart.
         address: RestartAddress = RestartAddress::Same, RestartAddress::RANGE;
-        /// Time that a released node needs for each packet that waited. Only used in virtual time.
-        drain_per_packet: Duration = Duration::from_micros(50), duration(Duration::ZERO, Duration::from_millis(100));
-        /// Time from one start of the fault to the next at the same node.
-        every: Duration = Duration::ZERO, duration(MOMENT, HOUR);
-        /// Time after which a recurring fault ends completely.
-        repeat_for: Duration = Duration::ZERO, duration(MOMENT, DAY);
-        /// Whether a recurring fault hits its nodes at the same time.
-        timing: Timing = Timing::Staggered, Timing::RANGE;
-        /// The packets that are affected. With `between`, the nodes of the fault are those of the first group. So
-        /// `between = [[1], [2]]` with "out" cuts only the way from node 1 to node 2.
+        /// Time that an unblocked node takes to process each queued packet. Simulation only.
+        drain_per_packet: Duration = Duration::from_micros(50),
+            duration(Duration::ZERO, Duration::from_millis(100));
+        /// Repeat the fault at this interval, measured from start to start on each node.
+        every: Duration = Duration::ZERO, duration(MILLISECOND, HOUR);
+        /// Total duration of a recurring fault.
+        repeat_for: Duration = Duration::ZERO, duration(MILLISECOND, DAY);
+        /// Whether a recurring fault affects all its nodes at once.
+        timing: RecurrenceTiming = RecurrenceTiming::Staggered, RecurrenceTiming::RANGE;
+        /// Direction of the affected traffic, as seen from the target nodes or the first group in `between`.
+        /// For example, "out" with `between = [[1], [2]]` affects only packets from node 1 to node 2.
         direction: Direction = Direction::Both, Direction::RANGE;
-        /// Share of packets that are lost.
+        /// Fraction of packets lost.
         loss: f64 = 0.0, Range::number(0.0, 1.0);
-        /// Additional time that each packet takes.
+        /// Latency added to each packet.
         delay: Duration = Duration::ZERO, duration(Duration::ZERO, Duration::from_secs(60));
-        /// Longest UDP payload that passes, in bytes. With 0, only TCP passes.
+        /// Largest UDP payload that gets through, in bytes. Use 0 to allow only TCP.
         max_udp_bytes: usize = 0, Range::integer(0, 65_535);
-        /// Relative speed difference of the clocks: 0.1 means 1.1 s per second, and -0.5 means 0.5 s per second.
+        /// Relative clock drift. At 0.1 a clock advances 1.1 s per second, and at -0.5 it runs at half speed.
         drift: f64 = 0.0, Range::number(-0.9, 1.0);
     }
 }
 
 choices! {
     /// The state of a host whose node has crashed.
-    pub enum Host {
+    pub enum HostState {
         /// The host is silent, as after a power failure.
         Down = "down",
-        /// Only the process ends, as after `kill -9`. The host closes its TCP connections and refuses new ones. UDP
-        /// and QUIC get no answer.
+        /// Only the process dies, as with `kill -9`. The host closes its TCP connections and refuses new
+        /// ones, while UDP and QUIC packets get no response.
         Up = "up",
     }
 }
@@ -357,19 +370,20 @@ choices! {
 choices! {
     /// The address of a node after a restart.
     pub enum RestartAddress {
-        /// At the same address, like a server.
+        /// Keep the address, like a physical server.
         Same = "same",
-        /// At a new address, like a pod of Kubernetes. Only our own node and memberlist can do this, in virtual time.
+        /// Get a new address, like a Kubernetes pod. Supported only for rumormill and memberlist in
+        /// simulation.
         New = "new",
     }
 }
 
 choices! {
-    /// When a recurring fault hits each of its nodes.
-    pub enum Timing {
+    /// How a recurring fault is aligned across its nodes.
+    pub enum RecurrenceTiming {
         /// Each node has its own random phase.
         Staggered = "staggered",
-        /// All nodes are hit at the same time.
+        /// All nodes are affected at once.
         Synchronized = "synchronized",
     }
 }
@@ -379,9 +393,9 @@ choices! {
     pub enum Direction {
         /// Packets in both directions.
         Both = "both",
-        /// Only packets that the nodes of the fault send. They still receive.
+        /// Outbound packets only. The target nodes can still receive.
         Out = "out",
-        /// Only packets to the nodes of the fault. They still send.
+        /// Inbound packets only. The target nodes can still send.
         In = "in",
     }
 }

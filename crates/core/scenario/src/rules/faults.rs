@@ -1,4 +1,4 @@
-//! Checks rules about faults.
+//! Validation of fault timing and target nodes.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -6,15 +6,17 @@ use humantime::format_duration;
 use rumormill_protocol::NodeId;
 
 use super::conflict;
-use crate::{Fault, FaultKind, FaultSettings, Phases, PlannedFault, Scenario, ScenarioError, Timing};
+use crate::{
+    Fault, FaultKind, FaultSettings, Phases, PlannedFault, RecurrenceTiming, Scenario, ScenarioError,
+};
 
 /// The maximum number of faults in a scenario.
 const FAULTS_MAX: usize = 10_000;
 
-/// The maximum number of nodes that get a new encryption key. Each of them changes the links of the whole cluster.
+/// Limit on rekeyed nodes, because each one changes connectivity across the whole cluster.
 const REKEYED_MAX: usize = 1_000;
 
-/// The maximum number of periods of one recurring fault, over all its nodes.
+/// Limit on the occurrences of one recurring fault, summed over its nodes.
 const PERIODS_MAX: f64 = 1e6;
 
 /// Checks rules that do not depend on the selected nodes.
@@ -22,6 +24,7 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     let nodes = scenario.cluster.nodes;
     fault_lead_time(&scenario.phases)?;
     check_fault_count(scenario)?;
+
     // A node stops at most once, so no two faults can list it.
     let mut stopped = BTreeSet::new();
     let mut stopped_count = 0usize;
@@ -38,10 +41,11 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
             listed_nodes(fault, nodes, &mut BTreeSet::new())?;
         }
     }
+
     if stopped_count >= nodes {
         let problem = format!("stops {stopped_count} of {nodes} nodes");
-        let fix = format!("use at most {} in total, so that one node stays up", nodes - 1);
-        return conflict("fault.nodes", problem, &fix);
+        let hint = format!("stop at most {} in total, so that one node stays up", nodes - 1);
+        return conflict("fault.nodes", problem, &hint);
     }
     Ok(())
 }
@@ -50,8 +54,8 @@ fn fault_lead_time(phases: &Phases) -> Result<(), ScenarioError> {
     if phases.fault_lead_time > phases.warm_up {
         let fault_lead_time = format_duration(phases.fault_lead_time);
         let warm_up = format_duration(phases.warm_up);
-        let problem = format!("is {fault_lead_time}, but the warm-up lasts {warm_up}");
-        return conflict("phases.fault_lead_time", problem, "lengthen phases.warm_up, or shorten it");
+        let problem = format!("is {fault_lead_time}, which is longer than the warm-up ({warm_up})");
+        return conflict("phases.fault_lead_time", problem, "shorten it, or lengthen `phases.warm_up`");
     }
     Ok(())
 }
@@ -59,65 +63,69 @@ fn fault_lead_time(phases: &Phases) -> Result<(), ScenarioError> {
 /// Checks the number of faults. A fault with `over` counts once for each of its nodes.
 fn check_fault_count(scenario: &Scenario) -> Result<(), ScenarioError> {
     if scenario.faults.len() > FAULTS_MAX {
-        let problem = format!("is a list of {}, over the limit of {FAULTS_MAX}", scenario.faults.len());
-        return conflict("fault", problem, "let one fault hit several nodes");
+        let problem = format!("has {} entries (the maximum is {FAULTS_MAX})", scenario.faults.len());
+        return conflict("fault", problem, "combine entries, since one fault can target several nodes");
     }
-    let mut turns = 0usize;
+
+    let mut expanded = 0usize;
     for fault in scenario.faults.iter().filter(|fault| !fault.over.is_zero()) {
-        turns = turns.saturating_add(fault.nodes.count(scenario.cluster.nodes));
+        expanded = expanded.saturating_add(fault.nodes.count(scenario.cluster.nodes));
     }
-    if turns > FAULTS_MAX {
-        let problem = format!("gives {turns} faults of one node each, over the limit of {FAULTS_MAX}");
-        let fix = "hit fewer nodes, or leave it out to hit all at the same time";
-        return conflict("fault.over", problem, fix);
+    if expanded > FAULTS_MAX {
+        let problem = format!("expands to {expanded} single-node faults (the maximum is {FAULTS_MAX})");
+        let hint = "target fewer nodes, or remove it to affect all of them at once";
+        return conflict("fault.over", problem, hint);
     }
     Ok(())
 }
 
-/// Checks that the fault begins in time, and that new or restarted nodes join in the measured phase.
+/// Checks that the fault starts before the measured phase ends, and that no node joins before it begins.
 fn check_times(fault: &Fault, phases: &Phases) -> Result<(), ScenarioError> {
-    // Times of faults count from `fault_lead_time` before the measured phase.
+    // Fault times are relative to `fault_lead_time` before the measured phase.
     let end = phases.fault_lead_time + phases.measure;
     let at = format_duration(fault.at);
     let over = format_duration(fault.over);
     let first = format_duration(phases.fault_lead_time);
     let last = format_duration(end);
+
     if fault.at >= end {
         let problem = format!("is {at}, but the measured phase ends after {last}");
-        return conflict("fault.at", problem, "lengthen phases.measure, or let the fault happen earlier");
+        let hint = "use a longer `--duration` (`phases.measure`), or schedule the fault earlier";
+        return conflict("fault.at", problem, hint);
     }
     if fault.at < phases.fault_lead_time && (fault.restarts() || fault.kind == FaultKind::JoinStorm) {
-        let problem = format!("is {at}, which is before the measured phase, but nodes join in this fault");
-        return conflict("fault.at", problem, &format!("give at least {first}"));
+        let problem = format!("is {at}, but restarts and joins cannot start before the measured phase");
+        return conflict("fault.at", problem, &format!("set it to {first} or later"));
     }
     if fault.at + fault.over > end {
-        let problem = format!("is {over} from {at} on, but the measured phase ends after {last}");
-        return conflict("fault.over", problem, "lengthen phases.measure, or shorten it");
+        let problem = format!("is {over} starting at {at}, but the measured phase ends after {last}");
+        return conflict("fault.over", problem, "shorten it, or lengthen `phases.measure`");
     }
+
     Ok(())
 }
 
 fn check_key_count(rekey: &Fault, nodes: usize) -> Result<(), ScenarioError> {
     let count = rekey.nodes.count(nodes);
     if count > REKEYED_MAX {
-        let problem = format!("gives {count} nodes a new key, over the limit of {REKEYED_MAX}");
-        return conflict("fault.nodes", problem, "lower it");
+        let problem = format!("rekeys {count} nodes (the maximum is {REKEYED_MAX})");
+        return conflict("fault.nodes", problem, "target fewer nodes");
     }
     Ok(())
 }
 
-/// Checks that the nodes in the fault's list exist, and that none of them is in `taken`. Adds them to it.
+/// Adds the fault's listed nodes to `taken`, rejecting duplicates and nonexistent IDs.
 fn listed_nodes(fault: &Fault, nodes: usize, taken: &mut BTreeSet<NodeId>) -> Result<(), ScenarioError> {
     for id in fault.listed_nodes().unwrap_or_default() {
         if id.index() >= nodes {
             let problem = format!("contains node {}, which does not exist", id.0);
-            let fix = format!("nodes are numbered from 0 to {}", nodes - 1);
-            return conflict("fault.nodes", problem, &fix);
+            let hint = format!("node IDs range from 0 to {}", nodes - 1);
+            return conflict("fault.nodes", problem, &hint);
         }
         if !taken.insert(id) {
             let problem = format!("contains node {} twice", id.0);
-            let fix = "name each node once, because a node stops at most once";
-            return conflict("fault.nodes", problem, fix);
+            let hint = "list each node once per fault, and in at most one crash, leave or restart";
+            return conflict("fault.nodes", problem, hint);
         }
     }
     Ok(())
@@ -141,52 +149,69 @@ fn recurrence(fault: &Fault, nodes: usize) -> Result<(), ScenarioError> {
         return Ok(());
     }
     let Some(duration) = fault.duration else { return Ok(()) };
+
     if duration >= every {
         let duration = format_duration(duration);
         let every = format_duration(every);
-        let problem = format!("is {every}, but the fault lasts {duration} each time");
-        return conflict("fault.every", problem, "lengthen it, or shorten fault.for");
+        let problem = format!("is {every}, but must be longer than `fault.for` ({duration})");
+        return conflict("fault.every", problem, "lengthen it, or shorten `fault.for`");
     }
-    if timing == Timing::Staggered && repeat_for < every {
+    if timing == RecurrenceTiming::Staggered && repeat_for < every {
         let repeat_for = format_duration(repeat_for);
         let every = format_duration(every);
-        let problem =
-            format!("is {repeat_for}, shorter than fault.every of {every}, so some nodes would never be hit");
-        return conflict("fault.repeat_for", problem, "lengthen it, or set fault.timing to synchronized");
+        let problem = format!(
+            "is {repeat_for}, which is shorter than `fault.every` ({every}), so some nodes \
+                would never be affected"
+        );
+        return conflict(
+            "fault.repeat_for",
+            problem,
+            "lengthen it, or set `fault.timing` to \"synchronized\"",
+        );
     }
+
     let times = repeat_for.as_nanos().div_ceil(every.as_nanos()) as f64;
     let periods = times * fault.nodes.count(nodes) as f64;
     // Each restart counts as a fault.
     let count_max = if fault.restarts() { FAULTS_MAX as f64 } else { PERIODS_MAX };
     if periods > count_max {
         let repeat_for = format_duration(repeat_for);
-        let problem =
-            format!("is {repeat_for}, which gives {periods:.0} periods, over the limit of {count_max}");
-        return conflict("fault.repeat_for", problem, "shorten it, lengthen fault.every or hit fewer nodes");
+        let problem = format!(
+            "is {repeat_for}, which results in {periods:.0} occurrences (the maximum is {count_max})"
+        );
+        return conflict(
+            "fault.repeat_for",
+            problem,
+            "shorten it, lengthen `fault.every`, or target fewer nodes",
+        );
     }
+
     Ok(())
 }
 
 /// Checks rules that depend on the selected nodes.
 pub(super) fn check_planned(scenario: &Scenario) -> Result<(), ScenarioError> {
     writers(scenario)?;
+
     for fault in &scenario.plan.faults {
         if fault.kind.suspends_nodes() {
-            held_up_nodes(fault, &scenario.plan.faults)?;
+            check_suspended_nodes(fault, &scenario.plan.faults)?;
         }
-        if fault.kind.affects_links() && fault.apart.is_none() && fault.nodes.len() == scenario.cluster.nodes
+        if fault.kind.affects_links()
+            && fault.first_side.is_none()
+            && fault.nodes.len() == scenario.cluster.nodes
         {
             let nodes = fault.nodes.len();
             let kind = fault.kind.name();
-            let problem = format!("separates all {nodes} nodes with a {kind}, so there are no others");
-            let fix = "leave at least one node out, or set [network] for all";
-            return conflict("fault.nodes", problem, fix);
+            let problem = format!("puts all {nodes} nodes on the same side of a `{kind}` fault");
+            let hint = "exclude at least one node, or use `[network]` to affect all traffic";
+            return conflict("fault.nodes", problem, hint);
         }
     }
     Ok(())
 }
 
-/// Checks that each node is up for its writes at fixed times.
+/// Checks that every node with a scheduled write is up at that time.
 fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
     for write in &scenario.writes {
         let Some(node) = write.node else { continue };
@@ -195,8 +220,9 @@ fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
                 let at = format_duration(write.at);
                 let stopped = format_duration(stop.at);
                 let kind = stop.kind.name();
-                let problem = format!("is {} at {at}, but a {kind} stops this node at {stopped}", node.0);
-                return conflict("write.node", problem, "use another node, or an earlier time");
+                let problem =
+                    format!("is {}, which writes at {at} but is stopped by a {kind} at {stopped}", node.0);
+                return conflict("write.node", problem, "choose another node, or schedule the write earlier");
             }
         }
     }
@@ -204,16 +230,17 @@ fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 /// Checks that all nodes of a pause or block are up. A recurring fault needs them for its whole duration.
-fn held_up_nodes(fault: &PlannedFault, all: &[PlannedFault]) -> Result<(), ScenarioError> {
+fn check_suspended_nodes(fault: &PlannedFault, all: &[PlannedFault]) -> Result<(), ScenarioError> {
     let duration =
         fault.recurrence.as_ref().map_or(Duration::from_nanos(1), |recurrence| recurrence.repeat_for);
     let needed = fault.at..fault.at + duration;
+
     for stop in all.iter().filter(|other| other.keeps_down(&needed)) {
         if let Some(id) = stop.nodes.iter().find(|id| fault.nodes.binary_search(id).is_ok()) {
             let kind = fault.kind.name();
             let at = format_duration(fault.at);
-            let problem = format!("contains node {} for a {kind} at {at}, but the node is down then", id.0);
-            return conflict("fault.nodes", problem, "use other nodes, or another time");
+            let problem = format!("selects node {} for a {kind} at {at}, while that node is down", id.0);
+            return conflict("fault.nodes", problem, "choose other nodes, or change `fault.at`");
         }
     }
     Ok(())

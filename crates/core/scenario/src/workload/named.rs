@@ -1,4 +1,4 @@
-//! `workload.name`: short files that describe the data and the writes of a real application.
+//! Built-in workloads modeled on real applications, selected by `workload.name`.
 
 use rumormill_protocol::{Setting, SettingValue};
 use toml::{Table, Value};
@@ -6,19 +6,19 @@ use toml::{Table, Value};
 use super::{WorkloadKey, rate, sizes, values, writers};
 use crate::{ScenarioBuilder, ScenarioError, ScenarioKey, keys};
 
-/// The workload of a file in `scenarios/workloads/`.
+/// Embeds a file from `scenarios/workloads/`.
 macro_rules! workload {
     ($name:literal) => {
         ($name, include_str!(concat!("../../../../../scenarios/workloads/", $name, ".toml")))
     };
 }
 
-/// The names of the workloads, with their files. The first line of a file is its summary.
+/// The `(name, TOML)` pairs. Each file's first line is its user-facing description.
 const WORKLOADS: [(&str, &str); 4] =
     [workload!("services"), workload!("heartbeats"), workload!("config"), workload!("blocks")];
 
-/// The keys that a workload decides. It gives their defaults to those that its file does not set.
-const DECIDED: [&str; 12] = [
+/// The keys that are reset to their defaults before a workload is applied.
+const RESET_KEYS: [&str; 12] = [
     sizes::KEYS_PER_NODE,
     sizes::STATE_KEY.path,
     sizes::VALUE_BYTES,
@@ -37,8 +37,9 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
     path: "workload.name",
     accept: |value| text(value).map(|_| value.clone()),
     describe: || ScenarioKey {
-        description: "Built-in workload of a real application. It replaces the earlier values, sizes, \
-            writers and rate. Other keys change it further. `run --print` shows it as settings."
+        description: "Built-in workload modeled on a real application. Replaces earlier settings for \
+            values, sizes, writers and write rate, and can be adjusted with other keys. Use `run \
+            --print` to see its settings."
             .to_owned(),
         takes: keys::list(&WORKLOADS.map(|(name, _)| format!("\"{name}\"")), "or"),
         values: WORKLOADS.iter().map(|(name, text)| ((*name).to_owned(), summary(text))).collect(),
@@ -47,15 +48,15 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
 };
 
 fn text(name: &Value) -> Option<&'static str> {
-    WORKLOADS.into_iter().find(|(own, _)| name.as_str() == Some(own)).map(|(_, text)| text)
+    WORKLOADS.into_iter().find(|(candidate, _)| name.as_str() == Some(candidate)).map(|(_, text)| text)
 }
 
-/// Whether a workload gives this value to a setting of `[cluster]`.
+/// Whether any built-in workload sets this `[cluster]` setting to `value`.
 pub(crate) fn has_cluster_setting(setting: &Setting, value: SettingValue) -> bool {
     WORKLOADS.iter().any(|(_, text)| {
         let file: Table = toml::from_str(text).expect("a built-in workload is valid");
-        let own = file.get("cluster").and_then(|cluster| cluster.get(setting.name));
-        own.and_then(|own| crate::values::read(&setting.range, own)) == Some(value)
+        let candidate = file.get("cluster").and_then(|cluster| cluster.get(setting.name));
+        candidate.and_then(|candidate| crate::values::read(&setting.range, candidate)) == Some(value)
     })
 }
 
@@ -68,7 +69,7 @@ impl ScenarioBuilder {
     pub(crate) fn apply_workload(&mut self, name: &Value) -> Result<(), ScenarioError> {
         let unknown = || ScenarioError::invalid_value(KEY.path, name, KEY.documentation().takes);
         let text = text(name).ok_or_else(unknown)?;
-        for path in DECIDED {
+        for path in RESET_KEYS {
             self.remove(path);
         }
         self.overlay(text)?;

@@ -1,4 +1,8 @@
+//! Tests for workload sizes, rates, writers and values files.
+
 use std::time::Duration;
+
+use expect_test::expect;
 
 use crate::{Scenario, ScenarioBuilder, ScenarioError, ValueFile, Values, testing};
 
@@ -24,7 +28,7 @@ fn file(digit: &str) -> ValueFile {
 }
 
 #[test]
-fn one_size_that_is_set_alone_sets_the_other() {
+fn value_bytes_and_write_bytes_default_to_each_other() {
     for (preset, settings, expected) in [
         ("idle", &["cluster.value_bytes=1KB"][..], [1_000, 1_000]),
         ("idle", &["workload.write_bytes=1KiB"], [1_024, 1_024]),
@@ -39,18 +43,25 @@ fn one_size_that_is_set_alone_sets_the_other() {
 }
 
 #[test]
-fn the_size_of_the_state_sets_the_number_of_keys() {
+fn the_state_size_sets_the_key_count() {
     let keys = |settings| scenario("idle", settings).cluster.keys_per_node;
     assert_eq!(keys(&["cluster.state_bytes=10kB"]), 78);
     assert_eq!(keys(&["cluster.state_bytes=10kB", "cluster.value_bytes=1kB"]), 10);
     assert_eq!(keys(&["cluster.state_bytes=10kB", "cluster.keys_per_node=3"]), 3);
     assert_eq!(keys(&["workload.name=heartbeats", "cluster.state_bytes=832"]), 10);
-    assert!(problem(&["cluster.state_bytes=1MB"]).contains("over the limit of 1024 keys"));
-    assert!(problem(&["cluster.state_bytes=10"]).contains("no room for a value"));
+
+    expect![[r#"
+        `cluster.state_bytes` is 1000000, which requires 7813 values of 128 B per node (the maximum is 1024)
+        hint: lower it, or use larger values"#]]
+    .assert_eq(&problem(&["cluster.state_bytes=1MB"]));
+    expect![[r#"
+        `cluster.state_bytes` is 10, which is too small for one value of 128 B
+        hint: raise it, or use smaller values"#]]
+    .assert_eq(&problem(&["cluster.state_bytes=10"]));
 }
 
 #[test]
-fn a_rate_can_be_that_of_each_writer_and_have_another_time() {
+fn rates_accept_per_node_and_time_suffixes() {
     for (rate, writers, expected) in [
         ("0.5/node", "100%", 50.0),
         ("3/min/node", "20", 1.0),
@@ -65,11 +76,11 @@ fn a_rate_can_be_that_of_each_writer_and_have_another_time() {
             "{rate}"
         );
     }
+
     for rate in ["1/0s", "0/0s", "1/node/node", "1/s/s", "-1/node", "1/", "2000/node"] {
-        assert!(
-            problem(&[&format!("workload.writes_per_second={rate}")])
-                .starts_with("workload.writes_per_second is")
-        );
+        let message = problem(&[&format!("workload.writes_per_second={rate}")]);
+        assert!(message.contains("`workload.writes_per_second`"), "{message}");
+        assert!(message.contains(rate), "{message}");
     }
 }
 
@@ -80,14 +91,15 @@ fn a_named_workload_replaces_an_earlier_one() {
         let alone = scenario("idle", &[&setting]);
         assert_eq!(scenario("idle", &["workload.name=config", "workload.name=heartbeats", &setting]), alone);
         assert_eq!(alone.cluster.age, Duration::from_secs(86_400));
-        let mut again = testing::builder();
-        again.overlay(&alone.to_toml()).expect("printed by to_toml");
-        assert_eq!(again.finish().expect("the same scenario").to_toml(), alone.to_toml());
+
+        let mut reloaded = testing::builder();
+        reloaded.overlay(&alone.to_toml()).expect("printed by to_toml");
+        assert_eq!(reloaded.finish().expect("the same scenario").to_toml(), alone.to_toml());
     }
 }
 
 #[test]
-fn a_printed_matrix_derives_its_sizes_and_rates_in_each_cell() {
+fn a_printed_matrix_derives_its_sizes_and_rates_in_each_point() {
     let settings = [
         "cluster.state_bytes=4kB",
         "workload.writes_per_second=0.5/node",
@@ -100,11 +112,13 @@ fn a_printed_matrix_derives_its_sizes_and_rates_in_each_cell() {
             (point.cluster.keys_per_node, point.workload.write_bytes, point.workload.writes_per_second)
         }))
     };
+
     let original = builder("writes", &settings).expect("valid settings");
     let mut printed = testing::builder();
     printed
         .overlay(&original.clone().into_matrix().expect("a matrix").to_toml())
         .expect("printed by to_toml");
+
     let expected = [(40, 100, 5.0), (4, 1_000, 5.0), (40, 100, 10.0), (4, 1_000, 10.0)];
     assert_eq!([facts(original), facts(printed)], [expected; 2]);
 }
@@ -115,17 +129,25 @@ fn a_scenario_has_the_hash_of_a_file_and_needs_the_same_file() {
     first.set_values(file("a")).expect("the first file");
     let first = first.finish().expect("a valid scenario");
     assert_eq!((first.cluster.keys_per_node, first.longest_write()), (5, Some(("workload.values", 300))));
+
     let text = first.to_toml();
-    assert!(text.contains(&"a".repeat(64)) && !text.contains("xxx"), "{text}");
-    let mut again = testing::builder();
-    again.overlay(&text).expect("printed by to_toml");
-    assert!(again.values().require_content().is_err());
-    assert!(again.set_values(file("b")).is_err());
-    again.set_values(file("a")).expect("the same file");
-    assert_eq!(again.clone().finish().expect("the same scenario").values, Values::File(file("a")));
-    again.set("cluster.value_bytes=200").expect("a valid size");
-    assert!(again.finish().is_err());
-    assert!(problem(&["workload.values=/etc/passwd"]).contains("only the option --values names a file"));
+    assert!(text.contains(&"a".repeat(64)), "{text}");
+    assert!(!text.contains("xxx"), "{text}");
+
+    let mut reloaded = testing::builder();
+    reloaded.overlay(&text).expect("printed by to_toml");
+    assert!(reloaded.values().require_content().is_err());
+    assert!(reloaded.set_values(file("b")).is_err());
+    reloaded.set_values(file("a")).expect("the same file");
+    assert_eq!(reloaded.clone().finish().expect("the same scenario").values, Values::File(file("a")));
+
+    reloaded.set("cluster.value_bytes=200").expect("a valid size");
+    assert!(reloaded.finish().is_err());
+
+    expect![[r#"
+        invalid value "/etc/passwd" for `workload.values`
+        hint: expected "random" or "json" (use `--values` to read a file)"#]]
+    .assert_eq(&problem(&["workload.values=/etc/passwd"]));
 }
 
 #[test]
@@ -135,5 +157,9 @@ fn random_crashes_spare_the_only_writer() {
         let scenario = scenario("crash", &settings);
         assert!(!scenario.plan.faults[0].nodes.contains(&scenario.writers.nodes()[0]));
     }
-    assert!(problem(&["workload.writers=101"]).contains("only 100 nodes"));
+
+    expect![[r#"
+        `workload.writers` is 101, but there are only 100 nodes
+        hint: lower it, or raise `cluster.nodes`"#]]
+    .assert_eq(&problem(&["workload.writers=101"]));
 }

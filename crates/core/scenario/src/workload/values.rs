@@ -1,7 +1,7 @@
-//! `workload.values`: the content of the values.
+//! The `workload.values` key, which selects generated or user-supplied payloads.
 //!
-//! A scenario stores only the hash and the sizes of the user's file. A shared scenario therefore reveals no data, and
-//! an untrusted scenario cannot read a file.
+//! A scenario stores only the hash and the sizes of the user's file. A shared scenario therefore reveals no
+//! data, and an untrusted scenario cannot read a file.
 
 use std::sync::Arc;
 
@@ -15,14 +15,14 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
     path: "workload.values",
     accept: |value| Values::read(value).map(|values| values.to_value()),
     describe: || ScenarioKey {
-        description: "Content of the values. `--values FILE` takes them from a file, and sets this key \
-            to its hash and sizes. The scenario then runs only with `--values` and the same file."
+        description: "Payload to write. `--values FILE` reads values from a file and records its hash \
+            and sizes here, after which the scenario only runs with `--values` and that same file."
             .to_owned(),
-        takes: "\"random\" or \"json\"; only the option --values names a file".to_owned(),
+        takes: "\"random\" or \"json\" (use `--values` to read a file)".to_owned(),
         default: Some(Values::Random.to_value().to_string()),
         values: [
-            (Values::Random, "Random bytes, as in hashes and encrypted data. They do not compress."),
-            (Values::Json, "Records of a service registry, with ids, addresses, tags and times."),
+            (Values::Random, "Incompressible random bytes, like hashes or encrypted data."),
+            (Values::Json, "Service registry records with IDs, addresses, tags and timestamps."),
         ]
         .map(|(values, description)| (values.name().to_owned(), description.to_owned()))
         .into(),
@@ -30,26 +30,26 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
     },
 };
 
-/// The content of the values.
+/// The source of written payloads.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Values {
     /// Random bytes.
     #[default]
     Random,
-    /// Records of a service registry.
+    /// Generated service registry records.
     Json,
-    /// The user's own values, with their own sizes.
+    /// User-supplied values, which keep their original sizes.
     File(ValueFile),
 }
 
-/// The values of a file or a directory. There is at least one, and none is empty.
+/// Values loaded from a file or directory. There is at least one, and none is empty.
 #[derive(Clone, derive_more::Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ValueFile {
-    /// In hexadecimal digits.
+    /// Hex-encoded.
     sha256: String,
     count: usize,
-    /// The size of all values together.
+    /// The total size of all values.
     bytes: usize,
     longest_bytes: usize,
     #[serde(skip)]
@@ -58,7 +58,7 @@ pub struct ValueFile {
 }
 
 impl Values {
-    /// The name in a scenario and a result.
+    /// The name used in scenarios and results.
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Random => "random",
@@ -72,15 +72,15 @@ impl Values {
         if let Self::File(file) = self { Some(file) } else { None }
     }
 
-    /// Checks that the values can be made.
+    /// Checks that the payload data is available.
     ///
     /// # Errors
-    /// If they come from a file that the user has not given.
+    /// If the scenario refers to a values file that wasn't provided.
     pub fn require_content(&self) -> Result<(), ScenarioError> {
         let Some(file) = self.file().filter(|file| file.content.is_none()) else { return Ok(()) };
-        let problem = format!("come from a file with the SHA-256 hash {}", file.sha256);
-        let fix = "a scenario has neither its path nor its data, so add --values with this file";
-        Err(ScenarioError::conflict(KEY.path, problem, fix))
+        let problem = format!("requires a file with SHA-256 hash {}", file.sha256);
+        let hint = "pass that file with `--values`, since scenarios don't store its path or contents";
+        Err(ScenarioError::conflict(KEY.path, problem, hint))
     }
 
     fn read(value: &Value) -> Option<Self> {
@@ -92,23 +92,24 @@ impl Values {
 
     pub(crate) fn to_value(&self) -> Value {
         match self {
-            Self::File(file) => Value::try_from(file).expect("a file has only a text and small numbers"),
+            Self::File(file) => Value::try_from(file).expect("file metadata is representable as TOML"),
             other => other.name().into(),
         }
     }
 }
 
 impl ValueFile {
-    /// The greatest size of a file, or of all files in a directory: 128 MiB.
+    /// The maximum total size of a file or directory: 128 MiB.
     pub const BYTES_MAX: usize = 128 << 20;
 
-    /// The greatest number of values.
+    /// The maximum number of values.
     pub const COUNT_MAX: usize = 5_000_000;
 
-    /// The greatest size of one value: 10 MiB.
+    /// The maximum size of one value: 10 MiB.
     pub const VALUE_BYTES_MAX: usize = WRITE_BYTES_MAX;
 
-    /// Creates the file with this hash, in 64 hexadecimal digits. `None` without values, with an empty one, and above the limits.
+    /// Wraps loaded values and their hex-encoded hash. Returns `None` if the hash is malformed, the list or
+    /// any value is empty, or a limit is exceeded.
     pub fn new(sha256: String, values: Vec<rumormill_protocol::Value>) -> Option<Self> {
         let sizes = || values.iter().map(|value| value.len());
         let bytes = sizes().sum();
@@ -118,12 +119,12 @@ impl ValueFile {
         (file.is_valid() && !has_empty).then_some(file)
     }
 
-    /// The hash in hexadecimal digits.
+    /// The hex-encoded SHA-256 hash.
     pub fn sha256(&self) -> &str {
         &self.sha256
     }
 
-    /// The values in the order of the file. `None` if only a scenario has named the file.
+    /// The values in file order, or `None` if only the metadata from a scenario is known.
     pub fn content(&self) -> Option<&[rumormill_protocol::Value]> {
         self.content.as_deref()
     }
@@ -147,30 +148,31 @@ impl ValueFile {
 }
 
 impl ScenarioBuilder {
-    /// Provides the content of a file for layers that name its hash.
-    pub fn offer_values(&mut self, file: ValueFile) {
+    /// Makes `file` available to layers that refer to it by hash.
+    pub fn register_value_file(&mut self, file: ValueFile) {
         self.value_file = Some(file);
     }
 
-    /// Takes the values from a file.
+    /// Uses `file` as the source of values.
     ///
     /// # Errors
-    /// If an earlier layer names another file.
+    /// If an earlier layer requires a file with a different hash.
     pub fn set_values(&mut self, file: ValueFile) -> Result<(), ScenarioError> {
         if let Some(named) = self.values().file().filter(|named| named.sha256 != file.sha256) {
             let problem = format!(
-                "come from a file with the SHA-256 hash {}, and this one has {}",
+                "requires a file with SHA-256 hash {}, but the given file has hash {}",
                 named.sha256, file.sha256
             );
-            let fix = "give the same file, or remove workload.values from the scenario";
-            return Err(ScenarioError::conflict(KEY.path, problem, fix));
+            let hint = "pass the original file, or remove `workload.values` from the scenario";
+            return Err(ScenarioError::conflict(KEY.path, problem, hint));
         }
+
         self.set_value(KEY.path, Values::File(file.clone()).to_value())?;
-        self.offer_values(file);
+        self.register_value_file(file);
         Ok(())
     }
 
-    /// The values that the layers choose.
+    /// The currently selected source of values.
     pub fn values(&self) -> Values {
         let values = self.get(KEY.path).and_then(Values::read).unwrap_or_default();
         match (values.file(), &self.value_file) {

@@ -1,7 +1,7 @@
-//! `workload.writers`: the nodes that write, and the nodes that own keys.
+//! Selects the nodes that issue writes (`workload.writers`) and own keys.
 
 use rand::seq::SliceRandom;
-use rumormill_protocol::{NodeId, Purpose, generator, stream};
+use rumormill_protocol::{NodeId, RandomStream, derive_seed, seeded_rng};
 use toml::Value;
 
 use super::WorkloadKey;
@@ -11,11 +11,11 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
     path: "workload.writers",
     accept: |value| read(value).map(Value::from),
     describe: || ScenarioKey {
-        description: "Number of nodes that write. The seed chooses them among the nodes of the boot. \
-            A percentage also holds for the nodes that join later. \
-            If not all nodes write, random crashes and leaves spare one of them."
+        description: "Number of nodes that issue writes, chosen at random from the initial cluster. A \
+            percentage also applies to nodes that join later. If only some nodes write, random crashes \
+            and leaves spare one of them."
             .to_owned(),
-        takes: "a count from 1, or a percentage above \"0%\" and up to \"100%\"".to_owned(),
+        takes: "a positive count, or a percentage above \"0%\" and up to \"100%\"".to_owned(),
         default: Some(Writers::default().to_value().to_string()),
         ..ScenarioKey::default()
     },
@@ -43,7 +43,7 @@ fn read(value: &Value) -> Option<NodeSelector> {
 }
 
 impl Writers {
-    /// Reads a valid value. The nodes are missing until the scenario has its plan.
+    /// Reads a validated value. The nodes are selected later, by [`Scenario::update_plan`].
     pub(crate) fn read(value: Option<&Value>) -> Self {
         value.and_then(read).map_or_else(Self::default, |amount| Self { amount, nodes: Vec::new() })
     }
@@ -57,7 +57,7 @@ impl Writers {
         self.amount.count(nodes)
     }
 
-    /// The writers among the nodes of the boot, in ascending order.
+    /// The writers in the initial cluster, sorted.
     pub fn nodes(&self) -> &[NodeId] {
         &self.nodes
     }
@@ -70,11 +70,12 @@ impl Scenario {
         let count = self.writers.count(nodes);
         if count > nodes {
             let problem = format!("is {count}, but there are only {nodes} nodes");
-            return Err(ScenarioError::conflict(KEY.path, problem, "give at most cluster.nodes"));
+            return Err(ScenarioError::conflict(KEY.path, problem, "lower it, or raise `cluster.nodes`"));
         }
+
         let mut writers: Vec<_> = (0..nodes as u32).map(NodeId).collect();
         if count < nodes {
-            let mut random = generator(stream(self.run.seed, Purpose::Writers, None));
+            let mut random = seeded_rng(derive_seed(self.run.seed, RandomStream::Writers, None));
             writers = writers.partial_shuffle(&mut random, count).0.to_vec();
             writers.sort_unstable();
         }
@@ -82,13 +83,14 @@ impl Scenario {
         Ok(())
     }
 
-    /// The writer that random crashes and leaves spare, so that the writes go on. `None` if all nodes write.
+    /// The writer that random crashes and leaves spare to keep the workload running. `None` if all nodes
+    /// write.
     pub(crate) fn protected_writer(&self) -> Option<NodeId> {
         let writers = self.writers.nodes();
         if writers.len() < self.cluster.nodes { writers.first().copied() } else { None }
     }
 
-    /// The position of a node among all writers, including those that join later. `None` if it does not write.
+    /// A node's index among all writers, including later joiners. `None` if it doesn't write.
     pub fn writer_index(&self, node: NodeId) -> Option<usize> {
         if node.index() < self.cluster.nodes {
             return self.writers.nodes().binary_search(&node).ok();
@@ -97,9 +99,9 @@ impl Scenario {
         (self.writers.count(node.index() + 1) > earlier).then_some(earlier)
     }
 
-    /// The position of a node among the [`owners`](Self::owners). `None` if it starts without keys.
+    /// A node's index among the [key owners](Self::owner_count). `None` if it starts without keys.
     pub fn owner_index(&self, node: NodeId) -> Option<usize> {
-        if self.node.traits.writes_are_events {
+        if self.node.capabilities.writes_are_events {
             return None;
         }
         match self.cluster.owners {
@@ -109,9 +111,9 @@ impl Scenario {
     }
 
     /// The number of nodes that start with keys, including those that join later.
-    pub fn owners(&self) -> usize {
+    pub fn owner_count(&self) -> usize {
         match self.cluster.owners {
-            _ if self.node.traits.writes_are_events => 0,
+            _ if self.node.capabilities.writes_are_events => 0,
             Owners::All => self.total_nodes(),
             Owners::Writers => self.writers.count(self.total_nodes()),
         }

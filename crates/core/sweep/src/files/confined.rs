@@ -1,4 +1,4 @@
-//! Paths inside a directory that can come from anybody. They follow no link, and never leave the directory.
+//! File access within an untrusted directory, guarding against symlinks and path traversal.
 
 use std::{
     fs, io,
@@ -7,15 +7,16 @@ use std::{
 
 const FILE_BYTES_MAX: u64 = 256 << 20;
 
-/// The path of a name below a directory. It need not exist. The directory itself can be a link, because the user has named it.
+/// Joins `name` to `directory`. The path need not exist, and `directory` itself may be a symlink because the
+/// user chose it.
 ///
 /// # Errors
-/// If the name leads upwards, or through anything else than files and directories.
-pub fn path(directory: &Path, name: impl AsRef<Path>) -> io::Result<PathBuf> {
+/// If `name` is absolute, contains `..`, or passes through a symlink or special file.
+pub fn safe_join(directory: &Path, name: impl AsRef<Path>) -> io::Result<PathBuf> {
     let mut path = directory.to_owned();
     for part in name.as_ref().components() {
         if !matches!(part, Component::Normal(_) | Component::CurDir) {
-            return Err(io::Error::other("it leads out of the directory"));
+            return Err(io::Error::other("the path escapes its directory"));
         }
         path.push(part);
         reject_link(&path)?;
@@ -30,7 +31,7 @@ pub fn path(directory: &Path, name: impl AsRef<Path>) -> io::Result<PathBuf> {
 pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     reject_link(path)?;
     if fs::metadata(path)?.len() > FILE_BYTES_MAX {
-        return Err(io::Error::other("it is too large"));
+        return Err(io::Error::other("the file is too large"));
     }
     fs::read(path)
 }
@@ -38,15 +39,15 @@ pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
 /// Reads a file below a directory, or returns `None` if it doesn't exist.
 ///
 /// # Errors
-/// As [`path()`] and [`read_file`].
+/// As [`safe_join()`] and [`read_file`].
 pub fn read_if_present(directory: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {
-    match read_file(&path(directory, name)?) {
+    match read_file(&safe_join(directory, name)?) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         content => content.map(Some),
     }
 }
 
-/// Checks a path and everything below it.
+/// Applies [`reject_link`] recursively.
 pub(super) fn reject_links_below(path: &Path) -> io::Result<()> {
     reject_link(path)?;
     fs::read_dir(path).into_iter().flatten().try_for_each(|entry| reject_links_below(&entry?.path()))
@@ -55,7 +56,7 @@ pub(super) fn reject_links_below(path: &Path) -> io::Result<()> {
 pub(super) fn reject_link(path: &Path) -> io::Result<()> {
     if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file() && !found.is_dir()) {
         return Err(io::Error::other(format!(
-            "{} is a link or a special file, which rumormill does not follow",
+            "refusing to follow `{}`, which is a symlink or special file",
             path.display()
         )));
     }

@@ -1,3 +1,5 @@
+//! Locked output directories and atomic file writes.
+
 use std::{
     fs::{self, File},
     io::{self, ErrorKind, Write},
@@ -6,41 +8,41 @@ use std::{
     time::SystemTime,
 };
 
-use rumormill_harness::{Error, Lock, NEW_LOGS};
+use rumormill_harness::{Error, IN_PROGRESS_LOGS_DIR, Lock};
 use rumormill_report::Export;
 
 use super::{
     confined,
-    failure::{failed, unusable},
+    failure::{failed, user_path_error},
     result::RESULT,
 };
 
-/// The treatment of an earlier result in the directory.
+/// What to do if the output directory already contains a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Existing {
-    /// Keep it and do not run.
+pub enum OverwritePolicy {
+    /// Fail without changing it.
     Reject,
     /// Replace it.
     Overwrite,
-    /// Keep its finished runs and do the remaining ones.
+    /// Reuse its finished runs and execute the rest.
     Resume,
 }
 
-/// Limit for the number of runs of one scenario that start in the same second.
+/// Bounds the numeric suffix for runs of one scenario that start in the same second.
 const SAME_SECOND_MAX: u32 = 100;
 
 /// Maximum number of attempts to lock a directory. An attempt fails if another run removes the directory at
 /// the same moment.
 const ATTEMPTS_MAX: u32 = 10;
 
-/// Name prefix of directories for results that must not replace earlier ones yet.
+/// Prefix of the subdirectories that hold a new result until it can replace the old one.
 const UNFINISHED: &str = "unfinished-";
 
-/// The directory of a run. If it was created for the run and is still empty at the end, it is removed.
+/// An output directory. If it was newly created and is still empty when dropped, it is removed.
 #[derive(Debug)]
 pub struct RunDirectory {
     path: PathBuf,
-    made: bool,
+    created: bool,
     /// Prevents other runs from using the directory.
     _lock: Option<Lock>,
 }
@@ -51,25 +53,27 @@ impl RunDirectory {
     ///
     /// # Errors
     /// If the directory is in use or cannot be written, or if it has files that `existing` protects.
-    pub fn claim(requested: Option<&Path>, existing: Existing, scenario: &str) -> Result<Self, Error> {
+    pub fn claim(requested: Option<&Path>, existing: OverwritePolicy, scenario: &str) -> Result<Self, Error> {
         let directory = match requested {
             Some(path) => Self::open(path, existing, !path.exists())?,
-            None => Self::open(&Self::make(scenario)?, existing, true)?,
+            None => Self::open(&Self::create_timestamped(scenario)?, existing, true)?,
         };
-        directory
-            .try_writing()
-            .map_err(|error| unusable(&format!("cannot write to {}", directory.path.display()), &error))?;
+
+        directory.try_writing().map_err(|error| {
+            user_path_error(&format!("failed to write to {}", directory.path.display()), &error)
+        })?;
         Ok(directory)
     }
 
     /// An existing directory, without a lock.
     pub fn existing(path: &Path) -> Self {
-        Self { path: path.to_owned(), made: false, _lock: None }
+        Self { path: path.to_owned(), created: false, _lock: None }
     }
 
-    fn open(path: &Path, existing: Existing, made: bool) -> Result<Self, Error> {
+    fn open(path: &Path, existing: OverwritePolicy, created: bool) -> Result<Self, Error> {
         let shown = path.display();
-        let rejected = |error| unusable(&format!("--out {shown} cannot be used"), &error);
+        let rejected = |error| user_path_error(&format!("cannot use `--out {shown}`"), &error);
+
         let mut lock = Self::lock(path);
         for _ in 1..ATTEMPTS_MAX {
             if lock.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
@@ -77,17 +81,21 @@ impl RunDirectory {
             }
         }
         let Some(lock) = lock.map_err(rejected)? else {
-            let problem =
-                format!("--out {shown} is in use by another run: wait for its end, or choose another");
+            let problem = format!(
+                "output directory `{shown}` is in use by another run\n\
+                 hint: wait for that run to finish, or choose another `--out`"
+            );
             return Err(Error::BadInput(problem));
         };
-        let directory = Self { path: path.to_owned(), made, _lock: Some(lock) };
-        // Backends write their logs without this type.
-        confined::reject_links_below(&path.join(NEW_LOGS)).map_err(rejected)?;
-        if existing == Existing::Reject && !directory.is_empty().map_err(rejected)? {
+
+        let directory = Self { path: path.to_owned(), created, _lock: Some(lock) };
+        // Backends write their logs directly, bypassing the symlink checks in `Self::write`.
+        confined::reject_links_below(&path.join(IN_PROGRESS_LOGS_DIR)).map_err(rejected)?;
+        if existing == OverwritePolicy::Reject && !directory.is_empty().map_err(rejected)? {
             let problem = format!(
-                "--out {shown} is not empty: choose another, or give --overwrite to replace its result, or --resume to \
-                 finish it"
+                "output directory `{shown}` is not empty\n\
+                 hint: choose another `--out`, or pass `--overwrite` to replace its result; `run` and \
+                 `compare` can also `--resume` it"
             );
             return Err(Error::BadInput(problem));
         }
@@ -97,62 +105,62 @@ impl RunDirectory {
     /// Creates the directory if necessary and locks it. Returns `None` if another run holds the lock.
     fn lock(path: &Path) -> io::Result<Option<Lock>> {
         fs::create_dir_all(path)?;
-        match Lock::take(path)? {
-            Some(lock) if !lock.is_on(path)? => Err(ErrorKind::NotFound.into()),
+        match Lock::try_acquire(path)? {
+            Some(lock) if !lock.matches_path(path)? => Err(ErrorKind::NotFound.into()),
             lock => Ok(lock),
         }
     }
 
-    fn make(scenario: &str) -> Result<PathBuf, Error> {
+    fn create_timestamped(scenario: &str) -> Result<PathBuf, Error> {
         let time = humantime::format_rfc3339_seconds(SystemTime::now()).to_string().replace([':', '-'], "");
         let runs = Path::new("runs");
-        fs::create_dir_all(runs).map_err(|error| cannot_make(runs, &error))?;
+        fs::create_dir_all(runs).map_err(|error| creation_error(runs, &error))?;
+
         let mut path = runs.join(format!("{time}-{scenario}"));
-        for again in 2..SAME_SECOND_MAX {
+        for suffix in 2..SAME_SECOND_MAX {
             match fs::create_dir(&path) {
                 Ok(()) => break,
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                    path = runs.join(format!("{time}-{scenario}-{again}"));
+                    path = runs.join(format!("{time}-{scenario}-{suffix}"));
                 }
-                Err(error) => return Err(cannot_make(&path, &error)),
+                Err(error) => return Err(creation_error(&path, &error)),
             }
         }
         Ok(path)
     }
 
-    /// The directory of one run of a sweep, below this one.
+    /// Creates the subdirectory `name`.
     ///
     /// # Errors
     /// If it cannot be created.
-    pub fn within(&self, name: &str) -> Result<Self, Error> {
+    pub fn create_subdir(&self, name: &str) -> Result<Self, Error> {
         let path = self.path.join(name);
-        confined::path(&self.path, name)
+        confined::safe_join(&self.path, name)
             .and_then(fs::create_dir_all)
-            .map_err(|error| failed(&format!("{} cannot be made", path.display()), &error))?;
-        Ok(Self { path, made: true, _lock: None })
+            .map_err(|error| failed(&format!("failed to create {}", path.display()), &error))?;
+        Ok(Self { path, created: true, _lock: None })
     }
 
-    /// Whether the directory contains nothing.
     pub(crate) fn is_empty(&self) -> io::Result<bool> {
         fs::read_dir(&self.path).map(|mut entries| entries.next().is_none())
     }
 
-    /// Creates a subdirectory for results that must not replace the existing ones yet.
+    /// Creates an `unfinished-N` subdirectory to hold a new result until it can replace the old one.
     ///
     /// # Errors
     /// If it cannot be created.
-    pub fn aside(&self) -> Result<Self, Error> {
-        let last = self.numbers_aside().pop().unwrap_or(0);
-        self.within(&format!("{UNFINISHED}{}", last.saturating_add(1)))
+    pub fn create_unfinished(&self) -> Result<Self, Error> {
+        let last = self.unfinished_numbers().pop().unwrap_or(0);
+        self.create_subdir(&format!("{UNFINISHED}{}", last.saturating_add(1)))
     }
 
-    /// The subdirectories made by [`Self::aside`], oldest first.
-    pub(crate) fn all_aside(&self) -> Vec<Self> {
-        let numbers = self.numbers_aside().into_iter();
+    /// The subdirectories created by [`Self::create_unfinished`], oldest first.
+    pub(crate) fn unfinished_directories(&self) -> Vec<Self> {
+        let numbers = self.unfinished_numbers().into_iter();
         numbers.map(|number| Self::existing(&self.path.join(format!("{UNFINISHED}{number}")))).collect()
     }
 
-    fn numbers_aside(&self) -> Vec<u32> {
+    fn unfinished_numbers(&self) -> Vec<u32> {
         // A run could not have written to an unreadable directory, so ignore it.
         let entries = fs::read_dir(&self.path).into_iter().flatten().flatten();
         let mut numbers: Vec<u32> = entries
@@ -169,7 +177,7 @@ impl RunDirectory {
     /// # Errors
     /// If a file cannot be moved.
     pub fn move_into(&self, other: &Self) -> Result<(), Error> {
-        let what = format!("cannot move {} into {}", self.path.display(), other.path.display());
+        let what = format!("failed to move {} into {}", self.path.display(), other.path.display());
         let moved = if other.path.exists() {
             merge(&self.path, &other.path)
         } else {
@@ -180,7 +188,7 @@ impl RunDirectory {
 
     fn try_writing(&self) -> io::Result<()> {
         let trial = temporary_path(&self.path.join("trial"));
-        create_anew(&trial)?;
+        recreate(&trial)?;
         fs::remove_file(&trial)
     }
 
@@ -189,17 +197,17 @@ impl RunDirectory {
         &self.path
     }
 
-    /// Writes a file, which can lie in a new subdirectory. See [`write()`].
+    /// Writes a file atomically, creating parent directories as needed. See [`write()`].
     ///
     /// # Errors
     /// If the file cannot be written.
     pub fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
         let path = self.path.join(name);
         let folder = path.parent().filter(|folder| *folder != self.path);
-        confined::path(&self.path, name)
+        confined::safe_join(&self.path, name)
             .and_then(|_| folder.map_or(Ok(()), fs::create_dir_all))
             .and_then(|()| write(&path, content))
-            .map_err(|error| failed(&format!("cannot write {}", path.display()), &error))
+            .map_err(|error| failed(&format!("failed to write {}", path.display()), &error))
     }
 
     /// Writes files, and stops at the first that fails.
@@ -211,8 +219,8 @@ impl RunDirectory {
     }
 }
 
-/// Writes a file atomically: readers see either the old or the new content. An error leaves no partial file. Devices
-/// and links are written directly, because a rename would replace them.
+/// Writes a file atomically: readers see either the old or the new content. An error leaves no partial file.
+/// Devices and links are written directly, because a rename would replace them.
 ///
 /// # Errors
 /// If the file cannot be written.
@@ -220,19 +228,20 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
         return fs::write(path, content);
     }
+
     let temporary = temporary_path(path);
-    let written = create_anew(&temporary)
+    let written = recreate(&temporary)
         .and_then(|mut file| file.write_all(content).and_then(|()| file.sync_all()))
         .and_then(|()| fs::rename(&temporary, path));
     if written.is_err() {
-        // Report the first error, not one from the clean-up.
+        // Report the first error, not one from the cleanup.
         let _ = fs::remove_file(&temporary);
     }
     written
 }
 
-/// Creates a file, and follows no link that has its name.
-fn create_anew(path: &Path) -> io::Result<File> {
+/// Creates a file, replacing rather than following any symlink at `path`.
+fn recreate(path: &Path) -> io::Result<File> {
     // Usually there is nothing to remove.
     let _ = fs::remove_file(path);
     File::create_new(path)
@@ -244,8 +253,8 @@ fn temporary_path(path: &Path) -> PathBuf {
     path.with_file_name(format!(".{name}.{}", process::id()))
 }
 
-fn cannot_make(path: &Path, error: &io::Error) -> Error {
-    unusable(&format!("{} cannot be made", path.display()), error)
+fn creation_error(path: &Path, error: &io::Error) -> Error {
+    user_path_error(&format!("failed to create {}", path.display()), error)
 }
 
 /// Renames a file or a directory. If the target is a directory with files, both are merged instead, and
@@ -269,7 +278,7 @@ fn merge(from: &Path, to: &Path) -> io::Result<()> {
 
 impl Drop for RunDirectory {
     fn drop(&mut self) {
-        if self.made {
+        if self.created {
             // Fails if the directory contains files, which is intended.
             let _ = fs::remove_dir(&self.path);
         }
@@ -291,66 +300,76 @@ mod tests {
 
     #[test]
     fn an_unused_new_directory_is_removed() {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        let asked = home.path().join("result");
-        drop(RunDirectory::claim(Some(&asked), Existing::Reject, "idle").expect("it can be made"));
-        assert!(!asked.exists());
-        fs::create_dir(&asked).expect("it is gone");
-        drop(RunDirectory::claim(Some(&asked), Existing::Reject, "idle").expect("it is empty"));
-        assert!(asked.exists(), "an existing directory stays");
+        let out_dir = tempfile::tempdir().expect("a temporary directory");
+        let requested = out_dir.path().join("result");
+        drop(RunDirectory::claim(Some(&requested), OverwritePolicy::Reject, "idle").expect("writable"));
+        assert!(!requested.exists());
+        fs::create_dir(&requested).expect("the directory was removed");
+        drop(RunDirectory::claim(Some(&requested), OverwritePolicy::Reject, "idle").expect("it is empty"));
+        assert!(requested.exists(), "an existing directory stays");
     }
 
     #[test]
     fn a_result_is_replaced_only_when_asked_and_other_files_stay() {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        fs::write(home.path().join("result.json"), "old").expect("writable");
-        fs::write(home.path().join("notes"), "mine").expect("writable");
-        let rejection =
-            RunDirectory::claim(Some(home.path()), Existing::Reject, "idle").expect_err("not empty");
-        assert!(matches!(rejection, Error::BadInput(sentence) if sentence.contains("--overwrite")));
-        let directory =
-            RunDirectory::claim(Some(home.path()), Existing::Overwrite, "idle").expect("asked for");
-        assert_eq!(fs::read_to_string(home.path().join("result.json")).expect("still there"), "old");
+        let out_dir = tempfile::tempdir().expect("a temporary directory");
+        fs::write(out_dir.path().join("result.json"), "old").expect("writable");
+        fs::write(out_dir.path().join("notes"), "mine").expect("writable");
+
+        let rejection = RunDirectory::claim(Some(out_dir.path()), OverwritePolicy::Reject, "idle")
+            .expect_err("not empty");
+        assert!(matches!(rejection, Error::BadInput(message) if message.contains("--overwrite")));
+
+        let directory = RunDirectory::claim(Some(out_dir.path()), OverwritePolicy::Overwrite, "idle")
+            .expect("overwriting is allowed");
+        assert_eq!(fs::read_to_string(out_dir.path().join("result.json")).expect("still there"), "old");
         directory.write("result.json", b"new").expect("writable");
-        assert_eq!(fs::read_to_string(home.path().join("result.json")).expect("written"), "new");
-        assert_eq!(names(home.path()), ["notes", "result.json"]);
+        assert_eq!(fs::read_to_string(out_dir.path().join("result.json")).expect("written"), "new");
+        assert_eq!(names(out_dir.path()), ["notes", "result.json"]);
     }
 
     #[test]
     fn a_directory_is_locked_by_one_run() {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        let asked = home.path().join("result");
-        let claim = |existing| RunDirectory::claim(Some(&asked), existing, "idle");
-        let first = claim(Existing::Reject).expect("it can be made");
-        for existing in [Existing::Reject, Existing::Overwrite, Existing::Resume] {
-            let rejection = claim(existing).expect_err("the first run has it");
-            assert!(
-                matches!(rejection, Error::BadInput(sentence) if sentence.contains("in use by another run"))
-            );
+        let out_dir = tempfile::tempdir().expect("a temporary directory");
+        let requested = out_dir.path().join("result");
+        let claim = |existing| RunDirectory::claim(Some(&requested), existing, "idle");
+        let first = claim(OverwritePolicy::Reject).expect("writable");
+
+        for existing in [OverwritePolicy::Reject, OverwritePolicy::Overwrite, OverwritePolicy::Resume] {
+            let rejection = claim(existing).expect_err("the directory is locked");
+            let Error::BadInput(message) = rejection else { panic!("{rejection:?}") };
+            assert!(message.contains("--out"), "{message}");
+            assert!(!message.contains("--overwrite"), "overwriting can't break the lock: {message}");
         }
-        assert!(asked.exists(), "a refused run removes nothing");
+
+        assert!(requested.exists(), "a rejected run removes nothing");
         drop(first);
-        claim(Existing::Reject).expect("nobody has it");
+        claim(OverwritePolicy::Reject).expect("the lock was released");
     }
 
     #[test]
     fn unfinished_results_are_numbered_and_can_replace_others() {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        let here = RunDirectory::existing(home.path());
+        let out_dir = tempfile::tempdir().expect("a temporary directory");
+        let here = RunDirectory::existing(out_dir.path());
         let [first, second] = [(), ()].map(|()| {
-            let aside = here.aside().expect("writable");
-            aside.within("cell").and_then(|point| point.write("result.json", b"new")).expect("writable");
-            aside
+            let unfinished = here.create_unfinished().expect("writable");
+            unfinished
+                .create_subdir("point")
+                .and_then(|point| point.write("result.json", b"new"))
+                .expect("writable");
+            unfinished
         });
-        assert_eq!(names(home.path()), ["unfinished-1", "unfinished-2"]);
-        let point = here.within("cell").expect("writable");
+        assert_eq!(names(out_dir.path()), ["unfinished-1", "unfinished-2"]);
+
+        let point = here.create_subdir("point").expect("writable");
         for name in ["result.json", "notes"] {
             point.write(name, b"old").expect("writable");
         }
+
         second.move_into(&here).expect("writable");
-        let read = |name| fs::read_to_string(point.path().join(name)).expect("it is there");
+        let read = |name| fs::read_to_string(point.path().join(name)).expect("the path exists");
         assert_eq!(["result.json", "notes"].map(read), ["new", "old"]);
-        let left: Vec<_> = here.all_aside().iter().map(|aside| aside.path().to_owned()).collect();
+        let left: Vec<_> =
+            here.unfinished_directories().iter().map(|unfinished| unfinished.path().to_owned()).collect();
         assert_eq!(left, [first.path()]);
     }
 }

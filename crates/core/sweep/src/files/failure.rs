@@ -1,4 +1,4 @@
-//! Errors of files and directories as one sentence. `what` is its beginning, such as `cannot write page.svg`.
+//! Adds context to I/O errors. `what` describes the operation, such as `failed to write plot.svg`.
 
 use std::io::{self, ErrorKind};
 
@@ -8,13 +8,21 @@ fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
-/// The error of a command that has started.
+/// Wraps an I/O error as a runtime failure ([`Error::Failed`]).
 pub fn failed(what: &str, error: &io::Error) -> Error {
-    let why = if is_full(error) { "the disk is full".to_owned() } else { error.to_string() };
+    let why = if is_full(error) {
+        "the disk is full\nhint: free up space, or write to another disk".to_owned()
+    } else {
+        error.to_string()
+    };
     Error::Failed(format!("{what}: {why}"))
 }
 
-/// The error for a path that the user has to correct. A full disk is no wrong input.
-pub fn unusable(what: &str, error: &io::Error) -> Error {
-    if is_full(error) { failed(what, error) } else { Error::BadInput(format!("{what}: {error}")) }
+/// Wraps an I/O error on a user-supplied path as [`Error::BadInput`], unless the disk is full.
+pub fn user_path_error(what: &str, error: &io::Error) -> Error {
+    if is_full(error) {
+        failed(what, error)
+    } else {
+        Error::BadInput(format!("{what}: {error}\nhint: check the path and its permissions"))
+    }
 }

@@ -1,40 +1,40 @@
-//! Program logs, which a run writes before its result. Each variant has its own directory under `logs`.
+//! Manages the logs of external programs that run as nodes. Logs are written while the run is in progress,
+//! and end up in one directory per variant under `logs`.
 
 use std::{fs, path::Path};
 
-use rumormill_harness::{Error, NEW_LOGS, Variant};
+use rumormill_harness::{Error, IN_PROGRESS_LOGS_DIR, Variant};
 use rumormill_metrics::{host_name, is_log, log_name};
 
 use super::{RunDirectory, inventory};
 
-/// The directory for logs beside a result.
 const LOGS: &str = "logs";
 
-/// Moves the logs of a run next to its result. Those of a failed run stay where they are until it is repeated.
-pub(crate) fn keep(directory: &RunDirectory) -> Result<(), Error> {
-    let new = directory.path().join(NEW_LOGS);
+/// Moves a run's logs next to its result. A failed run's logs stay in place until it is rerun.
+pub(crate) fn commit(directory: &RunDirectory) -> Result<(), Error> {
+    let new = directory.path().join(IN_PROGRESS_LOGS_DIR);
     if new.exists() {
-        RunDirectory::existing(&new).move_into(&directory.within(LOGS)?)?;
+        RunDirectory::existing(&new).move_into(&directory.create_subdir(LOGS)?)?;
     }
     Ok(())
 }
 
 /// The logs of a result, as paths relative to its directory.
 pub(crate) fn log_names(variant: &str, directory: &Path) -> Vec<String> {
-    // The names come from a file, so they only select existing entries.
+    // `variant` is untrusted, so use it to filter existing entries rather than to build a path.
     let mut logs = logs_below(directory, LOGS);
     logs.retain(|(owner, _)| owner == variant);
     logs.into_iter().map(|(_, path)| path).collect()
 }
 
-/// Removes the logs that a failed variant of an earlier run left.
-pub(crate) fn forget_new(directory: &Path) -> Result<(), Error> {
+/// Removes the logs left behind by a failed run.
+pub(crate) fn discard_new(directory: &Path) -> Result<(), Error> {
     // Backends write their logs directly, so they would follow a planted link.
     super::confined::reject_link(directory)
-        .and_then(|()| super::confined::reject_links_below(&directory.join(NEW_LOGS)))
+        .and_then(|()| super::confined::reject_links_below(&directory.join(IN_PROGRESS_LOGS_DIR)))
         .map_err(Error::bad_input)?;
 
-    let logs = logs_below(directory, NEW_LOGS).into_iter().map(|(_, path)| directory.join(path));
+    let logs = logs_below(directory, IN_PROGRESS_LOGS_DIR).into_iter().map(|(_, path)| directory.join(path));
     inventory::remove(&logs.collect(), directory)
 }
 

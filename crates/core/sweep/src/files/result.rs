@@ -10,17 +10,17 @@ use super::confined;
 
 /// The result file of a run.
 pub const RESULT: &str = "result.json";
-/// The scenario file that repeats a run or a whole result.
+/// The scenario file that reproduces a run or a whole result.
 pub const SCENARIO: &str = "scenario.toml";
 
-/// Why a result can't be read. The message follows the name of the file.
+/// An error reading `result.json`. Callers prefix the message with the file name.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadResultError {
     /// The file is missing or unreadable.
-    #[error("cannot read it: {0}")]
+    #[error("failed to read the file: {0}")]
     Unreadable(io::Error),
     /// The file isn't JSON, or isn't a result.
-    #[error("is not a readable result: {0}")]
+    #[error("invalid result file: {0}")]
     Malformed(Box<dyn std::error::Error + Send + Sync>),
 }
 
@@ -35,7 +35,7 @@ pub fn read(path: &Path) -> Result<Measurement, ReadResultError> {
     Measurement::read(&json).map_err(|error| ReadResultError::Malformed(error.into()))
 }
 
-/// Adds the histograms and time series from a run's directory, as far as they exist.
+/// Loads any histograms and time series from a run's directory.
 ///
 /// # Errors
 /// If one of their files is unreadable or corrupt.

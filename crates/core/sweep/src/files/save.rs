@@ -1,4 +1,4 @@
-//! Saves the files of a result.
+//! Saves runs and summaries atomically.
 
 use std::fs;
 
@@ -8,39 +8,45 @@ use rumormill_metrics::Measurement;
 use rumormill_report::Export;
 
 use super::{
-    RunDirectory, confined, failed, inventory, logs,
+    RunDirectory,
+    checksum::{self, CHECKSUM_FILE},
+    confined, failed, inventory, logs,
     result::{RESULT, SCENARIO},
-    seal::{self, SEAL},
 };
 
 /// The subdirectory in which the files of a run are written.
 const STAGING: &str = ".saving";
 
-/// Saves a run in the subdirectory `name`, which gets either all of its files or no `result.json`.
-pub(crate) fn run(
-    home: &RunDirectory,
+/// Saves a run in the subdirectory `name`. `result.json` is moved into place last, so its presence means that
+/// the other files are complete. `fingerprint` is the hash of the run's inputs, which `--resume` uses to
+/// recognize it.
+pub(crate) fn save_run(
+    out_dir: &RunDirectory,
     name: &str,
     run: &Measurement,
     fingerprint: Hash,
 ) -> Result<(), Error> {
     tracing::info!(directory = name, status = ?run.verdict().status, "saving the result");
-    discard_staged(home);
-    let staged = stage(home, run, fingerprint).inspect_err(|_| discard_staged(home))?;
+    discard_staged(out_dir);
+    let staged = stage(out_dir, run, fingerprint).inspect_err(|_| discard_staged(out_dir))?;
 
-    let target = confined::path(home.path(), name).map_err(|error| failed("cannot save a run", &error))?;
+    let target =
+        confined::safe_join(out_dir.path(), name).map_err(|error| failed("failed to save a run", &error))?;
     let target = RunDirectory::existing(&target);
-    logs::keep(&target)?;
+    logs::commit(&target)?;
     staged.move_into(&target)
 }
 
-fn stage(home: &RunDirectory, run: &Measurement, fingerprint: Hash) -> Result<RunDirectory, Error> {
-    let staged = home.within(STAGING)?;
-    run_files(&staged, run)?;
+fn stage(out_dir: &RunDirectory, run: &Measurement, fingerprint: Hash) -> Result<RunDirectory, Error> {
+    let staged = out_dir.create_subdir(STAGING)?;
+    write_run_files(&staged, run)?;
 
     if !run.verdict().unfinished {
-        let text = seal::text(staged.path(), run.variant(), fingerprint);
-        staged
-            .write(SEAL, text.map_err(|error| failed("cannot read back a saved run", &error))?.as_bytes())?;
+        let text = checksum::compute(staged.path(), run.variant(), fingerprint);
+        staged.write(
+            CHECKSUM_FILE,
+            text.map_err(|error| failed("failed to read back a saved run", &error))?.as_bytes(),
+        )?;
     }
     Ok(staged)
 }
@@ -49,45 +55,47 @@ fn stage(home: &RunDirectory, run: &Measurement, fingerprint: Hash) -> Result<Ru
 ///
 /// # Errors
 /// If a file cannot be written.
-pub fn run_files(directory: &RunDirectory, run: &Measurement) -> Result<(), Error> {
+pub fn write_run_files(directory: &RunDirectory, run: &Measurement) -> Result<(), Error> {
     let once = if matches!(run, Measurement::Cluster(..)) { "repetitions = 1\n" } else { "" };
     directory.write(SCENARIO, format!("{once}{}", run.scenario_toml()).as_bytes())?;
     directory.write_all(rumormill_report::run_files(run))?;
     directory.write(RESULT, run.json().as_bytes())
 }
 
-/// Removes what a command left when it was killed while saving a run.
-pub(crate) fn discard_staged(home: &RunDirectory) {
+/// Removes staged files, which are left behind if a command is killed while saving.
+pub(crate) fn discard_staged(out_dir: &RunDirectory) {
     // Usually there is nothing to remove.
-    let _ = fs::remove_dir_all(home.path().join(STAGING));
+    let _ = fs::remove_dir_all(out_dir.path().join(STAGING));
 }
 
-/// Writes the files of a summary whose runs lie elsewhere. They replace those of an earlier one.
+/// Saves a summary whose runs are stored elsewhere, replacing any earlier one.
 ///
 /// # Errors
-/// If the directory has other files with their names, or if a file cannot be written.
-pub fn save_files(home: &RunDirectory, files: Vec<Export>) -> Result<(), Error> {
+/// If an unrelated file is in the way, or a file cannot be written.
+pub fn save_summary(out_dir: &RunDirectory, files: Vec<Export>) -> Result<(), Error> {
     inventory::reject_foreign_files(
-        home,
-        &files.iter().map(|file| home.path().join(&file.name)).collect::<Vec<_>>(),
+        out_dir,
+        &files.iter().map(|file| out_dir.path().join(&file.name)).collect::<Vec<_>>(),
     )?;
-    let new = home.aside()?;
+    let new = out_dir.create_unfinished()?;
     new.write_all(files)?;
-    replace(home, &new)
+    replace_results(out_dir, &new)
 }
 
-/// Replaces all other results in `home` with those in `finished`, which [`RunDirectory::aside`] made.
-pub(crate) fn replace(home: &RunDirectory, finished: &RunDirectory) -> Result<(), Error> {
-    for directory in home.all_aside().iter().chain([home]) {
+/// Deletes the earlier results in `out_dir` and moves the new one into their place. `finished` is the
+/// temporary subdirectory that holds the new result (see [`RunDirectory::create_unfinished`]).
+pub(crate) fn replace_results(out_dir: &RunDirectory, finished: &RunDirectory) -> Result<(), Error> {
+    for directory in out_dir.unfinished_directories().iter().chain([out_dir]) {
         discard_staged(directory);
     }
-    let mut replaced = inventory::files(home);
+    let mut replaced = inventory::files(out_dir);
     replaced.retain(|file| !file.starts_with(finished.path()));
-    inventory::remove(&replaced, home.path())?;
-    finished.move_into(home)?;
+    inventory::remove(&replaced, out_dir.path())?;
+    finished.move_into(out_dir)?;
 
-    // A command that was killed before its first result leaves an empty directory. Removing any other one fails.
-    for leftover in home.all_aside() {
+    // Clean up the empty directories left by commands that were killed before their first result.
+    // `remove_dir` fails on non-empty directories, so those are kept.
+    for leftover in out_dir.unfinished_directories() {
         let _ = fs::remove_dir(leftover.path());
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! Reads `summary.json`, which may come from anybody.
+//! Reads and validates an untrusted `summary.json`.
 
 use std::{
     collections::BTreeSet,
@@ -11,33 +11,37 @@ use rumormill_report::Summary;
 /// A sweep has at most 10,000 combinations of a point and a seed, each with a few variants.
 const RUNS_MAX: usize = 160_000;
 
-/// The reason why a summary cannot be used.
+/// An error reading `summary.json`.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadSummaryError {
     /// The file exists, but is unreadable.
-    #[error("cannot read {name}: {0}", name = Summary::FILE)]
+    #[error("failed to read {name}: {0}", name = Summary::FILE)]
     Unreadable(io::Error),
-    /// The file contains no summary.
-    #[error("{name} was not written by this program: {0}", name = Summary::FILE)]
+    /// The file is not a valid summary.
+    #[error("invalid {name}: {0}", name = Summary::FILE)]
     Malformed(serde_json::Error),
     /// The file has this schema version, or 0 if it has none.
-    #[error("{name} has schema_version {0}, but this program reads only version {own}", name = Summary::FILE, own = Summary::SCHEMA_VERSION)]
+    #[error(
+        "{name} has unsupported `schema_version` {0} (expected {own})",
+        name = Summary::FILE,
+        own = Summary::SCHEMA_VERSION
+    )]
     Version(u32),
-    /// The summary has this number of runs, which is too large.
+    /// The summary lists too many runs.
     #[error("{name} has {0} runs, over the limit of {RUNS_MAX}", name = Summary::FILE)]
     TooManyRuns(usize),
-    /// This directory of a run lies elsewhere.
-    #[error("{name} names \"{0}\", which is not below it", name = Summary::FILE)]
-    Outside(String),
-    /// Two runs have this directory.
-    #[error("{name} names \"{0}\" more than once", name = Summary::FILE)]
-    Repeated(String),
+    /// A run directory is outside the result directory.
+    #[error("{name} refers to {0:?}, which is outside the result directory", name = Summary::FILE)]
+    RunOutsideDirectory(String),
+    /// Two runs share a directory.
+    #[error("{name} lists the run directory {0:?} more than once", name = Summary::FILE)]
+    DuplicateRunDirectory(String),
 }
 
 /// Reads the summary in a directory, if there is one.
 ///
 /// # Errors
-/// If the summary is unreadable, too large, or names directories elsewhere.
+/// If the summary is unreadable or too large, or refers to paths outside `directory`.
 pub fn read(directory: &Path) -> Result<Option<Summary>, ReadSummaryError> {
     let content =
         super::confined::read_if_present(directory, Summary::FILE).map_err(ReadSummaryError::Unreadable)?;
@@ -54,19 +58,21 @@ pub fn read(directory: &Path) -> Result<Option<Summary>, ReadSummaryError> {
     let mut named = BTreeSet::new();
     for run in &summary.runs {
         if !is_below(directory, &run.directory) {
-            return Err(ReadSummaryError::Outside(run.directory.clone()));
+            return Err(ReadSummaryError::RunOutsideDirectory(run.directory.clone()));
         }
-        // Two paths can lead to one directory. Kept metrics of `reproduce` have no directories.
-        let is_again = directory.join(&run.directory).canonicalize().is_ok_and(|real| !named.insert(real));
-        if is_again {
-            return Err(ReadSummaryError::Repeated(run.directory.clone()));
+        // Different paths can resolve to one directory. Missing ones are fine, because `reproduce` saves only
+        // the summary.
+        let is_duplicate =
+            directory.join(&run.directory).canonicalize().is_ok_and(|real| !named.insert(real));
+        if is_duplicate {
+            return Err(ReadSummaryError::DuplicateRunDirectory(run.directory.clone()));
         }
     }
     Ok(Some(summary))
 }
 
-/// Whether the directory of a run is below this one, and is no link. It need not exist.
+/// Whether `run` is a symlink-free path inside `directory`. It need not exist.
 fn is_below(directory: &Path, run: &str) -> bool {
     let is_plain = Path::new(run).components().all(|part| matches!(part, Component::Normal(_)));
-    is_plain && !run.is_empty() && super::confined::path(directory, run).is_ok()
+    is_plain && !run.is_empty() && super::confined::safe_join(directory, run).is_ok()
 }

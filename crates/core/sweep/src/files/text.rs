@@ -1,3 +1,5 @@
+//! Reads scenarios and other small text files, with a size limit.
+
 use std::{fs::File, io::Read, path::Path};
 
 use rumormill_report::Summary;
@@ -5,7 +7,6 @@ use rumormill_scenario::ReadTextError;
 
 use super::result::{RESULT, SCENARIO};
 
-/// Limit for the size of a file that the user wrote.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Reads a scenario or a configuration file.
@@ -22,12 +23,12 @@ pub fn read_text(path: &Path) -> Result<String, ReadTextError> {
     Ok(text)
 }
 
-/// Reads a file of a result, or one that a scenario file names.
+/// Reads a file from an untrusted directory, such as a result's or a scenario's.
 ///
 /// # Errors
-/// As [`read_text`], and if the name is not [inside](super::confined::path) the directory.
+/// As [`read_text`], and if the name is not [inside](super::confined::safe_join) the directory.
 pub fn read_text_inside(directory: &Path, name: &str) -> Result<String, ReadTextError> {
-    read_text(&super::confined::path(directory, name).map_err(ReadTextError::Unreadable)?)
+    read_text(&super::confined::safe_join(directory, name).map_err(ReadTextError::Unreadable)?)
 }
 
 /// Reads a scenario file that the user has named. Inside a result, it must not be a link.
@@ -43,7 +44,7 @@ pub fn read_scenario(path: &Path) -> Result<String, ReadTextError> {
     }
 }
 
-/// Whether a file lies in the directory of a result. The name of its scenario is enough.
+/// Whether `path` appears to be in a result directory. Any `scenario.toml` is assumed to be.
 pub fn is_in_result(path: &Path) -> bool {
     let has = |name| path.with_file_name(name).symlink_metadata().is_ok();
     path.ends_with(SCENARIO) || [RESULT, Summary::FILE, "load.json"].into_iter().any(has)

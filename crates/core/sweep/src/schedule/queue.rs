@@ -1,34 +1,35 @@
 //! Decides which runs share the machine, and how many threads each gets.
 
-use rumormill_harness::{Demand, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, cores};
+use rumormill_harness::{MEMORY_FRACTION, ResourceDemand, Resources, SPARE_DESCRIPTORS, cores};
 
-/// The fraction of their time in which the threads of one run work rather than wait for each other.
+/// The fraction of time that a run's threads spend working rather than waiting for each other.
 const THREAD_EFFICIENCY: f64 = 0.8;
 
 /// A run that can share the machine.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Job {
     pub(super) position: usize,
-    /// Once the job has started, `threads` is the number that it got.
-    pub(super) demand: Demand,
+    /// Once the job has started, `threads` is the number it was assigned.
+    pub(super) demand: ResourceDemand,
     /// The estimated wall time with one thread, above 0.
     pub(super) seconds: f64,
 }
 
-/// What all runs together may use of this machine. `jobs` replaces the number of cores.
-pub(super) fn limits(jobs: Option<usize>) -> Demand {
+/// The resources available to all runs together. `jobs` overrides the core count.
+pub(super) fn limits(jobs: Option<usize>) -> ResourceDemand {
     let machine = Resources::current();
     let descriptors = machine.descriptors.unwrap_or(u64::MAX).saturating_sub(SPARE_DESCRIPTORS);
-    Demand {
+    ResourceDemand {
         threads: jobs.unwrap_or_else(cores),
         memory_bytes: machine.memory_available_bytes.unwrap_or(u64::MAX) as f64 * MEMORY_FRACTION,
         sockets: descriptors.min(machine.ports.unwrap_or(u64::MAX)),
     }
 }
 
-/// Starts the longest job that fits, which keeps the last one short (Graham 1969, "Bounds on multiprocessing timing anomalies").
+/// Starts the longest job that fits, which keeps the last one short (Graham 1969, "Bounds on multiprocessing
+/// timing anomalies").
 pub(super) struct Queue {
-    limits: Demand,
+    limits: ResourceDemand,
     /// The longest first.
     waiting: Vec<Job>,
     /// The oldest first.
@@ -36,12 +37,13 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub(super) fn new(mut waiting: Vec<Job>, limits: Demand) -> Self {
+    pub(super) fn new(mut waiting: Vec<Job>, limits: ResourceDemand) -> Self {
         waiting.sort_by(|left, right| right.seconds.total_cmp(&left.seconds));
         Self { limits, waiting, running: Vec::new() }
     }
 
-    /// Starts a job if one fits. On an idle machine any job does, because its backend has already accepted it.
+    /// Starts a job if one fits. On an idle machine any job does, because its backend has already accepted
+    /// it.
     pub(super) fn start_next(&mut self) -> Option<Job> {
         let free = self.free();
         if free.threads == 0 {
@@ -80,7 +82,7 @@ impl Queue {
         self.limits.threads
     }
 
-    fn free(&self) -> Demand {
+    fn free(&self) -> ResourceDemand {
         let mut free = self.limits;
         for Job { demand, .. } in &self.running {
             free.threads -= demand.threads;
@@ -90,8 +92,8 @@ impl Queue {
         free
     }
 
-    /// Separate runs use cores better than the threads of one run. So a job gets several only if it would otherwise
-    /// outlast the rest of the batch, or if it leaves too little room for others to use the cores.
+    /// Separate runs use cores better than the threads of one run, so a job gets several only if it would
+    /// otherwise outlast the rest of the batch, or if it leaves too little room for others to use the cores.
     fn threads_for(&self, job: &Job) -> usize {
         let cores = self.limits.threads as f64;
         let total_seconds: f64 = self.waiting.iter().chain(&self.running).map(|job| job.seconds).sum();
@@ -100,9 +102,9 @@ impl Queue {
 
         let by_memory = self.limits.memory_bytes / job.demand.memory_bytes;
         let by_sockets = self.limits.sockets as f64 / job.demand.sockets as f64;
-        let for_room = cores / by_memory.min(by_sockets).floor().max(1.0);
+        let for_capacity = cores / by_memory.min(by_sockets).floor().max(1.0);
 
-        (for_time.max(for_room) as usize).clamp(1, job.demand.threads)
+        (for_time.max(for_capacity) as usize).clamp(1, job.demand.threads)
     }
 }
 
@@ -110,10 +112,10 @@ impl Queue {
 mod tests {
     use super::*;
 
-    const MACHINE: Demand = Demand { threads: 8, memory_bytes: 16e9, sockets: 1_000 };
-    const SMALL: Demand = Demand { threads: 1, memory_bytes: 1e6, sockets: 0 };
+    const MACHINE: ResourceDemand = ResourceDemand { threads: 8, memory_bytes: 16e9, sockets: 1_000 };
+    const SMALL: ResourceDemand = ResourceDemand { threads: 1, memory_bytes: 1e6, sockets: 0 };
 
-    fn queue(jobs: &[(f64, Demand)]) -> Queue {
+    fn queue(jobs: &[(f64, ResourceDemand)]) -> Queue {
         let jobs =
             jobs.iter().enumerate().map(|(position, &(seconds, demand))| Job { position, demand, seconds });
         Queue::new(jobs.collect(), MACHINE)
@@ -136,7 +138,8 @@ mod tests {
 
     #[test]
     fn small_jobs_pass_those_that_wait_for_memory_or_sockets() {
-        for large in [Demand { memory_bytes: 9e9, ..SMALL }, Demand { sockets: 600, ..SMALL }] {
+        for large in [ResourceDemand { memory_bytes: 9e9, ..SMALL }, ResourceDemand { sockets: 600, ..SMALL }]
+        {
             let mut queue = queue(&[(3.0, large), (2.0, large), (1.0, SMALL)]);
             assert_eq!(start(&mut queue), [(0, 1), (2, 1)]);
 
@@ -147,8 +150,8 @@ mod tests {
 
     #[test]
     fn a_job_gets_the_cores_that_others_cannot_use() {
-        let wide = Demand { threads: 8, ..SMALL };
-        let oversized = Demand { memory_bytes: 20e9, ..wide };
+        let wide = ResourceDemand { threads: 8, ..SMALL };
+        let oversized = ResourceDemand { memory_bytes: 20e9, ..wide };
 
         assert_eq!(start(&mut queue(&[(0.3, wide)])), [(0, 8)]);
         assert_eq!(start(&mut queue(&[(1.0, wide); 2])), [(0, 4), (1, 4)]);

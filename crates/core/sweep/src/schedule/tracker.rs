@@ -23,9 +23,9 @@ struct TrackedRun {
     variant: &'static str,
     /// The estimated wall time with one thread.
     seconds: f64,
-    /// The threads that it can use or has got, or `None` if it runs alone.
+    /// The threads it can use or was assigned, or `None` if it runs alone.
     threads: Option<usize>,
-    /// The fraction that is done.
+    /// Progress from 0 to 1.
     fraction: f64,
     began_at: Instant,
     /// The remaining cluster time at its first status.
@@ -127,6 +127,7 @@ impl Tracker {
                 alone += seconds;
             }
         }
+
         Duration::try_from_secs_f64(alone + longest.max(per_core)).unwrap_or(Duration::MAX)
     }
 }

@@ -63,8 +63,8 @@ impl Progress for Worker {
         }
     }
 
-    fn notify(&mut self, sentence: &str) {
-        self.send(Event::Notice(sentence.to_owned()));
+    fn notify(&mut self, message: &str) {
+        self.send(Event::Notice(message.to_owned()));
     }
 
     fn interrupted(&self) -> bool {

@@ -1,11 +1,11 @@
-//! The invariants of the correct protocol hold under each fault, and each planted bug breaks one.
+//! The correct protocol upholds all invariants under every fault, and each planted bug violates one.
 
 use rumormill_buggy::Bug;
-use rumormill_harness::{Registry, Silent};
-use rumormill_metrics::Anomaly;
+use rumormill_harness::{NoProgress, Registry};
+use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 
-/// Simulates 8 nodes with these faults. Returns the broken invariants.
-fn broken(bug: Bug, faults: &str) -> Vec<String> {
+/// Simulates 8 nodes with these faults.
+fn run(bug: Bug, faults: &str) -> VariantResult {
     let registry = Registry::new([rumormill_buggy::all()]);
     let mut builder = registry.builder();
     let settings = [
@@ -14,7 +14,7 @@ fn broken(bug: Bug, faults: &str) -> Vec<String> {
         "cluster.seeds=1",
         "workload.writes_per_second=5",
         "phases.measure=2m",
-        // One bug heals as slowly as its node was up before.
+        // This bug heals itself once the node has been up for as long as before its restart.
         if bug == Bug::IgnoresLowerNumbers { "phases.cool_down=10s" } else { "phases.cool_down=5m" },
         &format!("node.bug={bug}"),
         &format!("fault=[{faults}]"),
@@ -22,12 +22,18 @@ fn broken(bug: Bug, faults: &str) -> Vec<String> {
     for setting in settings {
         builder.set(setting).expect("a valid setting");
     }
+
     let scenario = builder.finish().expect("a valid scenario");
-    let experiment = rumormill_sim::simulated(scenario, &registry).expect("it can run");
-    let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
-    let variant = &result.variants[0];
-    let mut broken: Vec<String> =
-        variant.anomalies.iter().filter(|anomaly| anomaly.is_bad()).map(Anomaly::to_string).collect();
+    let experiment = rumormill_sim::build_experiment(scenario, &registry).expect("a supported scenario");
+    let (mut result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+    result.variants.remove(0)
+}
+
+/// Describes each violated invariant.
+fn violations(variant: &VariantResult) -> Vec<String> {
+    let mut violations: Vec<String> =
+        variant.anomalies.iter().filter(|anomaly| anomaly.is_unexpected()).map(Anomaly::to_string).collect();
+
     let views = &variant.membership;
     for (pairs, problem) in [
         (
@@ -42,10 +48,10 @@ fn broken(bug: Bug, faults: &str) -> Vec<String> {
         (variant.content.lost_keys.unwrap_or(0), "lost keys"),
     ] {
         if pairs > 0 {
-            broken.push(format!("{pairs} {problem}"));
+            violations.push(format!("{pairs} {problem}"));
         }
     }
-    broken
+    violations
 }
 
 #[test]
@@ -64,15 +70,16 @@ fn the_correct_protocol_recovers_from_each_fault() {
     for fault in faults {
         for seconds in [1, 5, 20, 60] {
             let faults = format!(
-                r#"{{at = "5s", for = "{seconds}s", nodes = [3], kind = "{fault}}}, {{at = "100s", kind = "crash", nodes = [6]}}"#
+                "{{at = '5s', for = '{seconds}s', nodes = [3], kind = \"{fault}}}, \
+                 {{at = '100s', kind = 'crash', nodes = [6]}}"
             );
-            assert_eq!(broken(Bug::None, &faults), [""; 0], "{faults}");
+            assert_eq!(violations(&run(Bug::None, &faults)), [""; 0], "{faults}");
         }
     }
 }
 
 #[test]
-fn each_bug_breaks_an_invariant_under_its_fault() {
+fn each_bug_violates_an_invariant_under_its_fault() {
     const CRASH: &str = r#"{at = "15s", kind = "crash", nodes = [6]}"#;
     const RESTART: &str = r#"{at = "95s", kind = "restart", for = "5s", nodes = [6]}"#;
     const JOIN: &str = r#"{at = "15s", kind = "join_storm", nodes = 1}"#;
@@ -97,7 +104,8 @@ fn each_bug_breaks_an_invariant_under_its_fault() {
             Bug::IgnoresNewcomers => ("", 0, JOIN),
             Bug::BlamesNeighbor => ("", 0, CRASH),
         };
-        // The seed node is number 0.
+
+        // Node 0 is the seed.
         let node = if bug == Bug::JoinsOnce { 0 } else { 3 };
         let first = match fault {
             "" => String::new(),
@@ -105,14 +113,18 @@ fn each_bug_breaks_an_invariant_under_its_fault() {
         };
         let faults =
             [first.as_str(), other].join(if first.is_empty() || other.is_empty() { "" } else { ", " });
-        let found = broken(bug, &faults);
+
+        let variant = run(bug, &faults);
+        let found = violations(&variant);
         println!("{bug}: {found:?}");
         assert_eq!(found.is_empty(), bug == Bug::None, "{bug}: {found:?}");
         if bug == Bug::IgnoresNewcomers {
-            assert!(found[0].starts_with("n8 joined, and 7 live nodes "), "{found:?}");
+            let first = variant.anomalies.iter().find(|anomaly| anomaly.is_unexpected()).expect("an anomaly");
+            assert_eq!((first.kind, first.node, first.nodes), (AnomalyKind::JoinUnknown, 8, 7));
         }
-        // Without a fault, only the first bug shows.
-        let quiet = broken(bug, "");
+
+        // Only `SkipsChild` shows up without a fault.
+        let quiet = violations(&run(bug, ""));
         assert_eq!(quiet.is_empty(), bug != Bug::SkipsChild, "{bug}: {quiet:?}");
     }
 }

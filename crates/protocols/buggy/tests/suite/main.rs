@@ -1,4 +1,4 @@
-//! The integration tests of `buggy`. They are one program, because each program takes time to link.
+//! Integration tests, combined into one binary to save link time.
 
-mod content;
+mod consistency;
 mod invariants;

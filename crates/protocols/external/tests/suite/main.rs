@@ -1,3 +1,3 @@
-//! The integration tests of `external`. They are one program, because each program takes time to link.
+//! Integration tests, combined into one binary to save link time.
 
 mod shell;

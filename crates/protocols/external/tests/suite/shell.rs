@@ -1,16 +1,17 @@
-//! Small libraries speak the lines in a shell.
+//! Tests the stdin/stdout protocol, with tiny shell scripts standing in for gossip libraries.
 
 use std::sync::Arc;
 
+use expect_test::expect;
 use rumormill_explain::{Subject, explain};
-use rumormill_harness::{Error, Experiment, Interrupted, Registry, Silent};
-use rumormill_metrics::{AnomalyKind, Family, Gap, Metric, VariantResult};
-use rumormill_protocol::Unreported;
+use rumormill_harness::{Error, Experiment, Interrupted, NoProgress, Registry};
+use rumormill_metrics::{AnomalyKind, Metric, MetricGroup, UnsupportedMetric, VariantResult};
+use rumormill_protocol::UnreportedData;
 
 /// Simulates three nodes of a library for 10 s, with one write.
 fn simulate(command: &str) -> Result<VariantResult, Error> {
     let registry = registry(command);
-    let (mut result, _) = experiment(&registry)?.measure(0, &registry, &mut Silent)?;
+    let (mut result, _) = experiment(&registry)?.measure(0, &registry, &mut NoProgress)?;
     Ok(result.variants.swap_remove(0))
 }
 
@@ -34,13 +35,14 @@ fn experiment_with(registry: &Registry, more: &[&str]) -> Result<Experiment, Err
         "phases.warm_up=0s",
         r#"write=[{at = "1s", node = 0}]"#,
     ];
+
     for setting in settings.iter().chain(more) {
         builder.set(setting)?;
     }
-    rumormill_sim::simulated(builder.finish()?, registry)
+    rumormill_sim::build_experiment(builder.finish()?, registry)
 }
 
-/// Node 0 sends a packet to node 1 each second, and node 1 answers it.
+/// Node 0 sends a packet to node 1 each second, and node 1 acks it.
 const ONE_PER_SECOND: &str = r#"sh -c '
     next=1000000000
     while read -r what one two three; do
@@ -60,8 +62,8 @@ const ONE_PER_SECOND: &str = r#"sh -c '
 
 #[test]
 fn packets_arrive_and_are_counted() {
-    let variant = simulate(ONE_PER_SECOND).expect("it runs");
-    // Two packets of 5 bytes per second, with the headers of UDP and IP, from three nodes.
+    let variant = simulate(ONE_PER_SECOND).expect("the run succeeds");
+    // Two 5-byte packets per second plus UDP and IP headers, averaged over three nodes.
     let expected = 2.0 * (5.0 + 28.0) / 3.0;
     let bytes = variant.bandwidth.wire_bytes_per_node_per_second.mean;
     assert!((bytes / expected - 1.0).abs() < 0.11, "{bytes} instead of {expected}");
@@ -73,50 +75,55 @@ fn packets_arrive_and_are_counted() {
 fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
     let word = "AAAA".repeat(600);
     let registry = registry(&ONE_PER_SECOND.replace("aGVsbG8=", &word));
-    for (ip, longest, is_answered) in [(4, 1_400, false), (6, 1_400, false), (4, 1_472, true)] {
+    for (ip, max_udp_bytes, is_acked) in [(4, 1_400, false), (6, 1_400, false), (4, 1_472, true)] {
         let settings = [
             format!("node.word={word}"),
             format!("network.ip={ip}"),
-            format!("fault=[{{at='0s', kind='filter', nodes=[1], max_udp_bytes={longest}, for='10s'}}]"),
+            format!(
+                "fault=[{{at='0s', kind='filter', nodes=[1], max_udp_bytes={max_udp_bytes}, for='10s'}}]"
+            ),
         ];
         let experiment = experiment_with(&registry, &settings.each_ref().map(String::as_str)).expect("valid");
-        let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
+        let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
 
         let acks = result.variants[0].bandwidth.by_cause_bytes_per_node_per_second.get("ack");
-        assert_eq!(acks.is_some_and(|bytes| *bytes > 0.0), is_answered, "IPv{ip}, {longest} bytes");
+        assert_eq!(acks.is_some_and(|bytes| *bytes > 0.0), is_acked, "IPv{ip}, {max_udp_bytes} bytes");
     }
 }
 
 #[test]
-fn a_library_without_a_failure_detector_can_be_silent_and_misses_no_crash() {
+fn library_without_failure_detector_need_not_report_crashes() {
     let silent =
         r#"sh -c 'echo lacks dead; while read -r what time; do [ "$what" = run ] && echo "at $time"; done'"#;
-    let variant = simulate(silent).expect("it runs");
+    let variant = simulate(silent).expect("the run succeeds");
+    assert!(variant.lacks(UnreportedData::Deaths), "{:?}", variant.unsupported);
     assert!(
-        variant.lacks(Unreported::Deaths) && variant.unsupported.contains(&Gap::Family(Family::Membership)),
+        variant.unsupported.contains(&UnsupportedMetric::Group(MetricGroup::Membership)),
         "{:?}",
         variant.unsupported
     );
     let kinds: Vec<_> = variant.anomalies.iter().map(|anomaly| anomaly.kind).collect();
-    assert_eq!(kinds, [AnomalyKind::MissingWrite], "only the write reaches nobody");
+    assert_eq!(kinds, [AnomalyKind::MissingWrite], "only the undelivered write is an anomaly");
 }
 
 #[test]
 fn metrics_that_a_library_lacks_are_not_reported() {
     let metric = |variant: &VariantResult, name: &str| Metric::find(name).expect("a metric").value(variant);
-    let usual = simulate(ONE_PER_SECOND).expect("it runs");
+    let baseline = simulate(ONE_PER_SECOND).expect("the run succeeds");
     assert_eq!(
-        ["false-suspicions", "writes", "dropped"].map(|name| metric(&usual, name)),
+        ["false-suspicions", "writes", "dropped"].map(|name| metric(&baseline, name)),
         [Some(0.0), Some(1.0), None]
     );
+
     let lacks =
         format!("for word in suspected received repeatability; do echo lacks $word; done; {ONE_PER_SECOND}");
-    let variant = simulate(&format!("sh -c {}", quoted(&lacks))).expect("it runs");
+    let variant = simulate(&format!("sh -c {}", quoted(&lacks))).expect("the run succeeds");
     assert_eq!(
         ["false-suspicions", "writes", "false-positives"].map(|name| metric(&variant, name)),
         [None, None, Some(0.0)]
     );
     assert!(variant.verdict.status.is_valid(), "{:?}", variant.verdict);
+
     assert!(
         variant.verdict.warnings.iter().any(|warning| warning.code == "nondeterministic-library"),
         "{:?}",
@@ -126,15 +133,16 @@ fn metrics_that_a_library_lacks_are_not_reported() {
 
 /// UDP carries at most 65,507 B.
 #[test]
-fn longer_datagrams_are_dropped_with_a_warning() {
+fn oversized_datagrams_are_dropped_with_a_warning() {
     let long = r#"long=$(head -c 65508 /dev/zero | base64 | tr -d "\n")"#;
     let both =
         ONE_PER_SECOND.replace("echo \"packet 0 1", "echo \"packet 0 1 other $long\"; echo \"packet 0 1");
-    let variant = simulate(&both.replace("    next=", &format!("    {long}; next="))).expect("it runs");
-    let usual = simulate(ONE_PER_SECOND).expect("it runs");
+    let variant =
+        simulate(&both.replace("    next=", &format!("    {long}; next="))).expect("the run succeeds");
+    let baseline = simulate(ONE_PER_SECOND).expect("the run succeeds");
     assert_eq!(
         variant.bandwidth.wire_bytes_per_node_per_second,
-        usual.bandwidth.wire_bytes_per_node_per_second
+        baseline.bandwidth.wire_bytes_per_node_per_second
     );
     let warnings = &variant.verdict.warnings;
     assert!(warnings.iter().any(|warning| warning.code == "oversized-datagrams"), "{warnings:?}");
@@ -142,13 +150,13 @@ fn longer_datagrams_are_dropped_with_a_warning() {
 
 /// A library can write any bytes to stderr, and more than a pipe holds.
 #[test]
-fn stderr_does_not_end_a_library() {
+fn noisy_stderr_is_harmless() {
     let noisy = format!("(printf \"\\377\\n\"; head -c 200000 /dev/zero) >&2; {ONE_PER_SECOND}");
-    simulate(&format!("sh -c {}", quoted(&noisy))).expect("it runs");
+    simulate(&format!("sh -c {}", quoted(&noisy))).expect("the run succeeds");
 }
 
-/// All nodes receive the write of node 0, and node 2 loses it again.
-/// A later run in the same process loses nothing if `later` is empty.
+/// A library in which all nodes receive node 0's write, and node 2 then loses it. Later runs in the
+/// same process print `later` instead of that loss.
 fn losing(later: &str) -> String {
     let script = r#"
         echo reports lost; echo reusable; loss="lost 2 0 1"
@@ -171,51 +179,80 @@ fn losing(later: &str) -> String {
 fn a_write_that_disappears_is_counted_and_explained() {
     let registry = registry(&losing(r#""$loss""#));
     let experiment = experiment(&registry).expect("a valid scenario");
-    let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
+    let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+
     let variant = &result.variants[0];
     assert_eq!(variant.convergence.disappeared, Some(1));
     let anomaly = variant.anomalies[0].clone();
-    assert_eq!(anomaly.to_string(), "write 1 of n0 disappeared from n2");
+    assert_eq!(
+        (anomaly.kind, anomaly.write, anomaly.node, anomaly.first, anomaly.nodes),
+        (AnomalyKind::LostWrite, Some(1), 0, 2, 1)
+    );
+
     let subject = Subject::Anomaly(anomaly);
-    let (story, _) =
-        explain(&experiment.variants[0], &subject, &registry, &mut Silent).expect("it runs again");
-    let steps: Vec<_> = story.steps.iter().map(|step| step.text.as_str()).collect();
-    assert_eq!(steps, ["n0 makes write 1", "n2 has write 1", "n2 loses write 1", "n2 still lacks write 1"]);
-    let usual = simulate(ONE_PER_SECOND).expect("it runs");
-    assert_eq!(usual.convergence.disappeared, None, "it does not say that it reports them");
+    let (explanation, _) = explain(&experiment.variants[0], &subject, &registry, &mut NoProgress)
+        .expect("the run can be replayed");
+    let steps: Vec<_> = explanation.steps.iter().map(|step| step.text.as_str()).collect();
+    expect![[r#"
+        n0 issues write 1
+        n2 has write 1
+        n2 loses write 1
+        n2 is still missing write 1"#]]
+    .assert_eq(&steps.join("\n"));
+
+    let baseline = simulate(ONE_PER_SECOND).expect("the run succeeds");
+    assert_eq!(baseline.convergence.disappeared, None, "this library doesn't declare `reports lost`");
 }
 
-/// Both runs take place in the same process, and only the first one has the loss.
+/// Both runs share one process, and only the first loses the write.
 #[test]
-fn what_did_not_happen_again_has_no_story() {
+fn an_anomaly_that_does_not_reproduce_is_not_explained() {
     let registry = registry(&losing(""));
     let experiment = experiment(&registry).expect("a valid scenario");
-    let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
+    let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
     let subject = Subject::Anomaly(result.variants[0].anomalies[0].clone());
-    let story = explain(&experiment.variants[0], &subject, &registry, &mut Silent);
-    let problem = story.expect_err("the second run has no loss").to_string();
-    assert!(problem.contains("did not happen when this run was repeated"), "{problem}");
+    let explanation = explain(&experiment.variants[0], &subject, &registry, &mut NoProgress);
+    let problem = explanation.expect_err("the second run has no loss").to_string();
+    expect![[r#"
+        cannot reproduce the anomaly "write 1 from n0 disappeared from n2"
+        hint: rerun the scenario and explain the new result"#]]
+    .assert_eq(&problem);
 }
 
-/// The text as one word of a shell.
+/// Quotes `text` as a single shell word.
 fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))
 }
 
 #[test]
-fn a_broken_library_ends_the_run_with_its_last_lines() {
-    let says = |line: &str| {
+fn a_misbehaving_library_fails_the_run() {
+    let printing = |line: &str| {
         format!("sh -c 'while read -r what time rest; do if [ $what = run ]; then echo {line}; fi; done'")
     };
-    for (command, problem) in [
-        ("echo no such module >&2".to_owned(), "has ended; its last lines: no such module"),
-        (says("\"hello\"; echo at $time"), "said a line that has no meaning: hello"),
-        (says("at 5000000000000"), "said the time 5000000000000, not one from 0"),
-        (says("dead 0 7; echo at $time"), "no meaning: dead 0 7"),
-        (says("at 0"), "does not let time pass"),
-        (says("alive 0 1; echo at 0"), "does not let time pass"),
-    ] {
-        let failure = simulate(&command).expect_err(&command).to_string();
-        assert!(failure.contains(problem), "{command}: {failure}");
-    }
+    let commands = [
+        "echo no such module >&2".to_owned(),
+        printing("\"hello\"; echo at $time"),
+        printing("at 5000000000000"),
+        printing("dead 0 7; echo at $time"),
+        printing("at 0"),
+        printing("alive 0 1; echo at 0"),
+    ];
+
+    let failures = commands.map(|command| {
+        let Err(Error::Library(failure)) = simulate(&command) else {
+            panic!("expected a library failure: {command}")
+        };
+        format!("{:?}: {}", failure.kind, failure.message.replace(&command, "COMMAND"))
+    });
+    expect![[r#"
+        Crash(None): library `COMMAND` exited unexpectedly; stderr: no such module
+        Unusable: library `COMMAND` printed an invalid line: `hello`
+        hint: see docs/guide/library.md for the line protocol, and send logs to stderr
+        Unusable: library `COMMAND` reported time 5000000000000, outside the range 0 to 100000
+        hint: see docs/guide/library.md for the line protocol, and send logs to stderr
+        Unusable: library `COMMAND` printed an invalid line: `dead 0 7`
+        hint: see docs/guide/library.md for the line protocol, and send logs to stderr
+        Hang: library `COMMAND` is stuck: it responded 10301 times without advancing past time 0
+        Hang: library `COMMAND` is stuck: it responded 10301 times without advancing past time 0"#]]
+    .assert_eq(&failures.join("\n"));
 }

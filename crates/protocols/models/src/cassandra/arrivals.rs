@@ -6,7 +6,7 @@ use rumormill_protocol::Time;
 
 /// The intervals between a member's heartbeats, from which a node computes phi.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Arrivals {
+pub(super) struct ArrivalWindow {
     /// The arrival of the last heartbeat.
     last: Option<Time>,
     /// Number of intervals, at most [`Sampling::window_size`].
@@ -14,22 +14,22 @@ pub(super) struct Arrivals {
     sum_seconds: f64,
 }
 
-/// The intervals that count for the mean.
+/// Which intervals contribute to the mean.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sampling {
     /// Maximum number of intervals.
     pub(super) window_size: usize,
-    /// Longer intervals do not count.
+    /// Longer intervals are discarded.
     pub(super) max_interval: Duration,
 }
 
-impl Arrivals {
-    /// Begins with a heartbeat, and with one interval of this length.
-    pub(super) const fn begin(now: Time, interval: Duration) -> Self {
+impl ArrivalWindow {
+    /// Creates a window with a single sample, and a heartbeat at `now`.
+    pub(super) const fn new(now: Time, interval: Duration) -> Self {
         Self { last: Some(now), count: 1, sum_seconds: interval.as_secs_f64() }
     }
 
-    /// Begins with a heartbeat, and with a window that is full of intervals of this length.
+    /// Creates a window filled with `interval`, and a heartbeat at `now`.
     pub(super) const fn full(now: Time, interval: Duration, sampling: Sampling) -> Self {
         let count = sampling.window_size;
         Self { last: Some(now), count, sum_seconds: interval.as_secs_f64() * count as f64 }
@@ -41,7 +41,8 @@ impl Arrivals {
         if self.count < sampling.window_size {
             self.count += 1;
         } else {
-            // Real nodes remove the oldest interval. All intervals of all pairs of nodes would need too much memory.
+            // Cassandra evicts the oldest sample. Storing every sample for every pair of nodes would
+            // take too much memory, so we evict an average one.
             self.sum_seconds -= self.sum_seconds / self.count as f64;
         }
         self.sum_seconds += interval.as_secs_f64();

@@ -1,41 +1,45 @@
+//! Settings for the Cassandra model.
+
 use std::time::Duration;
 
-use rumormill_protocol::{KeyExpiry, NodeId, ProtocolTraits, Range, Settings, settings};
+use rumormill_protocol::{KeyExpiry, NodeId, ProtocolCapabilities, Range, Settings, settings};
 
 use super::GOSSIP_INTERVAL;
 
 settings! {
-    /// The settings of a Cassandra node, with the names and defaults of cassandra.yaml and of the Java properties.
+    /// Cassandra settings, with the names and defaults of `cassandra.yaml` and its system properties.
     pub struct CassandraSettings {
-        /// Highest phi of a live member. Phi is the time since the member's last heartbeat, divided by 2.3 times
-        /// the mean interval between its heartbeats. So each step of 1 adds 2.3 to 3 s to the detection.
+        /// Phi above which a member is declared dead. Phi is the time since its last heartbeat divided
+        /// by 2.3 mean heartbeat intervals, so each increment adds 2.3 to 3 s of detection latency.
         phi_convict_threshold: f64 = 8.0, Range::number(5.0, 16.0);
-        /// Number of tokens of a node. Most messages have all tokens of their sender. Before Cassandra 4.0, the default was 256.
+        /// Tokens per node. Most messages carry all of their sender's tokens. The default was 256
+        /// before Cassandra 4.0.
         num_tokens: u32 = 16, Range::integer(1, 1_536);
-        /// Interval between heartbeats that a node assumes for a new member. It counts as much as a measured one.
+        /// Heartbeat interval assumed for a new member. It has the weight of one sample.
         fd_initial_value: Duration = Duration::from_secs(2), Range::INTERVAL;
-        /// Longer intervals between heartbeats do not count for the mean. The default is `fd_initial_value`.
+        /// Heartbeat intervals longer than this are excluded from the mean. Defaults to
+        /// `fd_initial_value`.
         fd_max_interval: Duration = Duration::from_secs(2), Range::INTERVAL;
-        /// A node that stood still for longer than this time declares no member dead for the same time.
+        /// After stalling for longer than this, a node waits this long before declaring any member dead.
         max_local_pause: Duration = Duration::from_secs(5), Range::INTERVAL;
     }
 }
 
-/// After this many rounds of gossip, the mean interval of a new member differs by less than a tenth from that of a full window.
-const LEARNING_ROUNDS: u32 = 120;
+/// Gossip rounds until a new member's mean interval is within 10% of that of a full window.
+const WARM_UP_ROUNDS: u32 = 120;
 
 impl Settings for CassandraSettings {
-    fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
+    fn adjust_defaults(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("fd_max_interval") {
             self.fd_max_interval = self.fd_initial_value;
         }
     }
 
-    fn traits(&self) -> ProtocolTraits {
-        ProtocolTraits {
+    fn capabilities(&self) -> ProtocolCapabilities {
+        ProtocolCapabilities {
             period: GOSSIP_INTERVAL,
             gossip_interval: GOSSIP_INTERVAL,
-            detector_warm_up: GOSSIP_INTERVAL * LEARNING_ROUNDS,
+            detector_warm_up: GOSSIP_INTERVAL * WARM_UP_ROUNDS,
             gossips_with_seeds: true,
             // A node begins with only its built-in states, and a restart replaces all its states.
             writes_are_events: true,
@@ -43,23 +47,23 @@ impl Settings for CassandraSettings {
             key_expiry: KeyExpiry { after_restart: true, ..KeyExpiry::default() },
             model_of: Some("Cassandra 5.0.9"),
             limitations: Some(
-                "The model of Cassandra leaves out queries, hints, streaming, and the pauses that they cause. \
-                 Its bytes hold for version 5.0 without TLS.",
+                "The Cassandra model omits queries, hints, streaming and the pauses they cause. \
+                 Byte counts apply to version 5.0 without TLS.",
             ),
-            ..ProtocolTraits::default()
+            ..ProtocolCapabilities::default()
         }
     }
 }
 
-/// The settings of a node, and the facts of its cluster.
+/// A node's settings and cluster layout.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CassandraConfig {
-    /// The settings of the scenario.
+    /// Settings from the scenario.
     pub settings: CassandraSettings,
-    /// The seed nodes of a node that does not get them with its start.
+    /// The seeds to use after a warm boot.
     pub seeds: Vec<NodeId>,
-    /// The number of nodes at the start. A restarted node has their addresses on its disk.
-    pub first_nodes: usize,
-    /// The number of nodes, with those that join later.
+    /// Initial cluster size. A restarted node has these nodes' addresses on disk.
+    pub initial_nodes: usize,
+    /// Total number of nodes, including those that join later.
     pub nodes: usize,
 }

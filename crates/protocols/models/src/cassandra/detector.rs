@@ -1,4 +1,4 @@
-//! Decides which members are up. Phi declares a member dead (`FailureDetector`). Only an echo response revives it.
+//! Failure detection (`FailureDetector`). Phi convicts a member, and only an echo response revives it.
 
 use std::f64::consts::LOG10_E;
 
@@ -6,13 +6,13 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use super::{
     Cassandra, GOSSIP_INTERVAL, ROUND_TIME_MAX,
-    arrivals::{Arrivals, Sampling},
+    arrivals::{ArrivalWindow, Sampling},
     member::Liveness,
     message::{REQUEST_TIMEOUT, Verb},
-    past_gossip::PastGossip,
+    past_gossip::HeartbeatIntervalModel,
 };
 
-/// Number of intervals between heartbeats that count for the mean (`SAMPLE_SIZE`).
+/// Number of samples in an arrival window (`SAMPLE_SIZE`).
 const WINDOW_SIZE: usize = 1_000;
 
 impl Cassandra {
@@ -20,18 +20,19 @@ impl Cassandra {
         Sampling { window_size: WINDOW_SIZE, max_interval: self.config.settings.fd_max_interval }
     }
 
-    /// The window of each member in a cluster of `nodes` that has run for a long time.
-    pub(super) fn past_arrivals(&self, now: Time, nodes: usize) -> Arrivals {
-        // A node adds a seed node with this probability, unless it has drawn one.
+    /// The steady-state arrival window in a cluster of `nodes` nodes.
+    pub(super) fn steady_state_arrivals(&self, now: Time, nodes: usize) -> ArrivalWindow {
+        // The probability of an extra exchange with a seed, if the first target wasn't one.
         let seed_fraction = (self.seeds.len() as f64 / (nodes.max(2) - 1) as f64).min(1.0);
-        let gossip = PastGossip {
+        let gossip = HeartbeatIntervalModel {
             nodes,
             period: GOSSIP_INTERVAL + ROUND_TIME_MAX / 2,
             fanout: 1.0 + (1.0 - seed_fraction) * seed_fraction,
         };
+
         let sampling = self.sampling();
         // The rounds of two nodes drift apart, so all pairs have the same mean.
-        Arrivals::full(now, gossip.mean_interval(sampling.max_interval, self.start.seed), sampling)
+        ArrivalWindow::full(now, gossip.mean_interval(sampling.max_interval, self.start.seed), sampling)
     }
 
     pub(super) fn record_heartbeat(&mut self, now: Time, node: NodeId) {
@@ -39,7 +40,7 @@ impl Cassandra {
         self.members[node.index()].arrivals.record(now, sampling);
     }
 
-    /// A member that restarted before its death was noticed keeps its intervals. All others begin again.
+    /// Resets the member's arrival window, unless it restarted before being convicted.
     pub(super) fn handle_new_generation(&mut self, now: Time, node: NodeId) {
         self.echoes.remove(&node);
         let member = &mut self.members[node.index()];
@@ -49,14 +50,16 @@ impl Cassandra {
             self.links.close(node);
             return;
         }
-        member.arrivals = Arrivals::begin(now, self.config.settings.fd_initial_value);
+
+        member.arrivals = ArrivalWindow::new(now, self.config.settings.fd_initial_value);
         if member.liveness == Liveness::Unknown {
             member.liveness = Liveness::New;
         }
     }
 
-    /// Sends an echo to a member that is not up, unless one is on its way (`markAlive`). Called for each state that arrives.
-    pub(super) fn verify(&mut self, now: Time, node: NodeId) {
+    /// Sends an echo to a member that isn't up, unless one is outstanding (`markAlive`). Called for
+    /// every received state.
+    pub(super) fn send_echo(&mut self, now: Time, node: NodeId) {
         let member = &self.members[node.index()];
         if member.liveness == Liveness::Up {
             return;
@@ -64,6 +67,7 @@ impl Cassandra {
         if member.version.is_shut_down() {
             return self.mark_down(node);
         }
+
         if self.echoes.get(&node).is_none_or(|expires| *expires <= now) {
             self.echoes.insert(node, now + REQUEST_TIMEOUT);
             self.links.send(now, node, Verb::EchoRequest);
@@ -79,8 +83,9 @@ impl Cassandra {
         }
     }
 
-    /// Declares the members dead whose phi is too high (`doStatusCheck`).
-    /// After a pause of this node, all members seem silent. So the node first waits for their heartbeats.
+    /// Convicts members whose phi exceeds the threshold (`doStatusCheck`).
+    ///
+    /// A local pause makes every member look silent, so it is followed by a grace period.
     pub(super) fn check_members(&mut self, now: Time) {
         let settings = &self.config.settings;
         if self.checked_at.replace(now).is_some_and(|last| now - last > settings.max_local_pause) {
@@ -89,6 +94,7 @@ impl Cassandra {
         if now < self.convicts_from {
             return;
         }
+
         let threshold = settings.phi_convict_threshold;
         for node in self.others(Liveness::is_live) {
             let missed = self.members[node.index()].arrivals.missed_intervals(now);
@@ -98,7 +104,7 @@ impl Cassandra {
         }
     }
 
-    /// Moves a member to the unreachable ones (`markDead` and `markAsShutdown`).
+    /// Marks a member as unreachable (`markDead` and `markAsShutdown`).
     pub(super) fn mark_down(&mut self, node: NodeId) {
         let member = &mut self.members[node.index()];
         let (liveness, event) = match member.version.is_shut_down() {
@@ -108,6 +114,7 @@ impl Cassandra {
         if member.liveness == liveness {
             return;
         }
+
         self.alive -= usize::from(member.liveness.is_live());
         member.liveness = liveness;
         self.echoes.remove(&node);

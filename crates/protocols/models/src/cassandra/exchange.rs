@@ -1,4 +1,4 @@
-//! The exchange of states with SYN, ACK and ACK2 (`Gossiper` and its three verb handlers).
+//! The SYN, ACK and ACK2 exchange (`Gossiper` and its three verb handlers).
 
 use std::{cmp::Ordering, sync::Arc};
 
@@ -9,7 +9,7 @@ use super::{
     member::{Liveness, Version},
     message::{Digest, EndpointState, Verb},
 };
-use crate::{codec::KeyWrite, writes::written_before};
+use crate::{codec::KeyWrite, writes::generation_base_counter};
 
 impl Cassandra {
     pub(super) fn digests(&self) -> Arc<[Digest]> {
@@ -17,7 +17,8 @@ impl Cassandra {
         known.map(|(node, member)| Digest { node: NodeId(node), version: member.version }).collect()
     }
 
-    /// Compares only the members that the SYN names. The sender learns of others when it receives a SYN itself.
+    /// Compares only the members listed in the SYN. Its sender learns about others by receiving a SYN
+    /// itself.
     pub(super) fn handle_syn(&mut self, now: Time, from: NodeId, digests: &[Digest]) {
         let mut wanted = Vec::new();
         let mut newer = Vec::new();
@@ -29,6 +30,7 @@ impl Cassandra {
                 Ordering::Equal => {}
             }
         }
+
         self.links.send(now, from, Verb::Ack(wanted, newer));
     }
 
@@ -40,6 +42,7 @@ impl Cassandra {
         newer: Vec<EndpointState>,
     ) {
         self.apply_all(now, newer);
+
         let has_newer_state = |digest: &&Digest| {
             self.members.get(digest.node.index()).is_some_and(|member| member.version > digest.version)
         };
@@ -49,18 +52,19 @@ impl Cassandra {
         self.links.send(now, from, ack2);
     }
 
-    /// The state of a member for a peer that has this version. A node always sends its own state whole.
+    /// The delta of `node`'s state since `known`. Our own state is always sent in full.
     pub(super) fn state_after(&self, node: NodeId, known: Version) -> EndpointState {
         let member = &self.members[node.index()];
         let version = member.version;
-        let is_whole = node == self.start.me || known.generation != version.generation;
-        let known_writes = if is_whole { 0 } else { known.writes };
+        let is_full = node == self.start.me || known.generation != version.generation;
+        let known_writes = if is_full { 0 } else { known.writes };
+
         let mut writes = Vec::new();
         if version.writes > known_writes {
-            let counter = written_before(version.restarts()) + u64::from(known_writes);
+            let counter = generation_base_counter(version.restarts()) + u64::from(known_writes);
             writes.extend(self.writes.writes_after(node, counter).map(KeyWrite::from_entry));
         }
-        EndpointState { node, version, tokens: is_whole.then_some(member.tokens), writes }
+        EndpointState { node, version, tokens: is_full.then_some(member.tokens), writes }
     }
 
     pub(super) fn apply_all(&mut self, now: Time, states: Vec<EndpointState>) {
@@ -71,30 +75,34 @@ impl Cassandra {
         }
     }
 
-    /// Reports a new heartbeat to the detector, and stores the state (`notifyFailureDetector` and `applyStateLocally`).
+    /// Reports a new heartbeat to the detector, and stores the state (`notifyFailureDetector` and
+    /// `applyStateLocally`).
     fn apply(&mut self, now: Time, EndpointState { node, version, tokens, writes }: EndpointState) {
         let known = self.members[node.index()].version;
         self.writes_received += writes.len() as u64;
+
         match version.generation.cmp(&known.generation) {
             Ordering::Less => return,
             Ordering::Equal if version.heartbeat > known.heartbeat => self.record_heartbeat(now, node),
             Ordering::Equal => {}
-            // The sender made this part of a state for an earlier generation of this node.
+            // We can't apply this delta, because it was computed for us before we restarted.
             Ordering::Greater if tokens.is_none() => return,
             Ordering::Greater => {
                 self.writes.forget(node);
                 self.handle_new_generation(now, node);
             }
         }
+
         let member = &mut self.members[node.index()];
         member.version = version.max(known);
         member.tokens = tokens.unwrap_or(member.tokens);
         for write in writes {
-            let write = write.by(node);
+            let write = write.into_entry(node);
             if self.writes.apply(&write) {
                 self.links.out.emit(Event::Applied(write.dot));
             }
         }
-        self.verify(now, node);
+
+        self.send_echo(now, node);
     }
 }

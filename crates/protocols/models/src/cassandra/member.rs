@@ -1,15 +1,15 @@
-//! A node's knowledge of one member.
+//! Per-member state.
 
 use rumormill_protocol::Status;
 use serde::{Deserialize, Serialize};
 
-use super::arrivals::Arrivals;
+use super::arrivals::ArrivalWindow;
 
-/// The version of a member's state. Cassandra numbers heartbeats and application states with one counter.
-/// The two counters here sort versions in the same order.
+/// The version of a member's state. Cassandra uses one counter for heartbeats and application states,
+/// whereas we use two that give the same order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Version {
-    /// Number of the member's starts. 0 if the node has no state of the member.
+    /// Starts at 1 and increases with every restart. 0 means that we have no state for the member.
     pub(super) generation: u32,
     pub(super) heartbeat: u32,
     /// Number of writes in this generation.
@@ -17,14 +17,13 @@ pub(super) struct Version {
 }
 
 impl Version {
-    /// The heartbeat of a member that has announced its shutdown. No other state of its generation replaces it.
+    /// The heartbeat value that announces a shutdown. Nothing in the same generation can supersede it.
     pub(super) const SHUT_DOWN: u32 = u32::MAX;
 
     pub(super) const fn is_shut_down(self) -> bool {
         self.heartbeat == Self::SHUT_DOWN
     }
 
-    /// Number of the member's earlier starts.
     pub(super) const fn restarts(self) -> u32 {
         self.generation.saturating_sub(1)
     }
@@ -35,12 +34,12 @@ impl Version {
 pub(super) enum Liveness {
     #[default]
     Unknown,
-    /// The node has the member's address from its disk, and has had no answer since its own start.
+    /// Loaded from disk after a restart, and not heard from since.
     Saved,
-    /// The node has learned of the member by gossip, and waits for its echo.
+    /// Discovered through gossip, but hasn't responded to an echo yet.
     New,
     Up,
-    /// The member was up, and its new generation has not answered an echo.
+    /// Was up, but its new generation hasn't responded to an echo yet.
     Restarted,
     Down,
     ShutDown,
@@ -70,8 +69,7 @@ impl Liveness {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Member {
     pub(super) version: Version,
-    /// Number of its tokens.
     pub(super) tokens: u16,
     pub(super) liveness: Liveness,
-    pub(super) arrivals: Arrivals,
+    pub(super) arrivals: ArrivalWindow,
 }

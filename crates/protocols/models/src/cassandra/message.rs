@@ -1,9 +1,9 @@
-//! The messages of gossip. They have the lengths of Cassandra's messages, but not their bytes.
+//! Gossip messages, which match Cassandra's in size but not in encoding.
 
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Cause, DecodeError, NodeId, Reader, SerdeMessage, Sizes, Wire, put_bytes, varint_len,
+    DecodeError, MessageCategory, MessageSizes, NodeId, Reader, SerdeMessage, Wire, put_bytes, varint_len,
 };
 use serde::{Deserialize, Serialize};
 
@@ -17,17 +17,19 @@ const GOSSIP_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// The header and the checksum of a frame (`FrameEncoderCrc`).
 const FRAME_BYTES: usize = 6 + 4;
-/// The id, the time, the verb, the flags and the number of parameters (`Message.Serializer`). The timeout and the length follow.
+/// ID, timestamp, verb, flags and parameter count (`Message.Serializer`). The timeout and length follow
+/// as varints.
 const HEADER_BYTES: usize = 2 + 4 + 1 + 1 + 1;
-/// Java's `int`. It counts the entries of each list, and holds each generation and version.
+/// Size of a Java `int`, used for list lengths, generations and versions.
 const INT_BYTES: usize = 4;
-/// The names of the cluster and of the partitioner in a SYN, each with its length.
+/// The length-prefixed cluster and partitioner names in a SYN.
 const NAMES_BYTES: usize = 2 + "Test Cluster".len() + 2 + "org.apache.cassandra.dht.Murmur3Partitioner".len();
-/// An application state has its kind, the length of its text, and its version.
+/// An application state's kind, string length and version.
 const STATE_OVERHEAD_BYTES: usize = INT_BYTES + 2 + INT_BYTES;
-/// A token has a length and 8 random bytes. Java's modified UTF-8 doubles zeros, and half of all other bytes.
+/// A token is a length and 8 random bytes. Java's modified UTF-8 needs two bytes for each zero and for
+/// half of all other values.
 const TOKEN_BYTES: usize = 7 + 12;
-/// The lengths of the application states of a node that serves clients, without its tokens.
+/// Value lengths of a serving node's application states, excluding its tokens.
 const BUILT_IN_STATES: [(&str, usize); 13] = [
     ("STATUS", 27),
     ("STATUS_WITH_PORT", 27),
@@ -44,7 +46,7 @@ const BUILT_IN_STATES: [(&str, usize); 13] = [
     ("SSTABLE_VERSIONS", 6),
 ];
 
-/// A message of Cassandra's gossip.
+/// A Cassandra gossip message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CassandraMessage(pub(super) Envelope);
 
@@ -60,13 +62,13 @@ impl SerdeMessage for Envelope {}
 pub(super) enum Verb {
     /// The versions of all members.
     Syn(Arc<[Digest]>),
-    /// The sender's versions of the members that it wants, and the states that the receiver lacks.
+    /// Digests of the states that the sender requests, and the states that the receiver is missing.
     Ack(Vec<Digest>, Vec<EndpointState>),
-    /// The states that the receiver wanted.
+    /// The states requested by the ACK.
     Ack2(Vec<EndpointState>),
     EchoRequest,
     EchoResponse,
-    /// The last state of the sender.
+    /// The sender's final state.
     Shutdown(EndpointState),
 }
 
@@ -81,22 +83,22 @@ pub(super) struct Digest {
 pub(super) struct EndpointState {
     pub(super) node: NodeId,
     pub(super) version: Version,
-    /// The number of tokens, if this is the whole state. It then has all built-in application states.
+    /// The token count if this is a full state, which also includes all built-in application states.
     pub(super) tokens: Option<u16>,
     pub(super) writes: Vec<KeyWrite>,
 }
 
 impl Verb {
-    pub(super) const fn cause(&self) -> Cause {
+    pub(super) const fn category(&self) -> MessageCategory {
         match self {
-            Self::Syn(_) => Cause::Digest,
-            Self::Ack(..) | Self::Ack2(_) => Cause::Delta,
-            Self::EchoRequest | Self::EchoResponse => Cause::Hello,
-            Self::Shutdown(_) => Cause::Leave,
+            Self::Syn(_) => MessageCategory::Digest,
+            Self::Ack(..) | Self::Ack2(_) => MessageCategory::Delta,
+            Self::EchoRequest | Self::EchoResponse => MessageCategory::Hello,
+            Self::Shutdown(_) => MessageCategory::Leave,
         }
     }
 
-    /// The longest time that the message waits for a connection.
+    /// How long the message may wait for a connection.
     pub(super) const fn timeout(&self) -> Duration {
         match self {
             Self::Syn(_) | Self::Ack(..) | Self::Ack2(_) => GOSSIP_TIMEOUT,
@@ -106,12 +108,12 @@ impl Verb {
 }
 
 impl EndpointState {
-    /// The length without the address of the member.
+    /// Serialized size, excluding the member's address.
     fn bytes(&self) -> usize {
         let built_in = self.tokens.map_or(0, |tokens| {
-            let texts: usize = BUILT_IN_STATES.iter().map(|(_, bytes)| STATE_OVERHEAD_BYTES + bytes).sum();
+            let states: usize = BUILT_IN_STATES.iter().map(|(_, bytes)| STATE_OVERHEAD_BYTES + bytes).sum();
             // Four zeros end the list of tokens.
-            texts + STATE_OVERHEAD_BYTES + usize::from(tokens) * TOKEN_BYTES + 2 * INT_BYTES
+            states + STATE_OVERHEAD_BYTES + usize::from(tokens) * TOKEN_BYTES + 2 * INT_BYTES
         });
         let writes =
             self.writes.iter().map(|write| STATE_OVERHEAD_BYTES + write.key.len() + write.value.len());
@@ -120,8 +122,8 @@ impl EndpointState {
 }
 
 impl Wire for CassandraMessage {
-    /// The content is shorter than Cassandra's, so zeros fill the message.
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+    /// Our encoding is more compact than Cassandra's, so it is zero-padded to the same size.
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         let before = out.len();
         let mut content = Vec::new();
         self.0.encode(&mut content);
@@ -131,7 +133,7 @@ impl Wire for CassandraMessage {
         sizes
     }
 
-    fn sizes(&self) -> Sizes {
+    fn sizes(&self) -> MessageSizes {
         let Envelope { is_ipv6, verb } = &self.0;
         // An address has its length, the IP address and the port.
         let address = 1 + if *is_ipv6 { 16 } else { 4 } + 2;
@@ -139,6 +141,7 @@ impl Wire for CassandraMessage {
         let states = |states: &[EndpointState]| {
             INT_BYTES + states.iter().map(|state| address + state.bytes()).sum::<usize>()
         };
+
         let body = match verb {
             Verb::Syn(all) => NAMES_BYTES + digests(all),
             Verb::Ack(wanted, newer) => digests(wanted) + states(newer),
@@ -146,9 +149,10 @@ impl Wire for CassandraMessage {
             Verb::EchoRequest | Verb::EchoResponse => 0,
             Verb::Shutdown(state) => state.bytes(),
         };
+
         let header = HEADER_BYTES + varint_len(verb.timeout().as_millis() as u64) + varint_len(body as u64);
         let payload = FRAME_BYTES + header + body;
-        Sizes { payload, compressed: payload }
+        MessageSizes { payload, compressed: payload }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
@@ -164,12 +168,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_read_back() {
+    fn messages_round_trip() {
         let version = Version { generation: 3, heartbeat: Version::SHUT_DOWN, writes: 70_000 };
         let node = NodeId(3_999);
         let write = KeyWrite { counter: 2 << 32, key: Arc::from("key"), value: Arc::from([7; 300]) };
         let state = EndpointState { node, version, tokens: None, writes: vec![write] };
         let digests = vec![Digest { node, version }; 100];
+
         for verb in [
             Verb::Syn(digests.clone().into()),
             Verb::Ack(digests, vec![state.clone(); 100]),
@@ -185,7 +190,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_make_the_decoder_panic(content in prop::collection::vec(any::<u8>(), 0..100), verb in 0u8..6) {
+        fn decoding_never_panics(content in prop::collection::vec(any::<u8>(), 0..100), verb in 0u8..6) {
             let bytes = [&[content.len() as u8 + 2, 0, verb][..], &content].concat();
             let _ = CassandraMessage::decode(&bytes);
         }

@@ -1,65 +1,67 @@
-//! The heartbeats before a warm boot. They fill the windows of a phi accrual detector.
+//! Estimates steady-state heartbeat intervals, which prefill the phi accrual detector at warm boot.
 
 use std::time::Duration;
 
 use rand::{RngExt, seq::SliceRandom};
-use rumormill_protocol::{generator, mix};
+use rumormill_protocol::{mix, seeded_rng};
 
-/// Larger clusters have the same mean interval, within 1 %.
+/// Beyond this cluster size, the mean interval changes by less than 1%.
 const NODES_MAX: usize = 64;
-/// Number of rounds of all nodes together. The error of the mean is then about 2 %, as in the window of a real node.
+/// Total rounds across all nodes. This gives a sampling error of about 2%, like a real node's window.
 const NODE_ROUNDS: usize = 10_000;
-/// The first heartbeat reaches all nodes in this many rounds. Their intervals do not count.
+/// Initial rounds to discard while the first heartbeat spreads.
 const SKIPPED_ROUNDS: usize = 8;
 
-/// A cluster without faults, in which each node regularly exchanges all heartbeats with random members.
+/// A Monte Carlo model of push-pull heartbeat gossip in a fault-free cluster.
 ///
-/// The mean interval between the heartbeats that a node receives has no formula. Gossip skips some heartbeats,
-/// and the detector ignores long intervals. So this type follows the heartbeats of one member through
-/// a small cluster. Exchanges take no time.
+/// The mean arrival interval has no closed form, because gossip skips some heartbeats and the detector
+/// discards long intervals. We estimate it by following one member's heartbeats through a small cluster
+/// with zero latency.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PastGossip {
+pub(super) struct HeartbeatIntervalModel {
     pub(super) nodes: usize,
-    /// Time between two rounds of a node.
+    /// The gossip interval.
     pub(super) period: Duration,
-    /// Mean number of exchanges that a node begins in a round.
+    /// Mean number of exchanges that a node initiates per round.
     pub(super) fanout: f64,
 }
 
-/// The intervals that count for the mean, in periods.
+/// Accumulated samples, in periods.
 #[derive(Clone, Copy, Default)]
 struct Intervals {
     sum: f64,
     count: f64,
 }
 
-/// The heartbeats of node 0, as all nodes know them.
+/// Every node's view of node 0's heartbeat.
 struct Heartbeats {
     /// The highest heartbeat at each node, and its arrival in periods.
     latest: Vec<(u64, f64)>,
-    /// The longest interval that counts, in periods.
+    /// Longer intervals are discarded. In periods.
     interval_max: f64,
-    /// By node.
+    /// Indexed by node.
     intervals: Vec<Intervals>,
 }
 
-impl PastGossip {
+impl HeartbeatIntervalModel {
     /// The mean of the intervals up to `max_interval`, or one period if there are none.
     pub(super) fn mean_interval(&self, max_interval: Duration, seed: u64) -> Duration {
         let nodes = self.nodes.clamp(2, NODES_MAX);
-        // The node's own random numbers stay the same as without a past.
-        let mut random = generator(mix(seed));
+        // Use a separate stream so that the node's own RNG is unaffected.
+        let mut random = seeded_rng(mix(seed));
         let interval_max = max_interval.div_duration_f64(self.period);
         let mut heartbeats = Heartbeats {
             latest: vec![(0, 0.0); nodes],
             interval_max,
             intervals: vec![Intervals::default(); nodes],
         };
+
         let mut distances: Vec<usize> = (1..nodes).collect();
         for turn in 0..NODE_ROUNDS {
             if turn == SKIPPED_ROUNDS * nodes {
                 heartbeats.intervals.fill(Intervals::default());
             }
+
             let now = turn as f64 / nodes as f64;
             let node = turn % nodes;
             heartbeats.increase(node);
@@ -79,7 +81,7 @@ impl PastGossip {
 }
 
 impl Heartbeats {
-    /// Increases the heartbeat of a node. Only that of node 0 matters.
+    /// Increments a node's heartbeat. Only node 0's is tracked.
     fn increase(&mut self, node: usize) {
         if node == 0 {
             self.latest[0].0 += 1;
@@ -107,7 +109,7 @@ mod tests {
     #[test]
     fn two_nodes_hear_from_each_other_once_per_period() {
         let period = Duration::from_secs(3);
-        let gossip = PastGossip { nodes: 2, period, fanout: 1.0 };
+        let gossip = HeartbeatIntervalModel { nodes: 2, period, fanout: 1.0 };
         assert_eq!(gossip.mean_interval(Duration::MAX, 1), period);
     }
 }

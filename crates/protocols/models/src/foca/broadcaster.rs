@@ -1,7 +1,9 @@
-use rumormill_protocol::{Entry, NodeId, Start, Time, generator, mix};
+//! Connects foca's membership to the configured broadcast protocol.
+
+use rumormill_protocol::{Entry, NodeId, StartParams, Time, mix, seeded_rng};
 
 use super::{
-    broadcast::{Broadcast, Sends},
+    broadcast::{Broadcast, SendQueue},
     config::{BroadcastMethod, FocaConfig},
     message::{BroadcastMessage, Payload},
     plumtree::Plumtree,
@@ -9,20 +11,19 @@ use super::{
     received_writes::encode_write,
 };
 
-/// Spreads writes over the members that foca knows, without foca's own broadcasts.
+/// A [`Broadcast`] protocol together with its member list and send queue.
 pub(super) struct Broadcaster {
     protocol: Box<dyn Broadcast>,
-    /// All live members but this node, in the order of their numbers.
+    /// The other live members, sorted by ID.
     members: Vec<NodeId>,
-    /// Messages that have not been sent.
-    pub(super) sends: Sends,
+    pub(super) sends: SendQueue,
 }
 
 impl Broadcaster {
-    /// Creates the protocol of `node.broadcast`. `None` if foca spreads writes itself.
-    pub(super) fn new(config: &FocaConfig, start: &Start) -> Option<Self> {
+    /// Creates the protocol selected by `node.broadcast`, or `None` for foca's built-in broadcasts.
+    pub(super) fn new(config: &FocaConfig, start: &StartParams) -> Option<Self> {
         let settings = &config.settings;
-        let random = generator(mix(start.seed));
+        let random = seeded_rng(mix(start.seed));
         let protocol: Box<dyn Broadcast> = match settings.broadcast {
             BroadcastMethod::Foca => return None,
             BroadcastMethod::Push => {
@@ -34,10 +35,10 @@ impl Broadcaster {
                 Box::new(Plumtree::new(start.me, random, settings.prune_threshold, optimization))
             }
         };
-        Some(Self { protocol, members: Vec::new(), sends: Sends::new() })
+
+        Some(Self { protocol, members: Vec::new(), sends: SendQueue::new() })
     }
 
-    /// Handles a member that is alive now, or dead.
     pub(super) fn member_changed(&mut self, now: Time, member: NodeId, is_alive: bool) {
         match (self.members.binary_search(&member), is_alive) {
             (Err(index), true) => self.members.insert(index, member),
@@ -47,13 +48,13 @@ impl Broadcaster {
         self.protocol.member_changed(now, member, &self.members);
     }
 
-    /// Spreads a write of this node.
-    pub(super) fn spread(&mut self, now: Time, entry: &Entry) {
+    /// Broadcasts a local write.
+    pub(super) fn broadcast(&mut self, now: Time, entry: &Entry) {
         let payload = Payload { dot: entry.dot, bytes: encode_write(entry).into() };
-        self.protocol.spread(now, payload, &self.members, &mut self.sends);
+        self.protocol.broadcast(now, payload, &self.members, &mut self.sends);
     }
 
-    /// Handles a message. Returns a new write.
+    /// Handles a message, returning its write if we haven't seen it before.
     pub(super) fn handle_message(
         &mut self,
         now: Time,

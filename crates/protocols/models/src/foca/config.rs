@@ -1,3 +1,5 @@
+//! Settings and presets for foca.
+
 use std::{
     num::{NonZeroU8, NonZeroU32, NonZeroUsize},
     time::Duration,
@@ -5,78 +7,80 @@ use std::{
 
 use foca::{Config, PeriodicParams};
 use rumormill_protocol::{
-    Preset, ProtocolTraits, Range, SettingConflict, SettingValue, Settings, choices, settings,
+    Preset, ProtocolCapabilities, Range, SettingConflict, SettingValue, Settings, choices, settings,
 };
 
 use super::{KEY_BYTES, PACKET_BYTES, WRITE_BYTES_MAX};
 use crate::timing::{BaselineTiming, milliseconds};
 
 settings! {
-    /// The settings of foca that a scenario can change, with the names of foca's `Config`. The defaults are
-    /// those of `Config::new_lan`. Two of its values depend on the number of nodes, so there are multipliers
-    /// for them.
+    /// foca settings, named after its `Config` and defaulting to `Config::new_lan`. The two values that
+    /// scale with cluster size are exposed as multipliers.
     pub struct FocaSettings {
-        /// Time between two probes by one node.
+        /// Interval between a node's probes.
         probe_period: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long a probe waits for its answer before other nodes are asked to probe too.
+        /// How long to wait for an ack before probing indirectly.
         probe_rtt: Duration = Duration::from_millis(500), Range::INTERVAL;
-        /// Number of other nodes that are asked to probe a node that does not answer.
+        /// Number of peers used for an indirect probe.
         num_indirect_probes: usize = 3, Range::integer(1, 32);
-        /// Suspicion timeout (suspect_to_down_after) = `suspicion_mult` × max(1, log10(nodes)) × `probe_period`.
+        /// Scales the suspicion timeout (`suspect_to_down_after`), which is `suspicion_mult` × max(1,
+        /// log10(nodes)) × `probe_period`.
         suspicion_mult: f64 = 4.0, Range::number(1.0, 100.0);
-        /// Time between two rounds of gossip (periodic_gossip.frequency).
+        /// Interval between gossip rounds (`periodic_gossip.frequency`).
         gossip_frequency: Duration = Duration::from_millis(200), Range::INTERVAL;
-        /// Number of members that one round of gossip goes to (periodic_gossip.num_members).
+        /// Gossip fanout (`periodic_gossip.num_members`).
         gossip_members: usize = 3, Range::integer(1, 64);
-        /// Time between two requests of a node for the members that others know (periodic_announce.frequency).
+        /// Interval between announcements, which request a peer's member list
+        /// (`periodic_announce.frequency`).
         announce_frequency: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// Number of live members that get such a request (periodic_announce.num_members).
+        /// Number of live members that receive each announcement (`periodic_announce.num_members`).
         announce_members: usize = 1, Range::integer(1, 64);
-        /// Time between two attempts to reach dead members, which heal a split cluster
-        /// (periodic_announce_to_down_members.frequency).
+        /// Interval between announcements to dead members, which heal partitions
+        /// (`periodic_announce_to_down_members.frequency`).
         announce_to_down_frequency: Duration = Duration::from_secs(65), Range::INTERVAL;
-        /// Number of dead members that one attempt goes to (periodic_announce_to_down_members.num_members).
+        /// Number of dead members that receive each announcement
+        /// (`periodic_announce_to_down_members.num_members`).
         announce_to_down_members: usize = 2, Range::integer(1, 64);
-        /// Each write and each update about a member is sent `retransmit_mult` × log10(nodes + 1) times,
-        /// rounded down (max_transmissions).
+        /// Each write and membership update is sent `retransmit_mult` × log10(nodes + 1) times, rounded
+        /// down (`max_transmissions`).
         retransmit_mult: usize = 4, Range::integer(1, 100);
-        /// Whether a node without live members announces itself to those that it knew, once per `probe_period`.
-        /// foca leaves this to applications.
+        /// Whether an isolated node announces itself to a former member every `probe_period`. foca
+        /// leaves this to the application.
         announce_when_alone: AnnounceWhenAlone = AnnounceWhenAlone::On, AnnounceWhenAlone::RANGE;
-        /// How writes spread over the members that foca knows.
+        /// Broadcast protocol for writes.
         broadcast: BroadcastMethod = BroadcastMethod::Foca, BroadcastMethod::RANGE, Cluster;
-        /// With `broadcast = "plumtree"`, a node that gets more duplicates of a write than this number
-        /// removes their sender from its tree.
+        /// With `broadcast = "plumtree"`, the number of duplicates of a write to tolerate before
+        /// pruning their sender.
         prune_threshold: u32 = 5, Range::integer(0, 1_000);
-        /// With `broadcast = "plumtree"`, a node gets its writes directly from a peer that announced a write,
-        /// if the write itself came with more than this number of additional hops. 0 switches this off.
+        /// With `broadcast = "plumtree"`, graft a lazy peer if its announcement beat the write by more
+        /// than this many hops. 0 disables the optimization.
         optimization_threshold: u32 = 0, Range::integer(0, 1_000);
     }
 }
 
 choices! {
-    /// Whether a node without live members announces itself.
+    /// Whether an isolated node tries to rejoin.
     pub enum AnnounceWhenAlone {
-        /// As the author of foca advises.
+        /// Keep announcing, as foca's author recommends.
         On = "on",
-        /// It waits until another node contacts it.
+        /// Wait to be contacted.
         Off = "off",
     }
 }
 
 choices! {
-    /// How writes spread over the members that foca knows.
+    /// Broadcast protocol for writes.
     pub enum BroadcastMethod {
-        /// In foca's packets.
+        /// Piggyback on foca's packets.
         Foca = "foca",
-        /// Each node sends a new write several times to random members, as Corrosion does by default.
+        /// Push each new write to random members several times, as Corrosion does by default.
         Push = "push",
-        /// Each node sends a new write to its peers in a tree, and announces it to others, as Corrosion does with Plumtree.
+        /// Push along a tree and announce to other peers, like Corrosion's Plumtree.
         Plumtree = "plumtree",
     }
 }
 
-/// The settings of Corrosion (`make_foca_config`). All but the last are those of `Config::new_wan`.
+/// Corrosion's settings (`make_foca_config`). All but the last come from `Config::new_wan`.
 const CORROSION: &[(&str, SettingValue)] = &[
     milliseconds("probe_period", 5_000),
     milliseconds("probe_rtt", 3_000),
@@ -100,12 +104,12 @@ impl Settings for FocaSettings {
         },
         Preset {
             name: "corrosion",
-            description: "`wan`, with the broadcasts of Corrosion.",
+            description: "`wan` with Corrosion's push broadcasts.",
             values: CORROSION,
         },
     ];
 
-    fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
+    fn adjust_defaults(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("probe_rtt") && self.probe_rtt >= self.probe_period {
             self.probe_rtt = self.probe_period / 2;
         }
@@ -115,13 +119,19 @@ impl Settings for FocaSettings {
         if self.probe_rtt < self.probe_period {
             return Ok(());
         }
-        let problem =
-            format!("is {:?}, not below node.probe_period of {:?}", self.probe_rtt, self.probe_period);
-        Err(SettingConflict { setting: "probe_rtt", problem, fix: "lower it, or lengthen the period" })
+        let problem = format!(
+            "is {:?}, but must be less than `node.probe_period` ({:?})",
+            self.probe_rtt, self.probe_period
+        );
+        Err(SettingConflict {
+            setting: "probe_rtt",
+            problem,
+            fix: "lower `node.probe_rtt` or raise `node.probe_period`",
+        })
     }
 
-    fn traits(&self) -> ProtocolTraits {
-        ProtocolTraits {
+    fn capabilities(&self) -> ProtocolCapabilities {
+        ProtocolCapabilities {
             period: self.probe_period,
             probe_timeout: Some(self.probe_rtt),
             gossip_interval: self.gossip_frequency,
@@ -129,17 +139,17 @@ impl Settings for FocaSettings {
             write_bytes_max: Some(WRITE_BYTES_MAX - KEY_BYTES),
             may_lose_writes: true,
             sends_single_writes: self.broadcast != BroadcastMethod::Foca,
-            ..ProtocolTraits::default()
+            ..ProtocolCapabilities::default()
         }
     }
 }
 
-/// The settings of a [`Foca`](super::Foca) node, and the values that foca derives from them.
+/// Configuration for a [`Foca`](super::Foca) node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FocaConfig {
-    /// The settings of the scenario.
+    /// Settings from the scenario.
     pub settings: FocaSettings,
-    /// The number of nodes, from which foca computes some values.
+    /// Cluster size, which scales the suspicion timeout and retransmit count.
     pub nodes: usize,
 }
 
@@ -151,19 +161,20 @@ impl FocaConfig {
 
     pub(super) fn swim(&self) -> Config {
         let settings = &self.settings;
-        let one_at_least = |number: usize| NonZeroUsize::new(number).unwrap_or(NonZeroUsize::MIN);
+        let at_least_one = |number: usize| NonZeroUsize::new(number).unwrap_or(NonZeroUsize::MIN);
         let periodic =
-            |frequency, members| Some(PeriodicParams { frequency, num_members: one_at_least(members) });
+            |frequency, members| Some(PeriodicParams { frequency, num_members: at_least_one(members) });
         let nodes = u32::try_from(self.nodes).ok().and_then(NonZeroU32::new).unwrap_or(NonZeroU32::MIN);
         let transmissions = settings.retransmit_mult as f64 * (f64::from(nodes.get()) + 1.0).log10();
+
         Config {
             probe_period: settings.probe_period,
             probe_rtt: settings.probe_rtt,
-            num_indirect_probes: one_at_least(settings.num_indirect_probes),
-            // Values outside of the range are replaced by the nearest valid one.
+            num_indirect_probes: at_least_one(settings.num_indirect_probes),
+            // The cast saturates, so this clamps to 1..=255.
             max_transmissions: NonZeroU8::new(transmissions as u8).unwrap_or(NonZeroU8::MIN),
             suspect_to_down_after: self.timing().suspicion_timeout(self.nodes),
-            max_packet_size: one_at_least(PACKET_BYTES),
+            max_packet_size: at_least_one(PACKET_BYTES),
             periodic_gossip: periodic(settings.gossip_frequency, settings.gossip_members),
             periodic_announce: periodic(settings.announce_frequency, settings.announce_members),
             periodic_announce_to_down_members: periodic(
@@ -177,16 +188,16 @@ impl FocaConfig {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::Declared;
+    use rumormill_protocol::DeclaredSettings;
 
     use super::*;
 
     #[test]
     fn the_defaults_equal_those_of_new_lan() {
         let config = FocaConfig { settings: FocaSettings::default(), nodes: 500 };
-        let usual = Config::new_lan(NonZeroU32::new(500).expect("500 nodes"));
-        let usual = Config { max_packet_size: config.swim().max_packet_size, ..usual };
-        assert_eq!(format!("{:?}", config.swim()), format!("{usual:?}"));
+        let expected = Config::new_lan(NonZeroU32::new(500).expect("500 nodes"));
+        let expected = Config { max_packet_size: config.swim().max_packet_size, ..expected };
+        assert_eq!(format!("{:?}", config.swim()), format!("{expected:?}"));
     }
 
     #[test]

@@ -1,24 +1,24 @@
-//! The messages with which Corrosion spreads writes. Each field has the length that it has there, in the version of August 2026.
+//! Corrosion's broadcast messages, with field sizes as of August 2026.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rumormill_protocol::{Cause, DecodeError, Dot, Reader, Sink, WIRE_ID_BYTES};
+use rumormill_protocol::{DecodeError, Dot, MessageCategory, Reader, Sink, WIRE_ID_BYTES};
 
 use super::{PACKET_BYTES, received_writes::dot_of};
 
-/// The first byte of each message. Corrosion has the highest byte of the length there, which is always 0.
-/// Packets of foca begin with lower values than this one.
+/// Distinguishes these messages from foca packets, whose first byte is lower. It replaces the high byte
+/// of Corrosion's length prefix, which is always 0.
 pub(super) const FIRST_BYTE: u8 = 0xc0;
 
-/// The bytes of a digest: the id of a write, and its round.
+/// Size of a digest: a write ID and its round.
 const DIGEST_BYTES: usize = WIRE_ID_BYTES + 40;
 
-// The kinds of broadcast on the wire.
+// Wire tags for the broadcast protocol.
 const PUSH: u32 = 0;
 const PLUMTREE: u32 = 1;
 
-// The kinds of Plumtree's messages on the wire.
+// Wire tags for Plumtree messages.
 const GOSSIP: u32 = 0;
 const IHAVE: u32 = 1;
 const GRAFT: u32 = 2;
@@ -31,7 +31,7 @@ pub(super) struct Payload {
     pub(super) bytes: Bytes,
 }
 
-/// A write, and its round: the number of nodes that have passed it on.
+/// A write ID and its round, which is Plumtree's term for the hop count.
 pub(super) type BatchDigest = (Dot, u32);
 
 /// A message that carries or announces writes.
@@ -39,34 +39,35 @@ pub(super) type BatchDigest = (Dot, u32);
 pub(super) enum BroadcastMessage {
     /// A write with `node.broadcast = "push"`, and its round.
     Push(Payload, u16),
-    /// A write for a peer in the tree, and its round (GOSSIP).
+    /// An eagerly pushed write and its round (GOSSIP).
     Gossip(Payload, u32),
     /// Writes that the sender has (IHAVE).
     IHave(Arc<[BatchDigest]>),
-    /// Makes the sender a peer in the tree, and asks for these writes if `wants` is true (GRAFT).
+    /// Makes the sender an eager peer, and requests `writes` if `wants` is set (GRAFT).
     Graft { wants: bool, writes: Vec<BatchDigest> },
-    /// Removes the sender from the tree, because of duplicates of this write (PRUNE).
+    /// Makes the sender a lazy peer, because it received duplicates of this write (PRUNE).
     Prune(Dot),
 }
 
 impl BroadcastMessage {
-    pub(super) const fn cause(&self) -> Cause {
+    pub(super) const fn category(&self) -> MessageCategory {
         match self {
-            Self::Push(..) | Self::Gossip(..) => Cause::Delta,
-            Self::IHave(_) => Cause::Announce,
-            Self::Graft { .. } => Cause::Pull,
-            Self::Prune(_) => Cause::Members,
+            Self::Push(..) | Self::Gossip(..) => MessageCategory::Delta,
+            Self::IHave(_) => MessageCategory::Announce,
+            Self::Graft { .. } => MessageCategory::Pull,
+            Self::Prune(_) => MessageCategory::Members,
         }
     }
 
-    /// Writes the message without its length.
+    /// Encodes the message without a length prefix.
     pub(super) fn put(&self, out: &mut impl Sink) {
         if let Self::Push(payload, round) = self {
             put_numbers(out, &[0, PUSH]);
             put_payload(out, payload);
-            // Corrosion has the number of the cluster here.
+            // This takes the place of Corrosion's cluster ID.
             return out.put(&round.to_le_bytes());
         }
+
         put_numbers(out, &[0, PLUMTREE, 0]);
         match self {
             Self::Push(..) => {}
@@ -97,10 +98,11 @@ impl BroadcastMessage {
         out.put(&[0; 2]);
     }
 
-    /// Reads a message without its length.
+    /// Decodes a message without a length prefix.
     pub(super) fn read(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(bytes);
         expect_zeros::<4>(&mut reader)?;
+
         let message = match number(&mut reader)? {
             PUSH => {
                 let payload = payload(&mut reader)?;
@@ -114,6 +116,7 @@ impl BroadcastMessage {
             }
             _ => return Err(DecodeError::Range),
         };
+
         reader.finish()?;
         Ok(message)
     }
@@ -122,6 +125,7 @@ impl BroadcastMessage {
         let kind = number(reader)?;
         let round = if kind == GOSSIP { number(reader)? } else { 0 };
         expect_zeros::<WIRE_ID_BYTES>(reader)?;
+
         Ok(match kind {
             GOSSIP => {
                 let dot = id(reader)?;
@@ -145,12 +149,12 @@ fn put_numbers(out: &mut impl Sink, numbers: &[u32]) {
     }
 }
 
-/// Corrosion repeats the sender here. Our connections already show it.
+/// Pads the space for Corrosion's sender ID, which we get from the connection instead.
 fn put_sender(out: &mut impl Sink) {
     out.put(&[0; WIRE_ID_BYTES]);
 }
 
-/// Writes the id of a change: its actor, its version, and its rows.
+/// Encodes a change ID: actor, version and rows.
 fn put_id(out: &mut impl Sink, dot: Dot) {
     out.put(&dot.writer.to_wire());
     put_numbers(out, &[0]);
@@ -166,7 +170,7 @@ fn put_digests(out: &mut impl Sink, writes: &[BatchDigest]) {
     }
 }
 
-/// Writes the payload as a compressed change, which is a list of bytes.
+/// Encodes the payload like a compressed change, which is an opaque byte string.
 fn put_payload(out: &mut impl Sink, payload: &Payload) {
     put_numbers(out, &[1, payload.bytes.len() as u32]);
     out.put(&payload.bytes);
@@ -218,14 +222,15 @@ fn flag(reader: &mut Reader<'_>) -> Result<bool, DecodeError> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::{Entry, NodeId, Tag, length};
+    use rumormill_protocol::{Entry, NodeId, WriteMetadata, length};
 
     use super::*;
     use crate::foca::received_writes::encode_write;
 
-    /// The lengths of the same messages of Corrosion, without their length field (commit 0d0dd7a6, serialised with speedy 0.8).
+    /// The expected sizes come from Corrosion at commit 0d0dd7a6 with speedy 0.8, minus the length
+    /// prefix.
     #[test]
-    fn messages_are_as_long_as_those_of_corrosion() {
+    fn message_sizes_match_corrosion() {
         let dot = Dot { writer: NodeId(7), counter: 5 };
         let payload = Payload { dot, bytes: Bytes::from_static(&[1, 2, 3]) };
         for (message, bytes) in [
@@ -238,14 +243,20 @@ mod tests {
         }
     }
     #[test]
-    fn a_damaged_message_is_refused_or_reads_back_the_same() {
+    fn a_corrupted_message_is_rejected_or_round_trips() {
         let entry = |counter| {
             let dot = Dot { writer: NodeId(7), counter };
-            Entry { dot, key: "key".into(), value: [9; 5].as_slice().into(), tag: Tag::default() }
+            Entry {
+                dot,
+                key: "key".into(),
+                value: [9; 5].as_slice().into(),
+                metadata: WriteMetadata::default(),
+            }
         };
         let dot = entry(5).dot;
         let bytes = encode_write(&entry(5)).into();
         let payload = Payload { dot, bytes };
+
         for message in [
             BroadcastMessage::Push(payload.clone(), 2),
             BroadcastMessage::Gossip(payload, 3),
@@ -256,6 +267,7 @@ mod tests {
             let mut encoded = Vec::new();
             message.put(&mut encoded);
             assert_eq!(BroadcastMessage::read(&encoded), Ok(message));
+
             for index in 0..encoded.len() {
                 for change in [1, 2, 0x80, 0xff] {
                     let mut damaged = encoded.clone();

@@ -1,8 +1,10 @@
+//! The wire type that carries both foca's packets and Corrosion's broadcasts.
+
 use std::fmt;
 
 use bytes::Bytes;
 use foca::{Codec, Header, Message};
-use rumormill_protocol::{Cause, DecodeError, Sizes, Wire, length};
+use rumormill_protocol::{DecodeError, MessageCategory, MessageSizes, Wire, length};
 
 use super::{
     PACKET_BYTES,
@@ -10,10 +12,10 @@ use super::{
     peer::{Format, Peer},
 };
 
-/// The length in front of each message of Corrosion.
+/// Size of Corrosion's length prefix.
 const LENGTH_BYTES: usize = 4;
 
-/// A packet of foca, or a message that spreads writes without foca's broadcasts.
+/// A foca packet or a Corrosion broadcast message.
 #[derive(Clone, PartialEq, Eq)]
 pub struct FocaPacket(pub(super) Content);
 
@@ -28,28 +30,29 @@ impl FocaPacket {
         Self(Content::Swim(Bytes::copy_from_slice(data)))
     }
 
-    /// The cause of the packet. Gossip without an update about a member is sent because of writes.
-    pub(super) fn cause(&self) -> Cause {
+    /// Classifies the packet for accounting. Gossip with no membership updates is attributed to writes.
+    pub(super) fn category(&self) -> MessageCategory {
         let mut rest = match &self.0 {
             Content::Swim(bytes) => &bytes[..],
-            Content::Broadcast(message) => return message.cause(),
+            Content::Broadcast(message) => return message.category(),
         };
+
         match Format.decode_header(&mut rest).map(|header| header.message) {
-            Ok(Message::Ping(_)) => Cause::Probe,
-            Ok(Message::Ack(_)) => Cause::Ack,
+            Ok(Message::Ping(_)) => MessageCategory::Probe,
+            Ok(Message::Ack(_)) => MessageCategory::Ack,
             Ok(
                 Message::PingReq { .. }
                 | Message::IndirectPing { .. }
                 | Message::IndirectAck { .. }
                 | Message::ForwardedAck { .. },
-            ) => Cause::Indirect,
-            Ok(Message::Announce) => Cause::Hello,
-            Ok(Message::Feed) => Cause::Members,
-            Ok(Message::Gossip) if rest.starts_with(&[0, 0]) => Cause::Delta,
-            Ok(Message::Gossip) => Cause::Updates,
-            Ok(Message::Broadcast) => Cause::Delta,
-            Ok(Message::TurnUndead) => Cause::Reconnect,
-            Err(_) => Cause::Other,
+            ) => MessageCategory::Indirect,
+            Ok(Message::Announce) => MessageCategory::Hello,
+            Ok(Message::Feed) => MessageCategory::Members,
+            Ok(Message::Gossip) if rest.starts_with(&[0, 0]) => MessageCategory::Delta,
+            Ok(Message::Gossip) => MessageCategory::Updates,
+            Ok(Message::Broadcast) => MessageCategory::Delta,
+            Ok(Message::TurnUndead) => MessageCategory::Reconnect,
+            Err(_) => MessageCategory::Other,
         }
     }
 }
@@ -67,7 +70,7 @@ impl fmt::Debug for FocaPacket {
 }
 
 impl Wire for FocaPacket {
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         match &self.0 {
             Content::Swim(bytes) => out.extend_from_slice(bytes),
             Content::Broadcast(message) => {
@@ -80,12 +83,12 @@ impl Wire for FocaPacket {
         self.sizes()
     }
 
-    fn sizes(&self) -> Sizes {
+    fn sizes(&self) -> MessageSizes {
         let payload = match &self.0 {
             Content::Swim(bytes) => bytes.len(),
             Content::Broadcast(message) => LENGTH_BYTES + length(|out| message.put(out)),
         };
-        Sizes { payload, compressed: payload }
+        MessageSizes { payload, compressed: payload }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
@@ -95,6 +98,7 @@ impl Wire for FocaPacket {
             }
             return message::BroadcastMessage::read(rest).map(|message| Self(Content::Broadcast(message)));
         }
+
         if bytes.len() > PACKET_BYTES {
             return Err(DecodeError::TooLong);
         }

@@ -1,16 +1,17 @@
+//! Member identities and the codec that foca uses for them.
+
 use std::net::SocketAddr;
 
 use bytes::{Buf, BufMut};
 use foca::{Codec, Header, Identity, Member, Message, State};
 use rumormill_protocol::{DecodeError, NodeId, Reader, put_address, put_varint};
 
-use crate::roster::MAX_MEMBERS;
+use crate::member_table::MAX_MEMBERS;
 
-/// Number of bits in `generation` that count how often a node rejoined in one generation after it was wrongly
-/// declared dead.
-const RETURNS_BITS: u32 = 16;
+/// Number of low bits in `Peer::generation` that count rejoins after a false positive.
+const REJOIN_BITS: u32 = 16;
 
-// The kinds of messages on the wire. Those up to `FORWARDED_ACK` have a probe number.
+// Wire tags. Messages up to `FORWARDED_ACK` carry a probe number.
 const PING: u8 = 0;
 const ACK: u8 = 1;
 const PING_REQ: u8 = 2;
@@ -28,17 +29,17 @@ const TURN_UNDEAD: u8 = 10;
 pub(super) struct Peer {
     pub(super) id: NodeId,
     pub(super) address: SocketAddr,
-    /// The generation in the upper 16 bits. The lower 16 bits count how often the node rejoined in this generation.
+    /// The generation in the high 16 bits, and its rejoin count in the low 16.
     generation: u32,
 }
 
 impl Peer {
     pub(super) const fn from_parts(id: NodeId, address: SocketAddr, generation: u32) -> Self {
-        Self { id, address, generation: generation << RETURNS_BITS }
+        Self { id, address, generation: generation << REJOIN_BITS }
     }
 
     pub(super) const fn generation(&self) -> u32 {
-        self.generation >> RETURNS_BITS
+        self.generation >> REJOIN_BITS
     }
 
     fn put(&self, out: &mut Vec<u8>) {
@@ -97,11 +98,13 @@ impl Codec<Peer> for Format {
             Message::Broadcast => (BROADCAST, None, None),
             Message::TurnUndead => (TURN_UNDEAD, None, None),
         };
+
         out.push(kind);
         out.extend(number);
         if let Some(peer) = third {
             peer.put(&mut out);
         }
+
         header.src.put(&mut out);
         put_varint(&mut out, u64::from(header.src_incarnation));
         header.dst.put(&mut out);
@@ -126,6 +129,7 @@ impl Codec<Peer> for Format {
                 TURN_UNDEAD => Message::TurnUndead,
                 other => return Err(DecodeError::Tag(other)),
             };
+
             let src = Peer::read(reader)?;
             Ok(Header { src, src_incarnation: incarnation(reader)?, dst: Peer::read(reader)?, message })
         })
@@ -162,7 +166,7 @@ fn incarnation(reader: &mut Reader<'_>) -> Result<u16, DecodeError> {
     u16::try_from(reader.varint()?).map_err(|_| DecodeError::Range)
 }
 
-/// Appends all bytes or fails. foca then sends only what fits.
+/// Appends all of `bytes` or nothing. On an error, foca sends what has fit so far.
 fn append(bytes: &[u8], mut buffer: impl BufMut) -> Result<(), DecodeError> {
     if buffer.remaining_mut() < bytes.len() {
         return Err(DecodeError::TooLong);

@@ -1,3 +1,5 @@
+//! Corrosion's variant of the Plumtree broadcast protocol.
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -7,65 +9,64 @@ use rand::seq::{IteratorRandom, SliceRandom};
 use rumormill_protocol::{DelayQueue, Dot, NodeId, Random, Time};
 
 use super::{
-    broadcast::{Broadcast, Sends},
+    broadcast::{Broadcast, SendQueue},
     message::{BatchDigest, BroadcastMessage, Payload},
     seen_writes::SeenWrites,
 };
 
-/// Time between two announcements of new writes to lazy peers.
+/// Batching interval for IHAVE announcements to lazy peers.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(150);
-/// The time that an announced write has to arrive over the tree. Then the node asks for it.
+/// How long to wait for an announced write before sending a GRAFT.
 const GRAFT_TIMEOUT: Duration = Duration::from_millis(150);
 /// Minimum time between two PRUNEs to the same peer.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(1);
-/// The time in which a peer gets no PRUNE after this node has asked it for a write.
+/// How long a peer is exempt from pruning after we graft it.
 const GRAFTED_FOR: Duration = Duration::from_secs(3 * 60);
-/// Time between two selections of all peers, if members have come or gone.
+/// Minimum interval between peer reselections, which membership changes trigger.
 const SELECTION_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of writes in a GRAFT.
 const GRAFT_WRITES_MAX: usize = 10;
 
 /// Plumtree over all members, as in Corrosion (crate `plum-foca`).
 ///
-/// A node sends each new write to its eager peers, and announces it to its lazy peers. A peer that sends
-/// too many duplicates becomes lazy. If an announced write does not arrive, the node asks the announcing peer
-/// for it, and is one of that peer's eager peers from then on. Unlike in the paper, a peer does not become
-/// eager because it sends a write, and the first duplicates are tolerated.
-/// So one set of links serves all writers.
+/// New writes are pushed to eager peers and announced to lazy ones. A peer that sends too many
+/// duplicates is pruned, and one that announces a write that never arrives is grafted. Unlike in the
+/// paper, sending a write doesn't make a peer eager and the first few duplicates are tolerated, which
+/// lets one set of links serve all writers.
 ///
-/// Corrosion prefers eager peers with short round trips. Nodes of this simulation know no round trips,
-/// so they choose at random, as Corrosion does among peers at the same distance.
+/// Corrosion prefers eager peers with a low RTT. Our nodes don't measure RTTs, so they choose at
+/// random, as Corrosion does among equidistant peers.
 pub(super) struct Plumtree {
     me: NodeId,
     random: Random,
     prune_threshold: u32,
-    /// `None` if announcements over shorter paths do not change the tree.
+    /// `None` disables tree optimization.
     optimization_threshold: Option<u32>,
     eager: BTreeSet<NodeId>,
     lazy: BTreeSet<NodeId>,
-    /// The members with the next lower and the next higher number. They always stay eager, so that no node is isolated.
+    /// Our predecessor and successor by ID. They are always eager, so that no node is isolated.
     neighbors: [Option<NodeId>; 2],
-    had: SeenWrites,
-    /// New writes for the next announcement, and its time.
-    broadcasts: Vec<BatchDigest>,
+    seen: SeenWrites,
+    /// Writes to announce at `announce_at`.
+    announcements: Vec<BatchDigest>,
     announce_at: Option<Time>,
     /// Announced writes that have not arrived, with the peer that announced them first.
     missing: BTreeMap<Dot, (NodeId, u32)>,
     /// Pending requests for missing writes.
     graft_requests: DelayQueue<GraftRequest>,
-    /// The peers that get no PRUNE until this time.
+    /// When each peer may next be pruned.
     no_prune_until: BTreeMap<NodeId, Time>,
     select_at: Option<Time>,
     selected_at: Option<Time>,
 }
 
-/// A request for missing writes. It goes to each of these peers in turn, until all writes have arrived.
+/// Missing writes to request from each of `peers` in turn, until all have arrived.
 struct GraftRequest {
     writes: Vec<Dot>,
     peers: Vec<NodeId>,
 }
 
-/// The wanted number of eager peers.
+/// The target number of eager peers.
 fn fanout(members: usize) -> usize {
     const PEERS_MIN: usize = 3;
     ((3.0 * (members as f64 + 1.0).log10()).round() as usize).max(PEERS_MIN)
@@ -86,8 +87,8 @@ impl Plumtree {
             eager: BTreeSet::new(),
             lazy: BTreeSet::new(),
             neighbors: [None; 2],
-            had: SeenWrites::default(),
-            broadcasts: Vec::new(),
+            seen: SeenWrites::default(),
+            announcements: Vec::new(),
             announce_at: None,
             missing: BTreeMap::new(),
             graft_requests: DelayQueue::new(),
@@ -97,15 +98,17 @@ impl Plumtree {
         }
     }
 
-    /// Chooses all peers again. There are 1.5 times as many lazy peers as eager ones.
+    /// Reselects all peers, with 1.5 times as many lazy ones as eager ones.
     fn select(&mut self, now: Time, members: &[NodeId]) {
         self.select_at = None;
         self.selected_at = Some(now);
+
         let index = members.partition_point(|member| *member < self.me);
         let before = if index == 0 { members.last() } else { members.get(index - 1) };
         let after = members.get(index).or(members.first());
         self.neighbors = [before.copied(), after.copied()];
         self.eager = self.neighbors.into_iter().flatten().collect();
+
         let eager = fanout(members.len());
         let mut others: Vec<NodeId> =
             members.iter().copied().filter(|member| !self.eager.contains(member)).collect();
@@ -123,11 +126,12 @@ impl Plumtree {
         }
     }
 
-    /// Adds a lazy peer. If there are too many, a random one is removed.
+    /// Makes a peer lazy, evicting a random lazy peer if the set is full.
     fn make_lazy(&mut self, peer: NodeId, members: &[NodeId]) {
         if self.neighbors.contains(&Some(peer)) || members.binary_search(&peer).is_err() {
             return;
         }
+
         self.eager.remove(&peer);
         if !self.lazy.contains(&peer)
             && self.lazy.len() >= 2 * fanout(members.len())
@@ -138,21 +142,28 @@ impl Plumtree {
         self.lazy.insert(peer);
     }
 
-    /// Sends a write to all eager peers but these two.
-    fn forward(&self, payload: &Payload, round: u32, excluded: [NodeId; 2], sends: &mut Sends) {
+    /// Pushes a write to all eager peers except `excluded`.
+    fn forward(&self, payload: &Payload, round: u32, excluded: [NodeId; 2], sends: &mut SendQueue) {
         for &peer in self.eager.iter().filter(|peer| !excluded.contains(peer)) {
             sends.push((peer, BroadcastMessage::Gossip(payload.clone(), round)));
         }
     }
 
     fn announce_later(&mut self, now: Time, dot: Dot, round: u32) {
-        self.broadcasts.push((dot, round));
+        self.announcements.push((dot, round));
         self.announce_at.get_or_insert(now + ANNOUNCE_INTERVAL);
     }
 
-    fn handle_duplicate(&mut self, now: Time, from: NodeId, dot: Dot, members: &[NodeId], sends: &mut Sends) {
-        let is_spared = self.no_prune_until.get(&from).is_some_and(|until| now < *until);
-        if !is_spared && !self.neighbors.contains(&Some(from)) {
+    fn handle_duplicate(
+        &mut self,
+        now: Time,
+        from: NodeId,
+        dot: Dot,
+        members: &[NodeId],
+        sends: &mut SendQueue,
+    ) {
+        let is_exempt = self.no_prune_until.get(&from).is_some_and(|until| now < *until);
+        if !is_exempt && !self.neighbors.contains(&Some(from)) {
             self.no_prune_until.insert(from, now + PRUNE_INTERVAL);
             sends.push((from, BroadcastMessage::Prune(dot)));
             self.make_lazy(from, members);
@@ -160,7 +171,7 @@ impl Plumtree {
     }
 
     /// Grafts the peer that announced a write, if the announcement took far fewer hops than the write itself.
-    fn shorten_path(&mut self, from: NodeId, dot: Dot, round: u32, sends: &mut Sends) {
+    fn shorten_path(&mut self, from: NodeId, dot: Dot, round: u32, sends: &mut SendQueue) {
         if let Some((peer, announced)) = self.missing.remove(&dot)
             && self
                 .optimization_threshold
@@ -171,16 +182,18 @@ impl Plumtree {
         }
     }
 
-    /// Handles announced writes. The node asks the sender for those that do not arrive in time, and then an eager peer.
+    /// Handles an IHAVE. Writes that don't arrive in time are requested from its sender, then from an
+    /// eager peer.
     fn handle_digests(&mut self, now: Time, from: NodeId, digests: &[BatchDigest]) {
         let mut writes = Vec::new();
         for &(dot, round) in digests {
-            let is_known = dot.writer == self.me || self.had.get(dot).is_some();
+            let is_known = dot.writer == self.me || self.seen.get(dot).is_some();
             if !is_known && !self.missing.contains_key(&dot) {
                 self.missing.insert(dot, (from, round));
                 writes.push(dot);
             }
         }
+
         if !writes.is_empty() {
             let other = self.eager.iter().copied().filter(|peer| *peer != from).choose(&mut self.random);
             let peers = other.into_iter().chain([from]).collect();
@@ -188,19 +201,21 @@ impl Plumtree {
         }
     }
 
-    /// Asks the last peer of a request for the writes that are still missing.
-    fn ask(&mut self, now: Time, request: GraftRequest, sends: &mut Sends) {
+    /// Requests any writes that are still missing from the next candidate peer.
+    fn send_grafts(&mut self, now: Time, request: GraftRequest, sends: &mut SendQueue) {
         let GraftRequest { mut writes, mut peers } = request;
         writes.retain(|dot| self.missing.contains_key(dot));
         if writes.is_empty() {
             return;
         }
         let Some(peer) = peers.pop() else { return };
+
         for chunk in writes.chunks(GRAFT_WRITES_MAX) {
             let writes = chunk.iter().map(|dot| (*dot, self.missing[dot].1)).collect();
             sends.push((peer, BroadcastMessage::Graft { wants: true, writes }));
         }
         self.no_prune_until.insert(peer, now + GRAFTED_FOR);
+
         if peers.is_empty() {
             for dot in &writes {
                 self.missing.remove(dot);
@@ -212,8 +227,8 @@ impl Plumtree {
 }
 
 impl Broadcast for Plumtree {
-    fn spread(&mut self, now: Time, payload: Payload, _members: &[NodeId], sends: &mut Sends) {
-        self.had.add(&payload, 0);
+    fn broadcast(&mut self, now: Time, payload: Payload, _members: &[NodeId], sends: &mut SendQueue) {
+        self.seen.add(&payload, 0);
         self.forward(&payload, 0, [self.me; 2], sends);
         self.announce_later(now, payload.dot, 0);
     }
@@ -224,14 +239,15 @@ impl Broadcast for Plumtree {
         from: NodeId,
         message: BroadcastMessage,
         members: &[NodeId],
-        sends: &mut Sends,
+        sends: &mut SendQueue,
     ) -> Option<Payload> {
         match message {
             BroadcastMessage::Gossip(payload, _) if payload.dot.writer == self.me => {}
             BroadcastMessage::Gossip(payload, round) => {
-                // Corrosion answers a GRAFT with the round that it received. Here the number of hops stays exact.
+                // Corrosion responds to a GRAFT with the round it received, but we keep the hop count
+                // exact.
                 let next = round.saturating_add(1);
-                let duplicates = self.had.add(&payload, next);
+                let duplicates = self.seen.add(&payload, next);
                 if duplicates == 0 {
                     self.forward(&payload, next, [from, payload.dot.writer], sends);
                     self.announce_later(now, payload.dot, round);
@@ -241,6 +257,7 @@ impl Broadcast for Plumtree {
                     self.shorten_path(from, payload.dot, round, sends);
                     return Some(payload);
                 }
+
                 if duplicates > self.prune_threshold {
                     self.handle_duplicate(now, from, payload.dot, members, sends);
                 }
@@ -249,8 +266,8 @@ impl Broadcast for Plumtree {
             BroadcastMessage::Graft { wants, writes } => {
                 self.make_eager(from, members);
                 if wants {
-                    for had in writes.iter().filter_map(|(dot, _)| self.had.get(*dot)) {
-                        sends.push((from, BroadcastMessage::Gossip(had.payload.clone(), had.round)));
+                    for seen in writes.iter().filter_map(|(dot, _)| self.seen.get(*dot)) {
+                        sends.push((from, BroadcastMessage::Gossip(seen.payload.clone(), seen.round)));
                     }
                 }
             }
@@ -260,17 +277,19 @@ impl Broadcast for Plumtree {
         None
     }
 
-    fn handle_timeout(&mut self, now: Time, members: &[NodeId], sends: &mut Sends) {
+    fn handle_timeout(&mut self, now: Time, members: &[NodeId], sends: &mut SendQueue) {
         if self.select_at.is_some_and(|at| at <= now) {
             self.select(now, members);
         }
+
         while let Some(request) = self.graft_requests.pop_due(now) {
-            self.ask(now, request, sends);
+            self.send_grafts(now, request, sends);
         }
+
         if self.announce_at.is_some_and(|at| at <= now) {
             self.announce_at = None;
-            let broadcasts = BroadcastMessage::IHave(std::mem::take(&mut self.broadcasts).into());
-            sends.extend(self.lazy.iter().map(|peer| (*peer, broadcasts.clone())));
+            let announcements = BroadcastMessage::IHave(std::mem::take(&mut self.announcements).into());
+            sends.extend(self.lazy.iter().map(|peer| (*peer, announcements.clone())));
         }
     }
 
@@ -287,6 +306,7 @@ impl Broadcast for Plumtree {
         } else {
             self.make_lazy(member, members);
         }
+
         let earliest = self.selected_at.map_or(now, |at| now.max(at + SELECTION_INTERVAL));
         self.select_at.get_or_insert(earliest);
     }

@@ -1,37 +1,39 @@
+//! Corrosion's default broadcast protocol: repeated pushes to random members.
+
 use std::time::Duration;
 
 use rand::{RngExt, seq::IndexedRandom};
 use rumormill_protocol::{DelayQueue, NodeId, NodeSet, Random, Time};
 
 use super::{
-    broadcast::{Broadcast, Sends},
+    broadcast::{Broadcast, SendQueue},
     message::{BroadcastMessage, Payload},
     seen_writes::{SeenWrites, WRITES_MAX},
 };
 
-/// A node collects its own and received writes for this time, or until they have this many bytes. Then it sends all of them.
-const COLLECTS_FOR: Duration = Duration::from_millis(500);
-const COLLECTED_BYTES_MAX: usize = 64 * 1024;
-/// The time until a write is sent for the second time. Each further pause is longer by the same time.
+/// Local and received writes are batched for this long, or until they reach [`BATCH_BYTES_MAX`].
+const BATCH_INTERVAL: Duration = Duration::from_millis(500);
+const BATCH_BYTES_MAX: usize = 64 * 1024;
+/// Delay before the first retransmission. Later delays grow linearly.
 const RESEND_AFTER: Duration = Duration::from_millis(100);
-/// Minimum number of members that each transmission goes to.
+/// Minimum number of receivers per transmission.
 const FANOUT_MIN: usize = 3;
 
-/// Sends each new write several times to random members, as Corrosion does with `gossip.broadcast = "gossip"`.
+/// Pushes each new write to random members several times, like Corrosion's `gossip.broadcast = "gossip"`.
 ///
-/// Corrosion also sends a write of its own immediately to all members with a round trip below 6 ms.
-/// A node of this simulation knows no round trips.
+/// Corrosion also sends local writes immediately to all members within an RTT of 6 ms. We don't,
+/// because our nodes don't measure RTTs.
 pub(super) struct Push {
     me: NodeId,
     random: Random,
     transmissions: u32,
-    had: SeenWrites,
-    /// New writes, and the size of their payloads.
-    collected: Vec<PendingWrite>,
-    collected_bytes: usize,
-    /// A time at which the node sent its collected writes. It does so every [`COLLECTS_FOR`] before and after it.
+    seen: SeenWrites,
+    /// New writes awaiting the next flush.
+    batch: Vec<PendingWrite>,
+    batch_bytes: usize,
+    /// A tick of the [`BATCH_INTERVAL`] timer. It only advances when a new batch starts.
     flush_at: Time,
-    /// Writes that are sent again.
+    /// Writes awaiting retransmission.
     waiting: DelayQueue<PendingWrite>,
 }
 
@@ -45,41 +47,48 @@ struct PendingWrite {
 impl Push {
     /// Sends each write `transmissions` times.
     pub(super) fn new(me: NodeId, mut random: Random, transmissions: u32) -> Self {
-        // The nodes have started at different times.
-        let flush_at = Time::ZERO + random.random_range(Duration::ZERO..COLLECTS_FOR);
+        // Real nodes start at different times, so give each timer a random phase.
+        let flush_at = Time::ZERO + random.random_range(Duration::ZERO..BATCH_INTERVAL);
         Self {
             me,
             random,
             transmissions,
-            had: SeenWrites::default(),
-            collected: Vec::new(),
-            collected_bytes: 0,
+            seen: SeenWrites::default(),
+            batch: Vec::new(),
+            batch_bytes: 0,
             flush_at,
             waiting: DelayQueue::new(),
         }
     }
 
-    /// Adds a write to those that the node sends next.
-    fn collect(&mut self, now: Time, payload: Payload, round: u32, members: &[NodeId], sends: &mut Sends) {
-        if self.collected.is_empty() && self.flush_at <= now {
-            let intervals = now.since(self.flush_at).as_nanos() / COLLECTS_FOR.as_nanos() + 1;
-            self.flush_at += COLLECTS_FOR * intervals as u32;
+    /// Adds a write to the current batch.
+    fn collect(
+        &mut self,
+        now: Time,
+        payload: Payload,
+        round: u32,
+        members: &[NodeId],
+        sends: &mut SendQueue,
+    ) {
+        if self.batch.is_empty() && self.flush_at <= now {
+            let intervals = now.since(self.flush_at).as_nanos() / BATCH_INTERVAL.as_nanos() + 1;
+            self.flush_at += BATCH_INTERVAL * intervals as u32;
         }
-        self.collected_bytes += payload.bytes.len();
-        self.collected.push(PendingWrite { payload, round, sent: 0, sent_to: NodeSet::default() });
-        if self.collected_bytes >= COLLECTED_BYTES_MAX {
-            self.send_collected(now, members, sends);
+        self.batch_bytes += payload.bytes.len();
+        self.batch.push(PendingWrite { payload, round, sent: 0, sent_to: NodeSet::default() });
+        if self.batch_bytes >= BATCH_BYTES_MAX {
+            self.flush(now, members, sends);
         }
     }
 
-    fn send_collected(&mut self, now: Time, members: &[NodeId], sends: &mut Sends) {
-        self.collected_bytes = 0;
-        for write in std::mem::take(&mut self.collected) {
+    fn flush(&mut self, now: Time, members: &[NodeId], sends: &mut SendQueue) {
+        self.batch_bytes = 0;
+        for write in std::mem::take(&mut self.batch) {
             self.send(now, write, members, sends);
         }
     }
 
-    fn send(&mut self, now: Time, mut write: PendingWrite, members: &[NodeId], sends: &mut Sends) {
+    fn send(&mut self, now: Time, mut write: PendingWrite, members: &[NodeId], sends: &mut SendQueue) {
         let fanout = (members.len() / (10 * self.transmissions as usize)).max(FANOUT_MIN);
         let others: Vec<NodeId> =
             members.iter().copied().filter(|member| !write.sent_to.contains(*member)).collect();
@@ -87,6 +96,7 @@ impl Push {
             write.sent_to.insert(to);
             sends.push((to, BroadcastMessage::Push(write.payload.clone(), write.round as u16)));
         }
+
         write.sent += 1;
         if write.sent < self.transmissions && self.waiting.len() < WRITES_MAX {
             self.waiting.push(now + write.sent * RESEND_AFTER, write);
@@ -95,8 +105,8 @@ impl Push {
 }
 
 impl Broadcast for Push {
-    fn spread(&mut self, now: Time, payload: Payload, members: &[NodeId], sends: &mut Sends) {
-        self.had.add(&payload, 0);
+    fn broadcast(&mut self, now: Time, payload: Payload, members: &[NodeId], sends: &mut SendQueue) {
+        self.seen.add(&payload, 0);
         self.collect(now, payload, 0, members, sends);
     }
 
@@ -106,20 +116,20 @@ impl Broadcast for Push {
         _from: NodeId,
         message: BroadcastMessage,
         members: &[NodeId],
-        sends: &mut Sends,
+        sends: &mut SendQueue,
     ) -> Option<Payload> {
         let BroadcastMessage::Push(payload, round) = message else { return None };
         let round = u32::from(round) + 1;
-        if payload.dot.writer == self.me || self.had.add(&payload, round) > 0 {
+        if payload.dot.writer == self.me || self.seen.add(&payload, round) > 0 {
             return None;
         }
         self.collect(now, payload.clone(), round, members, sends);
         Some(payload)
     }
 
-    fn handle_timeout(&mut self, now: Time, members: &[NodeId], sends: &mut Sends) {
+    fn handle_timeout(&mut self, now: Time, members: &[NodeId], sends: &mut SendQueue) {
         if self.flush_at <= now {
-            self.send_collected(now, members, sends);
+            self.flush(now, members, sends);
         }
         while let Some(write) = self.waiting.pop_due(now) {
             self.send(now, write, members, sends);
@@ -127,7 +137,7 @@ impl Broadcast for Push {
     }
 
     fn next(&self) -> Option<Time> {
-        let flush_at = (!self.collected.is_empty()).then_some(self.flush_at);
+        let flush_at = (!self.batch.is_empty()).then_some(self.flush_at);
         [flush_at, self.waiting.next_at()].into_iter().flatten().min()
     }
 

@@ -1,3 +1,5 @@
+//! Carries writes as foca's custom broadcasts.
+
 use std::{
     collections::BTreeMap,
     sync::{Arc, mpsc::Sender},
@@ -9,9 +11,9 @@ use rumormill_protocol::{
 };
 
 use super::peer::Peer;
-use crate::{roster::MAX_MEMBERS, writer_version::WriterVersion};
+use crate::{member_table::MAX_MEMBERS, writer_version::SeenCounters};
 
-/// Encodes a write as a custom broadcast of foca.
+/// Encodes a write as a custom broadcast.
 pub(super) fn encode_write(entry: &Entry) -> Vec<u8> {
     let mut out = entry.dot.writer.to_wire().to_vec();
     put_varint(&mut out, entry.dot.counter);
@@ -20,7 +22,7 @@ pub(super) fn encode_write(entry: &Entry) -> Vec<u8> {
     out
 }
 
-/// The write in these bytes.
+/// Validates an encoded write and returns its dot.
 pub(super) fn dot_of(bytes: &[u8]) -> Result<Dot, DecodeError> {
     let mut reader = Reader::new(bytes);
     let writer = reader.identity()?;
@@ -31,11 +33,11 @@ pub(super) fn dot_of(bytes: &[u8]) -> Result<Dot, DecodeError> {
     if writer.index() >= MAX_MEMBERS { Err(DecodeError::Range) } else { Ok(Dot { writer, counter }) }
 }
 
-/// Stores which writes were received, so that foca passes on each write once.
+/// Deduplicates writes so that foca only queues each one once.
 pub(super) struct ReceivedWrites {
     warm: Option<Arc<WarmBoot>>,
-    versions: BTreeMap<NodeId, WriterVersion>,
-    /// Gets each write that arrives, and whether it is new.
+    versions: BTreeMap<NodeId, SeenCounters>,
+    /// Reports each arriving write, and whether it is new.
     received: Sender<(Dot, bool)>,
 }
 
@@ -55,15 +57,15 @@ impl BroadcastHandler<Peer> for ReceivedWrites {
         let version = self
             .versions
             .entry(writer)
-            .or_insert_with(|| WriterVersion::new(self.warm.as_ref().map_or(0, |warm| warm.version(writer))));
-        let is_new_update = version.insert(counter);
-        // If the receiver does not exist, the node has ended.
-        let _ = self.received.send((dot, is_new_update));
-        Ok(is_new_update.then_some(Rumor(dot)))
+            .or_insert_with(|| SeenCounters::new(self.warm.as_ref().map_or(0, |warm| warm.version(writer))));
+        let is_new = version.insert(counter);
+        // This only fails if the node has been dropped.
+        let _ = self.received.send((dot, is_new));
+        Ok(is_new.then_some(Rumor(dot)))
     }
 }
 
-/// A write that foca passes on. A later write of the same key does not replace it.
+/// A write's key in foca's broadcast queue. Later writes to the same key don't invalidate it.
 pub(super) struct Rumor(Dot);
 
 impl Invalidates for Rumor {

@@ -1,13 +1,15 @@
+//! A bounded cache of recent writes, for deduplication and for serving GRAFTs.
+
 use std::collections::{BTreeMap, VecDeque};
 
 use rumormill_protocol::Dot;
 
 use super::message::Payload;
 
-/// Maximum number of writes that a node remembers (`perf.processing_queue_len` of Corrosion). The oldest are forgotten first.
+/// Cache capacity (Corrosion's `perf.processing_queue_len`).
 pub(super) const WRITES_MAX: usize = 20_000;
 
-/// The writes that a node has had.
+/// Recently seen writes, evicted in FIFO order.
 #[derive(Debug, Default)]
 pub(super) struct SeenWrites {
     writes: BTreeMap<Dot, SeenWrite>,
@@ -17,19 +19,19 @@ pub(super) struct SeenWrites {
 #[derive(Debug)]
 pub(super) struct SeenWrite {
     pub(super) payload: Payload,
-    /// The round of the copies that this node sends.
+    /// The round to use when we forward the write.
     pub(super) round: u32,
-    /// The number of further copies.
     pub(super) duplicates: u32,
 }
 
 impl SeenWrites {
     /// Adds a copy of a write. Returns the number of earlier copies.
     pub(super) fn add(&mut self, payload: &Payload, round: u32) -> u32 {
-        if let Some(had) = self.writes.get_mut(&payload.dot) {
-            had.duplicates += 1;
-            return had.duplicates;
+        if let Some(seen) = self.writes.get_mut(&payload.dot) {
+            seen.duplicates += 1;
+            return seen.duplicates;
         }
+
         if self.order.len() >= WRITES_MAX
             && let Some(oldest) = self.order.pop_front()
         {

@@ -1,16 +1,18 @@
+//! Compact member addresses.
+
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use rumormill_protocol::NodeId;
 
-use crate::roster::MAX_MEMBERS;
+use crate::member_table::MAX_MEMBERS;
 
-/// The port of a member at its first address.
+/// Every member's initial port.
 const PORT: u16 = 7_946;
 
-/// A member at one of its addresses. The lower 20 bits are its number, and the others count how often it has moved.
+/// A member's address, packed as its node ID (low 20 bits) and its number of address changes.
 ///
-/// The IP address is derived from the number, as in the simulator. A member that returns at a new address gets the next port. For
-/// memberlist, another port is as different as another IP address.
+/// The IP address is derived from the ID, as in the simulator. Moving increments the port, which
+/// memberlist treats the same as a new IP address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Address(u32);
 
@@ -23,7 +25,6 @@ impl Address {
         Self::with_port(id, PORT)
     }
 
-    /// The address of the member `id` with this port.
     pub(super) const fn with_port(id: NodeId, port: u16) -> Self {
         let moves = port.saturating_sub(PORT) as u32;
         Self((id.0 & ID_MAX) | (moves << ID_BITS))

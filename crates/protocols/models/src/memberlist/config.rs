@@ -1,7 +1,9 @@
+//! Settings and presets for the memberlist model.
+
 use std::time::Duration;
 
 use rumormill_protocol::{
-    NodeId, Preset, ProtocolTraits, Range, SettingConflict, SettingValue, Settings, choices, settings,
+    NodeId, Preset, ProtocolCapabilities, Range, SettingConflict, SettingValue, Settings, choices, settings,
 };
 
 use super::{names, serf, user_message};
@@ -9,71 +11,74 @@ use crate::timing::milliseconds;
 
 /// An interval, or 0 for never.
 const INTERVAL_OR_NEVER: Range =
-    Range::Duration { least: Duration::ZERO, most: Duration::from_secs(24 * 60 * 60) };
+    Range::Duration { min: Duration::ZERO, max: Duration::from_secs(24 * 60 * 60) };
 
 /// Serf's `ReconnectInterval`.
 const SERF_RECONNECT_INTERVAL: Duration = Duration::from_secs(30);
 
 settings! {
-    /// The settings of memberlist, under memberlist's names. The defaults are those of `DefaultLANConfig`.
+    /// memberlist settings, with the names and defaults of its `DefaultLANConfig`.
     pub struct MemberlistSettings {
-        /// Number of nodes that each round of gossip goes to.
+        /// Gossip fanout: the number of peers per round.
         gossip_nodes: usize = 3, Range::integer(1, 64);
-        /// Time between two rounds of gossip.
+        /// Interval between gossip rounds.
         gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
-        /// How long a dead member still receives gossip, so that it can refute its death.
+        /// How long a dead member keeps receiving gossip, which gives it a chance to refute.
         gossip_to_the_dead_time: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// How long a member must be dead before it can return at a new address, as a restarted pod does.
-        /// Other nodes ignore it until then. With 0, they ignore it until they forget the dead member.
+        /// How long a member must be dead before it can return at a new address, as a restarted pod
+        /// does. With 0s, it is ignored until the dead member has been reaped.
         dead_node_reclaim_time: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
-        /// Time between two probes by one node.
+        /// Interval between a node's probes.
         probe_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long a node waits for an ack before it asks others to probe.
-        /// From `probe_interval` on, no time is left for indirect probes.
+        /// How long to wait for an ack before probing indirectly. A value of `probe_interval` or more
+        /// leaves no time for indirect probes.
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
-        /// Number of members that are asked to probe a member that does not answer.
+        /// Number of peers used for an indirect probe.
         indirect_checks: usize = 3, Range::integer(0, 64);
         /// How a node chooses random members for indirect probes, gossip and push/pulls.
         member_selection: MemberSelection = MemberSelection::Random, MemberSelection::RANGE;
         /// Each message is gossiped `retransmit_mult` × ⌈log10(nodes + 1)⌉ times.
         retransmit_mult: usize = 4, Range::integer(1, 64);
-        /// Shortest suspicion timeout = `suspicion_mult` × max(1, log10(nodes)) × `probe_interval`. A higher value means fewer
-        /// false alarms and slower detection.
+        /// Scales the minimum suspicion timeout, which is `suspicion_mult` × max(1, log10(nodes)) ×
+        /// `probe_interval`. Higher values mean fewer false positives but slower detection.
         suspicion_mult: usize = 4, Range::integer(1, 64);
-        /// Longest suspicion timeout, as a multiple of the shortest. With 1, confirmations do not shorten a suspicion.
+        /// Maximum suspicion timeout as a multiple of the minimum. With 1, confirmations don't shorten
+        /// it.
         suspicion_max_timeout_mult: usize = 6, Range::integer(1, 64);
-        /// Whether a node pings a suspect once more before it declares the suspect dead.
-        /// An ack ends the suspicion. No release of memberlist does this. It is a proposed repair.
+        /// Whether to ping a suspect one last time before declaring it dead. An ack clears the
+        /// suspicion. This is a proposed fix that no memberlist release includes.
         ping_before_dead: Switch = Switch::Off, Switch::RANGE;
-        /// Whether a node waits before it declares others dead, if it got no ack from anybody for four
-        /// `probe_interval`. It waits for up to three times the longest suspicion.
-        /// No release of memberlist does this. It is a proposed repair.
+        /// Whether a node that has received no acks for four probe intervals postpones declaring others
+        /// dead, for up to three times the maximum suspicion timeout. This is a proposed fix that no
+        /// memberlist release includes.
         defer_dead_when_isolated: Switch = Switch::Off, Switch::RANGE;
-        /// A node with problems of its own waits longer for acks, by up to this factor. 1 switches this off.
+        /// Maximum factor by which an unhealthy node extends its probes (Lifeguard). 1 disables this.
         awareness_max_multiplier: usize = 8, Range::integer(1, 64);
-        /// Time between two push/pulls of a node, in a cluster of up to 32 nodes. It doubles at 33 nodes and triples at 65.
+        /// Interval between a node's push/pulls with up to 32 nodes. It doubles at 33 nodes, triples at
+        /// 65, and so on.
         push_pull_interval: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// Whether nodes run Serf above memberlist, as agents of Consul, Serf and Nomad do. Serf adds
-        /// user events, announcements of joins and leaves, and the defaults `coordinates = "on"`
-        /// and `reconnect_interval = "30s"`.
+        /// Whether to run Serf on top of memberlist, as Consul and Nomad do. Serf adds user events and
+        /// join and leave intents, and changes the defaults to `coordinates = "on"` and
+        /// `reconnect_interval = "30s"`.
         serf: bool = false, Range::Flag, Cluster;
-        /// Time between two attempts of a node to reconnect to failed members. With Serf it tries one
-        /// of them, otherwise all. With 0s it never tries, so a cluster can stay split after a partition.
+        /// Interval between attempts to reconnect to one failed member (with Serf) or all of them
+        /// (without). 0s disables this, so a cluster may stay split after a partition.
         reconnect_interval: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
-        /// Time between two joins of a node through its seed nodes, which can heal a split cluster.
-        /// With 0s, a node joins only at its start.
+        /// Interval between rejoins through the seeds, which can heal a split cluster. With 0s, a node
+        /// only joins at startup.
         rejoin_interval: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
         /// Whether acks carry network coordinates.
         coordinates: Coordinates = Coordinates::Off, Coordinates::RANGE;
-        /// Whether messages are encrypted, as with Consul's key `encrypt`. It adds 29 bytes to each datagram.
+        /// Whether to add the overhead of encryption (Consul's `encrypt`), which is 29 bytes per
+        /// datagram.
         encrypt: bool = false, Range::Flag, Cluster;
-        /// Whether messages are compressed if that makes them shorter.
+        /// Whether to compress messages with LZW.
         compress: bool = true, Range::Flag, Cluster;
-        /// Tags of each member. They are part of announcements and push/pulls.
+        /// Member tags, which are included in `Alive` messages and push/pulls.
         tags: Tags = Tags::None, Tags::RANGE, Cluster;
-        /// Pattern of the members' names. `{}` is the number of the node, and each `?` is a letter or digit that
-        /// looks random. It needs `{}` or at least four `?`.
-        name: &'static str = names::NUMBERED, Range::Text { most: 128 }, Cluster;
+        /// Pattern for member names, where `{}` is the node ID and each `?` is a pseudorandom letter or
+        /// digit. Must contain `{}` or at least four `?`.
+        name: &'static str = names::DEFAULT_PATTERN, Range::Text { max: 128 }, Cluster;
     }
 }
 
@@ -88,11 +93,11 @@ choices! {
 }
 
 choices! {
-    /// Whether nodes follow a rule.
+    /// Whether a proposed fix is enabled.
     pub enum Switch {
-        /// They follow it.
+        /// Enabled.
         On = "on",
-        /// They do not follow it, like all releases of memberlist.
+        /// Disabled, as in every memberlist release.
         Off = "off",
     }
 }
@@ -100,22 +105,22 @@ choices! {
 choices! {
     /// How a node chooses random members.
     pub enum MemberSelection {
-        /// It draws at most three times for each member, so it can miss members of a small cluster.
-        /// Source: memberlist up to 0.5.4, as in Consul, Serf and Nomad.
+        /// Up to three random draws per member, which can miss members in a small cluster. Used by
+        /// memberlist up to 0.5.4, and by Consul, Serf and Nomad.
         Random = "random",
-        /// It misses no member of a small cluster. Source: memberlist 0.6.0.
+        /// Considers every member in a small cluster. Used by memberlist 0.6.0.
         Exhaustive = "exhaustive",
     }
 }
 
 choices! {
-    /// The tags of a member.
+    /// The set of tags that members advertise.
     pub enum Tags {
-        /// As in a Serf agent without tags of its own.
+        /// No tags, like a plain Serf agent.
         None = "none",
-        /// As in a Consul client agent, with 125 bytes.
+        /// A Consul client's tags (125 bytes).
         Consul = "consul",
-        /// As in a Nomad server, with 195 bytes.
+        /// A Nomad server's tags (195 bytes).
         Nomad = "nomad",
     }
 }
@@ -180,7 +185,7 @@ impl Settings for MemberlistSettings {
         },
     ];
 
-    fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
+    fn adjust_defaults(&mut self, is_set: impl Fn(&str) -> bool) {
         if self.serf && !is_set("coordinates") {
             self.coordinates = Coordinates::On;
         }
@@ -193,43 +198,43 @@ impl Settings for MemberlistSettings {
         names::check(self.name)
     }
 
-    fn traits(&self) -> ProtocolTraits {
-        let (write_bytes_max, write_limit) = if self.serf {
-            (serf::WRITE_BYTES_MAX, " in a user event of 512 bytes")
+    fn capabilities(&self) -> ProtocolCapabilities {
+        let (write_bytes_max, write_limit_reason) = if self.serf {
+            (serf::WRITE_BYTES_MAX, " in a 512-byte user event")
         } else {
-            (user_message::write_bytes_max(self), " in a UDP packet of 1400 bytes")
+            (user_message::write_bytes_max(self), " in a 1400-byte UDP packet")
         };
         let model_of = if self.serf { "memberlist 0.2.2 with Serf 0.9.4" } else { "memberlist 0.2.2" };
-        ProtocolTraits {
+        ProtocolCapabilities {
             period: self.probe_interval,
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.gossip_interval,
             writes_are_events: true,
-            leave_time: super::leave::time_max(self.serf),
+            leave_time: super::leave::max_duration(self.serf),
             write_bytes_max: Some(write_bytes_max),
-            write_limit,
+            write_limit_reason,
             handles_address_changes: true,
             model_of: Some(model_of),
-            ..ProtocolTraits::default()
+            ..ProtocolCapabilities::default()
         }
     }
 }
 
 impl MemberlistSettings {
-    /// The time between two push/pulls of a node in a cluster of `nodes` members.
-    pub fn push_pull_every(&self, nodes: usize) -> Duration {
+    /// The push/pull interval, scaled for a cluster of `nodes` members.
+    pub fn scaled_push_pull_interval(&self, nodes: usize) -> Duration {
         const SCALED_FROM: f64 = 32.0;
         let doublings = (nodes.max(1) as f64 / SCALED_FROM).log2().ceil().max(0.0);
         self.push_pull_interval * (doublings as u32 + 1)
     }
 }
 
-/// The settings of a [`Memberlist`](super::Memberlist) node and its seed nodes.
+/// Configuration for a [`Memberlist`](super::Memberlist) node.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MemberlistConfig {
-    /// The settings of the scenario.
+    /// Settings from the scenario.
     pub settings: MemberlistSettings,
-    /// The seeds that a node uses with `rejoin_interval` if it is a member from the start.
+    /// The seeds that a warm-booted node contacts every `rejoin_interval`.
     pub seeds: Vec<NodeId>,
 }
 
@@ -246,7 +251,7 @@ mod tests {
     #[test]
     fn push_pulls_become_rarer_above_32_nodes() {
         let intervals = [1, 32, 33, 64, 65, 1_000, 2_500, 10_000]
-            .map(|nodes| MemberlistSettings::default().push_pull_every(nodes).as_secs());
+            .map(|nodes| MemberlistSettings::default().scaled_push_pull_interval(nodes).as_secs());
         assert_eq!(intervals, [30, 30, 60, 60, 90, 180, 240, 300]);
     }
 }

@@ -1,56 +1,70 @@
+//! Gossip rounds and piggybacking.
+
 use std::time::Duration;
 
-use rumormill_protocol::{Cause, Time};
+use rumormill_protocol::{MessageCategory, Time};
 
 use super::{
     Memberlist, MemberlistSettings,
     address::Address,
     member::State,
     message::MemberlistMessage,
-    packet::{PacketTransport, SEAL_BYTES},
+    packet::{ENCRYPTION_BYTES, PacketTransport},
     queue::transmissions,
 };
 
-/// The longest datagram, before compression.
+/// Maximum datagram size before compression.
 const DATAGRAM_BYTES: usize = 1_400;
 /// Bytes that memberlist reserves for the header of a compound message, and for each part of it.
 const HEADER_BYTES: usize = 2;
 const PART_BYTES: usize = 2;
 
-/// The bytes of a packet that messages can use.
+/// Space available for messages in a packet.
 const fn payload_capacity(config: &MemberlistSettings) -> usize {
-    DATAGRAM_BYTES - HEADER_BYTES - if config.encrypt { SEAL_BYTES } else { 0 }
+    DATAGRAM_BYTES - HEADER_BYTES - if config.encrypt { ENCRYPTION_BYTES } else { 0 }
 }
 
-/// The length of the longest message that is ever gossiped, with its type.
+/// Size of the largest message that can be gossiped, including its type byte.
 pub(super) const fn message_bytes_max(config: &MemberlistSettings) -> usize {
     payload_capacity(config) - PART_BYTES
 }
 
 impl Memberlist {
-    /// Sends a message, and adds as much news as fits into the packet.
-    pub(super) fn send_with_broadcasts(&mut self, to: Address, cause: Cause, message: MemberlistMessage) {
-        let room = payload_capacity(&self.config) - message.length(self.encoding());
+    /// Sends a message, piggybacking as many broadcasts as fit.
+    pub(super) fn send_with_broadcasts(
+        &mut self,
+        to: Address,
+        category: MessageCategory,
+        message: MemberlistMessage,
+    ) {
+        let space = payload_capacity(&self.config) - message.length(self.encoding());
         let mut messages = vec![message];
-        self.take_broadcasts(room, &mut messages);
-        self.send(to, PacketTransport::Datagram, cause, messages);
+        self.take_broadcasts(space, &mut messages);
+        self.send(to, PacketTransport::Datagram, category, messages);
     }
 
-    fn take_broadcasts(&mut self, mut room: usize, messages: &mut Vec<MemberlistMessage>) {
+    fn take_broadcasts(&mut self, mut space: usize, messages: &mut Vec<MemberlistMessage>) {
         let mult = self.config.retransmit_mult;
         if !self.broadcasts.is_empty() {
-            room = self.broadcasts.take(room, PART_BYTES, transmissions(mult, self.table.listed()), messages);
+            space = self.broadcasts.take(
+                space,
+                PART_BYTES,
+                transmissions(mult, self.table.unreaped_count()),
+                messages,
+            );
         }
+
         if !self.user_messages.queue.is_empty() {
             let times = transmissions(mult, self.table.up_count());
-            room = self.user_messages.queue.take(room, PART_BYTES, times, messages);
+            space = self.user_messages.queue.take(space, PART_BYTES, times, messages);
         }
+
         if !self.serf.has_broadcasts() {
             return;
         }
         let times = transmissions(mult, self.table.known_count());
         for queue in [&mut self.serf.intents, &mut self.serf.events] {
-            room = queue.take(room, PART_BYTES, times, messages);
+            space = queue.take(space, PART_BYTES, times, messages);
         }
     }
 
@@ -58,12 +72,13 @@ impl Memberlist {
         !self.broadcasts.is_empty() || self.serf.has_broadcasts() || !self.user_messages.queue.is_empty()
     }
 
-    /// Does a round of gossip if one is due.
+    /// Runs a gossip round if one is due.
     pub(super) fn gossip(&mut self, now: Time) {
         if self.is_blocked || self.next_gossip.is_none_or(|at| at > now) {
             return;
         }
         self.next_gossip = None;
+
         let gossip_to_dead_for = self.config.gossip_to_the_dead_time;
         let table = &self.table;
         let peers = table.choose(
@@ -75,21 +90,25 @@ impl Memberlist {
                 id != self.start.me && (state.is_up() || died_recently)
             },
         );
+
         for peer in peers {
             let mut messages = Vec::new();
             self.take_broadcasts(payload_capacity(&self.config), &mut messages);
             if messages.is_empty() {
                 break;
             }
-            // The cause of a packet with news about members is not `Delta`, even if it also contains events.
-            let mut causes = messages.iter().map(MemberlistMessage::cause);
-            let cause = causes.find(|&cause| cause != Cause::Delta).unwrap_or(Cause::Delta);
-            self.send(self.table.address(peer), PacketTransport::CheckedDatagram, cause, messages);
+
+            // Only attribute the packet to writes if it carries nothing else.
+            let mut categories = messages.iter().map(MemberlistMessage::category);
+            let category = categories
+                .find(|&category| category != MessageCategory::Delta)
+                .unwrap_or(MessageCategory::Delta);
+            self.send(self.table.address(peer), PacketTransport::CheckedDatagram, category, messages);
         }
     }
 
     /// Schedules the next round if there is something to send.
-    pub(super) fn plan_gossip(&mut self, now: Time) {
+    pub(super) fn schedule_gossip(&mut self, now: Time) {
         if self.next_gossip.is_some() || !self.has_broadcasts() {
             return;
         }
@@ -98,7 +117,7 @@ impl Memberlist {
     }
 }
 
-/// The next tick of a regular timer. `phase` is the offset of its ticks, and shorter than `interval`.
+/// The next tick of a periodic timer with offset `phase`, which must be less than `interval`.
 pub(super) fn next_tick(now: Time, interval: Duration, phase: Duration) -> Time {
     let interval = interval.as_nanos() as u64;
     let phase = phase.as_nanos() as u64;

@@ -1,5 +1,7 @@
-//! The encoding of a member's identity. Inside rumormill, a member is a number.
-//! Its name, its address `10.0.0.17:7946` and its tags are derived from the number.
+//! Wire encoding of member identities.
+//!
+//! rumormill identifies a member by its node ID, and derives its name, address (such as
+//! `10.0.0.17:7946`) and tags from that.
 
 use std::net::IpAddr;
 
@@ -8,40 +10,39 @@ use rumormill_protocol::{DecodeError, NodeId, Reader, Sink, length, mix};
 use super::{
     address::Address,
     config::Tags,
-    msgpack::{put_map, put_number, put_text, put_text_length, read_number, read_text},
+    msgpack::{put_map, put_number, put_str, put_str_length, read_number, read_str},
     names,
 };
 
 /// The parts of an identity that are the same for all members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Encoding {
-    /// Whether addresses are IPv6 addresses.
     pub(super) ipv6: bool,
     pub(super) tags: Tags,
     /// Whether members run Serf.
     pub(super) serf: bool,
-    /// The pattern of the names.
+    /// The name pattern.
     pub(super) names: &'static str,
 }
 
 impl Encoding {
-    /// The encoding of a Serf agent without special settings.
-    pub(super) const PLAIN: Self = Self { ipv6: false, tags: Tags::None, serf: true, names: names::NUMBERED };
+    /// The encoding used by a default Serf agent.
+    pub(super) const PLAIN: Self =
+        Self { ipv6: false, tags: Tags::None, serf: true, names: names::DEFAULT_PATTERN };
 }
 
-/// The versions of a Serf agent, each as minimum, maximum and current one: memberlist 1, 5 and 2, and Serf 2,
-/// 5 and 5.
+/// A Serf agent's minimum, maximum and current protocol versions, first for memberlist and then for Serf.
 const VERSIONS: [u8; 6] = [1, 5, 2, 2, 5, 5];
-/// The versions of a program without Serf.
+/// The protocol versions of plain memberlist.
 const VERSIONS_WITHOUT_SERF: [u8; 6] = [1, 5, 2, 0, 0, 0];
 
-/// The first byte of tags.
+/// Serf's magic byte for encoded tags.
 const TAGS: u8 = 0xff;
 
-/// The name of the tag that only restarted members have. Its value is the generation.
+/// The key of the tag that holds a restarted member's generation. Changing it would change packet sizes.
 const GENERATION_TAG: &[u8] = b"\xa4life";
 
-/// The tags of a Consul 1.17 client agent, each as name and value. After the first, its value follows: a UUID.
+/// A Consul 1.17 client's tags as encoded key-value pairs. The first value, a UUID, is filled in later.
 const CONSUL_TAGS: [&[u8]; 9] = [
     b"\xa2id\xda\x00\x24",
     b"\xa4role\xa4node",
@@ -54,7 +55,7 @@ const CONSUL_TAGS: [&[u8]; 9] = [
     b"\xa4acls\xa10",
 ];
 
-/// The tags of a Nomad 2.0 server (`setupSerf` in `nomad/server.go`). After the first, its value follows: a UUID.
+/// A Nomad 2.0 server's tags (`setupSerf` in `nomad/server.go`), in the same format.
 const NOMAD_TAGS: [&[u8]; 11] = [
     b"\xa2id\xda\x00\x24",
     b"\xa4role\xa5nomad",
@@ -74,14 +75,14 @@ pub(super) const GENERATION_MAX: u32 = 9;
 
 pub(super) fn put_ip(out: &mut impl Sink, address: Address, encoding: Encoding) {
     match address.ip(encoding.ipv6) {
-        IpAddr::V4(ip) => put_text(out, &ip.octets()),
-        IpAddr::V6(ip) => put_text(out, &ip.octets()),
+        IpAddr::V4(ip) => put_str(out, &ip.octets()),
+        IpAddr::V6(ip) => put_str(out, &ip.octets()),
     }
 }
 
-/// Reads an address, and stores in `encoding` whether it is an IPv6 address.
+/// Reads an IP address and records its version in `encoding`.
 pub(super) fn read_ip(reader: &mut Reader<'_>, encoding: &mut Encoding) -> Result<(), DecodeError> {
-    match read_text(reader)?.len() {
+    match read_str(reader)?.len() {
         4 => {}
         16 => encoding.ipv6 = true,
         _ => return Err(DecodeError::Range),
@@ -93,7 +94,7 @@ pub(super) fn put_port(out: &mut impl Sink, address: Address) {
     put_number(out, address.port().into());
 }
 
-/// Reads the port of the member `id`, which shows its address.
+/// Reads a port, which together with `id` determines the address.
 pub(super) fn read_port(reader: &mut Reader<'_>, id: NodeId) -> Result<Address, DecodeError> {
     let port = u16::try_from(read_number(reader)?).map_err(|_| DecodeError::Range)?;
     let address = Address::with_port(id, port);
@@ -101,12 +102,12 @@ pub(super) fn read_port(reader: &mut Reader<'_>, id: NodeId) -> Result<Address, 
 }
 
 pub(super) fn put_versions(out: &mut impl Sink, encoding: Encoding) {
-    put_text(out, if encoding.serf { &VERSIONS } else { &VERSIONS_WITHOUT_SERF });
+    put_str(out, if encoding.serf { &VERSIONS } else { &VERSIONS_WITHOUT_SERF });
 }
 
-/// Reads versions, and stores in `encoding` whether they are those of a program without Serf.
+/// Reads the protocol versions and records in `encoding` whether the member runs Serf.
 pub(super) fn read_versions(reader: &mut Reader<'_>, encoding: &mut Encoding) -> Result<(), DecodeError> {
-    match read_text(reader)? {
+    match read_str(reader)? {
         versions if versions == VERSIONS => {}
         versions if versions == VERSIONS_WITHOUT_SERF => encoding.serf = false,
         _ => return Err(DecodeError::Range),
@@ -115,7 +116,7 @@ pub(super) fn read_versions(reader: &mut Reader<'_>, encoding: &mut Encoding) ->
 }
 
 pub(super) fn put_tags(out: &mut impl Sink, id: NodeId, generation: u32, encoding: Encoding) {
-    put_text_length(out, length(|out| put_tag_map(out, id, generation, encoding)));
+    put_str_length(out, length(|out| put_tag_map(out, id, generation, encoding)));
     put_tag_map(out, id, generation, encoding);
 }
 
@@ -126,6 +127,7 @@ fn put_tag_map(out: &mut impl Sink, id: NodeId, generation: u32, encoding: Encod
         Tags::Consul => &CONSUL_TAGS,
         Tags::Nomad => &NOMAD_TAGS,
     };
+
     // Without Serf, a member without tags has no metadata.
     if encoding.serf || !own.is_empty() {
         out.put(&[TAGS]);
@@ -134,16 +136,16 @@ fn put_tag_map(out: &mut impl Sink, id: NodeId, generation: u32, encoding: Encod
     if !own.is_empty() {
         put_agent_tags(out, id, own);
     }
+
     if generation > 0 {
         out.put(GENERATION_TAG);
         out.put(&[0xa1, b'0' + generation]);
     }
 }
 
-/// Writes the tags in an order that depends on the member. Go writes them in random order, and tables are then
-/// less compressible.
+/// Writes the tags in a per-member order. This mimics Go's random map order, which hurts compression.
 fn put_agent_tags(out: &mut impl Sink, id: NodeId, tags: &[&[u8]]) {
-    /// These numbers have no common divisor with 9 and 11, the numbers of tags. So each tag comes once.
+    /// Strides that are coprime to both tag counts (9 and 11), so each tag is visited once.
     const STEPS: [usize; 6] = [1, 2, 4, 5, 7, 8];
     let first = id.index();
     let step = STEPS[first / tags.len() % STEPS.len()];
@@ -156,7 +158,7 @@ fn put_agent_tags(out: &mut impl Sink, id: NodeId, tags: &[&[u8]]) {
     }
 }
 
-/// The UUID of an agent. Its digits look random, but depend only on the number of the member.
+/// A pseudorandom UUID derived from the node ID.
 #[inline]
 fn uuid(id: NodeId) -> [u8; 36] {
     let number = u64::from(id.0);
@@ -171,12 +173,13 @@ fn uuid(id: NodeId) -> [u8; 36] {
     })
 }
 
-/// Reads the generation from the tags of the member `id`, and stores their kind in `encoding`.
+/// Extracts the generation from a member's tags, and records the tag set in `encoding`.
 pub(super) fn read_tags(text: &[u8], id: NodeId, encoding: &mut Encoding) -> Result<u32, DecodeError> {
     let generation = match text {
         [rest @ .., 0xa1, digit @ b'1'..=b'9'] if rest.ends_with(GENERATION_TAG) => u32::from(digit - b'0'),
         _ => 0,
     };
+
     let kinds = Tags::ALL.iter().map(|&tags| (tags, true)).chain([(Tags::None, false)]);
     for (tags, serf) in kinds {
         let mut expected = Vec::new();
@@ -188,6 +191,7 @@ pub(super) fn read_tags(text: &[u8], id: NodeId, encoding: &mut Encoding) -> Res
             return Ok(generation);
         }
     }
+
     Err(DecodeError::Range)
 }
 
@@ -195,18 +199,20 @@ pub(super) fn read_tags(text: &[u8], id: NodeId, encoding: &mut Encoding) -> Res
 mod tests {
     use super::*;
 
-    /// Consul sets nine tags in `agent/consul/client_serf.go`. Serf's `encodeTags` writes 0xff and a map of texts,
-    /// which have 2 bytes without the tags. The names have 4 + 2 + 7 + 2 + 3 + 7 + 7 + 5 + 4 = 41 bytes, and the
-    /// values 4 + 3 + 0 + 36 + 1 + 1 + 1 + 15 + 1 = 62. The UUID has a header of 3 bytes, and the 17 other texts have
-    /// one of 1 byte. The sum is 2 + 41 + 62 + 3 + 17 = 125.
+    /// Serf's `encodeTags` writes 0xff and a map header (2 bytes), followed by the strings.
     ///
-    /// Nomad sets eleven tags in `nomad/server.go`. The names have 56 bytes, and the values 36 + 5 + 6 + 3 + 5 + 40 + 1 + 1 + 9 +
-    /// 4 + 1 = 111. The UUID and the revision have headers of 3 bytes, and the 20 other texts have one of 1 byte. The sum is
-    /// 2 + 56 + 111 + 6 + 20 = 195.
+    /// Consul sets nine tags in `agent/consul/client_serf.go`. The keys take
+    /// 4 + 2 + 7 + 2 + 3 + 7 + 7 + 5 + 4 = 41 bytes and the values
+    /// 4 + 3 + 0 + 36 + 1 + 1 + 1 + 15 + 1 = 62. The UUID has a 3-byte header and the other 17 strings
+    /// have 1-byte headers, for a total of 2 + 41 + 62 + 3 + 17 = 125.
+    ///
+    /// Nomad sets eleven tags in `nomad/server.go`. The keys take 56 bytes and the values
+    /// 36 + 5 + 6 + 3 + 5 + 40 + 1 + 1 + 9 + 4 + 1 = 111. The UUID and revision have 3-byte headers and
+    /// the other 20 strings have 1-byte headers, for a total of 2 + 56 + 111 + 6 + 20 = 195.
     #[test]
-    fn tags_are_as_long_as_those_of_consul_and_nomad() {
+    fn tag_sizes_match_consul_and_nomad() {
         for id in (0..100).map(NodeId) {
-            // The tag `generation` has 7 bytes. memberlist allows 512 bytes in all.
+            // The generation tag adds 7 bytes. memberlist allows 512 in total.
             for (tags, generation, bytes) in [
                 (Tags::Consul, 0, 125),
                 (Tags::Consul, 3, 125 + 7),
@@ -215,8 +221,9 @@ mod tests {
             ] {
                 let mut out = Vec::new();
                 put_tags(&mut out, id, generation, Encoding { tags, ..Encoding::PLAIN });
-                let text = read_text(&mut Reader::new(&out)).expect("it was written as a text");
+                let text = read_str(&mut Reader::new(&out)).expect("a valid string");
                 assert_eq!(text.len(), bytes);
+
                 let mut encoding = Encoding::PLAIN;
                 assert_eq!(read_tags(text, NodeId(id.0 + 1), &mut encoding), Err(DecodeError::Range));
                 assert_eq!(read_tags(text, id, &mut encoding), Ok(generation));

@@ -1,3 +1,5 @@
+//! The graceful leave sequence.
+
 use std::time::Duration;
 
 use rumormill_protocol::Time;
@@ -7,13 +9,13 @@ use super::{
     message::{Accusation, MemberlistMessage},
 };
 
-/// The maximum time that a message about the leave can stay in the queue (`BroadcastTimeout`).
+/// How long to wait for a leave broadcast to drain from the queue (`BroadcastTimeout`).
 const BROADCAST_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a leaving Serf agent still answers after that message was sent (`LeavePropagateDelay`).
+/// How long a Serf agent keeps responding after broadcasting its leave (`LeavePropagateDelay`).
 const PROPAGATE_DELAY: Duration = Duration::from_secs(1);
 
-/// The longest time that a node needs to leave.
-pub(super) fn time_max(has_serf: bool) -> Duration {
+/// Upper bound on the duration of a leave.
+pub(super) fn max_duration(has_serf: bool) -> Duration {
     if has_serf { 2 * BROADCAST_TIMEOUT + PROPAGATE_DELAY } else { BROADCAST_TIMEOUT }
 }
 
@@ -21,7 +23,7 @@ pub(super) fn time_max(has_serf: bool) -> Duration {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Leaving {
     step: LeaveStep,
-    /// The latest time of the next step.
+    /// The deadline of the current step.
     pub(super) until: Time,
 }
 
@@ -29,9 +31,9 @@ pub(super) struct Leaving {
 enum LeaveStep {
     /// Serf's leave intent is being gossiped.
     BroadcastingIntent,
-    /// memberlist's dead message about the node itself is being gossiped.
+    /// memberlist's `Dead` message about the node itself is being gossiped.
     BroadcastingLeave,
-    /// The node still answers while the message spreads.
+    /// The node keeps responding while the message spreads.
     Lingering,
 }
 
@@ -41,6 +43,7 @@ impl Memberlist {
             self.announce_leave(now);
             return;
         }
+
         self.enter(LeaveStep::BroadcastingIntent, now + BROADCAST_TIMEOUT);
         let time = self.serf.clock;
         let node = self.start.me;
@@ -59,7 +62,7 @@ impl Memberlist {
         self.stage = Stage::Leaving(Leaving { step, until });
     }
 
-    /// Takes the next step if the message of the present step was sent often enough.
+    /// Advances to the next step once the current broadcast has drained or timed out.
     pub(super) fn continue_leaving(&mut self, now: Time) {
         let Stage::Leaving(Leaving { step, until }) = self.stage else { return };
         let me = self.start.me;
@@ -71,12 +74,13 @@ impl Memberlist {
         if !is_announced && until > now {
             return;
         }
+
         match step {
             LeaveStep::BroadcastingIntent => self.announce_leave(now),
             LeaveStep::BroadcastingLeave if self.config.serf => {
                 self.enter(LeaveStep::Lingering, now + PROPAGATE_DELAY);
             }
-            LeaveStep::BroadcastingLeave | LeaveStep::Lingering => self.stage = Stage::Gone,
+            LeaveStep::BroadcastingLeave | LeaveStep::Lingering => self.stage = Stage::Left,
         }
     }
 }

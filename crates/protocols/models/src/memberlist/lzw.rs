@@ -1,6 +1,6 @@
-//! LZW in the format of Go's `compress/lzw`, with the least significant bit first and literals of 8 bits.
+//! LZW as in Go's `compress/lzw`: LSB first, with 8-bit literals.
 //!
-//! Simulated nodes need the compressed size of each packet, and do not need the bytes. That is why this file has its own encoder.
+//! We have our own encoder because simulations only need each packet's compressed size, not its bytes.
 
 use rumormill_protocol::{DecodeError, MAX_MESSAGE_BYTES};
 use weezl::{BitOrder, decode::Decoder};
@@ -12,7 +12,7 @@ const WIDTH_MIN: u32 = LITERAL_BITS as u32 + 1;
 const WIDTH_MAX: u32 = 12;
 const CODE_MAX: u32 = (1 << WIDTH_MAX) - 1;
 
-/// The dictionary fills half of the hash table at most.
+/// Keeps the hash table's load factor at or below one half.
 const TABLE_MAX: usize = 2 << WIDTH_MAX;
 /// 2³² divided by the golden ratio (Knuth, The Art of Computer Programming, volume 3, section 6.4).
 const HASH_FACTOR: u32 = 0x9e37_79b1;
@@ -31,6 +31,7 @@ pub(super) fn compress(plain: &[u8]) -> Vec<u8> {
             buffered -= 8;
         }
     });
+
     if buffered > 0 {
         out.push(buffer as u8);
     }
@@ -48,14 +49,17 @@ pub(super) fn compressed_bytes(plain: &[u8]) -> usize {
 fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
     put(CLEAR, WIDTH_MIN);
     let Some(&first) = plain.first() else { return put(END, WIDTH_MIN) };
-    // A hash table with linear probing. An entry is a code, the byte that follows, and the code for both. 0 is empty.
+
+    // A linear-probing hash table. Each entry packs a prefix code, the next byte and the code for both,
+    // with 0 meaning empty.
     let mut table = vec![0_u32; (2 * plain.len()).next_power_of_two().min(TABLE_MAX)];
     let mut width = WIDTH_MIN;
     let mut newest_code = END;
-    // The code of the longest known prefix of the input that is not written yet.
+    // The code for the longest match so far, which hasn't been emitted yet.
     let mut prefix = u32::from(first);
-    // The final `None` matches no entry, so it flushes the last prefix.
-    // Like each other code, that one can widen or clear the dictionary.
+
+    // The final `None` never matches, so it flushes the last prefix. Like any other code, that can
+    // widen or clear the dictionary.
     for position in 1..=plain.len() {
         let byte = plain.get(position).map(|byte| u32::from(*byte));
         let pair = (prefix << LITERAL_BITS) | byte.unwrap_or_default();
@@ -63,16 +67,19 @@ fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
         while table[slot] != 0 && (table[slot] >> WIDTH_MAX) != pair {
             slot = (slot + 1) & (table.len() - 1);
         }
+
         if byte.is_some() && table[slot] != 0 {
             prefix = table[slot] & CODE_MAX;
             continue;
         }
+
         put(prefix, width);
         newest_code += 1;
         if newest_code == 1 << width {
             width += 1;
         }
         table[slot] = (pair << WIDTH_MAX) | newest_code;
+
         if newest_code == CODE_MAX {
             put(CLEAR, width);
             width = WIDTH_MIN;
@@ -81,6 +88,7 @@ fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
         }
         prefix = byte.unwrap_or_default();
     }
+
     put(END, width);
 }
 
@@ -90,11 +98,13 @@ pub(super) fn decompress(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let mut decoder = Decoder::new(BitOrder::Lsb, LITERAL_BITS);
     let mut plain = Vec::new();
     let mut rest = compressed;
+
     while !decoder.has_ended() {
         let read = plain.len();
         if read > MAX_MESSAGE_BYTES {
             return Err(DecodeError::TooLong);
         }
+
         plain.resize(read + CHUNK_BYTES, 0);
         let result = decoder.decode_bytes(rest, &mut plain[read..]);
         plain.truncate(read + result.consumed_out);
@@ -103,25 +113,27 @@ pub(super) fn decompress(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
             return Err(DecodeError::Compression);
         }
     }
+
     Ok(plain)
 }
 
 #[cfg(test)]
 mod tests {
     use rand::RngExt;
-    use rumormill_protocol::generator;
+    use rumormill_protocol::seeded_rng;
 
     use super::*;
 
-    /// The usual example of LZW (<https://en.wikipedia.org/wiki/Lempel–Ziv–Welch>) has 16 codes. Go adds one at each end.
+    /// The [textbook example](https://en.wikipedia.org/wiki/Lempel–Ziv–Welch) has 16 codes, and Go adds
+    /// `CLEAR` and `END`.
     #[test]
-    fn a_text_with_repetitions_needs_one_code_for_each() {
+    fn size_matches_the_textbook_example() {
         assert_eq!(compressed_bytes(b"TOBEORNOTTOBEORTOBEORNOT"), (18_usize * 9).div_ceil(8));
     }
 
     #[test]
-    fn a_library_can_decompress_any_bytes() {
-        let mut random = generator(1);
+    fn output_round_trips_through_weezl() {
+        let mut random = seeded_rng(1);
         for letters in [1, 2, 20, 256] {
             for length in (1..600).chain([5_000, 50_000, 300_000]) {
                 let plain: Vec<_> = (0..length).map(|_| random.random_range(0..letters) as u8).collect();

@@ -1,3 +1,5 @@
+//! Bit-packed per-member state.
+
 use rumormill_protocol::Status;
 
 use super::identity::GENERATION_MAX;
@@ -14,10 +16,10 @@ pub(super) enum State {
     Alive,
     Suspect,
     Dead,
-    /// The member has left: it sent a dead message about itself.
+    /// Left gracefully, by sending a `Dead` message about itself.
     Left,
-    /// memberlist has forgotten the member after its death or leave, but Serf still lists it.
-    Forgotten,
+    /// Reaped by memberlist after dying or leaving, but still listed by Serf.
+    Reaped,
 }
 
 impl State {
@@ -27,12 +29,12 @@ impl State {
 
     /// Whether the member is in memberlist's table.
     pub(super) const fn is_listed(self) -> bool {
-        !matches!(self, Self::Unknown | Self::Forgotten)
+        !matches!(self, Self::Unknown | Self::Reaped)
     }
 }
 
-/// A node's knowledge about a member in 8 bytes: state, leave intent, generation, incarnation, and the
-/// Lamport time of its last join or leave.
+/// Everything we know about a member in 8 bytes: its state, leave intent, generation, incarnation and
+/// the Lamport time of its last join or leave.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Member {
     bits: u32,
@@ -48,7 +50,7 @@ const INCARNATION_SHIFT: u32 = 8;
 const INCARNATION_MASK: u32 = INCARNATION_MAX << INCARNATION_SHIFT;
 
 impl Member {
-    /// Higher values than [`INCARNATION_MAX`] and [`GENERATION_MAX`] are replaced by these limits.
+    /// Saturates at [`INCARNATION_MAX`] and [`GENERATION_MAX`].
     pub(super) const fn new(state: State, incarnation: u32, generation: u32, time: u32) -> Self {
         let incarnation = if incarnation > INCARNATION_MAX { INCARNATION_MAX } else { incarnation };
         let generation = if generation > GENERATION_MAX { GENERATION_MAX } else { generation };
@@ -64,7 +66,7 @@ impl Member {
             2 => State::Suspect,
             3 => State::Dead,
             4 => State::Left,
-            5 => State::Forgotten,
+            5 => State::Reaped,
             _ => State::Unknown,
         }
     }
@@ -77,7 +79,7 @@ impl Member {
         (self.bits & GENERATION_MASK) >> GENERATION_SHIFT
     }
 
-    /// Whether the member has announced its leave, as Serf's members do.
+    /// Whether the member has announced a graceful leave.
     pub(super) const fn is_leaving(self) -> bool {
         self.bits & LEAVES != 0
     }
@@ -101,23 +103,24 @@ impl Member {
         Self { bits: if leaves { self.bits | LEAVES } else { self.bits & !LEAVES }, ..self }
     }
 
-    /// Sets the Lamport time. Values over 32 bits are replaced by the highest 32-bit value.
+    /// Sets the Lamport time, saturating at `u32::MAX`.
     pub(super) const fn with_time(self, time: u64) -> Self {
         Self { time: if time > u32::MAX as u64 { u32::MAX } else { time as u32 }, ..self }
     }
 
-    /// Whether an announcement with this Lamport time is newer than the last one.
-    pub(super) const fn precedes(self, time: u64) -> bool {
+    /// Whether an intent with this Lamport time is newer than the last one we saw.
+    pub(super) const fn is_older_than(self, time: u64) -> bool {
         self.with_time(time).time > self.time
     }
 
-    /// The status in Serf. A dead member that had announced its leave has left.
+    /// The member's status as Serf sees it, where a dead member with a leave intent counts as having
+    /// left.
     pub(super) const fn status(self) -> Status {
         match self.state() {
             State::Unknown => Status::Unknown,
             State::Alive => Status::Alive,
             State::Suspect => Status::Suspect,
-            State::Dead | State::Left | State::Forgotten => {
+            State::Dead | State::Left | State::Reaped => {
                 if self.is_leaving() {
                     Status::Left
                 } else {
@@ -133,8 +136,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn eight_bytes_store_the_state_of_a_member() {
-        let all = [State::Unknown, State::Alive, State::Suspect, State::Dead, State::Left, State::Forgotten];
+    fn member_state_packs_into_eight_bytes() {
+        let all = [State::Unknown, State::Alive, State::Suspect, State::Dead, State::Left, State::Reaped];
         for state in all {
             let member = Member::new(State::Alive, 77, 3, 5).with_leaving(true).with_state(state);
             assert_eq!((member.state(), member.incarnation(), member.generation()), (state, 77, 3));
@@ -148,6 +151,7 @@ mod tests {
                 (state, 5, false)
             );
         }
+
         assert_eq!(size_of::<Member>(), 8);
         assert_eq!(Member::new(State::Dead, u32::MAX, 99, 0).incarnation(), INCARNATION_MAX);
     }

@@ -1,4 +1,4 @@
-//! The reaction to news about members, as in memberlist's `aliveNode`, `suspectNode` and `deadNode`.
+//! Membership state transitions, following memberlist's `aliveNode`, `suspectNode` and `deadNode`.
 
 use rumormill_protocol::{Event, NodeId, Status, Time};
 
@@ -11,7 +11,7 @@ use super::{
 };
 
 impl Memberlist {
-    /// Announces this node after its start.
+    /// Announces this node at startup.
     pub(super) fn set_alive(&mut self, now: Time) {
         let me = self.start.me;
         let generation = self.start.generation;
@@ -24,25 +24,26 @@ impl Memberlist {
         });
     }
 
-    /// Gossips news about a member. It replaces older news about this member.
+    /// Queues a membership update for gossip, replacing any older one about the same member.
     pub(super) fn queue_broadcast(&mut self, message: MemberlistMessage) {
-        let about = match message {
+        let subject = match message {
             MemberlistMessage::Alive { node, .. } => node.id(),
             MemberlistMessage::Suspect(accusation) | MemberlistMessage::Dead(accusation) => accusation.node,
             _ => return,
         };
         let bytes = message.length(self.encoding());
-        self.broadcasts.push(Some(about), message, bytes);
+        self.broadcasts.push(Some(subject), message, bytes);
     }
 
     pub(super) fn handle_alive(&mut self, now: Time, incarnation: u32, address: Address, generation: u32) {
         let node = address.id();
         let before = self.member(node);
-        let moves = before.state().is_listed() && self.table.address(node) != address;
-        // For memberlist, this is another node with the same name.
-        if moves && !self.may_move(now, node) {
+        let has_moved = before.state().is_listed() && self.table.address(node) != address;
+        // memberlist treats this as a name conflict with a different node.
+        if has_moved && !self.may_move(now, node) {
             return;
         }
+
         if node == self.start.me {
             let is_known = incarnation == before.incarnation() && generation == before.generation();
             if self.stage == Stage::Running && incarnation >= before.incarnation() && !is_known {
@@ -50,9 +51,11 @@ impl Memberlist {
             }
             return;
         }
-        if before.state().is_listed() && incarnation <= before.incarnation() && !moves {
+
+        if before.state().is_listed() && incarnation <= before.incarnation() && !has_moved {
             return;
         }
+
         self.clear_suspicion(node);
         self.queue_broadcast(MemberlistMessage::Alive { incarnation, node: address, generation });
         let mut member =
@@ -62,6 +65,7 @@ impl Memberlist {
         } else if !before.state().is_up() {
             member = member.with_leaving(false);
         }
+
         self.set(now, node, member);
         self.table.set_address(address);
         if before.state() != State::Alive || member.generation() > before.generation() {
@@ -69,7 +73,8 @@ impl Memberlist {
         }
     }
 
-    /// Whether a member can return at another address. It must have left, or be dead for longer than `dead_node_reclaim_time`.
+    /// Whether a member may return at a new address, which requires it to have left or to have been
+    /// dead for longer than `dead_node_reclaim_time`.
     fn may_move(&self, now: Time, node: NodeId) -> bool {
         let reclaim_time = self.config.dead_node_reclaim_time;
         match self.member(node).state() {
@@ -85,15 +90,17 @@ impl Memberlist {
         if !before.state().is_listed() || incarnation < before.incarnation() {
             return;
         }
+
         if let Some(suspicion) = self.suspicions.get_mut(&node) {
             if suspicion.confirm(from) {
-                if !suspicion.is_over {
-                    self.suspicions_end.set(node, suspicion.ends());
+                if !suspicion.is_expired {
+                    self.suspicion_deadlines.set(node, suspicion.deadline());
                 }
                 self.queue_broadcast(MemberlistMessage::Suspect(accusation));
             }
             return;
         }
+
         if before.state() != State::Alive {
             return;
         }
@@ -101,18 +108,20 @@ impl Memberlist {
             self.refute(now, incarnation);
             return;
         }
+
         self.queue_broadcast(MemberlistMessage::Suspect(accusation));
         self.set(now, node, before.with_state(State::Suspect).with_incarnation(incarnation));
+
         let config = &self.config;
         let timeouts = Timeouts::new(
             config.suspicion_mult,
             config.suspicion_max_timeout_mult,
             config.probe_interval,
-            self.table.listed(),
+            self.table.unreaped_count(),
         )
-        .shorter_by(self.last_ping_lasts());
+        .shorter_by(self.last_ping_timeout());
         let suspicion = Suspicion::new(now, from, timeouts);
-        self.suspicions_end.set(node, suspicion.ends());
+        self.suspicion_deadlines.set(node, suspicion.deadline());
         self.suspicions.insert(node, suspicion);
         self.out.emit(Event::Suspected(node));
     }
@@ -124,6 +133,7 @@ impl Memberlist {
         if !before.state().is_listed() || incarnation < before.incarnation() {
             return;
         }
+
         self.clear_suspicion(node);
         if !before.state().is_up() {
             return;
@@ -132,12 +142,14 @@ impl Memberlist {
             self.refute(now, incarnation);
             return;
         }
+
         self.queue_broadcast(MemberlistMessage::Dead(accusation));
         let state = if node == from { State::Left } else { State::Dead };
         // With Serf, only an intent announces a leave.
         let leaves = before.is_leaving() || state == State::Left && !self.config.serf;
         let member = before.with_state(state).with_incarnation(incarnation).with_leaving(leaves);
         self.set(now, node, member);
+
         if node != self.start.me {
             if member.status() == Status::Left {
                 self.out.emit(Event::Left(node));
@@ -147,7 +159,7 @@ impl Memberlist {
         }
     }
 
-    /// Refutes a suspicion or death of this node in the incarnation `accused`.
+    /// Refutes a `Suspect` or `Dead` message about us by moving past the incarnation `accused`.
     fn refute(&mut self, now: Time, accused: u32) {
         let me = self.start.me;
         let before = self.member(me);
@@ -162,7 +174,7 @@ impl Memberlist {
 
     pub(super) fn clear_suspicion(&mut self, node: NodeId) {
         if self.suspicions.remove(&node).is_some() {
-            self.suspicions_end.clear(node);
+            self.suspicion_deadlines.clear(node);
         }
     }
 

@@ -1,6 +1,10 @@
+//! memberlist and Serf messages, and their MessagePack encoding.
+
 use std::sync::Arc;
 
-use rumormill_protocol::{Cause, DecodeError, Dot, MAX_KEY_BYTES, NodeId, Reader, Sink, Value, length};
+use rumormill_protocol::{
+    DecodeError, Dot, MAX_KEY_BYTES, MessageCategory, NodeId, Reader, Sink, Value, length,
+};
 
 use super::{
     address::Address,
@@ -9,7 +13,7 @@ use super::{
     },
     msgpack::{
         expect_map, is_present, put_array, put_bool, put_double, put_field, put_map, put_nil, put_number,
-        put_text, put_text_length, read_array, read_bool, read_double, read_field, read_number, read_text,
+        put_str, put_str_length, read_array, read_bool, read_double, read_field, read_number, read_str,
         read_u32,
     },
     names::{number, put_name, read_name},
@@ -17,7 +21,7 @@ use super::{
     user_message::{self, UserMessage},
 };
 
-/// A message of memberlist. The messages of Serf and of other programs are user messages of memberlist.
+/// A memberlist message. On the wire, Serf and application messages are wrapped in user messages.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum MemberlistMessage {
     Ping {
@@ -25,7 +29,7 @@ pub(super) enum MemberlistMessage {
         to: NodeId,
         from: Address,
     },
-    /// Asks another member to ping `target`, and to send a nack if `target` does not answer.
+    /// Asks another member to ping `target`, and to send a nack if `target` doesn't ack.
     IndirectPing {
         sequence: u32,
         target: Address,
@@ -45,12 +49,12 @@ pub(super) enum MemberlistMessage {
         generation: u32,
     },
     Dead(Accusation),
-    /// Serf: the member has joined, or refutes that it leaves.
+    /// Serf: a join intent, which also refutes a leave intent.
     Join {
         time: u64,
         node: NodeId,
     },
-    /// Serf: the member is leaving.
+    /// Serf: a leave intent.
     Leave {
         time: u64,
         node: NodeId,
@@ -59,11 +63,11 @@ pub(super) enum MemberlistMessage {
     Event(Arc<UserEvent>),
     /// A write without Serf.
     User(Arc<UserMessage>),
-    /// The complete table, which is sent over TCP.
+    /// A full state exchange over TCP.
     PushPull(Arc<PushPull>),
 }
 
-/// A suspicion or death of a member, reported by `from`.
+/// The body of a `Suspect` or `Dead` message, in which `from` accuses `node`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Accusation {
     pub(super) incarnation: u32,
@@ -103,6 +107,7 @@ impl Coordinate {
         if version != Self::VERSION {
             return Err(DecodeError::Version(version));
         }
+
         let mut values = [0.0; 11];
         expect_map(&mut reader, 4)?;
         for (name, value) in ["Adjustment", "Error", "Height"].into_iter().zip(&mut values) {
@@ -114,13 +119,14 @@ impl Coordinate {
         for value in &mut values[3..] {
             *value = read_double(&mut reader)?;
         }
+
         reader.finish()?;
         Ok(Self(Arc::new(values)))
     }
 }
 
-/// A user event of Serf. Events do not contain their sender, so the name begins with the write: `17.3.key` is
-/// the third write of member 17.
+/// A Serf user event. Events have no sender field, so we prefix the name with the dot: `17.3.key` is
+/// node 17's third write.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct UserEvent {
     pub(super) time: u64,
@@ -134,25 +140,25 @@ impl UserEvent {
         Self { time, dot, name: write_name(dot, key), payload }
     }
 
-    /// The length of name and payload.
+    /// Combined length of the name and payload.
     pub(super) fn content_bytes(&self) -> usize {
         self.name.len() + self.payload.len()
     }
 
-    /// Writes the fields that an event has both in its own message and in the buffer of recent events.
+    /// Writes the fields that are common to event messages and the push/pull event buffer.
     pub(super) fn put_content(&self, out: &mut impl Sink) {
-        put_text(put_field(out, "Name"), self.name.as_bytes());
-        put_text(put_field(out, "Payload"), &self.payload);
+        put_str(put_field(out, "Name"), self.name.as_bytes());
+        put_str(put_field(out, "Payload"), &self.payload);
     }
 
     pub(super) fn read_content(reader: &mut Reader<'_>, time: u64) -> Result<Self, DecodeError> {
-        let (dot, name) = read_write_name(read_text(read_field(reader, "Name")?)?)?;
-        let payload = read_text(read_field(reader, "Payload")?)?.into();
+        let (dot, name) = read_write_name(read_str(read_field(reader, "Name")?)?)?;
+        let payload = read_str(read_field(reader, "Payload")?)?.into();
         Ok(Self { time, dot, name, payload })
     }
 }
 
-/// The name of a write in a message.
+/// Formats a write's name as `writer.counter.key`.
 pub(super) fn write_name(dot: Dot, key: &str) -> Box<str> {
     format!("{}.{}.{key}", dot.writer.0, dot.counter).into()
 }
@@ -171,7 +177,7 @@ pub(super) fn read_write_name(text: &[u8]) -> Result<(Dot, Box<str>), DecodeErro
     Ok((Dot { writer: NodeId(writer), counter }, name.into()))
 }
 
-/// The message types of memberlist.
+/// memberlist's message types.
 pub(super) mod kind {
     pub(crate) const PING: u8 = 0;
     pub(crate) const INDIRECT_PING: u8 = 1;
@@ -188,7 +194,7 @@ pub(super) mod kind {
     pub(crate) const CHECKSUM: u8 = 12;
 }
 
-/// The message types of Serf.
+/// Serf's message types.
 mod serf {
     pub(super) const LEAVE: u8 = 0;
     pub(super) const JOIN: u8 = 1;
@@ -201,20 +207,22 @@ impl MemberlistMessage {
         length(|out| self.put(out, encoding))
     }
 
-    /// The cause of a packet that contains only this message.
-    pub(super) fn cause(&self) -> Cause {
+    /// The category of a packet that contains only this message.
+    pub(super) fn category(&self) -> MessageCategory {
         match self {
-            Self::Ping { .. } => Cause::Probe,
-            Self::Ack { .. } => Cause::Ack,
-            Self::IndirectPing { .. } | Self::Nack { .. } => Cause::Indirect,
-            Self::Suspect(_) | Self::Alive { .. } | Self::Dead(_) | Self::Join { .. } => Cause::Updates,
-            Self::Leave { .. } => Cause::Leave,
-            Self::Event(_) | Self::User(_) => Cause::Delta,
-            Self::PushPull(_) => Cause::Members,
+            Self::Ping { .. } => MessageCategory::Probe,
+            Self::Ack { .. } => MessageCategory::Ack,
+            Self::IndirectPing { .. } | Self::Nack { .. } => MessageCategory::Indirect,
+            Self::Suspect(_) | Self::Alive { .. } | Self::Dead(_) | Self::Join { .. } => {
+                MessageCategory::Updates
+            }
+            Self::Leave { .. } => MessageCategory::Leave,
+            Self::Event(_) | Self::User(_) => MessageCategory::Delta,
+            Self::PushPull(_) => MessageCategory::Members,
         }
     }
 
-    /// Whether LZW can make the message shorter. Other messages are too short for that.
+    /// Whether the message can be long enough to benefit from LZW.
     pub(super) const fn is_compressible(&self) -> bool {
         matches!(self, Self::Event(_) | Self::User(_) | Self::PushPull(_))
     }
@@ -244,7 +252,7 @@ impl MemberlistMessage {
                 put_field(out, "Payload");
                 match coordinate {
                     Some(coordinate) => {
-                        put_text_length(out, length(|out| coordinate.put(out)));
+                        put_str_length(out, length(|out| coordinate.put(out)));
                         coordinate.put(out);
                     }
                     None => put_nil(out),
@@ -294,7 +302,7 @@ impl MemberlistMessage {
         }
     }
 
-    /// Reads one message, and stores in `encoding` what its addresses and tags show.
+    /// Reads one message, inferring `encoding` from its addresses and tags.
     pub(super) fn read(reader: &mut Reader<'_>, encoding: &mut Encoding) -> Result<Self, DecodeError> {
         Ok(match reader.u8()? {
             kind::PING => {
@@ -317,7 +325,7 @@ impl MemberlistMessage {
                 expect_map(reader, 2)?;
                 read_field(reader, "Payload")?;
                 let coordinate =
-                    if is_present(reader)? { Some(Coordinate::read(read_text(reader)?)?) } else { None };
+                    if is_present(reader)? { Some(Coordinate::read(read_str(reader)?)?) } else { None };
                 Self::Ack { sequence: read_sequence(reader)?, coordinate }
             }
             kind::NACK => {
@@ -330,7 +338,7 @@ impl MemberlistMessage {
                 expect_map(reader, 6)?;
                 read_ip(read_field(reader, "Addr")?, encoding)?;
                 let incarnation = read_u32(read_field(reader, "Incarnation")?)?;
-                let tags = read_text(read_field(reader, "Meta")?)?;
+                let tags = read_str(read_field(reader, "Meta")?)?;
                 let node = read_name(read_field(reader, "Node")?, encoding.names)?;
                 let generation = read_tags(tags, node, encoding)?;
                 let node = read_port(read_field(reader, "Port")?, node)?;
@@ -348,6 +356,7 @@ impl MemberlistMessage {
         if ahead.u8()? == user_message::FIRST_BYTE {
             return Ok(Self::User(Arc::new(UserMessage::read(reader)?)));
         }
+
         Ok(match reader.u8()? {
             serf::JOIN => {
                 expect_map(reader, 2)?;
@@ -396,7 +405,7 @@ fn read_sequence(reader: &mut Reader<'_>) -> Result<u32, DecodeError> {
     read_u32(read_field(reader, "SeqNo")?)
 }
 
-/// Writes the fields with the receiver of the answer.
+/// Writes the reply address.
 fn put_source(out: &mut impl Sink, from: Address, encoding: Encoding) {
     put_ip(put_field(out, "SourceAddr"), from, encoding);
     put_name(put_field(out, "SourceNode"), from.id(), encoding.names);

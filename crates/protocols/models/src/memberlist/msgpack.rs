@@ -1,6 +1,7 @@
-//! MessagePack in the format of hashicorp/go-msgpack, which is the format of 2012. It does not distinguish
-//! texts from bytes, and has no 8-bit lengths for them. Rust libraries write the later format, so their
-//! messages have other sizes.
+//! The 2012 revision of MessagePack, as written by hashicorp/go-msgpack.
+//!
+//! It has a single raw type for strings and bytes, and no 8-bit length for it. Rust libraries write the
+//! newer format, which would change message sizes.
 
 use rumormill_protocol::{DecodeError, Reader, Sink};
 
@@ -39,7 +40,7 @@ pub(super) fn put_number(out: &mut impl Sink, number: u64) {
     }
 }
 
-/// Writes the header of a text, an array or a map.
+/// Writes the header of a string, array or map.
 fn put_length(out: &mut impl Sink, length: usize, short: u8, short_max: usize, long: u8) {
     let bytes = (length as u32).to_be_bytes();
     match length {
@@ -52,14 +53,14 @@ fn put_length(out: &mut impl Sink, length: usize, short: u8, short_max: usize, l
     }
 }
 
-/// Writes the header of a text or of bytes.
-pub(super) fn put_text_length(out: &mut impl Sink, length: usize) {
+/// Writes the header of a raw string.
+pub(super) fn put_str_length(out: &mut impl Sink, length: usize) {
     put_length(out, length, 0xa0, 31, 0xda);
 }
 
-/// Writes a text or bytes.
-pub(super) fn put_text(out: &mut impl Sink, text: &[u8]) {
-    put_text_length(out, text.len());
+/// Writes a raw string.
+pub(super) fn put_str(out: &mut impl Sink, text: &[u8]) {
+    put_str_length(out, text.len());
     out.put(text);
 }
 
@@ -71,9 +72,9 @@ pub(super) fn put_map(out: &mut impl Sink, length: usize) {
     put_length(out, length, 0x80, 15, 0xde);
 }
 
-/// Writes the name of a field of a Go structure, and returns the sink for its value. The fields are in alphabetical order.
+/// Writes a struct field's name and returns the sink for its value. Go sorts fields alphabetically.
 pub(super) fn put_field<'a, S: Sink>(out: &'a mut S, name: &str) -> &'a mut S {
-    put_text(out, name.as_bytes());
+    put_str(out, name.as_bytes());
     out
 }
 
@@ -118,7 +119,7 @@ fn read_length(reader: &mut Reader<'_>, short: u8, short_max: u8, long: u8) -> R
     if length > reader.remaining() { Err(DecodeError::TooLong) } else { Ok(length) }
 }
 
-pub(super) fn read_text<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], DecodeError> {
+pub(super) fn read_str<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], DecodeError> {
     let length = read_length(reader, 0xa0, 31, 0xda)?;
     reader.take(length)
 }
@@ -131,7 +132,7 @@ pub(super) fn read_map(reader: &mut Reader<'_>) -> Result<usize, DecodeError> {
     read_length(reader, 0x80, 15, 0xde)
 }
 
-/// Reads the header of a Go structure, which must have this number of fields.
+/// Reads the header of a struct with exactly `fields` fields.
 pub(super) fn expect_map(reader: &mut Reader<'_>, fields: usize) -> Result<(), DecodeError> {
     if read_map(reader)? == fields { Ok(()) } else { Err(DecodeError::Range) }
 }
@@ -141,10 +142,10 @@ pub(super) fn read_field<'r, 'a>(
     reader: &'r mut Reader<'a>,
     name: &str,
 ) -> Result<&'r mut Reader<'a>, DecodeError> {
-    if read_text(reader)? == name.as_bytes() { Ok(reader) } else { Err(DecodeError::Text) }
+    if read_str(reader)? == name.as_bytes() { Ok(reader) } else { Err(DecodeError::Text) }
 }
 
-/// Whether the next value is present. A missing value is skipped.
+/// Returns `false` and consumes the next value if it is nil.
 pub(super) fn is_present(reader: &mut Reader<'_>) -> Result<bool, DecodeError> {
     let mut ahead = *reader;
     let is_nil = ahead.u8()? == NIL;

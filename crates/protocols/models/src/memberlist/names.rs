@@ -1,30 +1,30 @@
-//! The names of members. A pattern and the number of a member give its name.
+//! Member names, generated from a pattern and the node ID.
 
 use rumormill_protocol::{DecodeError, NodeId, Reader, SettingConflict, Sink, mix};
 
-use super::msgpack::{put_text, put_text_length, read_text};
-use crate::roster::MAX_MEMBERS;
+use super::msgpack::{put_str, put_str_length, read_str};
+use crate::member_table::MAX_MEMBERS;
 
 /// The default pattern.
-pub(super) const NUMBERED: &str = "n{}";
+pub(super) const DEFAULT_PATTERN: &str = "n{}";
 
-/// Stands for the number of the member.
+/// The placeholder for the node ID.
 const NUMBER: &str = "{}";
 
 /// The letters and digits of ULIDs (Crockford's base 32).
 const LETTERS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 
-/// The number of letters that make all names different. The first letters of a name encode its number.
+/// Number of leading `?` characters that encode the node ID, which makes names unique.
 const NUMBER_LETTERS: u32 = 4;
 
-/// The number of texts with [`NUMBER_LETTERS`] letters. It is at least [`MAX_MEMBERS`].
+/// Number of distinct strings of [`NUMBER_LETTERS`] characters. Must be at least [`MAX_MEMBERS`].
 const CODES: u64 = (LETTERS.len() as u64).pow(NUMBER_LETTERS);
 
-/// Maps each number to a code that looks random. `DECODER` reverses this: their product modulo `CODES` is 1.
+/// A multiplier that scrambles node IDs. `DECODER` is its inverse modulo `CODES`.
 const ENCODER: u64 = 1_038_073;
 const DECODER: u64 = 461_641;
 
-/// Checks that a pattern gives each member another name.
+/// Checks that a pattern yields unique names.
 pub(super) fn check(pattern: &str) -> Result<(), SettingConflict> {
     let letters = pattern.matches('?').count();
     if pattern.contains(NUMBER) || letters >= NUMBER_LETTERS as usize {
@@ -33,13 +33,13 @@ pub(super) fn check(pattern: &str) -> Result<(), SettingConflict> {
     Err(SettingConflict {
         setting: "name",
         problem: format!("is \"{pattern}\", so several nodes would have the same name"),
-        fix: "add {} for the number of the node, or use at least four ?",
+        fix: "add `{}` for the node ID, or at least four `?`",
     })
 }
 
 pub(super) fn put_name(out: &mut impl Sink, id: NodeId, pattern: &str) {
-    // Simulations write millions of names, and nearly all have this pattern.
-    if pattern == NUMBERED {
+    // Fast path: simulations write millions of names, nearly always with the default pattern.
+    if pattern == DEFAULT_PATTERN {
         put_numbered(out, id);
     } else {
         put_pattern(out, id, pattern);
@@ -59,8 +59,9 @@ fn put_numbered(out: &mut impl Sink, id: NodeId) {
             break;
         }
     }
+
     text[first - 1] = b'n';
-    put_text(out, &text[first - 1..]);
+    put_str(out, &text[first - 1..]);
 }
 
 fn put_pattern(out: &mut impl Sink, id: NodeId, pattern: &str) {
@@ -69,30 +70,31 @@ fn put_pattern(out: &mut impl Sink, id: NodeId, pattern: &str) {
         Some((before, after)) => (before, number.as_bytes(), after),
         None => (pattern.as_bytes(), &[][..], &[][..]),
     };
-    put_text_length(out, before.len() + number.len() + after.len());
+
+    put_str_length(out, before.len() + number.len() + after.len());
     let mut letters = Letters { id, written: 0, rest: 0 };
     letters.put(out, before);
     out.put(number);
     letters.put(out, after);
 }
 
-/// The parts of a pattern before and after the number. `None` if it has no number.
+/// Splits a pattern around its first `{}`.
 fn split(pattern: &str) -> Option<(&[u8], &[u8])> {
     let pattern = pattern.as_bytes();
     let index = pattern.windows(NUMBER.len()).position(|part| part == NUMBER.as_bytes())?;
     Some((&pattern[..index], &pattern[index + NUMBER.len()..]))
 }
 
-/// Letters and digits that look random, but depend only on the member.
+/// A pseudorandom character sequence derived from the node ID.
 struct Letters {
     id: NodeId,
     written: u32,
-    /// The next letters, as digits of one number.
+    /// Upcoming characters, as base-32 digits.
     rest: u64,
 }
 
 impl Letters {
-    /// Writes a part of a pattern. Each `?` becomes a letter.
+    /// Writes part of a pattern, replacing each `?`.
     fn put(&mut self, out: &mut impl Sink, part: &[u8]) {
         if !part.contains(&b'?') {
             return out.put(part);
@@ -111,6 +113,7 @@ impl Letters {
         } else if self.written % LETTERS_PER_DRAW == NUMBER_LETTERS {
             self.rest = mix((u64::from(self.written) << 32) | number);
         }
+
         self.written += 1;
         let letter = LETTERS[(self.rest % LETTERS.len() as u64) as usize];
         self.rest /= LETTERS.len() as u64;
@@ -119,7 +122,7 @@ impl Letters {
 }
 
 pub(super) fn read_name(reader: &mut Reader<'_>, pattern: &str) -> Result<NodeId, DecodeError> {
-    let text = read_text(reader)?;
+    let text = read_str(reader)?;
     let number = number_in(text, pattern).filter(|&number| number < MAX_MEMBERS as u64);
     let id = number.map(|number| NodeId(number as u32)).ok_or(DecodeError::UnknownIdentity)?;
     let mut expected = Vec::new();
@@ -127,14 +130,14 @@ pub(super) fn read_name(reader: &mut Reader<'_>, pattern: &str) -> Result<NodeId
     if expected.ends_with(text) { Ok(id) } else { Err(DecodeError::UnknownIdentity) }
 }
 
-/// The number of the member with this name. Other parts of the name are not checked.
+/// Extracts the node ID from a name without validating the rest.
 fn number_in(text: &[u8], pattern: &str) -> Option<u64> {
     if let Some((before, after)) = split(pattern) {
         return number(text.get(before.len()..text.len().checked_sub(after.len())?)?);
     }
-    let places = pattern.bytes().enumerate().filter(|(_, byte)| *byte == b'?').map(|(index, _)| index);
+    let positions = pattern.bytes().enumerate().filter(|(_, byte)| *byte == b'?').map(|(index, _)| index);
     let mut code = 0;
-    for (index, value) in places.zip((0..NUMBER_LETTERS).map(|power| (LETTERS.len() as u64).pow(power))) {
+    for (index, value) in positions.zip((0..NUMBER_LETTERS).map(|power| (LETTERS.len() as u64).pow(power))) {
         let letter = LETTERS.iter().position(|letter| Some(letter) == text.get(index))?;
         code += letter as u64 * value;
     }
@@ -161,25 +164,26 @@ mod tests {
         let mut out = Vec::new();
         put_name(&mut out, NodeId(number), pattern);
         assert_eq!(read_name(&mut Reader::new(&out), pattern), Ok(NodeId(number)), "{pattern}");
-        let text = read_text(&mut Reader::new(&out)).expect("it was written as a text");
+        let text = read_str(&mut Reader::new(&out)).expect("a valid string");
         String::from_utf8(text.to_vec()).expect("ASCII")
     }
 
     #[test]
-    fn names_follow_their_pattern_and_can_be_read_again() {
+    fn names_follow_their_pattern_and_round_trip() {
         for number in [0, 9, 17, 1_234, MAX_MEMBERS as u32 - 1] {
-            assert_eq!(name(number, NUMBERED), format!("n{number}"));
+            assert_eq!(name(number, DEFAULT_PATTERN), format!("n{number}"));
             assert_eq!(name(number, "n{}.global"), format!("n{number}.global"));
             assert_eq!(name(number, "{}{}"), format!("{number}{{}}"));
             assert_eq!(name(number, "a-??-{}-?").len(), format!("a-xx-{number}-x").len());
             let pod = name(number, "web-?????");
-            assert!(pod.starts_with("web-") && pod.len() == 9 && !pod.contains('?'), "{pod}");
+            assert!(pod.starts_with("web-"), "{pod}");
+            assert_eq!(pod.len(), 9, "{pod}");
+            assert!(!pod.contains('?'), "{pod}");
         }
     }
 
-    /// Random texts of 26 letters use all letters at each place, and no two are equal.
     #[test]
-    fn random_letters_differ_between_members_and_places() {
+    fn random_names_are_unique_and_uniform_at_each_position() {
         let ids: Vec<_> = (0..10_000).map(|number| name(number, &"?".repeat(26))).collect();
         assert_eq!(ids.iter().collect::<BTreeSet<_>>().len(), ids.len());
         for index in 0..26 {

@@ -1,13 +1,15 @@
+//! Packet framing: compound messages, compression, checksums and encryption overhead.
+
 use std::cell::RefCell;
 
-use rumormill_protocol::{DecodeError, Reader, Sink, Sizes, Wire, length};
+use rumormill_protocol::{DecodeError, MessageSizes, Reader, Sink, Wire, length};
 
 use super::{
     identity::Encoding,
     lzw,
     message::{MemberlistMessage, kind},
     msgpack::{
-        expect_map, put_field, put_map, put_number, put_text_length, read_field, read_number, read_text,
+        expect_map, put_field, put_map, put_number, put_str_length, read_field, read_number, read_str,
     },
     table_size,
 };
@@ -22,40 +24,41 @@ pub struct MemberlistPacket {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PacketFormat {
     pub(super) encoding: Encoding,
-    /// Whether the packet is compressed if that makes it shorter. Messages over TCP are then always compressed.
+    /// Whether compression is enabled. See [`PacketTransport`] for when it applies.
     pub(super) compress: bool,
-    /// Whether the packet is as long as an encrypted one. The simulation does not encrypt anything.
-    pub(super) is_sealed: bool,
-    pub(super) carrier: PacketTransport,
+    /// Whether to pad the packet to its encrypted size. Nothing is actually encrypted.
+    pub(super) is_encrypted: bool,
+    pub(super) transport: PacketTransport,
 }
 
 impl PacketFormat {
-    /// A datagram of a Serf agent without special settings.
+    /// A datagram from a default Serf agent.
     const PLAIN: Self = Self {
         encoding: Encoding::PLAIN,
         compress: true,
-        is_sealed: false,
-        carrier: PacketTransport::Datagram,
+        is_encrypted: false,
+        transport: PacketTransport::Datagram,
     };
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PacketTransport {
-    /// A datagram. It is compressed if that makes it shorter.
+    /// A datagram, compressed only if that makes it smaller.
     Datagram,
-    /// A datagram with a checksum. memberlist adds one if it has looked up the receiver's versions.
+    /// A datagram with a CRC, which memberlist adds when it has looked up the receiver's protocol
+    /// version.
     CheckedDatagram,
-    /// A message over TCP. It is always compressed.
+    /// A TCP message, compressed even if that makes it larger.
     Stream,
 }
 
 const CHECKSUM_BYTES: usize = 1 + 4;
 
-/// The bytes that encryption adds to a datagram: the version, the nonce and the tag of AES-GCM.
-pub(super) const SEAL_BYTES: usize = 1 + 12 + 16;
+/// Encryption overhead per datagram: a version byte, and the AES-GCM nonce and tag.
+pub(super) const ENCRYPTION_BYTES: usize = 1 + 12 + 16;
 
-/// The bytes that encryption adds to a TCP message, including its type and length.
-const STREAM_SEAL_BYTES: usize = 1 + 4 + SEAL_BYTES;
+/// Encryption overhead per TCP message, including an outer type and length.
+const STREAM_ENCRYPTION_BYTES: usize = 1 + 4 + ENCRYPTION_BYTES;
 
 impl MemberlistPacket {
     /// Creates a packet. There must be at least one message.
@@ -68,7 +71,7 @@ impl MemberlistPacket {
     }
 
     pub(super) const fn is_on_stream(&self) -> bool {
-        matches!(self.format.carrier, PacketTransport::Stream)
+        matches!(self.format.transport, PacketTransport::Stream)
     }
 
     /// Writes the packet before compression and checksum.
@@ -77,6 +80,7 @@ impl MemberlistPacket {
         if let [message] = &*self.messages {
             return message.put(out, encoding);
         }
+
         out.put(&[kind::COMPOUND, self.messages.len() as u8]);
         for message in &self.messages {
             out.put(&(message.length(encoding) as u16).to_be_bytes());
@@ -94,15 +98,16 @@ impl MemberlistPacket {
     }
 
     /// The lengths before and after compression.
-    fn body_sizes(&self) -> Sizes {
+    fn body_sizes(&self) -> MessageSizes {
         if !self.may_compress() {
             let plain_bytes = length(|out| self.put_plain(out));
-            return Sizes { payload: plain_bytes, compressed: plain_bytes };
+            return MessageSizes { payload: plain_bytes, compressed: plain_bytes };
         }
+
         let encoding = self.format.encoding;
         let (plain_bytes, compressed_bytes) = match &*self.messages {
             [MemberlistMessage::PushPull(state)]
-                if state.members.len() >= table_size::estimated_from(encoding.tags) =>
+                if state.members.len() >= table_size::min_estimated_members(encoding.tags) =>
             {
                 let plain_bytes = length(|out| self.put_plain(out));
                 (plain_bytes, table_size::compressed_bytes(state, plain_bytes, encoding))
@@ -113,29 +118,33 @@ impl MemberlistPacket {
                 (plain.len(), cached_compressed_bytes(plain))
             }
         };
+
         let wrapped_bytes = compressed_bytes + length(|out| put_compressed_header(out, compressed_bytes));
         let compressed = if self.is_on_stream() { wrapped_bytes } else { wrapped_bytes.min(plain_bytes) };
-        Sizes { payload: plain_bytes, compressed }
+        MessageSizes { payload: plain_bytes, compressed }
     }
 
-    /// The bytes that the packet has besides its messages.
+    /// Checksum and encryption overhead.
     const fn header_bytes(&self) -> usize {
-        let checksum =
-            if matches!(self.format.carrier, PacketTransport::CheckedDatagram) { CHECKSUM_BYTES } else { 0 };
-        checksum + self.seal_bytes()
+        let checksum = if matches!(self.format.transport, PacketTransport::CheckedDatagram) {
+            CHECKSUM_BYTES
+        } else {
+            0
+        };
+        checksum + self.encryption_bytes()
     }
 
-    const fn seal_bytes(&self) -> usize {
+    const fn encryption_bytes(&self) -> usize {
         match self.format {
-            PacketFormat { is_sealed: false, .. } => 0,
-            PacketFormat { carrier: PacketTransport::Stream, .. } => STREAM_SEAL_BYTES,
-            PacketFormat { .. } => SEAL_BYTES,
+            PacketFormat { is_encrypted: false, .. } => 0,
+            PacketFormat { transport: PacketTransport::Stream, .. } => STREAM_ENCRYPTION_BYTES,
+            PacketFormat { .. } => ENCRYPTION_BYTES,
         }
     }
 }
 
-/// The length after compression. A node gossips the same messages to several members in a row.
-/// Caching the last result saves half of the compressions while many members fail.
+/// The compressed size, memoized for the last input. Nodes gossip the same payload to several peers in
+/// a row, so this halves the compression work during mass failures.
 fn cached_compressed_bytes(plain: Vec<u8>) -> usize {
     thread_local! {
         static LAST: RefCell<(Vec<u8>, usize)> = RefCell::default();
@@ -155,14 +164,15 @@ fn put_compressed_header(out: &mut impl Sink, compressed_bytes: usize) {
     out.put(&[kind::COMPRESSED]);
     put_map(out, 2);
     put_number(put_field(out, "Algo"), LZW);
-    put_text_length(put_field(out, "Buf"), compressed_bytes);
+    put_str_length(put_field(out, "Buf"), compressed_bytes);
 }
 
 impl Wire for MemberlistPacket {
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         let mut plain = Vec::new();
         self.put_plain(&mut plain);
         let payload = plain.len() + self.header_bytes();
+
         let mut body = plain;
         if self.may_compress() {
             let compressed = lzw::compress(&body);
@@ -173,60 +183,67 @@ impl Wire for MemberlistPacket {
                 body = wrapped;
             }
         }
-        if self.seal_bytes() > 0 {
-            let end = out.len() + self.seal_bytes();
+
+        if self.encryption_bytes() > 0 {
+            let end = out.len() + self.encryption_bytes();
             out.extend([kind::ENCRYPTED, u8::from(self.is_on_stream())]);
             out.resize(end, 0);
         }
-        if self.format.carrier == PacketTransport::CheckedDatagram {
+        if self.format.transport == PacketTransport::CheckedDatagram {
             out.push(kind::CHECKSUM);
             out.extend(crc32fast::hash(&body).to_be_bytes());
         }
+
         out.extend(&body);
-        Sizes { payload, compressed: body.len() + self.header_bytes() }
+        MessageSizes { payload, compressed: body.len() + self.header_bytes() }
     }
 
-    /// Tables with at least 768 members, or 144 with the tags of Consul, have an estimated compressed size. The
-    /// error is at most 3 %, and 6 % without Serf. It is up to 10 % if all members have restarted. All other sizes are exact.
-    fn sizes(&self) -> Sizes {
+    /// Exact, except for the compressed size of tables with at least 768 members (144 with Consul's or
+    /// Nomad's tags). That estimate is within 3%, or 6% without Serf, and 10% if all members have
+    /// restarted.
+    fn sizes(&self) -> MessageSizes {
         let body = self.body_sizes();
         let header_bytes = self.header_bytes();
-        Sizes { payload: body.payload + header_bytes, compressed: body.compressed + header_bytes }
+        MessageSizes { payload: body.payload + header_bytes, compressed: body.compressed + header_bytes }
     }
 
-    /// Reads only messages with default names.
-    /// Simulated nodes exchange their messages without encoding them, so only tests need this.
+    /// Only supports the default name pattern. Simulated messages are never decoded, so this is just
+    /// for tests.
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let seal = match bytes {
-            [kind::ENCRYPTED, 0, ..] => SEAL_BYTES,
-            [kind::ENCRYPTED, ..] => STREAM_SEAL_BYTES,
+        let encryption_bytes = match bytes {
+            [kind::ENCRYPTED, 0, ..] => ENCRYPTION_BYTES,
+            [kind::ENCRYPTED, ..] => STREAM_ENCRYPTION_BYTES,
             _ => 0,
         };
-        let is_sealed = seal > 0;
-        let mut body = bytes.get(seal..).ok_or(DecodeError::Truncated)?;
-        let mut carrier = PacketTransport::Datagram;
+        let is_encrypted = encryption_bytes > 0;
+        let mut body = bytes.get(encryption_bytes..).ok_or(DecodeError::Truncated)?;
+
+        let mut transport = PacketTransport::Datagram;
         if let [kind::CHECKSUM, a, b, c, d, rest @ ..] = body {
             if crc32fast::hash(rest).to_be_bytes() != [*a, *b, *c, *d] {
                 return Err(DecodeError::Compression);
             }
             body = rest;
-            carrier = PacketTransport::CheckedDatagram;
+            transport = PacketTransport::CheckedDatagram;
         }
+
         let plain;
         let is_compressed = body.first() == Some(&kind::COMPRESSED);
         if is_compressed {
             plain = decompress(&body[1..])?;
             body = &plain;
         }
+
         let mut encoding = Encoding::PLAIN;
         let messages = read_messages(body, &mut encoding)?;
         let packet =
-            Self::new(messages, PacketFormat { encoding, is_sealed, carrier, ..PacketFormat::PLAIN });
-        // Only TCP messages can contain tables, or be compressed although that makes them longer.
+            Self::new(messages, PacketFormat { encoding, is_encrypted, transport, ..PacketFormat::PLAIN });
+
+        // Only TCP messages contain tables, or are compressed even when that makes them larger.
         let is_on_stream = is_compressed && !packet.may_compress()
             || matches!(&*packet.messages, [MemberlistMessage::PushPull(_)]);
-        let carrier = if is_on_stream { PacketTransport::Stream } else { carrier };
-        Ok(Self { format: PacketFormat { carrier, ..packet.format }, ..packet })
+        let transport = if is_on_stream { PacketTransport::Stream } else { transport };
+        Ok(Self { format: PacketFormat { transport, ..packet.format }, ..packet })
     }
 }
 
@@ -236,12 +253,12 @@ fn decompress(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
     if read_number(read_field(&mut reader, "Algo")?)? != 0 {
         return Err(DecodeError::Compression);
     }
-    let compressed = read_text(read_field(&mut reader, "Buf")?)?;
+    let compressed = read_str(read_field(&mut reader, "Buf")?)?;
     reader.finish()?;
     lzw::decompress(compressed)
 }
 
-/// Reads the messages of a datagram, and stores in `encoding` what their addresses and tags show.
+/// Reads a single or compound message, inferring `encoding` from its addresses and tags.
 fn read_messages(body: &[u8], encoding: &mut Encoding) -> Result<Vec<MemberlistMessage>, DecodeError> {
     let mut reader = Reader::new(body);
     let mut lengths = vec![body.len()];
@@ -250,6 +267,7 @@ fn read_messages(body: &[u8], encoding: &mut Encoding) -> Result<Vec<MemberlistM
         lengths =
             (0..*count).map(|_| Ok(u16::from_be_bytes(reader.array()?).into())).collect::<Result<_, _>>()?;
     }
+
     let mut messages = Vec::with_capacity(lengths.len());
     for length in lengths {
         let mut part = Reader::new(reader.take(length)?);
@@ -268,15 +286,15 @@ mod tests {
     /// and net.go.
     #[test]
     fn encryption_adds_29_bytes_to_a_datagram_and_34_to_a_tcp_message() {
-        for (carrier, added) in [
+        for (transport, added) in [
             (PacketTransport::Datagram, 29),
             (PacketTransport::CheckedDatagram, 29),
             (PacketTransport::Stream, 34),
         ] {
-            let packet = |is_sealed| {
+            let packet = |is_encrypted| {
                 MemberlistPacket::new(
                     vec![MemberlistMessage::Nack { sequence: 7 }],
-                    PacketFormat { is_sealed, carrier, ..PacketFormat::PLAIN },
+                    PacketFormat { is_encrypted, transport, ..PacketFormat::PLAIN },
                 )
             };
             let mut wire = Vec::new();

@@ -1,6 +1,8 @@
+//! SWIM probing: direct and indirect pings, nacks and the TCP fallback.
+
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_protocol::{Cause, NodeId, Time};
+use rumormill_protocol::{MessageCategory, NodeId, Time};
 
 use super::{
     Memberlist, MemberlistSettings,
@@ -10,14 +12,13 @@ use super::{
     packet::PacketTransport,
 };
 
-/// Maximum number of simultaneous pings for other nodes. Further requests are ignored.
+/// Maximum number of concurrent pings on behalf of other nodes. Further requests are ignored.
 const RELAYS_MAX: usize = 4_096;
 
-/// The failure detector. It has one own probe at a time, and the pings for other nodes.
+/// The state of our own probe, of which only one runs at a time, and of the pings we relay for others.
 #[derive(Debug, Default)]
 pub(super) struct Prober {
-    /// The next tick of the timer that starts probes. If a tick comes during a probe, the next probe starts
-    /// immediately after it.
+    /// The probe timer's next tick. If it fires during a probe, the next one starts right after that.
     tick: Time,
     is_due: bool,
     probe: Option<Probe>,
@@ -31,26 +32,26 @@ struct Probe {
     incarnation: u32,
     sequence: u32,
     stage: Stage,
-    /// The time at which the stage ends if there is no ack.
+    /// When the current stage times out.
     next: Time,
-    /// Whether the probe waits, because this node is blocked and cannot send the next message.
-    is_held_up: bool,
+    /// Whether the probe is waiting on a blocked send.
+    is_suspended: bool,
     /// The time at which the probe fails.
     deadline: Time,
-    /// The number of nodes that were asked to ping the target, and the number of nacks from them.
+    /// Number of indirect pings requested.
     expected_nacks: u32,
     nacks: u32,
-    /// Whether the target answered over TCP.
-    answered_on_stream: bool,
+    /// Whether the target acked the TCP fallback ping.
+    acked_on_stream: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// The ping has not been sent.
-    Begun,
+    Pending,
     /// The ping was sent.
     Pinged,
-    /// Other nodes were asked to ping the target, and a ping over TCP was sent.
+    /// The indirect pings and the TCP fallback ping were sent.
     IndirectPinged,
 }
 
@@ -59,7 +60,7 @@ enum Stage {
 struct Relay {
     until: Time,
     sequence: u32,
-    /// The node that asked, and the sequence number of its own probe.
+    /// The node that requested the ping.
     origin: Address,
     origin_sequence: u32,
 }
@@ -69,15 +70,15 @@ impl Prober {
         self.tick = tick;
     }
 
-    /// The time of the next action for this node's own probe.
+    /// When our own probe next needs attention.
     pub(super) fn next(&self) -> Option<Time> {
         match &self.probe {
-            Some(probe) => (!probe.is_held_up).then_some(probe.next),
+            Some(probe) => (!probe.is_suspended).then_some(probe.next),
             None => Some(self.tick),
         }
     }
 
-    /// The time at which the oldest ping for another node ends.
+    /// When the oldest relayed ping times out.
     pub(super) fn next_relay_timeout(&self) -> Option<Time> {
         self.relays.front().map(|relay| relay.until)
     }
@@ -93,7 +94,7 @@ impl Prober {
         self.sequence
     }
 
-    /// Processes all ticks until `now`.
+    /// Advances the timer past `now`, coalescing missed ticks like Go's `time.Ticker`.
     fn count_ticks(&mut self, now: Time, interval: Duration) {
         let interval = interval.max(Duration::from_millis(1));
         if self.tick <= now {
@@ -105,7 +106,7 @@ impl Prober {
 }
 
 impl Memberlist {
-    /// Continues the present probe, and starts the next one if it is due.
+    /// Continues the current probe, and starts the next one if it is due.
     pub(super) fn probe(&mut self, now: Time) {
         self.continue_probe(now);
         self.prober.count_ticks(now, self.config.probe_interval);
@@ -117,22 +118,24 @@ impl Memberlist {
             return;
         }
         self.prober.is_due = false;
-        let remembered = self.config.gossip_to_the_dead_time;
-        let Some(target) = self.table.next_probe(now, self.start.me, remembered, &mut self.random) else {
+
+        let retention = self.config.gossip_to_the_dead_time;
+        let Some(target) = self.table.next_probe(now, self.start.me, retention, &mut self.random) else {
             return;
         };
+
         self.prober.probe = Some(Probe {
             target,
             incarnation: self.member(target).incarnation(),
             sequence: self.prober.next_sequence(),
-            stage: Stage::Begun,
+            stage: Stage::Pending,
             next: now,
-            is_held_up: false,
-            // A node with problems of its own waits longer.
+            is_suspended: false,
+            // Lifeguard: an unhealthy node waits longer.
             deadline: now + self.config.probe_interval * (self.health + 1),
             expected_nacks: 0,
             nacks: 0,
-            answered_on_stream: false,
+            acked_on_stream: false,
         });
         self.continue_probe(now);
     }
@@ -141,13 +144,15 @@ impl Memberlist {
         while let Some(probe) = self.prober.probe.as_mut().filter(|probe| probe.next <= now) {
             let target = probe.target;
             let sequence = probe.sequence;
+
             // The deadline does not move while the node is blocked.
-            probe.is_held_up = self.is_blocked && probe.stage != Stage::IndirectPinged;
-            if probe.is_held_up {
+            probe.is_suspended = self.is_blocked && probe.stage != Stage::IndirectPinged;
+            if probe.is_suspended {
                 return;
             }
+
             match probe.stage {
-                Stage::Begun => {
+                Stage::Pending => {
                     probe.stage = Stage::Pinged;
                     probe.next = probe.deadline.min(now + self.config.probe_timeout);
                     self.ping(target, sequence);
@@ -155,8 +160,8 @@ impl Memberlist {
                 Stage::Pinged => {
                     probe.stage = Stage::IndirectPinged;
                     probe.next = probe.deadline;
-                    let is_over = probe.deadline <= now;
-                    self.send_indirect_pings(target, sequence, is_over);
+                    let is_expired = probe.deadline <= now;
+                    self.send_indirect_pings(target, sequence, is_expired);
                 }
                 Stage::IndirectPinged => self.end_probe(now),
             }
@@ -169,19 +174,20 @@ impl Memberlist {
         let member = self.member(target);
         let address = self.table.address(target);
         if member.state() == State::Alive {
-            return self.send_with_broadcasts(address, Cause::Probe, ping);
+            return self.send_with_broadcasts(address, MessageCategory::Probe, ping);
         }
-        // The target gets the suspicion immediately, so that it can refute it.
+
+        // Lifeguard's buddy system: tell the target that it is suspected, so it can refute right away.
         let accusation = Accusation { incarnation: member.incarnation(), node: target, from: me };
         self.send(
             address,
             PacketTransport::CheckedDatagram,
-            Cause::Probe,
+            MessageCategory::Probe,
             vec![ping, MemberlistMessage::Suspect(accusation)],
         );
     }
 
-    fn send_indirect_pings(&mut self, target: NodeId, sequence: u32, is_over: bool) {
+    fn send_indirect_pings(&mut self, target: NodeId, sequence: u32, is_expired: bool) {
         let me = self.start.me;
         let MemberlistSettings { member_selection, indirect_checks, .. } = self.config;
         let helpers = self.table.choose(member_selection, indirect_checks, &mut self.random, |id, state| {
@@ -192,24 +198,27 @@ impl Memberlist {
         if let Some(probe) = &mut self.prober.probe {
             probe.expected_nacks = helpers.len() as u32;
         }
+
         for helper in helpers {
             let request = MemberlistMessage::IndirectPing { sequence, target: address, from };
-            self.send_with_broadcasts(self.table.address(helper), Cause::Indirect, request);
+            self.send_with_broadcasts(self.table.address(helper), MessageCategory::Indirect, request);
         }
-        if !is_over {
+
+        if !is_expired {
             let ping = MemberlistMessage::Ping { sequence, to: target, from };
-            self.send(address, PacketTransport::Stream, Cause::Indirect, vec![ping]);
+            self.send(address, PacketTransport::Stream, MessageCategory::Indirect, vec![ping]);
         }
     }
 
-    /// Handles the end of a probe without an ack. The target is suspected unless it answered over TCP.
+    /// Ends a probe that got no UDP ack, suspecting the target unless it acked over TCP.
     fn end_probe(&mut self, now: Time) {
         let Some(probe) = self.prober.probe.take() else { return };
-        if probe.answered_on_stream {
+        if probe.acked_on_stream {
             self.change_health(-1);
             return;
         }
-        // Missing nacks suggest that this node has problems of its own.
+
+        // Missing nacks suggest that the problem is on our side.
         let missing =
             if probe.expected_nacks > 0 { probe.expected_nacks.saturating_sub(probe.nacks) } else { 1 };
         self.change_health(missing as i32);
@@ -222,9 +231,10 @@ impl Memberlist {
         if self.handle_last_ack(now, from, sequence) {
             return;
         }
+
         if let Some(probe) = self.prober.probe.as_mut().filter(|probe| probe.sequence == sequence) {
             if is_on_stream {
-                probe.answered_on_stream = true;
+                probe.acked_on_stream = true;
             } else if probe.deadline > now {
                 self.prober.probe = None;
                 self.change_health(-1);
@@ -232,20 +242,21 @@ impl Memberlist {
             }
             return;
         }
+
         let index = self.prober.relays.iter().position(|relay| relay.sequence == sequence);
         if let Some(relay) = index.and_then(|index| self.prober.relays.remove(index)) {
             let ack = MemberlistMessage::Ack { sequence: relay.origin_sequence, coordinate: None };
-            self.send_with_broadcasts(relay.origin, Cause::Indirect, ack);
+            self.send_with_broadcasts(relay.origin, MessageCategory::Indirect, ack);
         }
     }
 
     pub(super) fn ack_ping(&mut self, sequence: u32, from: Address, is_on_stream: bool) {
         if is_on_stream {
             let ack = MemberlistMessage::Ack { sequence, coordinate: None };
-            self.send(from, PacketTransport::Stream, Cause::Indirect, vec![ack]);
+            self.send(from, PacketTransport::Stream, MessageCategory::Indirect, vec![ack]);
         } else {
             let ack = MemberlistMessage::Ack { sequence, coordinate: self.coordinate.clone() };
-            self.send_with_broadcasts(from, Cause::Ack, ack);
+            self.send_with_broadcasts(from, MessageCategory::Ack, ack);
         }
     }
 
@@ -258,15 +269,15 @@ impl Memberlist {
         self.prober.relays.push_back(Relay { until, sequence, origin, origin_sequence });
         let ping =
             MemberlistMessage::Ping { sequence, to: target.id(), from: self.table.address(self.start.me) };
-        self.send_with_broadcasts(target, Cause::Indirect, ping);
+        self.send_with_broadcasts(target, MessageCategory::Indirect, ping);
     }
 
-    /// Sends nacks for targets that did not answer.
+    /// Sends nacks for relayed pings that have timed out.
     pub(super) fn send_nacks(&mut self, now: Time) {
         while let Some(relay) = self.prober.relays.front().copied().filter(|relay| relay.until <= now) {
             self.prober.relays.pop_front();
             let nack = MemberlistMessage::Nack { sequence: relay.origin_sequence };
-            self.send_with_broadcasts(relay.origin, Cause::Indirect, nack);
+            self.send_with_broadcasts(relay.origin, MessageCategory::Indirect, nack);
         }
     }
 }

@@ -1,3 +1,5 @@
+//! Full state exchanges over TCP (push/pull), used for joins, anti-entropy and reconnects.
+
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -5,7 +7,7 @@ use std::{
 };
 
 use rand::RngExt;
-use rumormill_protocol::{Cause, Contact, NodeId, Random, Time};
+use rumormill_protocol::{Contact, MessageCategory, NodeId, Random, Time};
 
 use super::{
     Memberlist, MemberlistSettings,
@@ -16,44 +18,46 @@ use super::{
     state::{ListedMember, PushPull, UserState},
 };
 
-/// The time until a node that reached no seed tries all of them again (`retry-interval` of Serf and Consul).
+/// Delay before retrying a join that reached no seed (`retry-interval` in Serf and Consul).
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
-/// After an answer to a peer, another table from this peer counts as an answer, not as a request. This lasts for
-/// half of the time between two push/pulls, within these limits.
-const ANSWERED_MIN: Duration = Duration::from_secs(1);
-const ANSWERED_MAX: Duration = Duration::from_secs(10);
+/// Bounds on how long a peer stays in `Exchanges::responded`, which is otherwise half the push/pull
+/// interval.
+const RESPONSE_WINDOW_MIN: Duration = Duration::from_secs(1);
+const RESPONSE_WINDOW_MAX: Duration = Duration::from_secs(10);
 
-/// The exchanges of complete tables over TCP (push/pull).
+/// Push/pull timers and outstanding exchanges.
 #[derive(Debug, Default)]
 pub(super) struct Exchanges {
     push_pull_at: Time,
-    /// Whether `push_pull_at` only begins the first interval, without a push/pull.
-    /// memberlist first waits for a random time. Then it computes the interval from the size of the cluster.
+    /// Whether `push_pull_at` only marks the end of memberlist's initial random stagger, after which it
+    /// waits a full interval.
     skips_next: bool,
-    /// `None` without attempts to reconnect.
+    /// `None` if reconnecting is disabled.
     reconnect_at: Option<Time>,
-    /// `None` if the node never joins again.
+    /// `None` if rejoining is disabled.
     rejoin_at: Option<Time>,
-    /// The peers that have not answered.
+    /// Exchanges that are awaiting a response.
     open: BTreeMap<NodeId, PushPullPurpose>,
-    /// The peers that this node has answered, with the time and the peer's generation.
-    /// If two nodes start a push/pull with each other at the same time, each takes the other's request for the answer.
-    /// Without this list, they would then answer each other's answers forever.
-    answered: BTreeMap<NodeId, (Time, Option<u32>)>,
-    /// The seeds through which this node joins, and those that it has not asked.
+    /// Peers that we recently responded to, with the time and their generation. Another table from one
+    /// of them is treated as a response.
+    ///
+    /// When two nodes start a push/pull with each other at once, each mistakes the other's request for
+    /// the response. Without this, they would then respond to each other's responses forever.
+    responded: BTreeMap<NodeId, (Time, Option<u32>)>,
     seeds: Vec<Address>,
-    unasked: VecDeque<Address>,
-    /// Whether a seed has answered.
+    /// Seeds that the current join hasn't contacted yet.
+    untried: VecDeque<Address>,
+    /// Whether any seed has responded.
     has_joined: bool,
-    join_again_at: Option<Time>,
+    retry_join_at: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PushPullPurpose {
     Join,
-    /// A regular push/pull between two live members.
-    Regular,
+    /// Anti-entropy between two live members.
+    Periodic,
     /// An attempt to reconnect to a failed member.
     Reconnect,
 }
@@ -71,24 +75,24 @@ impl Exchanges {
         self.rejoin_at = first_tick(now, config.rejoin_interval, random);
     }
 
-    /// Sets the seeds of a node that is a member from the start.
+    /// Sets the seeds of a warm-booted node, which has already joined.
     pub(super) fn set_joined_seeds(&mut self, seeds: &[NodeId]) {
         self.seeds = seeds.iter().copied().map(Address::first).collect();
         self.has_joined = true;
     }
 
-    /// Skips the push/pull at the first due time, which then only begins the first interval.
+    /// Makes the first timer expiry start the interval instead of a push/pull.
     pub(super) const fn skip_first_push_pull(&mut self) {
         self.skips_next = true;
     }
 
     pub(super) fn next(&self) -> Option<Time> {
-        let others = [self.reconnect_at, self.rejoin_at, self.join_again_at];
+        let others = [self.reconnect_at, self.rejoin_at, self.retry_join_at];
         others.into_iter().flatten().chain([self.push_pull_at]).min()
     }
 }
 
-/// Draws a time within the first interval of a timer. `None` for an interval of zero, which switches the timer off.
+/// Picks a random time within a timer's first interval, or `None` if a zero interval disables it.
 fn first_tick(now: Time, interval: Duration, random: &mut Random) -> Option<Time> {
     if interval.is_zero() {
         return None;
@@ -97,30 +101,31 @@ fn first_tick(now: Time, interval: Duration, random: &mut Random) -> Option<Time
 }
 
 impl Memberlist {
-    /// Joins through these seeds, one after the other.
+    /// Joins by contacting each seed in turn.
     pub(super) fn join(&mut self, now: Time, seeds: Vec<Contact>) {
         self.exchanges.seeds = self.without_self(seeds).collect();
-        self.ask_seeds(now);
+        self.contact_seeds(now);
     }
 
-    fn ask_seeds(&mut self, now: Time) {
-        self.exchanges.join_again_at = None;
-        self.exchanges.unasked = self.exchanges.seeds.iter().copied().collect();
-        self.ask_next_seed(now);
+    fn contact_seeds(&mut self, now: Time) {
+        self.exchanges.retry_join_at = None;
+        self.exchanges.untried = self.exchanges.seeds.iter().copied().collect();
+        self.contact_next_seed(now);
     }
 
-    fn ask_next_seed(&mut self, now: Time) {
-        while let Some(seed) = self.exchanges.unasked.pop_front() {
+    fn contact_next_seed(&mut self, now: Time) {
+        while let Some(seed) = self.exchanges.untried.pop_front() {
             if seed.id() != self.start.me && !self.exchanges.open.contains_key(&seed.id()) {
                 return self.start_push_pull(seed, PushPullPurpose::Join);
             }
         }
+
         if self.exchanges.has_joined {
             if self.config.serf {
                 self.announce_join(now);
             }
         } else if !self.exchanges.seeds.is_empty() {
-            self.exchanges.join_again_at = Some(now + RETRY_INTERVAL);
+            self.exchanges.retry_join_at = Some(now + RETRY_INTERVAL);
         }
     }
 
@@ -129,31 +134,37 @@ impl Memberlist {
         if self.is_blocked {
             return;
         }
-        if self.exchanges.join_again_at.is_some_and(|at| at <= now) {
-            self.ask_seeds(now);
+
+        if self.exchanges.retry_join_at.is_some_and(|at| at <= now) {
+            self.contact_seeds(now);
         }
+
         if self.exchanges.push_pull_at <= now {
-            self.exchanges.push_pull_at = now + self.config.push_pull_every(self.table.listed());
+            self.exchanges.push_pull_at =
+                now + self.config.scaled_push_pull_interval(self.table.unreaped_count());
             if !std::mem::take(&mut self.exchanges.skips_next) {
                 let is_peer = |id, state| id != self.start.me && state == State::Alive;
                 for peer in self.table.choose(self.config.member_selection, 1, &mut self.random, is_peer) {
-                    self.start_push_pull(self.table.address(peer), PushPullPurpose::Regular);
+                    self.start_push_pull(self.table.address(peer), PushPullPurpose::Periodic);
                 }
             }
         }
+
         if self.exchanges.reconnect_at.is_some_and(|at| at <= now) {
             self.exchanges.reconnect_at = Some(now + self.config.reconnect_interval);
             self.reconnect();
         }
+
         if self.exchanges.rejoin_at.is_some_and(|at| at <= now) {
             self.exchanges.rejoin_at = Some(now + self.config.rejoin_interval);
-            self.ask_seeds(now);
+            self.contact_seeds(now);
         }
     }
 
-    /// Tries to reconnect. Without Serf, a node tries every member that failed or left.
-    /// Serf tries a random failed member, with a probability such that all nodes together try each failed member
-    /// about once per interval.
+    /// Tries to reconnect to every member that failed or left, or with Serf to one random failed member.
+    ///
+    /// Serf scales the probability so that the cluster as a whole tries each member about once per
+    /// interval.
     fn reconnect(&mut self) {
         if !self.config.serf {
             let gone: Vec<NodeId> = self.table.gone_members().collect();
@@ -162,10 +173,12 @@ impl Memberlist {
             }
             return;
         }
+
         let failed: Vec<NodeId> = self.table.failed_members().collect();
         if failed.is_empty() {
             return;
         }
+
         let probability = failed.len() as f64 / self.table.up_count().max(1) as f64;
         if self.random.random_range(0.0..1.0) <= probability {
             let member = failed[self.random.random_range(0..failed.len())];
@@ -178,56 +191,65 @@ impl Memberlist {
         if node == self.start.me || self.exchanges.open.contains_key(&node) {
             return;
         }
+
         self.exchanges.open.insert(node, purpose);
-        let cause = match purpose {
-            PushPullPurpose::Join => Cause::Hello,
-            PushPullPurpose::Regular => Cause::Members,
-            PushPullPurpose::Reconnect => Cause::Reconnect,
+        let category = match purpose {
+            PushPullPurpose::Join => MessageCategory::Hello,
+            PushPullPurpose::Periodic => MessageCategory::Members,
+            PushPullPurpose::Reconnect => MessageCategory::Reconnect,
         };
-        self.push(peer, purpose != PushPullPurpose::Regular, cause);
+        self.push(peer, purpose != PushPullPurpose::Periodic, category);
     }
 
-    fn push(&mut self, peer: Address, joins: bool, cause: Cause) {
+    fn push(&mut self, peer: Address, joins: bool, category: MessageCategory) {
         let user = if self.config.serf {
             UserState::Serf(self.serf.state())
         } else {
-            UserState::Program(self.user_messages.recent())
+            UserState::Application(self.user_messages.recent())
         };
         let state = PushPull { joins, members: self.table.list(), user };
-        self.send(peer, PacketTransport::Stream, cause, vec![MemberlistMessage::PushPull(Arc::new(state))]);
+        self.send(
+            peer,
+            PacketTransport::Stream,
+            category,
+            vec![MemberlistMessage::PushPull(Arc::new(state))],
+        );
     }
 
-    /// Handles a peer that did not answer.
+    /// Abandons an exchange that got no response.
     pub(super) fn handle_failed_exchange(&mut self, now: Time, peer: NodeId) {
         if self.exchanges.open.remove(&peer) == Some(PushPullPurpose::Join) {
-            self.ask_next_seed(now);
+            self.contact_next_seed(now);
         }
     }
 
     pub(super) fn handle_push_pull(&mut self, now: Time, from: NodeId, state: &PushPull) {
         let purpose = self.exchanges.open.remove(&from);
-        let interval = self.config.push_pull_every(self.table.listed());
-        let answered_for = (interval / 2).clamp(ANSWERED_MIN, ANSWERED_MAX);
-        let answered = &mut self.exchanges.answered;
-        answered.retain(|_, (at, _)| now.since(*at) < answered_for);
+        let interval = self.config.scaled_push_pull_interval(self.table.unreaped_count());
+        let response_window = (interval / 2).clamp(RESPONSE_WINDOW_MIN, RESPONSE_WINDOW_MAX);
+        let responded = &mut self.exchanges.responded;
+        responded.retain(|_, (at, _)| now.since(*at) < response_window);
+
         // A table from another generation of the peer is a new request, because the peer has restarted.
         let sender = state.members.iter().find(|record| record.id() == from);
         let generation = sender.map(|record| record.member.generation());
-        let is_answer = answered.get(&from).is_some_and(|(_, answered)| *answered == generation);
-        if purpose.is_none() && !is_answer {
-            answered.insert(from, (now, generation));
+        let is_response = responded.get(&from).is_some_and(|(_, responded)| *responded == generation);
+        if purpose.is_none() && !is_response {
+            responded.insert(from, (now, generation));
             self.push(
                 self.table.address(from),
                 state.joins,
-                if state.joins { Cause::Hello } else { Cause::Members },
+                if state.joins { MessageCategory::Hello } else { MessageCategory::Members },
             );
         }
+
         if let UserState::Serf(serf) = &state.user {
             self.serf.witness(serf.clock.saturating_sub(1));
         }
         for listed in &state.members {
             self.merge(now, *listed);
         }
+
         match &state.user {
             UserState::Serf(serf) => {
                 if purpose == Some(PushPullPurpose::Join) {
@@ -238,15 +260,16 @@ impl Memberlist {
                     self.handle_event(Arc::clone(event), false);
                 }
             }
-            UserState::Program(messages) => {
+            UserState::Application(messages) => {
                 for message in messages {
                     self.handle_user_message(Arc::clone(message), false);
                 }
             }
         }
+
         if purpose == Some(PushPullPurpose::Join) {
             self.exchanges.has_joined = true;
-            self.ask_next_seed(now);
+            self.contact_next_seed(now);
         }
     }
 
@@ -256,16 +279,18 @@ impl Memberlist {
         if self.member(node) == member && member.state() == State::Alive {
             return;
         }
+
         let incarnation = member.incarnation();
         match member.state() {
             State::Alive => self.handle_alive(now, incarnation, address, member.generation()),
             State::Left => self.declare_dead(now, Accusation { incarnation, node, from: node }),
-            // The peer can be wrong. So the member is only suspected here, and can refute the suspicion.
+            // The peer may be wrong, so only suspect the member and give it a chance to refute.
             State::Dead | State::Suspect => {
                 self.suspect(now, Accusation { incarnation, node, from: self.start.me });
             }
-            State::Forgotten | State::Unknown => {}
+            State::Reaped | State::Unknown => {}
         }
+
         if !self.config.serf {
             return;
         }

@@ -1,18 +1,20 @@
+//! The broadcast queue, modeled on memberlist's `TransmitLimitedQueue`.
+
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use rumormill_protocol::NodeId;
 
 use super::message::MemberlistMessage;
 
-/// Maximum length of Serf's queues between two checks of their length. memberlist's queue has at most one message per member.
+/// Hard cap on queued writes and intents. Membership updates are already limited to one per member.
 const QUEUE_MAX: usize = 65_536;
 
-/// The messages for gossip. Each is sent a limited number of times. Messages that were sent less often come
-/// first, then longer ones, then newer ones.
+/// Messages awaiting gossip, each sent a limited number of times. The least-transmitted go first, with
+/// ties going to longer and then newer messages.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     waiting: BTreeMap<Priority, MemberlistMessage>,
-    /// The position of the message about each member.
+    /// The key in `waiting` of each member's update.
     named: BTreeMap<NodeId, Priority>,
     serial: u32,
 }
@@ -24,7 +26,7 @@ struct Priority {
     serial: Reverse<u32>,
 }
 
-/// How often each message is sent in a cluster of `nodes` members.
+/// The retransmit limit for a cluster of `nodes` members.
 pub(super) fn transmissions(retransmit_mult: usize, nodes: usize) -> usize {
     retransmit_mult * ((nodes + 1) as f64).log10().ceil() as usize
 }
@@ -38,16 +40,16 @@ impl Queue {
         self.waiting.len()
     }
 
-    /// Drops the messages that would be sent last, until at most `most` are left. Returns the dropped messages.
-    pub(super) fn prune(&mut self, most: usize) -> Vec<MemberlistMessage> {
+    /// Removes and returns the lowest-priority messages until at most `max_len` remain.
+    pub(super) fn prune(&mut self, max_len: usize) -> Vec<MemberlistMessage> {
         let mut dropped = Vec::new();
-        while self.waiting.len() > most {
+        while self.waiting.len() > max_len {
             dropped.extend(self.waiting.pop_last().map(|(_, message)| message));
         }
         dropped
     }
 
-    /// Whether a message about the leave or death of this member is waiting.
+    /// Whether a `Leave` or `Dead` message about this member is queued.
     pub(super) fn announces_leave(&self, member: NodeId) -> bool {
         self.waiting.values().any(|message| match message {
             MemberlistMessage::Leave { node, .. } => *node == member,
@@ -56,66 +58,71 @@ impl Queue {
         })
     }
 
-    /// Adds a message with a length of `bytes`. A message about a member replaces the earlier one about this
-    /// member.
-    pub(super) fn push(&mut self, about: Option<NodeId>, message: MemberlistMessage, bytes: usize) {
-        if self.waiting.len() >= QUEUE_MAX && about.is_none() {
+    /// Queues a message of `bytes` bytes, replacing any earlier one with the same `subject`.
+    pub(super) fn push(&mut self, subject: Option<NodeId>, message: MemberlistMessage, bytes: usize) {
+        if self.waiting.len() >= QUEUE_MAX && subject.is_none() {
             self.waiting.pop_last();
         }
         self.serial = self.serial.wrapping_add(1);
         let priority = Priority { sent: 0, bytes: Reverse(bytes as u32), serial: Reverse(self.serial) };
-        if let Some(old) = about.and_then(|about| self.named.insert(about, priority)) {
+        if let Some(old) = subject.and_then(|subject| self.named.insert(subject, priority)) {
             self.waiting.remove(&old);
         }
         self.waiting.insert(priority, message);
     }
 
-    /// Takes messages that fit into `room`, with `overhead` bytes for each. Returns the remaining room.
+    /// Takes the messages that fit in `space`, allowing `overhead` bytes for each. Returns the space
+    /// left.
     pub(super) fn take(
         &mut self,
-        mut room: usize,
+        mut space: usize,
         overhead: usize,
         transmissions: usize,
         into: &mut Vec<MemberlistMessage>,
     ) -> usize {
         let mut sent = 0;
-        let mut again = Vec::new();
-        while let Some(free) = room.checked_sub(overhead).filter(|&free| free > 0) {
+        let mut requeue = Vec::new();
+        while let Some(free) = space.checked_sub(overhead).filter(|&free| free > 0) {
             let longest = Reverse(u32::try_from(free).unwrap_or(u32::MAX));
             let range_start = Priority { sent, bytes: longest, serial: Reverse(u32::MAX) };
             let Some((&priority, _)) = self.waiting.range(range_start..).next() else { break };
             if priority.sent > sent {
-                // The search has reached messages with more transmissions, longest first.
-                // If this one does not fit, search again among them.
+                // We've reached the next transmit count, whose longest message comes first. If that
+                // doesn't fit, search again within this tier.
                 sent = priority.sent;
                 if priority.bytes < longest {
                     continue;
                 }
             }
+
             let Some(message) = self.waiting.remove(&priority) else { break };
-            room -= overhead + priority.bytes.0 as usize;
+            space -= overhead + priority.bytes.0 as usize;
             into.push(message.clone());
-            again.push((priority, message));
+            requeue.push((priority, message));
         }
-        for (priority, message) in again {
-            let about = message_subject(&message).filter(|about| self.named.get(about) == Some(&priority));
+
+        // Requeue only now, so that no message goes into the same packet twice.
+        for (priority, message) in requeue {
+            let subject =
+                message_subject(&message).filter(|subject| self.named.get(subject) == Some(&priority));
             let next = Priority { sent: priority.sent + 1, ..priority };
             if usize::from(next.sent) >= transmissions {
-                if let Some(about) = about {
-                    self.named.remove(&about);
+                if let Some(subject) = subject {
+                    self.named.remove(&subject);
                 }
                 continue;
             }
-            if let Some(about) = about {
-                self.named.insert(about, next);
+            if let Some(subject) = subject {
+                self.named.insert(subject, next);
             }
             self.waiting.insert(next, message);
         }
-        room
+
+        space
     }
 }
 
-/// The member that a message of memberlist is about.
+/// The member that a membership update is about.
 const fn message_subject(message: &MemberlistMessage) -> Option<NodeId> {
     match message {
         MemberlistMessage::Alive { node, .. } => Some(node.id()),
@@ -140,16 +147,19 @@ mod tests {
             queue.push(Some(NodeId(node)), alive(node, 1), 40);
         }
         queue.push(Some(NodeId(2)), alive(2, 2), 90);
+
         let mut sent = Vec::new();
         let mut packets = 0;
         while !queue.is_empty() {
             let mut packet = Vec::new();
-            // There is room for two short messages, or for a single long one.
-            let room = queue.take(100, 2, 3, &mut packet);
-            assert!(room < 42 && !packet.is_empty());
+            // A packet fits two short messages or one long one.
+            let space = queue.take(100, 2, 3, &mut packet);
+            assert!(space < 42);
+            assert!(!packet.is_empty());
             sent.extend(packet);
             packets += 1;
         }
+
         assert_eq!((sent.len(), packets), (15, 3 + 6));
         for node in 0..5 {
             let incarnation = if node == 2 { 2 } else { 1 };
@@ -160,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_sent_four_times_for_each_digit_of_the_number_of_nodes() {
+    fn the_retransmit_limit_grows_logarithmically() {
         assert_eq!([8, 9, 10, 99, 100, 9_999].map(|nodes| transmissions(4, nodes)), [4, 4, 8, 8, 12, 16]);
     }
 }

@@ -1,15 +1,15 @@
-//! Serf's regular check of its queues. It writes the log lines about their length, and drops messages.
+//! Serf's periodic queue depth check, which logs warnings and drops excess messages.
 
 use std::time::Duration;
 
-use rumormill_protocol::{Event, Queues, Time};
+use rumormill_protocol::{Event, QueueStats, Time};
 
 use super::{Memberlist, config::Tags, gossip::next_tick, message::MemberlistMessage};
 
-/// Time between two checks (`QueueCheckInterval`).
+/// Serf's `QueueCheckInterval`.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The checks of one node.
+/// The check's timer and counters.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct QueueChecks {
     /// The time of the next check. `None` if the queues are empty.
@@ -18,18 +18,18 @@ pub(super) struct QueueChecks {
     dropped: u64,
 }
 
-/// Numbers of messages in a queue.
+/// Queue depth limits, in messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Limits {
-    /// A queue of this length causes a log line (`QueueDepthWarning`).
+    /// Depth at which a warning is logged (`QueueDepthWarning`).
     warning: usize,
-    /// The check drops messages above this number (`MaxQueueDepth`, `MinQueueDepth`).
+    /// Depth above which messages are dropped (`MaxQueueDepth`, `MinQueueDepth`).
     depth_max: usize,
 }
 
 impl Limits {
-    /// Nomad has the limits of Serf.
-    /// Consul switches the warnings off, and its maximum depth grows with the cluster (`lib/serf.go`).
+    /// Nomad uses Serf's defaults. Consul effectively disables the warning and scales the maximum depth
+    /// with cluster size (`lib/serf.go`).
     fn for_cluster(tags: Tags, members: usize) -> Self {
         match tags {
             Tags::None | Tags::Nomad => Self { warning: 128, depth_max: 4_096 },
@@ -40,23 +40,24 @@ impl Limits {
 
 impl Memberlist {
     /// Schedules the next check if there is something to check.
-    pub(super) fn plan_queue_check(&mut self, now: Time) {
+    pub(super) fn schedule_queue_check(&mut self, now: Time) {
         if self.queue_checks.next.is_none() && self.serf.has_broadcasts() {
-            // The offset is the same share of the interval as for gossip.
+            // Reuse the gossip timer's relative phase.
             let fraction = self.gossip_phase.as_secs_f64() / self.config.gossip_interval.as_secs_f64();
             self.queue_checks.next = Some(next_tick(now, CHECK_INTERVAL, CHECK_INTERVAL.mul_f64(fraction)));
         }
     }
 
-    /// Does a check if one is due.
+    /// Runs a check if one is due.
     pub(super) fn check_queues(&mut self, now: Time) {
         if self.queue_checks.next.is_none_or(|at| at > now) {
             return;
         }
         self.queue_checks.next = None;
+
         let limits = Limits::for_cluster(self.config.tags, self.table.known_count());
         for queue in [&mut self.serf.intents, &mut self.serf.events] {
-            // Serf writes one line about the length, and another one if it drops messages.
+            // Serf logs one warning for the depth, and another if it drops messages.
             let is_long = queue.len() >= limits.warning;
             let dropped = queue.prune(limits.depth_max);
             if is_long {
@@ -65,6 +66,7 @@ impl Memberlist {
             if !dropped.is_empty() {
                 self.queue_checks.warnings += 1;
             }
+
             self.queue_checks.dropped += dropped.len() as u64;
             for message in dropped {
                 if let MemberlistMessage::Event(event) = message {
@@ -74,8 +76,8 @@ impl Memberlist {
         }
     }
 
-    pub(super) fn count_queues(&self) -> Queues {
-        Queues {
+    pub(super) fn count_queues(&self) -> QueueStats {
+        QueueStats {
             members: self.broadcasts.len(),
             intents: self.serf.intents.len(),
             writes: self.serf.events.len() + self.user_messages.queue.len(),

@@ -1,4 +1,4 @@
-//! Serf's layer: Lamport clocks, intents to join and to leave, and user events.
+//! The Serf layer: Lamport clocks, join and leave intents, and user events.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,11 +13,11 @@ use super::{
     state::{EVENT_BUFFER, SerfState},
 };
 
-/// Maximum length of an event's name and payload, and also of its message (`UserEventSizeLimit`).
+/// Size limit for an event's name and payload, and also for its encoded message (`UserEventSizeLimit`).
 const EVENT_BYTES_MAX: usize = 512;
-/// Maximum length of a written value. The rest of an event is for its name, the Lamport time and the names of the fields.
+/// Maximum value size, leaving space for the event's name, Lamport time and field names.
 pub(super) const WRITE_BYTES_MAX: usize = 440;
-/// Maximum number of stored intents of unknown members.
+/// Maximum number of intents to buffer for unknown members.
 const INTENTS_MAX: usize = 4_096;
 
 #[derive(Debug)]
@@ -29,7 +29,7 @@ pub(super) struct Serf {
     /// Recent events, by their Lamport time modulo [`EVENT_BUFFER`]. A newer time replaces the older one in
     /// its slot.
     recent: BTreeMap<u64, Vec<Arc<UserEvent>>>,
-    /// Intents of members that are not yet known: the Lamport time, and whether the member leaves.
+    /// Buffered intents for unknown members: the Lamport time, and whether it is a leave.
     early: BTreeMap<NodeId, (u64, bool)>,
     pub(super) intents: Queue,
     pub(super) events: Queue,
@@ -50,7 +50,7 @@ impl Default for Serf {
 }
 
 impl Serf {
-    /// Sets the clock as if `members` nodes had joined one after the other.
+    /// Sets the clock as if `members` nodes had joined sequentially.
     pub(super) const fn load(&mut self, members: usize) {
         self.clock = members as u64 + 1;
     }
@@ -90,13 +90,13 @@ impl Serf {
         }
     }
 
-    /// Stores an intent of an unknown member. Returns whether it is new.
-    fn keep_intent(&mut self, node: NodeId, time: u64, leaves: bool) -> bool {
-        let is_new_update = self.early.get(&node).is_none_or(|(known, _)| time > *known);
-        if is_new_update && (self.early.len() < INTENTS_MAX || self.early.contains_key(&node)) {
+    /// Buffers an intent for an unknown member. Returns whether it is new.
+    fn buffer_intent(&mut self, node: NodeId, time: u64, leaves: bool) -> bool {
+        let is_new = self.early.get(&node).is_none_or(|(known, _)| time > *known);
+        if is_new && (self.early.len() < INTENTS_MAX || self.early.contains_key(&node)) {
             self.early.insert(node, (time, leaves));
         }
-        is_new_update
+        is_new
     }
 
     /// Stores an event. Returns whether it is new.
@@ -106,15 +106,17 @@ impl Serf {
         if time < self.ignored_before || time.saturating_add(EVENT_BUFFER) < self.event_clock {
             return false;
         }
+
         let slot = self.recent.entry(time % EVENT_BUFFER).or_default();
         if slot.first().is_some_and(|known| known.time != time) {
             slot.clear();
         }
-        let is_new_update = !slot.contains(event);
-        if is_new_update {
+
+        let is_new = !slot.contains(event);
+        if is_new {
             slot.push(Arc::clone(event));
         }
-        is_new_update
+        is_new
     }
 }
 
@@ -141,6 +143,7 @@ impl Memberlist {
             }
             return;
         }
+
         if event.dot.writer != self.start.me {
             self.out.emit(Event::Received(event.dot));
         }
@@ -151,7 +154,7 @@ impl Memberlist {
         }
     }
 
-    /// Announces that this node has joined, or that it does not leave.
+    /// Broadcasts a join intent, either after joining or to refute a leave intent.
     pub(super) fn announce_join(&mut self, now: Time) {
         let time = self.serf.clock;
         let node = self.start.me;
@@ -159,35 +162,38 @@ impl Memberlist {
         self.serf.rebroadcast_intent(MemberlistMessage::Join { time, node }, self.encoding());
     }
 
-    /// Handles a join intent. Returns whether it must be passed on.
+    /// Handles a join intent. Returns whether to rebroadcast it.
     pub(super) fn handle_join(&mut self, now: Time, time: u64, node: NodeId) -> bool {
         self.serf.witness(time);
         let member = self.member(node);
         if member.state() == State::Unknown {
-            return self.serf.keep_intent(node, time, false);
+            return self.serf.buffer_intent(node, time, false);
         }
-        if !member.precedes(time) {
+        if !member.is_older_than(time) {
             return false;
         }
+
         let leaves = member.is_leaving() && !member.state().is_up();
         self.set(now, node, member.with_time(time).with_leaving(leaves));
         true
     }
 
-    /// Handles a leave intent. Returns whether it must be passed on.
+    /// Handles a leave intent. Returns whether to rebroadcast it.
     pub(super) fn handle_leave(&mut self, now: Time, time: u64, node: NodeId) -> bool {
         self.serf.witness(time);
         let member = self.member(node);
         if member.state() == State::Unknown {
-            return self.serf.keep_intent(node, time, true);
+            return self.serf.buffer_intent(node, time, true);
         }
-        if !member.precedes(time) {
+        if !member.is_older_than(time) {
             return false;
         }
+
         if node == self.start.me && self.stage == Stage::Running {
             self.announce_join(now);
             return false;
         }
+
         self.set(now, node, member.with_time(time).with_leaving(true));
         if !member.state().is_up() && !member.is_leaving() {
             self.out.emit(Event::Left(node));
@@ -199,15 +205,16 @@ impl Memberlist {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{roster::MAX_MEMBERS, writes::written_before};
+    use crate::{member_table::MAX_MEMBERS, writes::generation_base_counter};
 
     #[test]
     fn the_longest_write_fits_into_an_event_with_the_longest_name() {
         let writer = NodeId(MAX_MEMBERS as u32 - 1);
-        let dot = Dot { writer, counter: written_before(9) + 100_000 };
+        let dot = Dot { writer, counter: generation_base_counter(9) + 100_000 };
         let event = UserEvent::new(u64::MAX, dot, "~h65535", vec![7; WRITE_BYTES_MAX].into());
         let bytes =
             MemberlistMessage::Event(Arc::new(event)).length(Encoding { ipv6: true, ..Encoding::PLAIN }) - 1;
-        assert!(bytes <= EVENT_BYTES_MAX && bytes + 20 > EVENT_BYTES_MAX, "{bytes}");
+        assert!(bytes <= EVENT_BYTES_MAX, "{bytes}");
+        assert!(bytes + 20 > EVENT_BYTES_MAX, "{bytes}");
     }
 }

@@ -1,3 +1,5 @@
+//! The push/pull message and its encoding.
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -14,23 +16,22 @@ use super::{
     message::{UserEvent, kind},
     msgpack::{
         expect_map, is_present, put_array, put_bool, put_field, put_map, put_nil, put_number, read_array,
-        read_bool, read_field, read_map, read_number, read_text, read_u32,
+        read_bool, read_field, read_map, read_number, read_str, read_u32,
     },
     names::{put_name, read_name},
     user_message::{self, UserMessage},
 };
 
-/// The number of recent Lamport times whose events Serf stores. It sends them to new nodes, and detects
-/// duplicates with them.
+/// Number of Lamport times in Serf's event buffer, which is used for deduplication and in push/pulls.
 pub(super) const EVENT_BUFFER: u64 = 512;
 
-/// The type of Serf's part of a push/pull.
+/// Serf's message type for its push/pull state.
 const SERF_PUSH_PULL: u8 = 2;
 
-/// One direction of a push/pull: memberlist's complete table, and the state of the program that uses memberlist.
+/// One direction of a push/pull: the full member table, followed by application state.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct PushPull {
-    /// Whether the sender joins with this push/pull.
+    /// Whether this exchange is part of a join.
     pub(super) joins: bool,
     pub(super) members: Vec<ListedMember>,
     pub(super) user: UserState,
@@ -39,16 +40,16 @@ pub(super) struct PushPull {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum UserState {
     Serf(SerfState),
-    /// The writes of another program.
-    Program(Vec<Arc<UserMessage>>),
+    /// The writes of an application that doesn't use Serf.
+    Application(Vec<Arc<UserMessage>>),
 }
 
-/// Serf's clocks and recent events. The intents are in the list of members.
+/// Serf's clocks and recent events. Its intents are stored in [`PushPull::members`].
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct SerfState {
     pub(super) clock: u64,
     pub(super) event_clock: u64,
-    /// Recent events in the order of their slots. The slot of an event is its Lamport time modulo [`EVENT_BUFFER`].
+    /// Recent events, ordered by Lamport time modulo [`EVENT_BUFFER`].
     pub(super) events: Vec<Arc<UserEvent>>,
 }
 
@@ -66,16 +67,15 @@ impl PushPull {
             let clock = members.len() as u64 + 1;
             UserState::Serf(SerfState { clock, event_clock: 1, events: Vec::new() })
         } else {
-            UserState::Program(Vec::new())
+            UserState::Application(Vec::new())
         };
         Self { joins: false, members, user }
     }
 
-    /// Whether the state has writes.
     pub(super) const fn has_writes(&self) -> bool {
         match &self.user {
             UserState::Serf(serf) => !serf.events.is_empty(),
-            UserState::Program(messages) => !messages.is_empty(),
+            UserState::Application(messages) => !messages.is_empty(),
         }
     }
 
@@ -86,6 +86,7 @@ impl PushPull {
         put_bool(put_field(out, "Join"), self.joins);
         put_number(put_field(out, "Nodes"), listed.clone().count() as u64);
         put_number(put_field(out, "UserStateLen"), length(|out| self.put_user(out, encoding.names)) as u64);
+
         for listed in listed {
             listed.put(out, encoding);
         }
@@ -95,7 +96,7 @@ impl PushPull {
     fn put_user(&self, out: &mut impl Sink, names: &str) {
         match &self.user {
             UserState::Serf(serf) => self.put_serf(out, serf, names),
-            UserState::Program(messages) => user_message::put_state(out, messages),
+            UserState::Application(messages) => user_message::put_state(out, messages),
         }
     }
 
@@ -103,6 +104,8 @@ impl PushPull {
         out.put(&[SERF_PUSH_PULL]);
         put_map(out, 6);
         put_number(put_field(out, "EventLTime"), serf.event_clock);
+
+        // Serf sends its whole ring buffer, with nil for each empty slot.
         put_array(put_field(out, "Events"), EVENT_BUFFER as usize);
         let mut free = 0;
         for events in serf.events.chunk_by(|previous, next| previous.time == next.time) {
@@ -111,6 +114,7 @@ impl PushPull {
                 put_nil(out);
             }
             free = slot + 1;
+
             put_map(out, 2);
             put_array(put_field(out, "Events"), events.len());
             for event in events {
@@ -122,12 +126,14 @@ impl PushPull {
         for _ in free..EVENT_BUFFER {
             put_nil(out);
         }
+
         put_number(put_field(out, "LTime"), serf.clock);
         let left = self.members.iter().filter(|listed| listed.has_left());
         put_array(put_field(out, "LeftMembers"), left.clone().count());
         for listed in left {
             put_name(out, listed.id(), names);
         }
+
         put_number(put_field(out, "QueryLTime"), 1);
         put_map(put_field(out, "StatusLTimes"), self.members.len());
         for listed in &self.members {
@@ -136,28 +142,30 @@ impl PushPull {
         }
     }
 
-    /// Reads a state, and stores in `encoding` what its addresses and tags show.
+    /// Reads a push/pull, inferring `encoding` from its addresses and tags.
     pub(super) fn read(reader: &mut Reader<'_>, encoding: &mut Encoding) -> Result<Self, DecodeError> {
         expect_map(reader, 3)?;
         let joins = read_bool(read_field(reader, "Join")?)?;
         let nodes = read_number(read_field(reader, "Nodes")?)?;
         let user_bytes = read_number(read_field(reader, "UserStateLen")?)?;
+
         let mut members = Vec::new();
         for _ in 0..nodes {
             members.push(ListedMember::read(reader, encoding)?);
         }
+
         let user = match reader.take(user_bytes as usize)? {
             [SERF_PUSH_PULL, serf @ ..] => {
                 UserState::Serf(SerfState::read(&mut Reader::new(serf), &mut members, encoding.names)?)
             }
-            program => UserState::Program(user_message::read_state(Reader::new(program))?),
+            program => UserState::Application(user_message::read_state(Reader::new(program))?),
         };
         Ok(Self { joins, members, user })
     }
 }
 
 impl SerfState {
-    /// Reads the state, and adds to `members` the intents and the members that only Serf knows.
+    /// Reads Serf's state, merging its intents and any already reaped members into `members`.
     fn read(
         reader: &mut Reader<'_>,
         members: &mut Vec<ListedMember>,
@@ -171,25 +179,28 @@ impl SerfState {
                 serf.read_slot(reader, slot)?;
             }
         }
+
         serf.clock = read_number(read_field(reader, "LTime")?)?;
         let left = (0..read_array(read_field(reader, "LeftMembers")?)?)
             .map(|_| read_name(reader, names))
             .collect::<Result<BTreeSet<_>, _>>()?;
         read_number(read_field(reader, "QueryLTime")?)?;
+
         read_field(reader, "StatusLTimes")?;
-        let places: BTreeMap<NodeId, usize> =
+        let indices: BTreeMap<NodeId, usize> =
             members.iter().enumerate().map(|(index, listed)| (listed.id(), index)).collect();
         for _ in 0..read_map(reader)? {
             let id = read_name(reader, names)?;
             let time = read_u32(reader)?;
-            match places.get(&id) {
+            match indices.get(&id) {
                 Some(&index) => members[index].member.time = time,
                 None => {
-                    let member = Member::new(State::Forgotten, 0, 0, time);
+                    let member = Member::new(State::Reaped, 0, 0, time);
                     members.push(ListedMember { address: Address::first(id), member });
                 }
             }
         }
+
         for listed in members {
             listed.member = listed.member.with_leaving(left.contains(&listed.id()));
         }
@@ -200,7 +211,7 @@ impl SerfState {
     fn read_slot(&mut self, reader: &mut Reader<'_>, slot: u64) -> Result<(), DecodeError> {
         expect_map(reader, 2)?;
         read_field(reader, "Events")?;
-        // In the encoded message, the Lamport time stands behind the events.
+        // The Lamport time is encoded after the events, so this takes two passes.
         let mut ahead = *reader;
         let events = read_array(reader)?;
         let read = |reader: &mut Reader<'_>, time| {
@@ -210,10 +221,12 @@ impl SerfState {
         for _ in 0..events {
             read(reader, 0)?;
         }
+
         let time = read_number(read_field(reader, "LTime")?)?;
         if time % EVENT_BUFFER != slot || events == 0 {
             return Err(DecodeError::Range);
         }
+
         read_array(&mut ahead)?;
         for _ in 0..events {
             self.events.push(Arc::new(read(&mut ahead, time)?));
@@ -227,7 +240,7 @@ impl ListedMember {
         self.address.id()
     }
 
-    /// Whether the member has left in the sense of Serf: it is down, and has announced its leave.
+    /// Whether Serf considers the member to have left: it is down and has a leave intent.
     pub(super) fn has_left(&self) -> bool {
         self.member.is_leaving() && !self.member.state().is_up()
     }
@@ -248,10 +261,11 @@ impl ListedMember {
         expect_map(reader, 7)?;
         read_ip(read_field(reader, "Addr")?, encoding)?;
         let incarnation = read_u32(read_field(reader, "Incarnation")?)?;
-        let tags = read_text(read_field(reader, "Meta")?)?;
+        let tags = read_str(read_field(reader, "Meta")?)?;
         let id = read_name(read_field(reader, "Name")?, encoding.names)?;
         let generation = read_tags(tags, id, encoding)?;
         let address = read_port(read_field(reader, "Port")?, id)?;
+
         let state = match read_number(read_field(reader, "State")?)? {
             0 => Alive,
             1 => Suspect,

@@ -1,24 +1,26 @@
+//! Lifeguard's dynamic suspicion timeout.
+
 use std::time::Duration;
 
 use rumormill_protocol::{NodeId, Time};
 
-/// With `defer_dead_when_isolated`, a node without acks waits for up to this many times the longest suspicion.
+/// How long `defer_dead_when_isolated` may wait, as a multiple of the maximum suspicion timeout.
 const ISOLATED_TIMEOUT_MULT: u32 = 3;
 
-/// A suspicion of one member. The more nodes confirm it, the earlier it ends.
+/// A suspicion whose timeout shrinks as other nodes confirm it.
 #[derive(Debug)]
 pub(super) struct Suspicion {
     since: Time,
     /// The first node that suspected the member, and those that confirmed it.
     from: Vec<NodeId>,
     timeouts: Timeouts,
-    /// Whether its time is over. Confirmations then have no effect on the time of the verdict.
-    pub(super) is_over: bool,
-    /// The sequence number of the last ping before the verdict.
+    /// Whether the timeout has expired, after which confirmations no longer reschedule it.
+    pub(super) is_expired: bool,
+    /// Sequence number of the ping sent for `ping_before_dead`.
     pub(super) last_ping: Option<u32>,
 }
 
-/// The duration of a suspicion: `max` without confirmations, and `min` with `confirmations`.
+/// The suspicion timeout starts at `max` and falls to `min` after `confirmations` confirmations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Timeouts {
     pub(super) min: Duration,
@@ -27,9 +29,9 @@ pub(super) struct Timeouts {
 }
 
 impl Timeouts {
-    /// Computes the timeouts. `min` is `suspicion_mult` · max(1, log10 n) · `probe_interval`, and `max` is
-    /// `max_mult` times that. The wanted number of confirmations is `suspicion_mult` − 2. In a cluster that
-    /// is too small for them, it is 0.
+    /// `min` is `suspicion_mult` · max(1, log10 n) · `probe_interval`, and `max` is `max_mult` times
+    /// that. We expect `suspicion_mult` − 2 confirmations, or none if the cluster is too small to
+    /// provide them.
     pub(super) fn new(
         suspicion_mult: usize,
         max_mult: usize,
@@ -45,7 +47,6 @@ impl Timeouts {
         Self { min, max: min * max_mult as u32, confirmations }
     }
 
-    /// The same timeouts, each shorter by `time`.
     pub(super) fn shorter_by(self, time: Duration) -> Self {
         Self { min: self.min.saturating_sub(time), max: self.max.saturating_sub(time), ..self }
     }
@@ -62,25 +63,25 @@ impl Timeouts {
 
 impl Suspicion {
     pub(super) fn new(now: Time, from: NodeId, timeouts: Timeouts) -> Self {
-        Self { since: now, from: vec![from], timeouts, is_over: false, last_ping: None }
+        Self { since: now, from: vec![from], timeouts, is_expired: false, last_ping: None }
     }
 
-    /// Records that `from` also suspects the member, which shortens the suspicion. Returns whether this had an effect.
+    /// Records a confirmation from `from`, and returns whether it counted.
     pub(super) fn confirm(&mut self, from: NodeId) -> bool {
-        let is_new_update = self.from.len() <= self.timeouts.confirmations && !self.from.contains(&from);
-        if is_new_update {
+        let is_new = self.from.len() <= self.timeouts.confirmations && !self.from.contains(&from);
+        if is_new {
             self.from.push(from);
         }
-        is_new_update
+        is_new
     }
 
     /// The time at which the member is declared dead.
-    pub(super) fn ends(&self) -> Time {
+    pub(super) fn deadline(&self) -> Time {
         self.since + self.timeouts.timeout_after(self.from.len() - 1)
     }
 
-    /// The latest time at which a node that gets no acks declares the suspect dead.
-    pub(super) fn waits_until(&self) -> Time {
+    /// The latest that an isolated node declares the suspect dead.
+    pub(super) fn isolated_deadline(&self) -> Time {
         self.since + ISOLATED_TIMEOUT_MULT * self.timeouts.max
     }
 }
@@ -91,19 +92,20 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// The expected values follow from the formula in Lifeguard's paper for k = 3. With c confirmations, the
-    /// timeout is 1 − ln(c + 1) / ln(4) of the way from `min` to `max`.
+    /// The expected values follow from the formula in the Lifeguard paper for k = 3. With c
+    /// confirmations, the timeout is 1 − ln(c + 1) / ln(4) of the way from `min` to `max`.
     #[test]
     fn confirmations_shorten_a_suspicion_by_their_logarithm() {
         let timeouts = Timeouts { min: 2 * SECOND, max: 30 * SECOND, confirmations: 3 };
         let mut suspicion = Suspicion::new(Time::ZERO, NodeId(0), timeouts);
-        let mut ends = vec![suspicion.ends().seconds()];
-        assert!(!suspicion.confirm(NodeId(0)), "its own suspicion confirms nothing");
+        let mut ends = vec![suspicion.deadline().seconds()];
+        assert!(!suspicion.confirm(NodeId(0)), "the accuser can't confirm its own suspicion");
         for from in 1..=3 {
-            assert!(suspicion.confirm(NodeId(from)) && !suspicion.confirm(NodeId(from)));
-            ends.push(suspicion.ends().seconds());
+            assert!(suspicion.confirm(NodeId(from)));
+            assert!(!suspicion.confirm(NodeId(from)));
+            ends.push(suspicion.deadline().seconds());
         }
-        assert!(!suspicion.confirm(NodeId(4)), "there are enough");
+        assert!(!suspicion.confirm(NodeId(4)), "already fully confirmed");
         assert_eq!(ends, [30.0, 16.0, 7.81, 2.0]);
     }
 

@@ -1,12 +1,12 @@
-//! The compressed size of a complete table.
+//! Estimates the compressed size of large member tables.
 //!
-//! LZW would take half of the time of a simulation. So it compresses only a few members of each table.
-//! A typical table of the same size shows how much better the whole table can be compressed.
-//! It is compressed only once.
+//! Compressing every table would take half of a simulation's time, so we only compress a sample of its
+//! members. The ratio is then corrected by a cached factor, measured on a typical table of the same
+//! size.
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use rumormill_protocol::generator;
+use rumormill_protocol::seeded_rng;
 
 use super::{
     config::Tags,
@@ -16,8 +16,7 @@ use super::{
     table::MemberlistTable,
 };
 
-/// The number of members of each table that are compressed. They show how much the members differ.
-/// With longer tags, fewer members are enough.
+/// Sample size in members. Longer tags need fewer.
 const fn sample_members(tags: Tags) -> usize {
     match tags {
         Tags::None => 256,
@@ -25,45 +24,49 @@ const fn sample_members(tags: Tags) -> usize {
     }
 }
 
-/// The number of members from which on a table is not compressed as a whole.
-pub(super) const fn estimated_from(tags: Tags) -> usize {
+/// The smallest table whose size is estimated rather than computed exactly.
+pub(super) const fn min_estimated_members(tags: Tags) -> usize {
     3 * sample_members(tags)
 }
 
-/// Larger typical tables have nearly the same compression ratio, because LZW starts a new dictionary after about 20 kB.
+/// The ratio barely changes beyond this size, because LZW resets its dictionary about every 20 kB.
 const TYPICAL_MEMBERS_MAX: usize = 2_048;
 
 /// Estimates the compressed size of a state that has `plain_bytes` before compression, and at least
-/// [`estimated_from`] members.
+/// [`min_estimated_members`] members.
 pub(super) fn compressed_bytes(state: &PushPull, plain_bytes: usize, encoding: Encoding) -> usize {
     let ratio = ratio(&state.members[..sample_members(encoding.tags)], encoding)
         * gain(state.members.len(), encoding);
     if !state.has_writes() {
         return (plain_bytes as f64 * ratio) as usize;
     }
-    // Writes can have any content, so they are always compressed.
+
+    // Writes have arbitrary content, so we compress them in full.
     let mut plain = Vec::new();
     PushPull { user: state.user.clone(), ..PushPull::from_members(Vec::new(), encoding.serf) }
         .put(&mut plain, encoding);
     lzw::compressed_bytes(&plain) + ((plain_bytes - plain.len()) as f64 * ratio) as usize
 }
 
-/// The compression ratio of a typical table, relative to that of its first members.
+/// The compression ratio of a typical table, relative to that of a sample from it.
 fn gain(members: usize, encoding: Encoding) -> f64 {
-    /// The number of members, and the parts of the encoding.
+    /// The cache key: member count and encoding.
     type Kind = (usize, bool, &'static str, bool, &'static str);
     static GAINS: Mutex<BTreeMap<Kind, f64>> = Mutex::new(BTreeMap::new());
-    // While a cluster grows, each size would need a typical table of its own. So sizes are rounded to 3 %.
+
+    // Round to within 3%, so that a growing cluster doesn't need a new entry for every size.
     let step = 1 << (members.ilog2() - 5);
     let members = members / step * step;
     let key = (members, encoding.ipv6, encoding.tags.name(), encoding.serf, encoding.names);
+
     let mut gains = GAINS.lock().expect("compression does not panic");
     *gains.entry(key).or_insert_with(|| {
         let mut table = MemberlistTable::default();
-        table.load(members, &mut generator(0));
+        table.load(members, &mut seeded_rng(0));
         let list = table.list();
         let all = &list[..members.min(TYPICAL_MEMBERS_MAX)];
-        // The mean over several samples, because the order of the members matters.
+
+        // Average over several samples, because member order affects the ratio.
         let samples = all.chunks_exact(sample_members(encoding.tags));
         let samples: Vec<f64> = samples.map(|some| ratio(some, encoding)).collect();
         ratio(all, encoding) * samples.len() as f64 / samples.iter().sum::<f64>()
@@ -88,14 +91,14 @@ mod tests {
     use crate::memberlist::{
         member::{Member, State},
         message::UserEvent,
-        names::NUMBERED,
+        names::DEFAULT_PATTERN,
         state::UserState,
     };
 
-    /// A table in which a share of the members has restarted, and events with random payloads.
+    /// Builds a table in which the fraction `restarted` of members has restarted, with random events.
     fn state(nodes: usize, restarted: f64, events: u64, serf: bool) -> PushPull {
         let mut table = MemberlistTable::default();
-        let mut random = generator(5);
+        let mut random = seeded_rng(5);
         table.load(nodes, &mut random);
         let mut members = table.list();
         for listed in &mut members {
@@ -106,47 +109,52 @@ mod tests {
                 listed.member = Member::new(State::Alive, incarnation, generation, time);
             }
         }
+
         let event = |time| {
             let payload: Vec<u8> = (0..400).map(|_| random.random()).collect();
             Arc::new(UserEvent::new(time, Dot { writer: NodeId(7), counter: time }, "key", payload.into()))
         };
+
         let mut state = PushPull::from_members(members, serf);
         match &mut state.user {
             UserState::Serf(serf) => serf.events = (1..=events).map(event).collect(),
-            UserState::Program(_) => {}
+            UserState::Application(_) => {}
         }
         state
     }
 
     #[test]
-    fn the_compressed_size_of_a_table_is_known_without_compressing_all_of_it() {
+    fn the_estimate_is_close_to_the_real_compressed_size() {
         const RANDOM: &str = "??????????????????????????";
         for (tags, serf, names, events) in [
-            (Tags::None, true, NUMBERED, 0),
-            (Tags::Consul, true, NUMBERED, 0),
-            (Tags::None, true, NUMBERED, 500),
-            (Tags::Consul, true, NUMBERED, 500),
+            (Tags::None, true, DEFAULT_PATTERN, 0),
+            (Tags::Consul, true, DEFAULT_PATTERN, 0),
+            (Tags::None, true, DEFAULT_PATTERN, 500),
+            (Tags::Consul, true, DEFAULT_PATTERN, 500),
             (Tags::None, true, RANDOM, 0),
             (Tags::Consul, true, RANDOM, 0),
             (Tags::Nomad, true, "n{}.global", 0),
-            (Tags::None, false, NUMBERED, 0),
+            (Tags::None, false, DEFAULT_PATTERN, 0),
             (Tags::None, false, RANDOM, 0),
         ] {
             let errors_max = if serf { [0.03, 0.05, 0.09] } else { [0.06, 0.06, 0.1] };
             for nodes in [250, 800, 1_100, 2_500, 10_000] {
                 for (restarted, error_max) in [0.0, 0.1, 1.0].into_iter().zip(errors_max) {
-                    if nodes < estimated_from(tags) {
+                    if nodes < min_estimated_members(tags) {
                         continue;
                     }
+
                     let state = state(nodes, restarted, events, serf);
                     let encoding = Encoding { ipv6: false, tags, serf, names };
                     let mut plain = Vec::new();
                     state.put(&mut plain, encoding);
+
                     let estimated = compressed_bytes(&state, plain.len(), encoding) as f64;
                     let error = estimated / lzw::compressed_bytes(&plain) as f64 - 1.0;
                     assert!(
                         error.abs() < error_max,
-                        "{error:+.4}: {nodes} nodes, {restarted} restarted, {events} events, tags {tags}, {names}"
+                        "{error:+.4}: {nodes} nodes, {restarted} restarted, {events} events, \
+                         tags {tags}, {names}"
                     );
                 }
             }

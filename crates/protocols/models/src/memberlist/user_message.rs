@@ -1,5 +1,5 @@
-//! Writes without Serf. A program such as Alertmanager sends them as user messages.
-//! It also stores them, and sends its state with each push/pull.
+//! Writes without Serf, modeled on Alertmanager: they are gossiped as user messages, stored, and
+//! included in every push/pull.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -16,25 +16,26 @@ use super::{
     message::{MemberlistMessage, read_write_name, write_name},
     queue::Queue,
 };
-use crate::{roster::MAX_MEMBERS, writer_version::WriterVersion};
+use crate::{member_table::MAX_MEMBERS, writer_version::SeenCounters};
 
-/// Maximum number of writes in a push/pull, and of their bytes. Nodes leave out the oldest ones.
+/// Limits on the writes in a push/pull. The oldest are dropped first.
 const RECENT_MAX: usize = 4_096;
 const RECENT_BYTES_MAX: usize = 16 << 20;
 
-/// The fields of Alertmanager's protobuf message `Part`, both with a length: the key and the data.
+/// Protobuf tags for the length-delimited fields of Alertmanager's `Part`.
 const KEY: u8 = (1 << 3) | 2;
 const DATA: u8 = (2 << 3) | 2;
-/// The field of Alertmanager's `FullState` that contains each part.
+/// Protobuf tag for the repeated `Part` field of Alertmanager's `FullState`.
 const PART: u8 = (1 << 3) | 2;
 
-/// The longest key: 7 digits of the writer, 11 of the counter, 7 letters such as `~h65535`, and two dots.
+/// The longest key: a 7-digit writer, an 11-digit counter, 7 characters such as `~h65535`, and two dots.
 const KEY_BYTES_MAX: usize = 27;
 
-/// The first byte of each message. No message of Serf begins with it.
+/// The first byte of every message, which distinguishes it from Serf's.
 pub(super) const FIRST_BYTE: u8 = KEY;
 
-/// A write in the format of Alertmanager. The key begins with the write, as in [`UserEvent`](super::message::UserEvent).
+/// A write in Alertmanager's format. Its key is prefixed with the dot, as in
+/// [`UserEvent`](super::message::UserEvent).
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct UserMessage {
     dot: Dot,
@@ -62,12 +63,12 @@ impl UserMessage {
 
 fn read_field<'a>(reader: &mut Reader<'a>, field: u8) -> Result<&'a [u8], DecodeError> {
     match reader.u8()? {
-        own if own == field => reader.bytes(reader.remaining()),
+        tag if tag == field => reader.bytes(reader.remaining()),
         other => Err(DecodeError::Tag(other)),
     }
 }
 
-/// Writes the state of a program: its writes.
+/// Encodes the application state for a push/pull.
 pub(super) fn put_state(out: &mut impl Sink, messages: &[Arc<UserMessage>]) {
     for message in messages {
         out.put(&[PART]);
@@ -86,19 +87,18 @@ pub(super) fn read_state(mut reader: Reader<'_>) -> Result<Vec<Arc<UserMessage>>
     Ok(messages)
 }
 
-/// Maximum length of a written value. The rest of a packet is for the type of the message (1 byte),
-/// the numbers of both fields (2), and the key with its length.
-/// The length of the value has 2 bytes.
+/// Maximum value size. The rest of the packet holds the message type (1 byte), two field tags (2), the
+/// key length (1), the key and the value length (2).
 pub(super) const fn write_bytes_max(config: &MemberlistSettings) -> usize {
     message_bytes_max(config) - (1 + 2 + 1 + KEY_BYTES_MAX + 2)
 }
 
-/// The writes that a node knows.
+/// A node's store of writes.
 #[derive(Debug, Default)]
 pub(super) struct UserMessages {
-    /// The writes for gossip.
+    /// Writes awaiting gossip.
     pub(super) queue: Queue,
-    known: BTreeMap<NodeId, WriterVersion>,
+    known: BTreeMap<NodeId, SeenCounters>,
     /// The newest writes, oldest first.
     recent: VecDeque<Arc<UserMessage>>,
     recent_bytes: usize,
@@ -113,16 +113,16 @@ impl UserMessages {
     /// Stores a write. Returns whether it is new.
     fn insert(&mut self, message: &Arc<UserMessage>) -> bool {
         let Dot { writer, counter } = message.dot;
-        let known = self.known.entry(writer).or_insert(WriterVersion::new(0));
-        let is_new_update = known.insert(counter);
-        if is_new_update {
+        let known = self.known.entry(writer).or_insert(SeenCounters::new(0));
+        let is_new = known.insert(counter);
+        if is_new {
             self.recent_bytes += message.data.len();
             self.recent.push_back(Arc::clone(message));
             while self.recent.len() > RECENT_MAX || self.recent_bytes > RECENT_BYTES_MAX {
                 self.recent_bytes -= self.recent.pop_front().map_or(0, |oldest| oldest.data.len());
             }
         }
-        is_new_update
+        is_new
     }
 }
 
@@ -140,14 +140,15 @@ impl Memberlist {
         fits
     }
 
-    /// Handles a write from gossip or from TCP. Nodes pass on only those from gossip, as Alertmanager does if its state has more
-    /// than 700 bytes.
+    /// Handles a write from gossip or a push/pull. Only the former are rebroadcast, as in Alertmanager
+    /// once its state exceeds 700 bytes.
     pub(super) fn handle_user_message(&mut self, content: Arc<UserMessage>, is_gossip: bool) {
         let dot = content.dot;
         self.writes_received += 1;
         if dot.writer.index() >= MAX_MEMBERS || !self.user_messages.insert(&content) {
             return;
         }
+
         if dot.writer != self.start.me {
             self.out.emit(Event::Received(dot));
         }
@@ -162,15 +163,15 @@ impl Memberlist {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{memberlist::identity::Encoding, writes::written_before};
+    use crate::{memberlist::identity::Encoding, writes::generation_base_counter};
 
-    /// memberlist sends packets of up to 1,400 bytes (`UDPBufferSize`).
-    /// It reserves 2 bytes for the header of a compound message, 2 for the length of the part, and 1 for the type
-    /// (`gossip` in state.go, `getBroadcasts` in broadcast.go).
+    /// memberlist sends packets of up to 1,400 bytes (`UDPBufferSize`). It reserves 2 bytes for the
+    /// header of a compound message, 2 for the length of the part, and 1 for the type (`gossip` in
+    /// state.go, `getBroadcasts` in broadcast.go).
     #[test]
     fn the_longest_write_fills_a_packet() {
         let writer = NodeId(MAX_MEMBERS as u32 - 1);
-        let dot = Dot { writer, counter: written_before(9) + 100_000 };
+        let dot = Dot { writer, counter: generation_base_counter(9) + 100_000 };
         for (encrypt, payload) in [(false, 1_395), (true, 1_395 - 29)] {
             let config = MemberlistSettings { encrypt, ..MemberlistSettings::default() };
             let message = UserMessage::new(dot, "~h65535", vec![7; write_bytes_max(&config)].into());
@@ -179,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn the_state_of_a_program_reads_back() {
+    fn application_state_round_trips() {
         let message = |counter| {
             let dot = Dot { writer: NodeId(17), counter };
             Arc::new(UserMessage::new(dot, "key", vec![7; 200 * counter as usize].into()))

@@ -1,6 +1,6 @@
-//! The state of a node, as the metrics see it.
+//! The [`View`] through which metrics inspect a node.
 
-use rumormill_protocol::{Counter, NodeId, Queues, Status, View};
+use rumormill_protocol::{Counter, NodeId, QueueStats, Status, View};
 
 use super::{Memberlist, identity::GENERATION_MAX};
 
@@ -9,7 +9,7 @@ impl View for Memberlist {
         self.member(node).status()
     }
 
-    /// The highest generation of the tag stands for all later ones.
+    /// The generation tag saturates, so its maximum stands for any later generation.
     fn generation_of(&self, node: NodeId) -> u32 {
         match self.member(node).generation() {
             GENERATION_MAX => u32::MAX,
@@ -21,7 +21,7 @@ impl View for Memberlist {
         self.table.up_count()
     }
 
-    /// For other writers, only the writes of the boot count, because later ones have no order.
+    /// For other writers this stays at the boot version, because later writes arrive out of order.
     fn version(&self, writer: NodeId) -> u64 {
         if writer == self.start.me {
             return self.written;
@@ -29,7 +29,7 @@ impl View for Memberlist {
         self.warm.as_ref().map_or(0, |warm| warm.version(writer))
     }
 
-    fn queues(&self) -> Option<Queues> {
+    fn queues(&self) -> Option<QueueStats> {
         Some(self.count_queues())
     }
 

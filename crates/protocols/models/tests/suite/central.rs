@@ -1,26 +1,26 @@
-//! Tests the protocol central in virtual time.
+//! Tests for the `central` baseline.
 
 use std::time::Duration;
 
-use crate::world::{BOOTED, DELAY, World, only, seconds};
+use crate::world::{BOOT_VERSION, DELAY, World, only, seconds};
 use rumormill_models::{BaselineTiming, Central, CentralConfig};
-use rumormill_protocol::{Cause, Command, Event, NodeId, Protocol, Status};
+use rumormill_protocol::{Command, Event, MessageCategory, NodeId, Protocol, Status};
 
 fn warm(count: u32) -> World<Central> {
     World::warm(count, &CentralConfig::default(), 1)
 }
 
 #[test]
-fn an_idle_period_has_one_report_and_one_answer_per_member() {
+fn an_idle_period_has_one_report_and_one_ack_per_member() {
     for count in [5, 10, 100] {
         let mut world = warm(count);
         let members = count as usize - 1;
-        assert_eq!(world.count(seconds(4), &[Cause::Probe]), 4 * members);
-        assert_eq!(world.count(seconds(4), &Cause::ALL), 4 * 2 * members);
+        assert_eq!(world.count(seconds(4), &[MessageCategory::Probe]), 4 * members);
+        assert_eq!(world.count(seconds(4), &MessageCategory::ALL), 4 * 2 * members);
         assert!(world.events.is_empty());
         world.crash(3);
         world.run(seconds(12));
-        assert_eq!(world.count(seconds(4), &Cause::ALL), 4 * 2 * (members - 1));
+        assert_eq!(world.count(seconds(4), &MessageCategory::ALL), 4 * 2 * (members - 1));
     }
 }
 
@@ -35,34 +35,39 @@ fn the_coordinator_detects_a_crash_in_the_expected_time_and_the_others_one_perio
         let crashed = world.now;
         world.crash(victim);
         world.run(seconds(12));
+
         let member = NodeId(victim);
         let suspected = world.times(Event::Suspected(member));
         let dead = world.times(Event::DeclaredDead(member));
-        assert_eq!((suspected.len(), dead.len(), world.alarms()), (1, 99, 100));
+        assert_eq!((suspected.len(), dead.len(), world.failure_event_count()), (1, 99, 100));
+
         let after = suspected[&NodeId(0)] - crashed;
-        assert!(earliest <= after && after <= earliest + period, "{after:?}");
+        assert!(earliest <= after, "{after:?}");
+        assert!(after <= earliest + period, "{after:?}");
         let declared = dead[&NodeId(0)];
         assert_eq!(declared - suspected[&NodeId(0)], timing.suspicion_timeout(100));
         assert!(dead.values().all(|at| (declared..=declared + period + 2 * DELAY).contains(at)));
         waited += (after - earliest).as_secs_f64() / 99.0;
     }
-    // This is the mean of 99 uniform numbers. Five standard deviations are 0.145 periods.
+
+    // For the mean of 99 uniform samples, five standard deviations is 0.145 periods.
     assert!((waited - period.as_secs_f64() / 2.0).abs() < 0.145, "{waited}");
 }
 
 #[test]
-fn without_the_coordinator_nobody_detects_a_death_and_no_write_spreads() {
+fn without_the_coordinator_crashes_go_undetected_and_writes_do_not_spread() {
     let mut world = warm(10);
     world.crash(0);
     world.run(seconds(1));
     world.crash(4);
     world.put(5, "k1");
     world.run(seconds(60));
-    assert_eq!(only(&world.statuses(0)), Status::Dead, "each finds out that the coordinator is gone");
-    assert_eq!(only(&world.statuses(4)), Status::Alive, "nobody notices");
+
+    assert_eq!(only(&world.statuses(0)), Status::Dead, "members detect the coordinator's crash");
+    assert_eq!(only(&world.statuses(4)), Status::Alive, "the second crash is undetected");
     assert_eq!(world.times(Event::DeclaredDead(NodeId(0))).len(), 8);
     assert!(world.times(Event::Suspected(NodeId(4))).is_empty());
-    assert_eq!(world.versions(5).into_iter().collect::<Vec<_>>(), [BOOTED, BOOTED + 1]);
+    assert_eq!(world.versions(5).into_iter().collect::<Vec<_>>(), [BOOT_VERSION, BOOT_VERSION + 1]);
 }
 
 #[test]
@@ -74,11 +79,12 @@ fn every_write_reaches_all_nodes_once_within_a_period() {
         world.run(Duration::from_millis(10));
     }
     world.run(seconds(1) + 3 * DELAY);
+
     for writer in 0..10 {
-        assert_eq!(only(&world.versions(writer)), BOOTED + 2);
+        assert_eq!(only(&world.versions(writer)), BOOT_VERSION + 2);
     }
     let applied = world.events.iter().filter(|(.., event)| matches!(event, Event::Applied(_))).count();
-    assert_eq!(applied, 10 * 2 * 19, "and its own write comes back to nobody");
+    assert_eq!(applied, 10 * 2 * 19, "writes aren't echoed to their writer");
 }
 
 #[test]
@@ -87,24 +93,26 @@ fn a_restarted_member_returns_with_a_new_generation_and_all_writes() {
     world.put(3, "k1");
     world.put(7, "k1");
     world.run(seconds(2));
+
     world.crash(3);
     world.crash(7);
     world.run(seconds(9));
     assert_eq!(only(&world.statuses(3)), Status::Dead);
+
     world.restart(3, 1, &[5]);
     world.put(3, "k2");
     world.run(seconds(3));
     assert_eq!((only(&world.statuses(3)), only(&world.statuses(7))), (Status::Alive, Status::Dead));
     assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(3)) == 1));
-    assert_eq!((only(&world.versions(3)), only(&world.versions(7))), ((1 << 32) + 1, BOOTED + 1));
+    assert_eq!((only(&world.versions(3)), only(&world.versions(7))), ((1 << 32) + 1, BOOT_VERSION + 1));
     assert_eq!(world.times(Event::Alive(NodeId(3))).len(), 8);
+
     let own = |event: &&(_, NodeId, Event)| {
         event.1 == NodeId(3) && matches!(event.2, Event::Applied(dot) if dot.writer == NodeId(3))
     };
-    // The restarted node gets back k1, whose value is from its fourth write, and k3. It has written k2 again,
-    // so it does not get back the old value.
+    // It recovers k1 and k3, but not the old k2, which it has overwritten.
     assert_eq!(world.events.iter().filter(own).count(), 2);
-    assert_eq!(world.count(seconds(2), &Cause::ALL), 2 * 2 * 8);
+    assert_eq!(world.count(seconds(2), &MessageCategory::ALL), 2 * 2 * 8);
 }
 
 #[test]
@@ -115,6 +123,7 @@ fn a_restarted_coordinator_gets_all_members_and_their_writes() {
     world.crash(0);
     world.put(3, "k1");
     world.run(seconds(10));
+
     world.restart(0, 1, &[6]);
     world.run(seconds(8));
     assert_eq!(only(&world.statuses(0)), Status::Alive);
@@ -122,12 +131,13 @@ fn a_restarted_coordinator_gets_all_members_and_their_writes() {
         world.live().all(|(_, node)| node.view().alive() == 8 && node.view().generation_of(NodeId(0)) == 1)
     );
     for writer in [2, 3] {
-        assert_eq!(only(&world.versions(writer)), BOOTED + 1);
+        assert_eq!(only(&world.versions(writer)), BOOT_VERSION + 1);
     }
+
     world.crash(5);
     world.put(1, "k1");
     world.run(seconds(9));
-    assert_eq!((only(&world.statuses(5)), only(&world.versions(1))), (Status::Dead, BOOTED + 1));
+    assert_eq!((only(&world.statuses(5)), only(&world.versions(1))), (Status::Dead, BOOT_VERSION + 1));
 }
 
 #[test]
@@ -136,7 +146,7 @@ fn a_coordinator_that_joins_later_finds_its_members_through_seeds() {
     let mut world = World::<Central>::warm(4, &config, 1);
     world.nodes.push(Some(Central::new(
         &config,
-        &rumormill_protocol::Start {
+        &rumormill_protocol::StartParams {
             me: NodeId(4),
             address: crate::world::contact(4).address,
             generation: 0,
@@ -144,19 +154,21 @@ fn a_coordinator_that_joins_later_finds_its_members_through_seeds() {
         },
         world.now,
     )));
+
     world.join(4, &[0, 1, 2, 3]);
     world.run(seconds(3));
     assert!(world.live().all(|(_, node)| node.view().alive() == 5));
-    assert!((0..4).all(|writer| only(&world.versions(writer)) == BOOTED));
-    assert_eq!(world.alarms(), 0);
+    assert!((0..4).all(|writer| only(&world.versions(writer)) == BOOT_VERSION));
+    assert_eq!(world.failure_event_count(), 0);
 }
 
 #[test]
 fn a_node_can_join_through_an_ordinary_member() {
-    let mut world = World::<Central>::silent(30, &CentralConfig::default(), 1);
+    let mut world = World::<Central>::unstarted(30, &CentralConfig::default(), 1);
     world.join(0, &[]);
     world.join(1, &[0]);
     world.run(seconds(1));
+
     for number in 2..30 {
         world.join(number, &[1]);
         for key in 0..200 {
@@ -164,21 +176,22 @@ fn a_node_can_join_through_an_ordinary_member() {
         }
     }
     world.run(seconds(4));
+
     assert!(world.live().all(|(_, node)| node.view().alive() == 30));
     assert!((2..30).all(|writer| only(&world.versions(writer)) == 200));
-    assert_eq!(world.alarms(), 0);
-    assert_eq!(world.count(seconds(2), &Cause::ALL), 2 * 2 * 29, "nothing is left to tell");
+    assert_eq!(world.failure_event_count(), 0);
+    assert_eq!(world.count(seconds(2), &MessageCategory::ALL), 2 * 2 * 29, "only reports and acks remain");
 }
 
 #[test]
-fn a_goodbye_is_no_failure() {
+fn a_graceful_leave_is_not_a_failure() {
     let mut world = warm(10);
     world.command(4, Command::Leave);
     world.run(seconds(9));
-    assert_eq!((world.times(Event::Left(NodeId(4))).len(), world.alarms()), (9, 0));
+    assert_eq!((world.times(Event::Left(NodeId(4))).len(), world.failure_event_count()), (9, 0));
     world.nodes[4] = None;
     assert!(world.live().all(|(_, node)| node.view().alive() == 9));
-    assert_eq!(world.count(seconds(2), &Cause::ALL), 2 * 2 * 8);
+    assert_eq!(world.count(seconds(2), &MessageCategory::ALL), 2 * 2 * 8);
 }
 
 #[test]
@@ -186,22 +199,23 @@ fn members_send_no_reports_to_a_coordinator_that_left() {
     let mut world = warm(6);
     world.command(0, Command::Leave);
     world.run(seconds(2));
-    assert_eq!((only(&world.statuses(0)), world.alarms()), (Status::Left, 0));
-    assert_eq!(world.count(seconds(5), &Cause::ALL), 0);
+    assert_eq!((only(&world.statuses(0)), world.failure_event_count()), (Status::Left, 0));
+    assert_eq!(world.count(seconds(5), &MessageCategory::ALL), 0);
 }
 
 #[test]
-fn a_member_returns_after_it_was_cut_off() {
+fn a_partitioned_member_recovers() {
     let mut world = warm(8);
-    world.cut_off(3);
+    world.isolate(3);
     world.run(seconds(10));
     assert_eq!(only(&world.statuses(3)), Status::Dead);
+
     world.put(3, "k1");
     world.put(5, "k1");
     world.heal();
     world.run(seconds(6));
     assert_eq!((only(&world.statuses(3)), only(&world.statuses(0))), (Status::Alive, Status::Alive));
-    assert_eq!((only(&world.versions(3)), only(&world.versions(5))), (BOOTED + 1, BOOTED + 1));
+    assert_eq!((only(&world.versions(3)), only(&world.versions(5))), (BOOT_VERSION + 1, BOOT_VERSION + 1));
 }
 
 #[test]
@@ -214,16 +228,19 @@ fn invalid_messages_and_unknown_senders_change_nothing() {
                 bytes.extend_from_slice(body);
                 // A leave message has no body, so this input would be valid.
                 if (kind, body.len()) != (8, 0) {
-                    world.hear(node, from, &bytes);
+                    world.inject(node, from, &bytes);
                 }
             }
         }
     }
+
     world.run(seconds(3));
     assert!(
-        world.live().all(|(_, node)| node.view().alive() == 4 && node.view().version(NodeId(2)) >= BOOTED)
+        world
+            .live()
+            .all(|(_, node)| node.view().alive() == 4 && node.view().version(NodeId(2)) >= BOOT_VERSION)
     );
-    assert_eq!(world.alarms(), 0);
+    assert_eq!(world.failure_event_count(), 0);
 }
 
 #[test]
@@ -235,7 +252,7 @@ fn equal_seeds_give_equal_events() {
         world.run(seconds(9));
         world.restart(3, 1, &[1]);
         world.run(seconds(3));
-        (world.events, world.sent_by_cause)
+        (world.events, world.sent_by_category)
     };
     assert_eq!(events(1), events(1));
     assert_ne!(events(1), events(2));

@@ -1,15 +1,15 @@
-//! Tests in virtual time that foca is called correctly, and that its results are reported correctly.
+//! Tests for the foca adapter.
 
 use std::{sync::Arc, time::Duration};
 
-use crate::world::{BOOTED, World, contact, only, seconds};
+use crate::world::{BOOT_VERSION, World, contact, only, seconds};
 use proptest::prelude::*;
 use rumormill_models::{BaselineTiming, BroadcastMethod, Foca, FocaConfig, FocaPacket, FocaSettings};
 use rumormill_protocol::{
-    Cause, Command, Dot, Event, NodeId, Output, Protocol, Start, Status, Time, WarmBoot, Wire,
+    Command, Dot, Event, MessageCategory, NodeId, Output, Protocol, StartParams, Status, Time, WarmBoot, Wire,
 };
 
-/// With this multiplier, news reaches all nodes. With the default of 4, about one node in a hundred misses it.
+/// Raises `retransmit_mult` so that updates reach every node. With the default of 4, about 1% miss them.
 fn config(nodes: usize) -> FocaConfig {
     FocaConfig { settings: FocaSettings { retransmit_mult: 12, ..FocaSettings::default() }, nodes }
 }
@@ -21,40 +21,50 @@ fn warm(count: u32) -> World<Foca> {
 #[test]
 fn an_idle_node_only_probes_one_member_per_period() {
     let mut world = warm(50);
-    let before = world.sent_by_cause;
+    let before = world.sent_by_category;
     world.run(seconds(20));
-    let sent_by_cause = |cause: Cause| world.sent_by_cause[cause.index()] - before[cause.index()];
-    assert_eq!((sent_by_cause(Cause::Probe), sent_by_cause(Cause::Ack)), (50 * 20, 50 * 20));
+    let sent_by_category =
+        |category: MessageCategory| world.sent_by_category[category.index()] - before[category.index()];
     assert_eq!(
-        sent_by_cause(Cause::Indirect) + sent_by_cause(Cause::Updates) + sent_by_cause(Cause::Delta),
+        (sent_by_category(MessageCategory::Probe), sent_by_category(MessageCategory::Ack)),
+        (50 * 20, 50 * 20)
+    );
+    assert_eq!(
+        sent_by_category(MessageCategory::Indirect)
+            + sent_by_category(MessageCategory::Updates)
+            + sent_by_category(MessageCategory::Delta),
         0
     );
     assert!(world.events.is_empty(), "{:?}", world.events);
 }
 
 #[test]
-fn all_nodes_learn_of_a_death_in_the_expected_time() {
+fn all_nodes_detect_a_crash_in_the_expected_time() {
     let mut world = warm(50);
     world.run(Duration::from_millis(123));
     let crashed = world.now;
     world.crash(7);
     world.run(seconds(40));
     assert_eq!(only(&world.statuses(7)), Status::Dead);
-    let first = |event| *world.times(event).values().min().expect("somebody noticed");
+
+    let first = |event| *world.times(event).values().min().expect("the crash was detected");
     let suspected = first(Event::Suspected(NodeId(7)));
     let dead = first(Event::DeclaredDead(NodeId(7)));
-    // Each node probes all members within 49 periods. So the longest time without a probe of a member is far
-    // shorter.
+    // Each node probes every member within 49 periods, but some node does so much sooner.
     assert!(suspected - crashed < seconds(15), "{:?}", suspected - crashed);
     assert_eq!(dead - suspected, BaselineTiming::default().suspicion_timeout(50));
-    assert_eq!(world.alarms(), 49 + world.times(Event::Suspected(NodeId(7))).len(), "of no other");
+    assert_eq!(
+        world.failure_event_count(),
+        49 + world.times(Event::Suspected(NodeId(7))).len(),
+        "no false positives"
+    );
 }
 
 #[test]
-fn a_node_returns_after_it_was_cut_off() {
+fn a_partitioned_node_recovers() {
     for (duration, until_back, dies) in [(2, 10, false), (30, 150, true)] {
         let mut world = warm(20);
-        world.cut_off(3);
+        world.isolate(3);
         world.run(seconds(duration));
         world.heal();
         world.run(seconds(until_back));
@@ -73,8 +83,9 @@ fn each_write_reaches_all_others_once() {
         world.run(Duration::from_millis(300));
     }
     world.run(seconds(10));
+
     for (writer, writes) in [(0, 3), (1, 2), (9, 5)] {
-        for counter in (1..=writes).map(|number| BOOTED + number) {
+        for counter in (1..=writes).map(|number| BOOT_VERSION + number) {
             let received = Event::Received(Dot { writer: NodeId(writer), counter });
             assert_eq!(world.times(received).len(), 29, "{received:?}");
         }
@@ -83,21 +94,23 @@ fn each_write_reaches_all_others_once() {
     assert_eq!(received.count(), 10 * 29);
 }
 
-/// The copies of a write that each node sends, for writes of all nodes in turn.
+/// The mean number of copies that each node sends per write, with every node writing once.
 fn copies(method: BroadcastMethod, nodes: u32) -> f64 {
     let settings = FocaSettings { broadcast: method, ..FocaSettings::default() };
     let mut world = World::<Foca>::warm(nodes, &FocaConfig { settings, nodes: nodes as usize }, 1);
-    let before = world.sent_by_cause[Cause::Delta.index()];
+    let before = world.sent_by_category[MessageCategory::Delta.index()];
+
     for writer in 0..nodes {
         world.put(writer, "key");
         world.run(Duration::from_millis(50));
     }
     world.run(seconds(10));
+
     for writer in (0..nodes).map(NodeId) {
-        let dot = Dot { writer, counter: BOOTED + 1 };
+        let dot = Dot { writer, counter: BOOT_VERSION + 1 };
         assert_eq!(world.times(Event::Received(dot)).len() as u32, nodes - 1, "{method}: {dot:?}");
     }
-    (world.sent_by_cause[Cause::Delta.index()] - before) as f64 / f64::from(nodes * nodes)
+    (world.sent_by_category[MessageCategory::Delta.index()] - before) as f64 / f64::from(nodes * nodes)
 }
 
 /// Corrosion sends each write ⌊4 · log10(nodes + 1)⌋ times to 3 members,
@@ -107,52 +120,59 @@ fn plumtree_sends_a_fraction_of_the_copies_that_corrosion_sends_by_default() {
     let [push, plumtree] =
         [BroadcastMethod::Push, BroadcastMethod::Plumtree].map(|method| copies(method, 100));
     assert_eq!(push, 3.0 * 8.0);
-    assert!(plumtree > 1.0 && plumtree <= 6.0, "{plumtree}");
+    assert!(plumtree > 1.0, "{plumtree}");
+    assert!(plumtree <= 6.0, "{plumtree}");
 }
 
-/// Corrosion's `bcast_interval` is 500 ms.
-/// A write waits for it at its writer, and then at each node that forwards it.
-/// The first 3 members receive the write after 0 to 500 ms, which is 250 ms on average.
+/// Every hop batches for Corrosion's `bcast_interval` of 500 ms, so the first 3 members receive a write
+/// after 250 ms on average.
 #[test]
-fn nodes_collect_writes_for_500_ms_before_they_push_them() {
+fn pushes_are_batched_for_500_ms() {
     let settings = FocaSettings { broadcast: BroadcastMethod::Push, ..FocaSettings::default() };
     let mut world = World::<Foca>::warm(60, &FocaConfig { settings, nodes: 60 }, 1);
+
     let mut first = Vec::new();
     let mut last = Vec::new();
     for writer in 0..60 {
         let start = world.now;
         world.put(writer, "key");
         world.run(seconds(5));
-        let received = world.times(Event::Received(Dot { writer: NodeId(writer), counter: BOOTED + 1 }));
+        let received =
+            world.times(Event::Received(Dot { writer: NodeId(writer), counter: BOOT_VERSION + 1 }));
         let after = |time: Option<&Time>| (*time.expect("others receive the write") - start).as_millis();
         first.push(after(received.values().min()));
         last.push(after(received.values().max()));
     }
+
     let mean = |times: &[u128]| times.iter().sum::<u128>() / times.len() as u128;
-    assert!(first.iter().all(|time| *time <= 520) && (170..350).contains(&mean(&first)), "{first:?}");
+    assert!(first.iter().all(|time| *time <= 520), "{first:?}");
+    assert!((170..350).contains(&mean(&first)), "{first:?}");
     assert!((600..1_500).contains(&mean(&last)), "{last:?}");
 }
 
-/// Corrosion sends a write ⌊4 · log10(nodes + 1)⌋ times to 3 members. After transmission n, it waits for n · 100 ms.
+/// Corrosion sends a write ⌊4 · log10(nodes + 1)⌋ times to 3 members. After transmission n, it waits
+/// for n · 100 ms.
 #[test]
-fn a_node_pushes_a_write_again_after_longer_and_longer_pauses() {
+fn pushes_are_retransmitted_with_linear_backoff() {
     let settings = FocaSettings { broadcast: BroadcastMethod::Push, ..FocaSettings::default() };
     let me = contact(0);
-    let start = Start { me: me.id, address: me.address, generation: 0, seed: 1 };
+    let start = StartParams { me: me.id, address: me.address, generation: 0, seed: 1 };
     let mut node = Foca::new(&FocaConfig { settings, nodes: 60 }, &start, Time::ZERO);
     let warm = WarmBoot::new((0..60).map(contact).collect(), Vec::new());
-    node.handle_command(Time::ZERO, Command::Warm(Arc::new(warm)));
+    node.handle_command(Time::ZERO, Command::WarmBoot(Arc::new(warm)));
+
     let value = [1; 64].as_slice().into();
     node.handle_command(Time::ZERO, Command::Put { number: 1, key: "key".into(), value });
     let mut pushes = Vec::new();
     while let Some(now) = node.poll_timeout().filter(|at| *at < Time::ZERO + seconds(5)) {
         node.handle_timeout(now);
         while let Some(output) = node.poll_output() {
-            if matches!(output, Output::Send { cause: Cause::Delta, .. }) {
+            if matches!(output, Output::Send { category: MessageCategory::Delta, .. }) {
                 pushes.push(now);
             }
         }
     }
+
     assert_eq!(pushes.len(), 7 * 3);
     let pauses = pushes
         .chunks(3)
@@ -164,11 +184,12 @@ fn a_node_pushes_a_write_again_after_longer_and_longer_pauses() {
 #[test]
 fn plumtree_reaches_members_that_joined_later_and_survives_dead_ones() {
     let settings = FocaSettings { broadcast: BroadcastMethod::Plumtree, ..config(30).settings };
-    let mut world = World::<Foca>::silent(30, &FocaConfig { settings, nodes: 30 }, 1);
+    let mut world = World::<Foca>::unstarted(30, &FocaConfig { settings, nodes: 30 }, 1);
     (0..30).for_each(|node| world.join(node, &[0, 1]));
     world.run(seconds(90));
+
     (20..30).for_each(|node| world.crash(node));
-    // Announcements and GRAFTs replace the dead peers, before foca has noticed them.
+    // IHAVEs and GRAFTs route around the crashed peers before foca detects them.
     for writer in 0..20 {
         world.put(writer, "key");
         world.run(seconds(2));
@@ -179,17 +200,19 @@ fn plumtree_reaches_members_that_joined_later_and_survives_dead_ones() {
 
 #[test]
 fn all_nodes_learn_of_joins_restarts_and_leaves() {
-    let mut world = World::<Foca>::silent(12, &config(12), 1);
+    let mut world = World::<Foca>::unstarted(12, &config(12), 1);
     (0..12).for_each(|node| world.join(node, &[0, 1]));
     world.run(seconds(60));
     let alive = |world: &World<Foca>| world.live().map(|(_, node)| node.view().alive()).collect::<Vec<_>>();
     assert_eq!(alive(&world), [12; 12]);
+
     world.crash(5);
     world.run(seconds(1));
     world.restart(5, 1, &[1]);
     world.run(seconds(60));
     assert_eq!(alive(&world), [12; 12]);
     assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(5)) == 1));
+
     world.command(4, Command::Leave);
     world.run(seconds(20));
     assert_eq!(
@@ -205,7 +228,7 @@ fn all_nodes_learn_of_joins_restarts_and_leaves() {
 }
 
 #[test]
-fn a_node_sends_itself_nothing_if_a_peer_asks_it_to_probe_its_next_generation() {
+fn an_indirect_probe_of_our_next_generation_sends_nothing_to_ourselves() {
     let mut world = warm(3);
     let mut request = vec![2_u8, 1];
     // The target, the sender with its incarnation, and the receiver.
@@ -214,7 +237,7 @@ fn a_node_sends_itself_nothing_if_a_peer_asks_it_to_probe_its_next_generation() 
         rumormill_protocol::put_address(&mut request, contact(member).address);
         request.extend(numbers);
     }
-    world.hear(0, 1, &request);
+    world.inject(0, 1, &request);
     world.run(seconds(1));
 }
 
@@ -232,10 +255,11 @@ fn equal_seeds_give_equal_events() {
 
 proptest! {
     #[test]
-    fn arbitrary_bytes_never_cause_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), kind in 0u8..12) {
+    fn bad_input_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..200), kind in 0u8..12) {
         let mut world = warm(3);
+
         let mut swim_packet = Vec::new();
-        // A valid header of a member, followed by random bytes.
+        // A valid header followed by random bytes.
         swim_packet.push(kind);
         if kind < 6 {
             swim_packet.push(1);
@@ -247,14 +271,16 @@ proptest! {
         }
         swim_packet.pop();
         swim_packet.extend(&bytes);
+
         for packet in [&bytes, &swim_packet] {
             if let Ok(read) = FocaPacket::decode(packet) {
                 let mut again = Vec::new();
                 read.encode(&mut again);
                 prop_assert_eq!(&again, packet);
             }
-            world.hear(0, 1, packet);
+            world.inject(0, 1, packet);
         }
+
         world.run(seconds(3));
     }
 }

@@ -1,4 +1,4 @@
-//! Integration tests in one program, which builds faster than one program per file.
+//! Integration tests, combined into one binary to save link time.
 
 mod all_to_all;
 mod central;

@@ -1,4 +1,4 @@
-// Prints messages of a program that uses memberlist without Serf, in the format of main.go.
+// Prints test vectors for memberlist without Serf, in the same format as main.go.
 package main
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// field makes a field of a protobuf message, which has fewer than 128 bytes.
+// field encodes a length-delimited protobuf field of fewer than 128 bytes.
 func field(number byte, content string) string {
 	return string([]byte{number<<3 | 2, byte(len(content))}) + content
 }

@@ -1,4 +1,5 @@
-// Prints messages of memberlist and Serf, one on a line: bytes before compression, and what is sent in hexadecimal digits.
+// Prints memberlist and Serf test vectors, one per line: the uncompressed length and the wire bytes in
+// hex.
 package main
 
 import (
@@ -21,7 +22,7 @@ func main() {
 		show(memberlist.Stream(random))
 	}
 	for members := range 20 {
-		// Serf's state is the same in both forms of a table.
+		// Use the same Serf state for the compressed and uncompressed encodings.
 		seed := random.Int63()
 		state := func(names []string) []byte { return serf.VectorState(rand.New(rand.NewSource(seed)), names) }
 		show(memberlist.PushPull(random, 1+members*members/4, state))

@@ -1,6 +1,6 @@
 package memberlist
 
-// Joins the package memberlist for the time of a build, since what it sends has no public name: see generate.sh.
+// generate.sh overlays this file onto package memberlist to reach its unexported types.
 
 import (
 	"fmt"
@@ -17,7 +17,7 @@ type Vector struct {
 	Wire       []byte
 }
 
-// captured is a transport and a connection that keep what is sent.
+// captured is a fake transport and connection that records what is sent.
 type captured struct {
 	NodeAwareTransport
 	net.Conn
@@ -28,8 +28,12 @@ func (c *captured) WriteToAddress(bytes []byte, _ Address) (time.Time, error) {
 	c.wire = append([]byte(nil), bytes...)
 	return time.Now(), nil
 }
-func (c *captured) Write(bytes []byte) (int, error)  { c.wire = append(c.wire, bytes...); return len(bytes), nil }
-func (c *captured) SetDeadline(time.Time) error      { return nil }
+func (c *captured) Write(bytes []byte) (int, error) {
+	c.wire = append(c.wire, bytes...)
+	return len(bytes), nil
+}
+
+func (c *captured) SetDeadline(time.Time) error { return nil }
 
 type delegate struct{ state []byte }
 
@@ -47,7 +51,7 @@ func ip(member int) net.IP {
 	return net.IP{10, byte(member >> 16), byte(member >> 8), byte(member)}
 }
 
-// number draws a number of any length.
+// number returns a random number with a random bit length.
 func number(random *rand.Rand) uint32 { return random.Uint32() >> random.Intn(32) }
 
 func meta(random *rand.Rand) []byte {
@@ -64,14 +68,16 @@ func must(bytes interface{ Bytes() []byte }, err error) []byte {
 	return bytes.Bytes()
 }
 
-// message makes a random message of one kind. coordinate and user are Serf's.
+// message encodes a random message of the given kind. coordinate and user are Serf payloads.
 func message(random *rand.Rand, kind int, coordinate, user []byte) []byte {
 	target, from := int(number(random)>>12), int(number(random)>>12)
 	switch kind {
 	case 0:
 		return must(encode(pingMsg, &ping{number(random), name(target), ip(from), 7946, name(from)}))
 	case 1:
-		return must(encode(indirectPingMsg, &indirectPingReq{number(random), ip(target), 7946, name(target), true, ip(from), 7946, name(from)}))
+		return must(encode(indirectPingMsg, &indirectPingReq{
+			number(random), ip(target), 7946, name(target), true, ip(from), 7946, name(from),
+		}))
 	case 2:
 		return must(encode(ackRespMsg, &ackResp{number(random), coordinate}))
 	case 3:
@@ -83,13 +89,15 @@ func message(random *rand.Rand, kind int, coordinate, user []byte) []byte {
 	case 6:
 		return must(encode(deadMsg, &dead{number(random), name(target), name(from)}))
 	case 7:
-		return must(encode(aliveMsg, &alive{number(random), name(target), ip(target), 7946, meta(random), versions}))
+		return must(encode(aliveMsg, &alive{
+			number(random), name(target), ip(target), 7946, meta(random), versions,
+		}))
 	default:
 		return append([]byte{byte(userMsg)}, user...)
 	}
 }
 
-// Datagram makes a random datagram of one message or more.
+// Datagram returns a random single or compound datagram.
 func Datagram(random *rand.Rand, coordinate, user func() []byte) Vector {
 	sent := &captured{}
 	m := &Memberlist{config: DefaultLANConfig(), transport: sent, logger: log.New(io.Discard, "", 0)}
@@ -101,6 +109,7 @@ func Datagram(random *rand.Rand, coordinate, user func() []byte) Vector {
 		}
 		plain = makeCompoundMessage(messages).Bytes()
 	}
+
 	var to *Node
 	checksum := 0
 	if random.Intn(2) == 0 {
@@ -112,7 +121,7 @@ func Datagram(random *rand.Rand, coordinate, user func() []byte) Vector {
 	return Vector{len(plain) + checksum, sent.wire}
 }
 
-// Stream makes a random ping or ack on a stream.
+// Stream returns a random TCP ping or ack.
 func Stream(random *rand.Rand) Vector {
 	sent := &captured{}
 	m := &Memberlist{config: DefaultLANConfig()}
@@ -123,18 +132,22 @@ func Stream(random *rand.Rand) Vector {
 	return Vector{len(plain), sent.wire}
 }
 
-// PushPull makes the table of so many members, with Serf's state, which is told their names.
+// PushPull returns a random push/pull. serf builds the user state from the member names.
 func PushPull(random *rand.Rand, members int, serf func(names []string) []byte) Vector {
 	names := make([]string, members)
 	nodes := make([]*nodeState, members)
-	for place, member := range random.Perm(members) {
-		names[place] = name(member)
-		nodes[place] = &nodeState{
-			Node:        Node{Name: name(member), Addr: ip(member), Port: 7946, Meta: meta(random), PMin: 1, PMax: 5, PCur: 2, DMin: 2, DMax: 5, DCur: 5},
+	for i, member := range random.Perm(members) {
+		names[i] = name(member)
+		nodes[i] = &nodeState{
+			Node: Node{
+				Name: name(member), Addr: ip(member), Port: 7946, Meta: meta(random),
+				PMin: 1, PMax: 5, PCur: 2, DMin: 2, DMax: 5, DCur: 5,
+			},
 			Incarnation: number(random) >> 8,
 			State:       NodeStateType(max(0, random.Intn(8)-4)),
 		}
 	}
+
 	var wires [2][]byte
 	for compressed := range wires {
 		sent, config := &captured{}, DefaultLANConfig()
@@ -148,7 +161,7 @@ func PushPull(random *rand.Rand, members int, serf func(names []string) []byte) 
 	return Vector{len(wires[0]), wires[1]}
 }
 
-// Alone makes an announcement, a write and a table of a program without Serf. The program has no metadata.
+// Alone returns an alive message, a write and a push/pull for an application without Serf or metadata.
 func Alone(members int, write, state []byte) []Vector {
 	versions := []uint8{1, 5, 2, 0, 0, 0}
 	m := &Memberlist{config: DefaultLANConfig()}
@@ -156,6 +169,7 @@ func Alone(members int, write, state []byte) []Vector {
 		node := Node{Name: name(member), Addr: ip(member), Port: 7946, Meta: []byte{}, PMin: 1, PMax: 5, PCur: 2}
 		m.nodes = append(m.nodes, &nodeState{Node: node, Incarnation: uint32(member)})
 	}
+
 	vectors := []Vector{}
 	for _, plain := range [][]byte{
 		must(encode(aliveMsg, &alive{3, name(7), ip(7), 7946, []byte{}, versions})),
@@ -168,6 +182,7 @@ func Alone(members int, write, state []byte) []Vector {
 		}
 		vectors = append(vectors, Vector{len(plain), sent.wire})
 	}
+
 	var wires [2][]byte
 	for compressed := range wires {
 		sent := &captured{}

@@ -1,6 +1,6 @@
 package serf
 
-// Joins the package serf for the time of a build, since its messages have no public names: see generate.sh.
+// generate.sh overlays this file onto package serf to reach its unexported types.
 
 import (
 	"fmt"
@@ -29,12 +29,13 @@ func VectorCoordinate(random *rand.Rand) []byte {
 	if err != nil {
 		panic(err)
 	}
-	place := client.GetCoordinate()
-	place.Error, place.Adjustment, place.Height = random.Float64(), random.Float64()/1e3, random.Float64()/1e3
-	for dimension := range place.Vec {
-		place.Vec[dimension] = random.NormFloat64() / 1e3
+	coord := client.GetCoordinate()
+	coord.Error, coord.Adjustment, coord.Height = random.Float64(), random.Float64()/1e3, random.Float64()/1e3
+	for dimension := range coord.Vec {
+		coord.Vec[dimension] = random.NormFloat64() / 1e3
 	}
-	if err := client.SetCoordinate(place); err != nil {
+
+	if err := client.SetCoordinate(coord); err != nil {
 		panic(err)
 	}
 	return (&pingDelegate{serf: &Serf{coordClient: client}}).AckPayload()
@@ -48,8 +49,10 @@ func VectorMessage(random *rand.Rand) []byte {
 	case 0:
 		kind, message = messageLeaveType, &messageLeave{vectorTime(random), member, false}
 	case 1:
-		kind, message = messageUserEventType, &messageUserEvent{vectorTime(random), eventName(random), payload(random), false}
+		event := &messageUserEvent{vectorTime(random), eventName(random), payload(random), false}
+		kind, message = messageUserEventType, event
 	}
+
 	bytes, err := encodeMessage(kind, message)
 	if err != nil {
 		panic(err)
@@ -67,6 +70,7 @@ func VectorState(random *rand.Rand, names []string) []byte {
 		member := &memberState{Member: Member{Name: name}, statusLTime: vectorTime(random)}
 		serf.members[name] = member
 	}
+
 	for range random.Intn(5) {
 		time := vectorTime(random)
 		events := &userEvents{LTime: time}

@@ -1,24 +1,26 @@
+//! Compact storage for member addresses.
+
 use std::{collections::BTreeMap, net::SocketAddr};
 
 use rumormill_protocol::NodeId;
 
 use crate::util::extend_to;
 
-/// Addresses of members outside the roster. Each takes 6 bytes for IPv4, and 18 for IPv6.
+/// Addresses of members outside the initial member list. Each takes 6 bytes for IPv4, and 18 for IPv6.
 #[derive(Debug, Default)]
 pub(crate) struct Addresses {
-    /// IPv4 addresses. The index is the member's number minus the length of the roster. Port 0 means that the address is unknown.
+    /// Indexed by node ID minus the number of initial members. Port 0 marks an unknown address.
     v4: Vec<Packed<4>>,
     v6: Vec<Packed<16>>,
-    /// Addresses without a port. They are rare, and take about 80 bytes each.
+    /// Addresses that really have port 0. These are rare, and take about 80 bytes each.
     others: BTreeMap<u32, SocketAddr>,
 }
 
-/// An address and port without the gaps of [`SocketAddr`].
+/// An IP address and port without the padding of [`SocketAddr`].
 type Packed<const N: usize> = ([u8; N], [u8; 2]);
 
 impl Addresses {
-    /// The address of the `number`-th member after the roster.
+    /// The address of the `number`-th member after the initial member list.
     pub(crate) fn get(&self, number: u32) -> Option<SocketAddr> {
         let v4 = lookup(&self.v4, number).map(SocketAddr::from);
         let known = v4.or_else(|| lookup(&self.v6, number).map(SocketAddr::from));
@@ -30,6 +32,7 @@ impl Addresses {
         if self.get(number) == Some(address) {
             return false;
         }
+
         self.forget(number);
         let port = address.port().to_be_bytes();
         match address {
@@ -65,9 +68,10 @@ where
     list[number as usize] = packed;
 }
 
-/// The member's number minus the length of the roster. `None` for a member of the roster.
-pub(crate) fn index_after_roster(member: NodeId, roster: usize) -> Option<u32> {
-    member.index().checked_sub(roster).and_then(|number| u32::try_from(number).ok())
+/// Returns the node ID minus the number of initial members, or `None` if the member is in the initial member
+/// list.
+pub(crate) fn index_after_initial(member: NodeId, initial_count: usize) -> Option<u32> {
+    member.index().checked_sub(initial_count).and_then(|number| u32::try_from(number).ok())
 }
 
 #[cfg(test)]
@@ -78,13 +82,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_map(steps in proptest::collection::vec((0u32..20, 0u8..4, 0u16..3), 0..60)) {
+        fn behaves_like_a_map(steps in proptest::collection::vec((0u32..20, 0u8..4, 0u16..3), 0..60)) {
             let mut addresses = Addresses::default();
             let mut map = BTreeMap::new();
             for (number, ip, port) in steps {
-                let ip = ["10.0.0.1", "0.0.0.0", "::1", "fd00::7"][usize::from(ip)].parse().expect("a literal address");
+                let ips = ["10.0.0.1", "0.0.0.0", "::1", "fd00::7"];
+                let ip = ips[usize::from(ip)].parse().expect("valid address");
                 let address = SocketAddr::new(ip, port);
-                prop_assert_eq!(addresses.insert(number, address), map.insert(number, address) != Some(address));
+                let is_new = map.insert(number, address) != Some(address);
+                prop_assert_eq!(addresses.insert(number, address), is_new);
                 prop_assert!((0..20).all(|number| addresses.get(number) == map.get(&number).copied()));
             }
         }

@@ -1,4 +1,4 @@
-//! Failure detection: SWIM with the extensions of Lifeguard.
+//! Failure detection: SWIM with the Lifeguard extensions.
 
 mod confirmation;
 mod contact;
@@ -13,6 +13,6 @@ pub(super) use self::{
     health::Health, isolation::Isolation, probe::Prober, suspicion::Suspicions, swim::suspicion_timeouts,
 };
 
-/// While all partners answer, a node probes once in this many protocol periods.
-/// Its partners do the same, so the node takes part in one probe in each period.
+/// Protocol periods per probe while no neighbor is suspected. Neighbors probe us at the same rate, so on
+/// average we still take part in one probe per period.
 pub(crate) const PERIODS_PER_PROBE: u32 = 2;

@@ -1,23 +1,23 @@
-//! The expiry of members that have left.
+//! Expiry of members that left gracefully.
 //!
-//! A goodbye carries its age, so all nodes drop the member's name and keys at about the same time. After that,
-//! no message or hash has them. Each node keeps only the member's last state, as a dormant death certificate
-//! (Demers and others, PODC 1987, section 2.1). The node sends the certificate to a peer that still has
-//! the member, such as after an outage.
+//! A leave update carries its age, so all nodes drop the member and its keys from their messages and hashes
+//! at about the same time. They retain only its last state as a dormant death certificate (Demers et al.,
+//! PODC 1987, section 2.1), and send that to any peer that still lists the member, for example after an
+//! outage.
 
 use std::time::Duration;
 
 use rumormill_protocol::{NodeId, Time};
 
-/// The second of a goodbye whose expiry is not set.
+/// Placeholder for an expiry time that hasn't been set.
 const NEVER: u32 = u32::MAX;
 
-/// The goodbyes that have not expired. Each one takes 8 bytes.
+/// Members that have left but not yet expired, at 8 bytes each.
 #[derive(Debug, Default)]
 pub(super) struct LeftMembers {
-    /// The second of each expiry, ascending by member. With whole seconds, many members expire in one pass.
+    /// Expiry times in seconds, sorted by member. The coarse resolution lets many members expire in one pass.
     expiries: Vec<(NodeId, u32)>,
-    /// No goodbye expires before this second.
+    /// Lower bound on the next expiry time, in seconds.
     next: Option<u32>,
 }
 
@@ -34,7 +34,8 @@ impl LeftMembers {
         }
     }
 
-    /// Sets the expiry of a present goodbye to the nearest second, or to the past if no time remains.
+    /// Sets a tracked member's expiry, rounded to the nearest second. It is due at once if `remaining` is
+    /// zero.
     pub(super) fn set_expiry(&mut self, member: NodeId, now: Time, remaining: Duration) {
         let Ok(index) = self.index(member) else { return };
         let second =
@@ -52,7 +53,7 @@ impl LeftMembers {
         self.next.map(time)
     }
 
-    /// Removes the goodbyes that have expired, and returns their members.
+    /// Removes and returns the expired members.
     pub(super) fn take_expired(&mut self, now: Time) -> Vec<NodeId> {
         let expired = self.expiries.extract_if(.., |(_, second)| time(*second) <= now);
         let members = expired.map(|(member, _)| member).collect();

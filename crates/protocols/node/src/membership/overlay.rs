@@ -1,4 +1,4 @@
-//! The choice of peers: partners on pseudo-random rings, or random members.
+//! Peer selection: neighbors on pseudorandom rings, or uniformly random members.
 
 mod neighbors;
 mod probe_order;

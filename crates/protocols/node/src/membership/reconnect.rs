@@ -1,3 +1,5 @@
+//! Periodic attempts to reach dead members and seed nodes, so that partitions heal.
+
 use std::time::Duration;
 
 use rand::{RngExt, seq::IndexedRandom};
@@ -5,20 +7,19 @@ use rumormill_protocol::{NodeId, Random, Time};
 
 use super::Members;
 
-/// The average time between two attempts of the whole cluster to reach a dead member.
-/// If the member was only cut off, the cluster finds it within seconds of its return.
-/// A member that is gone costs one dial in this time, whatever the size of the cluster.
+/// Average interval between attempts to reach a dead member, across the whole cluster. A partitioned member
+/// is found within seconds of returning, while a failed one costs one dial per interval at any cluster size.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The time after a member's death at which the cluster stops trying to reach it, unless it is a seed node.
+/// How long to keep retrying a dead member. Seed nodes are retried forever.
 const RETRY_FOR: Duration = Duration::from_secs(3_600);
 
-/// Dead members that the node tries to reach again, as Serf's reconnect does, and the seed nodes.
+/// Dead members and seed nodes to retry, like Serf's reconnect loop.
 ///
-/// Each dead member takes 8 bytes. In a cut of 10,000 nodes into halves, each node lists 5,000.
+/// Entries are kept to 8 bytes because an even split of 10,000 nodes leaves every node with 5,000 of them.
 #[derive(Debug, Default)]
 pub(crate) struct Reconnect {
-    /// The time of each death in seconds, ascending by member.
+    /// When each member was declared dead, in seconds, sorted by member.
     since: Vec<(NodeId, u32)>,
     seeds: Vec<NodeId>,
 }
@@ -55,8 +56,7 @@ impl Reconnect {
         }
     }
 
-    /// The dead member that this node contacts in the present period, if any.
-    /// Each of the `members` nodes calls this once in a `period`.
+    /// Picks a dead member to contact, if any. Assumes that all `members` nodes call this once per `period`.
     pub(in crate::membership) fn next_target(
         &mut self,
         now: Time,
@@ -64,21 +64,24 @@ impl Reconnect {
         members: usize,
         random: &mut Random,
     ) -> Option<NodeId> {
-        if !has_turn(self.since.len(), period, members, random) {
+        if !should_attempt(self.since.len(), period, members, random) {
             return None;
         }
-        // A search through the list in every period would cost more than the rest of the period.
+
+        // Prune lazily, since scanning the list every period would dominate the node's CPU time.
         self.since.retain(|(_, since)| is_recent(*since, now));
         if self.since.is_empty() {
             return None;
         }
+
         let index = random.random_range(0..self.since.len());
         Some(self.since[index].0)
     }
 
-    /// The seed node that this node contacts in the present period, if any.
-    /// It has left, is unknown, or has been dead for [`RETRY_FOR`].
-    /// Such a node may belong to another part of the cluster, or wait alone after a restart.
+    /// Picks a seed node to contact this period, if any.
+    ///
+    /// Considers seeds that have left, are unknown, or have been dead for [`RETRY_FOR`]. They may be in
+    /// another partition, or waiting alone after a restart.
     pub(in crate::membership) fn next_seed(
         &self,
         now: Time,
@@ -88,7 +91,7 @@ impl Reconnect {
     ) -> Option<NodeId> {
         let is_absent = |seed: &NodeId| !members.state(*seed).is_member() && !self.died_recently(*seed, now);
         let absent: Vec<NodeId> = self.seeds.iter().copied().filter(is_absent).collect();
-        if !has_turn(absent.len(), period, members.count(), random) {
+        if !should_attempt(absent.len(), period, members.count(), random) {
             return None;
         }
         absent.choose(random).copied()
@@ -98,7 +101,7 @@ impl Reconnect {
         self.since.is_empty()
     }
 
-    /// At most `count` dead members at random.
+    /// Samples up to `count` dead members.
     pub(crate) fn sample(&self, count: usize, random: &mut Random) -> Vec<NodeId> {
         IndexedRandom::sample(self.since.as_slice(), random, count).map(|(member, _)| *member).collect()
     }
@@ -112,8 +115,8 @@ impl Reconnect {
     }
 }
 
-/// Draws whether this node contacts one of `targets` nodes in the present period.
-fn has_turn(targets: usize, period: Duration, members: usize, random: &mut Random) -> bool {
+/// Randomly decides whether to contact one of `targets` nodes this period.
+fn should_attempt(targets: usize, period: Duration, members: usize, random: &mut Random) -> bool {
     if targets == 0 {
         return false;
     }
@@ -125,14 +128,14 @@ fn is_recent(death_seconds: u32, now: Time) -> bool {
     u64::from(seconds(now).saturating_sub(death_seconds)) < RETRY_FOR.as_secs()
 }
 
-/// Seconds of the run. 136 years fit.
+/// Converts to whole seconds, saturating after 136 years.
 fn seconds(time: Time) -> u32 {
     u32::try_from(time.nanos() / 1_000_000_000).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::generator;
+    use rumormill_protocol::seeded_rng;
 
     use super::*;
 
@@ -140,15 +143,17 @@ mod tests {
     fn the_cluster_contacts_each_dead_member_once_in_ten_seconds() {
         let mut reconnect = Reconnect::default();
         (0..5).for_each(|member| reconnect.add(NodeId(member), Time::ZERO));
-        let mut random = generator(7);
+        let mut random = seeded_rng(7);
         let period = Duration::from_secs(1);
         let mut contacts = [0u32; 5];
+
         // 100 members, 2,000 periods.
         for _ in 0..100 * 2_000 {
             if let Some(member) = reconnect.next_target(Time(1), period, 100, &mut random) {
                 contacts[member.index()] += 1;
             }
         }
+
         // 200 each. Five standard deviations are 71.
         assert!(contacts.iter().all(|count| count.abs_diff(200) < 71), "{contacts:?}");
     }
@@ -156,7 +161,7 @@ mod tests {
     #[test]
     fn a_dead_member_is_not_contacted_forever_nor_after_its_return() {
         let mut reconnect = Reconnect::default();
-        let mut random = generator(7);
+        let mut random = seeded_rng(7);
         reconnect.add(NodeId(1), Time::ZERO);
         let period = RETRY_INTERVAL;
         assert_eq!(reconnect.next_target(Time(1), period, 1, &mut random), Some(NodeId(1)));

@@ -1,3 +1,5 @@
+//! Dense and sparse storage for member states.
+
 use std::ops::Range;
 
 use rumormill_protocol::NodeId;
@@ -5,17 +7,17 @@ use rumormill_protocol::NodeId;
 use super::state::MemberState;
 use crate::util::extend_to;
 
-/// Member states by number, in one of two forms.
+/// Member states indexed by node ID.
 #[derive(Debug)]
 pub(crate) enum MemberTable {
-    /// One state for each member number. A state takes 4 bytes.
+    /// One 4-byte state per node ID.
     Dense(Vec<MemberState>),
-    /// All members of the roster are alive in the first incarnation, except for those in `exceptions`.
-    /// The exceptions ascend by member, and take 8 bytes each.
-    Sparse { roster: u32, exceptions: Vec<(NodeId, MemberState)> },
+    /// Every initial member is alive in its first incarnation unless listed in `exceptions`, which is sorted
+    /// by member and takes 8 bytes per entry.
+    Sparse { initial_count: u32, exceptions: Vec<(NodeId, MemberState)> },
 }
 
-/// A table becomes dense if more than one in this number of members is an exception.
+/// A table becomes dense once more than one in this many members is an exception.
 const MEMBERS_PER_EXCEPTION: usize = 8;
 
 impl Default for MemberTable {
@@ -25,16 +27,16 @@ impl Default for MemberTable {
 }
 
 impl MemberTable {
-    pub(crate) const fn all_alive(roster: u32) -> Self {
-        Self::Sparse { roster, exceptions: Vec::new() }
+    pub(crate) const fn all_alive(initial_count: u32) -> Self {
+        Self::Sparse { initial_count, exceptions: Vec::new() }
     }
 
     pub(crate) fn state(&self, member: NodeId) -> MemberState {
         match self {
             Self::Dense(states) => states.get(member.index()).copied().unwrap_or_default(),
-            Self::Sparse { roster, exceptions } => match index(exceptions, member) {
+            Self::Sparse { initial_count, exceptions } => match index(exceptions, member) {
                 Ok(at) => exceptions[at].1,
-                Err(_) if member.0 < *roster => MemberState::first_of_generation(0),
+                Err(_) if member.0 < *initial_count => MemberState::first_of_generation(0),
                 Err(_) => MemberState::UNKNOWN,
             },
         }
@@ -46,29 +48,30 @@ impl MemberTable {
                 extend_to(states, member.index() + 1);
                 states[member.index()] = state;
             }
-            Self::Sparse { roster, exceptions } => {
+            Self::Sparse { initial_count, exceptions } => {
                 match index(exceptions, member) {
                     Ok(at) => exceptions[at].1 = state,
                     Err(at) => exceptions.insert(at, (member, state)),
                 }
-                if exceptions.len() > *roster as usize / MEMBERS_PER_EXCEPTION {
-                    *self = Self::Dense(self.range(0..self.numbers()));
+
+                if exceptions.len() > *initial_count as usize / MEMBERS_PER_EXCEPTION {
+                    *self = Self::Dense(self.range(0..self.id_limit()));
                 }
             }
         }
     }
 
-    /// The greatest known number plus one.
-    pub(crate) fn numbers(&self) -> u32 {
+    /// The highest known node ID plus one.
+    pub(crate) fn id_limit(&self) -> u32 {
         match self {
             Self::Dense(states) => states.len() as u32,
-            Self::Sparse { roster, exceptions } => {
-                exceptions.last().map_or(*roster, |(member, _)| (member.0 + 1).max(*roster))
+            Self::Sparse { initial_count, exceptions } => {
+                exceptions.last().map_or(*initial_count, |(member, _)| (member.0 + 1).max(*initial_count))
             }
         }
     }
 
-    /// The states of a range of numbers.
+    /// Returns the states for a range of node IDs.
     pub(crate) fn range(&self, numbers: Range<u32>) -> Vec<MemberState> {
         self.from(NodeId(numbers.start))
             .take((numbers.end - numbers.start) as usize)
@@ -76,29 +79,33 @@ impl MemberTable {
             .collect()
     }
 
-    /// The states of all numbers from `first`, including unknown ones.
+    /// Iterates over all node IDs from `first`, including unknown ones.
     pub(crate) fn from(&self, first: NodeId) -> impl Iterator<Item = (NodeId, MemberState)> + '_ {
         let (dense, exceptions) = match self {
             Self::Dense(states) => (states.as_slice(), &[][..]),
             Self::Sparse { exceptions, .. } => (&[][..], exceptions.as_slice()),
         };
-        let roster = match self {
+        let initial_count = match self {
             Self::Dense(_) => 0,
-            Self::Sparse { roster, .. } => *roster,
+            Self::Sparse { initial_count, .. } => *initial_count,
         };
+
         let mut exceptions = exceptions[index(exceptions, first).unwrap_or_else(|at| at)..].iter().peekable();
-        (first.0..self.numbers()).map(NodeId).map(move |member| {
+        (first.0..self.id_limit()).map(NodeId).map(move |member| {
             let exception = exceptions.next_if(|(exception, _)| *exception == member);
-            let default_state =
-                if member.0 < roster { MemberState::first_of_generation(0) } else { MemberState::UNKNOWN };
+            let default_state = if member.0 < initial_count {
+                MemberState::first_of_generation(0)
+            } else {
+                MemberState::UNKNOWN
+            };
             let stored = dense.get(member.index()).copied().or(exception.map(|(_, state)| *state));
             (member, stored.unwrap_or(default_state))
         })
     }
 
-    /// The members whose state passes a test, ascending. The state of the roster must not pass it.
-    pub(crate) fn find_exceptions(&self, passes: impl Fn(MemberState) -> bool) -> Vec<NodeId> {
-        let found = |(member, state)| passes(state).then_some(member);
+    /// Returns the members whose state matches `predicate`, in order. It must not match the initial state.
+    pub(crate) fn find_exceptions(&self, predicate: impl Fn(MemberState) -> bool) -> Vec<NodeId> {
+        let found = |(member, state)| predicate(state).then_some(member);
         match self {
             Self::Dense(states) => (0..).map(NodeId).zip(states.iter().copied()).filter_map(found).collect(),
             Self::Sparse { exceptions, .. } => exceptions.iter().copied().filter_map(found).collect(),
@@ -123,19 +130,21 @@ mod tests {
 
     proptest! {
         #[test]
-        fn both_forms_hold_the_same_states(
-            roster in 0u32..200,
+        fn sparse_and_dense_tables_agree(
+            initial_count in 0u32..200,
             states in proptest::collection::vec((0u32..300, 1u32..40), 0..40),
             first in 0u32..300,
         ) {
-            let mut sparse = MemberTable::all_alive(roster);
-            let mut dense = MemberTable::Dense(vec![MemberState::first_of_generation(0); roster as usize]);
+            let mut sparse = MemberTable::all_alive(initial_count);
+            let mut dense =
+                MemberTable::Dense(vec![MemberState::first_of_generation(0); initial_count as usize]);
+
             for (number, state) in states {
                 let member = NodeId(number);
                 let state = MemberState::from_wire(state);
                 sparse.set(member, state);
                 dense.set(member, state);
-                prop_assert_eq!(sparse.numbers(), dense.numbers());
+                prop_assert_eq!(sparse.id_limit(), dense.id_limit());
                 prop_assert!((0..310).map(NodeId).all(|id| sparse.state(id) == dense.state(id)));
                 prop_assert!(sparse.from(NodeId(first)).eq(dense.from(NodeId(first))));
             }

@@ -1,71 +1,77 @@
-//! The dissemination of membership updates: once to each partner, and to random peers inside other messages.
+//! Dissemination of membership updates.
+//!
+//! With sticky peers (long-lived neighbors), each update is sent once per neighbor over a reliable stream.
+//! With uniform peers, updates are piggybacked on other messages, as in SWIM.
 
 mod flood;
 mod link_queue;
 mod piggyback;
 
-use rumormill_protocol::{Cause, Channel, NodeId, Status, Time};
+use rumormill_protocol::{Channel, MessageCategory, NodeId, Status, Time};
 
 pub(super) use self::{flood::Flood, link_queue::LinkQueue, piggyback::Piggyback};
 use crate::{
     membership::{MemberState, Membership},
-    node::{Context, LinkSet, NodePart, Stage},
+    node::{Context, LinkSet, Stage, Subsystem},
     wire::{Body, Update},
 };
 
-/// The number of updates that fit into a datagram with short names and without addresses.
+/// Updates per datagram when members are encoded by index, without addresses.
 const SHORT_UPDATES_PER_MESSAGE: usize = 160;
-/// The number of updates that fit into a datagram with full names and addresses.
+/// Updates per datagram with full member IDs and addresses.
 const FULL_UPDATES_PER_MESSAGE: usize = 40;
 
-/// The number of updates that fit into a datagram to a peer. Full names and addresses take more space.
+/// Returns how many updates fit in a datagram to `to`.
 fn updates_per_message(cx: &Context, to: NodeId) -> usize {
-    let needs_no_addresses = cx.links.common_roster(to) > 0 && cx.members.moved_members().next().is_none();
+    let needs_no_addresses =
+        cx.links.shared_initial_count(to) > 0 && cx.members.moved_members().next().is_none();
     if needs_no_addresses { SHORT_UPDATES_PER_MESSAGE } else { FULL_UPDATES_PER_MESSAGE }
 }
 
 impl Membership {
-    /// Whether any updates wait to be sent.
+    /// Whether any updates are queued.
     pub(crate) fn has_updates(&self) -> bool {
         !(self.link_queue.is_empty() && self.piggyback.is_empty())
     }
 
-    /// Forgets what was sent over a connection that ended.
+    /// Forgets what was sent on a closed connection.
     pub(crate) fn forget_link(&mut self, link: LinkSet) {
         self.link_queue.forget(link);
     }
 
     /// Takes the updates to piggyback on a message to a uniform peer.
-    /// Partners receive their updates in [`send_updates`](Self::send_updates).
+    /// Neighbors receive their updates in [`send_updates`](Self::send_updates).
     pub(crate) fn take_piggyback(&mut self, cx: &mut Context, to: NodeId) -> Vec<Update> {
         let mut updates = Vec::new();
-        if !cx.config.is_sticky() {
+        if !cx.config.has_persistent_neighbors() {
             let limit = cx.config.retransmissions(cx.members.count());
             updates = self.piggyback.take_for(to, updates_per_message(cx, to), limit);
             add_addresses(cx, to, &mut updates);
         }
-        // The receiver learns what this node thinks of it if it can refute that. A new member learns that it is unknown here.
-        let accused = self.locally_suspected_as(cx, to);
+
+        // Tell the receiver if it has something to refute, which includes being unknown to us.
+        let accused = self.local_suspicion(cx, to);
         let state = accused.unwrap_or_else(|| cx.members.state(to));
         let can_refute = match state.status() {
             Status::Alive => false,
-            Status::Unknown => cx.stage == Stage::Running && !cx.config.is_sticky(),
+            Status::Unknown => cx.stage == Stage::Running && !cx.config.has_persistent_neighbors(),
             Status::Suspect => accused.is_some() || cx.config.lifeguard.buddy,
             Status::Dead | Status::Left => true,
         };
         if can_refute && !updates.iter().any(|update| update.member == to) {
-            updates.push(Update::new(to, state.max(MemberState::UNHEARD)));
+            updates.push(Update::new(to, state.max(MemberState::UNKNOWN_SUSPECT)));
         }
+
         updates
     }
 
-    /// Sends a connected partner all updates that it has not received. The stream delivers them reliably.
-    /// Returns whether there were any.
+    /// Sends a neighbor its pending updates over the reliable stream, and returns whether there were any.
     pub(crate) fn send_updates(&mut self, cx: &mut Context, to: NodeId) -> bool {
-        // Without a bit, the node cannot remember what it sent, and would never finish.
+        // Without a `LinkSet` bit we can't track what was sent, and the loop would never end.
         if self.link_queue.is_empty() || cx.links.bit(to) == 0 {
             return false;
         }
+
         let link = cx.links.bit(to);
         let updates_max = updates_per_message(cx, to);
         let mut has_sent = false;
@@ -74,53 +80,55 @@ impl Membership {
             if updates.is_empty() {
                 return has_sent;
             }
+
             add_addresses(cx, to, &mut updates);
-            cx.send(to, Channel::Stream, Cause::Updates, Body::Updates(updates));
+            cx.send(to, Channel::Stream, MessageCategory::Updates, Body::Updates(updates));
             has_sent = true;
         }
     }
 
-    /// Drops the updates that all partners have received.
+    /// Drops the updates that all neighbors have received.
     pub(crate) fn drop_sent_updates(&mut self, cx: &Context) {
         if !self.link_queue.is_empty() {
-            self.link_queue.settle(cx.neighbors.iter().fold(0, |all, peer| all | cx.links.bit(peer)));
+            self.link_queue.drop_sent(cx.neighbors.iter().fold(0, |all, peer| all | cx.links.bit(peer)));
         }
         if self.link_queue.is_empty() {
             self.flood.cancel();
         }
     }
 
-    /// The time at which this node floods its updates. It can be in the past.
+    /// When the next flood is due, possibly in the past.
     #[inline]
     pub(crate) fn next_flood(&self, cx: &Context) -> Option<Time> {
         if self.link_queue.is_empty() { None } else { self.flood.deadline(cx.config.protocol_period) }
     }
 
-    /// Pays for a flood, and returns the partners to which the caller sends updates. The others receive them with the next probe.
+    /// Charges a flood to the rate limiter and returns the neighbors to send it to. The others get the
+    /// updates with the next probe.
     pub(crate) fn start_flood(&mut self, cx: &mut Context) -> Vec<NodeId> {
         let mut receivers = cx.connected_neighbors();
         if let Some(rings) = self.flood.rings(self.suspicions.count(), cx.members.count()) {
             receivers.retain(|peer| cx.neighbors.is_on_first_rings(*peer, rings));
         }
-        self.flood.start(cx.now, cx.config.protocol_period, &mut cx.random[NodePart::Membership]);
+        self.flood.start(cx.now, cx.config.protocol_period, &mut cx.random[Subsystem::Membership]);
         receivers
     }
 
-    /// Sends a member the suspicion of it, if there is a connection.
+    /// Notifies a member that it is suspected, if we're connected to it.
     pub(super) fn notify_if_connected(&self, cx: &mut Context, member: NodeId, state: MemberState) {
         if cx.links.is_up(member) {
             self.notify_accused(cx, member, state);
         }
     }
 
-    /// Sends a member the suspicion of it. A member without a connection is dialled.
+    /// Notifies a member that it is suspected, dialing it if necessary.
     pub(super) fn notify_accused(&self, cx: &mut Context, member: NodeId, state: MemberState) {
-        let local_suspicion = cx.update(member, member, state);
-        cx.send(member, Channel::Stream, Cause::Updates, Body::Updates(vec![local_suspicion]));
+        let suspicion = cx.update(member, member, state);
+        cx.send(member, Channel::Stream, MessageCategory::Updates, Body::Updates(vec![suspicion]));
     }
 }
 
-/// Adds the addresses that the receiver may not know, and the ages of goodbyes.
+/// Fills in addresses that the receiver may not know, and the age of each leave update.
 pub(super) fn add_addresses(cx: &Context, to: NodeId, updates: &mut [Update]) {
     for update in updates {
         *update = Update { accuser: update.accuser, ..cx.update(to, update.member, update.state) };

@@ -1,8 +1,8 @@
-//! Finds differences between nodes that gossip did not repair.
+//! Detects divergence that gossip failed to repair.
 //!
-//! Nodes send each update a limited number of times, so some updates get lost.
-//! Each probe therefore carries a short hash of what its sender holds.
-//! If two nodes still differ after gossip has had time to spread, they compare everything.
+//! Updates are only transmitted a limited number of times, so some get lost. Every probe therefore carries a
+//! checksum of the sender's member table and state. If two nodes still differ after gossip has had time to
+//! converge, they fall back to a full anti-entropy exchange.
 
 use std::time::Duration;
 
@@ -14,49 +14,52 @@ use crate::{
     wire::StateChecksum,
 };
 
-/// Gossip intervals without a change after which a difference means lost updates.
+/// Number of gossip intervals without changes after which a mismatch implies lost updates.
 const QUIET_INTERVALS: u32 = 10;
 
-/// Without any agreement for this long, nodes compare their member tables although updates are under way.
+/// If our member table hasn't matched any peer's for this long, reconcile it even with updates in flight.
 const TABLE_COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Without any agreement for this long, uniform peers compare their states although writes are under way,
-/// as in memberlist's push-pull. The time is at least four times as long as a write spreads.
+/// If our state hasn't matched any uniform peer's for this long, reconcile it even with writes in flight,
+/// like memberlist's push/pull. Raised to four times the expected propagation time if that is longer.
 const STATE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Without any agreement for this long, sticky peers compare their states.
-/// The time is shorter, because writes spread faster among them.
-/// If the only differences are writes under way, the next comparison waits twice as long.
+/// Like [`STATE_INTERVAL`], but shorter because writes propagate faster between sticky peers. Backs off
+/// exponentially while in-flight writes keep the states from matching.
 const STATE_INTERVAL_STICKY: Duration = Duration::from_secs(5);
-/// The maximum number of times that this wait doubles.
+/// Maximum backoff exponent for [`STATE_INTERVAL_STICKY`].
 const DOUBLINGS_MAX: u32 = 4;
 
 impl Node {
-    /// Compares a peer's checksum with this node's. If gossip does not repair a difference, both exchange Hellos again.
+    /// Compares a peer's checksum with ours, and starts a Hello exchange if a mismatch persists.
     pub(super) fn compare(&mut self, from: NodeId, salt: u16, theirs: StateChecksum) {
         let cx = &mut self.cx;
         let mine = cx.checksum(salt);
         let members_differ = mine.members != theirs.members;
         let state_differs = mine.state != theirs.state;
+
         if !members_differ {
             cx.members_divergence.record_match(cx.now);
         }
         if !state_differs {
             cx.state_divergence.record_match(cx.now);
         }
+
         if !members_differ {
-            self.replication.replica.compare_past_writes(cx, from, state_differs);
+            self.replication.replica.compare_ended_generations(cx, from, state_differs);
         }
         if !(members_differ || state_differs) || !cx.links.has_exchanged_hello(from) {
             return;
         }
+
         let members_differ = members_differ && self.record_members_mismatch();
-        // Ignore a different state while writes are still on their way to the peer.
+        // A mismatch is expected while we still have writes to deliver to the peer.
         let state_differs = state_differs
             && self.replication.replica.is_caught_up(&self.cx, from)
             && self.cx.record_state_mismatch();
+
         if state_differs {
-            self.quorum.send_chosen(&mut self.cx, from);
+            self.quorum.send_decisions(&mut self.cx, from);
         }
         let needs_hello = state_differs
             && self.replication.strategy.state_differs(&mut self.replication.replica, &mut self.cx, from);
@@ -65,9 +68,10 @@ impl Node {
         }
     }
 
-    /// Decides whether to send the member table to a peer whose table differs, and records the decision.
-    /// A joining or reconnecting peer always gets it, because we cannot know what it missed.
-    /// For other peers, updates under way explain most differences.
+    /// Decides whether to send our member table to a peer whose table differs, and records the decision.
+    ///
+    /// A joining or reconnecting peer always gets it, because we can't know what it missed. For other peers,
+    /// most mismatches are just updates in flight.
     pub(super) fn decide_table_transfer(&mut self, peer: NodeId, joins: bool) -> bool {
         let was_apart = self.cx.members.status(peer) != Status::Alive;
         let sends = joins || was_apart || self.record_members_mismatch();
@@ -77,7 +81,7 @@ impl Node {
         sends
     }
 
-    /// Records that a peer's member table differs. Returns whether gossip will not repair that.
+    /// Records a member table mismatch, and returns whether it needs repair.
     fn record_members_mismatch(&mut self) -> bool {
         let quiet = if self.membership.has_updates() { Duration::MAX } else { quiet_period(&self.cx) };
         self.cx.members_divergence.record_mismatch(self.cx.now);
@@ -86,16 +90,16 @@ impl Node {
 }
 
 impl Context {
-    /// Records that a peer's state differs. Returns whether gossip will not repair that.
+    /// Records a state mismatch, and returns whether it needs repair.
     pub(crate) fn record_state_mismatch(&mut self) -> bool {
         self.state_divergence.record_mismatch(self.now);
-        self.state_divergence.needs_repair(self.now, quiet_period(self), state_every(self))
+        self.state_divergence.needs_repair(self.now, quiet_period(self), state_interval(self))
     }
 
-    /// Returns whether this node has to request what it lacks, and if so backs off the next comparison.
-    /// In a quiet cluster the peer notices the difference too, but while writes keep coming it may not.
+    /// Returns whether we have to request missing writes ourselves, and if so backs off the next comparison.
+    /// In an idle cluster the peer notices the mismatch too, but under a steady write load it may not.
     pub(crate) fn begin_state_repair(&mut self) -> bool {
-        let requests = self.state_divergence.is_alone(self.now, state_every(self));
+        let requests = self.state_divergence.is_unmatched(self.now, state_interval(self));
         if requests {
             self.state_divergence.record_request(self.now);
         }
@@ -103,19 +107,19 @@ impl Context {
     }
 }
 
-/// How long the state may differ from all others before the node compares it although writes are under way.
-fn state_every(cx: &Context) -> Duration {
+/// How long our state may go without matching any peer's before we force a repair.
+fn state_interval(cx: &Context) -> Duration {
     match cx.config.peers {
         Peers::Sticky => STATE_INTERVAL_STICKY * (1 << cx.state_divergence.requests.min(DOUBLINGS_MAX)),
         Peers::Uniform => STATE_INTERVAL.max(4 * quiet_period(cx)),
     }
 }
 
-/// How long after a change other nodes may still lack it. Until then, a difference is no reason to compare.
+/// How long a change may take to propagate. Mismatches are expected during this time.
 fn quiet_period(cx: &Context) -> Duration {
-    let passed_on = match cx.config.peers {
+    let rounds = match cx.config.peers {
         Peers::Sticky => 0,
         Peers::Uniform => cx.config.retransmissions(cx.members.count()) as u32,
     };
-    cx.config.gossip_interval * QUIET_INTERVALS.max(passed_on)
+    cx.config.gossip_interval * QUIET_INTERVALS.max(rounds)
 }

@@ -1,4 +1,4 @@
-//! The data and functions that all parts of a node share.
+//! State and helpers shared by a node's subsystems.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -8,7 +8,9 @@ use std::{
 };
 
 use rand::RngExt;
-use rumormill_protocol::{Cause, Channel, Event, NodeId, Output, Random, Start, Status, Time, generator};
+use rumormill_protocol::{
+    Channel, Event, MessageCategory, NodeId, Output, Random, StartParams, Status, Time, seeded_rng,
+};
 
 use crate::{
     config::{Compression, Config},
@@ -18,22 +20,22 @@ use crate::{
     },
     node::{Divergence, PeerLinks, StallDetector},
     util::mix2,
-    wire::{Body, Hello, Message, Names, StateChecksum, Update},
+    wire::{Body, Hello, IdEncoding, Message, StateChecksum, Update},
 };
 
-/// Capacity that an empty queue of outputs keeps. A burst must not occupy memory forever.
-const OUTPUTS_KEPT: usize = 8;
+/// Maximum capacity retained by an empty output queue, so that a burst doesn't pin memory.
+const RETAINED_OUTPUT_CAPACITY: usize = 8;
 
-/// The data that every part of a node reads, and the outputs that it adds to.
+/// Shared state and the output queue, passed to every subsystem.
 ///
-/// Each value has one writer: `membership` writes the members, the partners and the dead members, and `node` writes the links.
+/// By convention, `membership` owns `members`, `neighbors` and `reconnect`, and `node` owns `links`.
 #[derive(Debug)]
 pub(crate) struct Context {
-    /// The time of the present input.
+    /// Timestamp of the input being handled.
     pub(crate) now: Time,
-    /// Shared by all nodes of a process, so it stays in the processor's cache.
+    /// Shared between nodes so that it stays in the CPU cache.
     pub(crate) config: Arc<Config>,
-    pub(crate) start: Start,
+    pub(crate) start: StartParams,
     pub(crate) stage: Stage,
     pub(crate) random: RandomStreams,
     pub(crate) members: Members,
@@ -45,23 +47,23 @@ pub(crate) struct Context {
     pub(crate) members_divergence: Divergence,
     /// How the replicated state of other nodes compares with this node's state.
     pub(crate) state_divergence: Divergence,
-    /// The mean round trip of this node's probes. 0 before the first answer.
+    /// Smoothed probe RTT, or zero before the first ack.
     pub(crate) round_trip: Duration,
     pub(crate) stall: StallDetector,
-    /// The node gossips at whole gossip intervals after this phase.
+    /// Offset of this node's gossip rounds within the gossip interval.
     pub(crate) gossip_phase: Duration,
-    /// The time of the next gossip round, while the node has anything to send.
+    /// When the next gossip round is due, if there is anything to send.
     pub(crate) next_gossip: Option<Time>,
     outputs: VecDeque<Output<Message>>,
 }
 
-/// A stream of random numbers for each part of a node. A change in one part does not change the choices of the others.
+/// One RNG per subsystem, so that changing one doesn't perturb the others' random choices.
 #[derive(Debug)]
 pub(crate) struct RandomStreams([Random; 3]);
 
-/// A part of the node that has its own random numbers.
+/// Selects a subsystem's RNG.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum NodePart {
+pub(crate) enum Subsystem {
     Membership,
     Replication,
     Quorum,
@@ -69,58 +71,57 @@ pub(crate) enum NodePart {
 
 impl RandomStreams {
     fn new(seed: u64) -> Self {
-        Self([0, 1, 2].map(|part| generator(mix2(seed, part))))
+        Self([0, 1, 2].map(|part| seeded_rng(mix2(seed, part))))
     }
 }
 
-impl Index<NodePart> for RandomStreams {
+impl Index<Subsystem> for RandomStreams {
     type Output = Random;
 
-    fn index(&self, part: NodePart) -> &Random {
+    fn index(&self, part: Subsystem) -> &Random {
         &self.0[part as usize]
     }
 }
 
-impl IndexMut<NodePart> for RandomStreams {
-    fn index_mut(&mut self, part: NodePart) -> &mut Random {
+impl IndexMut<Subsystem> for RandomStreams {
+    fn index_mut(&mut self, part: Subsystem) -> &mut Random {
         &mut self.0[part as usize]
     }
 }
 
-/// The stage of a node's life.
+/// A node's lifecycle state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Not started. The node sends nothing.
     Idle,
-    /// Started without any knowledge. The node waits for the member table of a seed.
+    /// Waiting for a seed node's member table.
     Joining,
     /// A member of the cluster.
     Running,
-    /// It has left the cluster and sends nothing.
-    Gone,
+    /// Has left the cluster and sends nothing.
+    Left,
 }
 
-/// Hashes that a node compares with its peers, besides that of the member table.
-/// `replication` and `quorum` each write their fields.
+/// Summary of the `replication` and `quorum` state, for comparison with peers.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StateSummary {
     /// Hash of all writes. 0 if this node does not send deltas.
     pub(crate) state: u64,
     /// Length of the log of applied writes.
     pub(crate) log_end: u64,
-    /// Hash of the agreed values. 0 if there are none.
+    /// Hash of the decided values, or 0 if there are none.
     pub(crate) decided: u64,
 }
 
 impl Context {
-    pub(crate) fn new(config: &Arc<Config>, start: &Start, now: Time) -> Self {
+    pub(crate) fn new(config: &Arc<Config>, start: &StartParams, now: Time) -> Self {
         Self {
             now,
             config: Arc::clone(config),
             start: *start,
             stage: Stage::Idle,
             random: RandomStreams::new(start.seed),
-            members: Members::new(config.pool.is_some()),
+            members: Members::new(config.shared_cache.is_some()),
             neighbors: Neighbors::new(
                 Rings::new(config.neighbors, config.rotate_every).in_zones(config.zones.clone()),
             ),
@@ -137,26 +138,33 @@ impl Context {
         }
     }
 
-    /// Whether the node takes part in the cluster, or tries to.
+    /// Whether the node is joining or running.
     pub(crate) const fn is_started(&self) -> bool {
         matches!(self.stage, Stage::Joining | Stage::Running)
     }
 
-    /// Whether the node has partners, or will have them as soon as it knows a member.
+    /// Whether the node has neighbors, or will have them as soon as it knows a member.
     pub(crate) fn has_neighbors(&self) -> bool {
-        self.stage == Stage::Running && self.config.is_sticky()
+        self.stage == Stage::Running && self.config.has_persistent_neighbors()
     }
 
-    /// Sends a message. The connection decides how it names members.
-    pub(crate) fn send(&mut self, to: NodeId, channel: Channel, cause: Cause, body: Body) {
+    /// Queues a message, using the member ID encoding negotiated for the connection.
+    pub(crate) fn send(&mut self, to: NodeId, channel: Channel, category: MessageCategory, body: Body) {
         if to == self.start.me {
             return;
         }
-        let names = if body.has_no_member_names() { Names::Full } else { self.links.names(to) };
-        // Short numbers do not compress, and the attempt would take longer than all other work on the message.
-        let is_short = matches!(body, Body::Updates(_)) && names != Names::Full;
+
+        let id_encoding =
+            if body.has_no_member_ids() { IdEncoding::FullId } else { self.links.id_encoding(to) };
+        // Member indexes don't compress, and trying would dominate the cost of the message.
+        let is_short = matches!(body, Body::Updates(_)) && id_encoding != IdEncoding::FullId;
         let compression = if is_short { Compression::None } else { self.config.compression };
-        self.output(Output::Send { to, channel, cause, message: Message { names, compression, body } });
+        self.output(Output::Send {
+            to,
+            channel,
+            category,
+            message: Message { id_encoding, compression, body },
+        });
     }
 
     pub(crate) fn emit(&mut self, event: Event) {
@@ -171,45 +179,47 @@ impl Context {
     pub(crate) fn pop_output(&mut self) -> Option<Output<Message>> {
         let next = self.outputs.pop_front();
         if next.is_none() {
-            // The next outputs use the same memory, which is in the processor's cache.
+            // Rewind the ring buffer so that the next outputs reuse cache-hot memory.
             self.outputs.clear();
-            if self.outputs.capacity() > OUTPUTS_KEPT {
+            if self.outputs.capacity() > RETAINED_OUTPUT_CAPACITY {
                 self.outputs = VecDeque::new();
             }
         }
         next
     }
 
-    /// Sends a Hello, which both ends of a connection compare.
-    pub(crate) fn send_hello(&mut self, to: NodeId, answer: bool) {
+    /// Sends our hashes to a peer for comparison.
+    pub(crate) fn send_hello(&mut self, to: NodeId, is_reply: bool) {
         let hello = Hello {
-            answer,
+            is_reply,
             joining: self.stage == Stage::Joining,
-            roster: self.members.roster_hash(),
-            members: self.members.hash(),
-            state: self.summary.state,
+            initial_members_hash: self.members.initial_members_hash(),
+            members_hash: self.members.hash(),
+            state_hash: self.summary.state,
             generation: self.start.generation,
-            decided: self.summary.decided,
+            decisions_hash: self.summary.decided,
         };
+
         self.links.record_sent_hello(to, hello, self.summary.log_end);
-        self.send(to, Channel::Stream, Cause::Hello, Body::Hello(hello));
+        self.send(to, Channel::Stream, MessageCategory::Hello, Body::Hello(hello));
     }
 
-    /// A short hash of the member table and the state. Different data can collide with one salt, but not with every salt.
+    /// Returns short hashes of the member table and state. Varying the salt keeps collisions from persisting.
     pub(crate) fn checksum(&self, salt: u16) -> StateChecksum {
         let state = self.summary.state.wrapping_add(self.summary.decided);
         let salt = u64::from(salt);
         StateChecksum { members: mix2(self.members.hash(), salt) as u16, state: mix2(state, salt) as u16 }
     }
 
-    /// The state of a member as a message to `to` names it: with the member's address if the receiver may not know it.
+    /// Builds an update for `to`, including the member's address if `to` may not know it.
     pub(crate) fn update(&self, to: NodeId, member: NodeId, state: MemberState) -> Update {
-        let in_roster = member.0 < self.links.common_roster(to);
+        let are_initial_members = member.0 < self.links.shared_initial_count(to);
         let address = match member {
-            _ if in_roster && !self.members.has_moved(member) || !state.is_member() => None,
+            _ if are_initial_members && !self.members.has_moved(member) || !state.is_member() => None,
             _ if member == self.start.me => Some(self.start.address),
             _ => self.members.address(member),
         };
+
         let mut update = Update { address, ..Update::new(member, state) };
         if state.status() == Status::Left && state == self.members.state(member) {
             let age = self.config.expire_after.saturating_sub(self.members.until_expiry(member, self.now));
@@ -218,10 +228,10 @@ impl Context {
         update
     }
 
-    /// Sends the goodbye of an expired member to a peer that still has its name or its keys.
+    /// Resends an expired member's leave update to a peer that still has the member or its keys.
     pub(crate) fn resend_leave(&mut self, to: NodeId, member: NodeId) {
         let leave_update = self.update(to, member, self.members.state(member));
-        self.send(to, Channel::Stream, Cause::Updates, Body::Updates(vec![leave_update]));
+        self.send(to, Channel::Stream, MessageCategory::Updates, Body::Updates(vec![leave_update]));
     }
 
     /// Learns the address in an update, unless the update is from an earlier generation of the member.
@@ -229,42 +239,43 @@ impl Context {
     pub(crate) fn learn_address(&mut self, update: &Update) {
         let Update { member, state, address: Some(address), .. } = *update else { return };
         let is_current = state.generation() >= self.members.state(member).generation();
-        if member != self.start.me && is_current && self.members.introduce(member, address) {
-            self.output(Output::Introduce { id: member, address });
+        if member != self.start.me && is_current && self.members.set_address(member, address) {
+            self.output(Output::SetAddress { id: member, address });
         }
     }
 
     /// Up to `count` other members, uniformly at random.
-    pub(crate) fn random_members(&mut self, part: NodePart, count: usize) -> Vec<NodeId> {
+    pub(crate) fn random_members(&mut self, part: Subsystem, count: usize) -> Vec<NodeId> {
         random_members(self.start.me, &self.members, count, &mut self.random[part])
     }
 
-    /// The partners that are connected, ascending.
+    /// The neighbors that are connected, in ascending order.
     pub(crate) fn connected_neighbors(&self) -> Vec<NodeId> {
         self.neighbors.iter().filter(|peer| self.links.is_up(*peer)).collect()
     }
 
-    /// The partners of any member, as the rings determine them.
+    /// The neighbors of any member, as the rings determine them.
     pub(crate) fn neighbors_of(&self, member: NodeId) -> BTreeSet<NodeId> {
-        self.neighbors.neighbors_of(member, &self.members, self.config.pool.as_deref(), self.now)
+        self.neighbors.neighbors_of(member, &self.members, self.config.shared_cache.as_deref(), self.now)
     }
 
-    /// A random part of a duration. Nodes that start together must not act at the same moments.
-    pub(crate) fn random_part_of(&mut self, part: NodePart, whole: Duration) -> Duration {
+    /// Returns a random fraction of `whole`, to desynchronize nodes that start together.
+    pub(crate) fn random_fraction_of(&mut self, part: Subsystem, whole: Duration) -> Duration {
         whole.mul_f64(self.random[part].random_range(0.0..1.0))
     }
 
-    /// The shortest time from a suspicion to a death, in a cluster of the present size.
-    pub(crate) fn shortest_suspicion(&self) -> Duration {
-        self.config.shortest_suspicion(self.members.count())
+    /// Minimum suspicion timeout at the current cluster size.
+    pub(crate) fn min_suspicion_timeout(&self) -> Duration {
+        self.config.min_suspicion_timeout(self.members.count())
     }
 
-    /// The time that a member gets for a refutation that must cross the cluster.
+    /// How long to allow for a refutation to cross the cluster.
     pub(crate) fn refutation_timeout(&self) -> Duration {
-        self.config.suspicion_timeout(self.members.count()).max(self.shortest_suspicion())
+        self.config.suspicion_timeout(self.members.count()).max(self.min_suspicion_timeout())
     }
 
-    /// Schedules a gossip round at the next multiple of the gossip interval after `from`, plus this node's phase.
+    /// Schedules a gossip round at the next multiple of the gossip interval after `from`, plus this node's
+    /// phase.
     pub(crate) fn schedule_gossip(&mut self, from: Time) {
         let interval = (self.config.gossip_interval.as_nanos() as u64).max(1);
         let phase = self.gossip_phase.as_nanos() as u64;

@@ -1,52 +1,51 @@
+//! Distinguishes lasting divergence from updates that are still in flight.
+
 use std::time::Duration;
 
 use rumormill_protocol::Time;
 
-/// How long this node has differed from others, for the member table or for the state.
+/// Tracks how long our member table or replicated state has differed from our peers'.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Divergence {
-    /// The last change at this node.
+    /// When the local data last changed.
     changed_at: Time,
-    /// The time of the first difference that a peer showed after the last change.
+    /// When we first saw a mismatch after that change.
     differs_since: Option<Time>,
-    /// The last time that a peer held the same, or that this node sent or requested everything.
+    /// When we last matched a peer or started a repair.
     agreed_at: Time,
-    /// Requests for missing writes since a peer last held the same.
+    /// Number of repair requests since the last match.
     pub(super) requests: u32,
 }
 
 impl Divergence {
-    /// This node's data has changed, by its own update or by one from another node.
+    /// Records a change to our data, whether it originated locally or at a peer.
     pub(crate) const fn record_change(&mut self, now: Time) {
         self.changed_at = now;
         self.differs_since = None;
     }
 
-    /// A peer holds the same.
     pub(crate) const fn record_match(&mut self, now: Time) {
         self.agreed_at = now;
         self.requests = 0;
     }
 
-    /// A peer holds something else.
     pub(super) fn record_mismatch(&mut self, now: Time) {
         self.differs_since.get_or_insert(now);
     }
 
-    /// This node requests all that it lacks.
+    /// Records that we requested everything we're missing.
     pub(super) const fn record_request(&mut self, now: Time) {
         self.agreed_at = now;
         self.requests = self.requests.saturating_add(1);
     }
 
-    /// Whether gossip will not repair the difference:
-    /// it has lasted for `quiet`, or this node has not agreed with anyone for `every`.
-    pub(super) fn needs_repair(&self, now: Time, quiet: Duration, every: Duration) -> bool {
+    /// Whether the mismatch has persisted for `quiet` with no changes, or no peer has matched for `interval`.
+    pub(super) fn needs_repair(&self, now: Time, quiet: Duration, interval: Duration) -> bool {
         let has_lasted = self.differs_since.is_some_and(|since| now.since(since) >= quiet);
-        now.since(self.changed_at) >= quiet && has_lasted || self.is_alone(now, every)
+        now.since(self.changed_at) >= quiet && has_lasted || self.is_unmatched(now, interval)
     }
 
-    pub(super) fn is_alone(&self, now: Time, every: Duration) -> bool {
-        now.since(self.agreed_at) >= every
+    pub(super) fn is_unmatched(&self, now: Time, interval: Duration) -> bool {
+        now.since(self.agreed_at) >= interval
     }
 }

@@ -1,16 +1,16 @@
 //! Decides when a node sends membership updates and writes, and to which peers.
 
 use rand::seq::SliceRandom;
-use rumormill_protocol::{Cause, Channel, NodeId};
+use rumormill_protocol::{Channel, MessageCategory, NodeId};
 
 use crate::{
     config::Peers,
-    node::{Node, NodePart, Stage, links::BitClaim},
+    node::{Node, Stage, Subsystem, links::BitClaim},
     wire::Body,
 };
 
 impl Node {
-    /// Sends a partner the membership updates and the writes that it lacks.
+    /// Sends a neighbor its pending membership updates and writes.
     pub(super) fn send_pending(&mut self, peer: NodeId) {
         self.membership.send_updates(&mut self.cx, peer);
         self.membership.drop_sent_updates(&self.cx);
@@ -27,8 +27,8 @@ impl Node {
         self.cx.stall.record_gossip_round();
     }
 
-    /// Sends partners the membership updates that they lack.
-    /// Announcements ride along, so a tree that lost a node is repaired soon.
+    /// Floods pending membership updates to neighbors. Write announcements are piggybacked, so the broadcast
+    /// tree recovers quickly after losing a node.
     pub(super) fn flood(&mut self) {
         self.claim_bits();
         for peer in self.membership.start_flood(&mut self.cx) {
@@ -40,14 +40,16 @@ impl Node {
         self.cx.stall.record_gossip_round();
     }
 
-    /// Sends writes to `gossip_fanout` partners that lack any. The rounds continue until no partner lacks anything.
+    /// Sends pending writes to up to `gossip_fanout` neighbors, and schedules another round for the rest.
     fn gossip_with_neighbors(&mut self) {
         self.claim_bits();
+
         let mut waiting = self.cx.connected_neighbors();
         waiting.retain(|peer| {
             self.replication.strategy.has_gossip_for(&self.replication.replica, &self.cx, *peer)
         });
-        waiting.shuffle(&mut self.cx.random[NodePart::Replication]);
+        waiting.shuffle(&mut self.cx.random[Subsystem::Replication]);
+
         if waiting.len() > self.cx.config.gossip_fanout {
             self.cx.schedule_gossip(self.cx.now);
         }
@@ -56,7 +58,7 @@ impl Node {
         }
     }
 
-    /// Gives each partner a bit, with which the node remembers what it sent.
+    /// Assigns each neighbor a `LinkSet` bit for tracking what it has been sent.
     fn claim_bits(&mut self) {
         for peer in self.cx.neighbors.iter() {
             let claim = self.cx.links.claim_bit(peer, |other| self.cx.neighbors.contains(other));
@@ -67,9 +69,9 @@ impl Node {
         }
     }
 
-    /// Sends updates to `gossip_fanout` random members. Nobody knows who lacks an update, so each one is sent a limited number of times.
+    /// Gossips to `gossip_fanout` random members, and schedules another round if retransmissions remain.
     fn gossip_with_random_peers(&mut self) {
-        for peer in self.cx.random_members(NodePart::Replication, self.cx.config.gossip_fanout) {
+        for peer in self.cx.random_members(Subsystem::Replication, self.cx.config.gossip_fanout) {
             self.push_to(peer);
         }
         if self.replication.strategy.finish_gossip_round() || self.membership.has_updates() {
@@ -79,20 +81,20 @@ impl Node {
 
     fn push_to(&mut self, peer: NodeId) {
         let updates = self.membership.take_piggyback(&mut self.cx, peer);
-        // Writes need a connection. An empty message opens one.
+        // Writes need an open connection, so send an empty message to establish one if necessary.
         if !updates.is_empty() || !self.cx.links.is_up(peer) {
-            self.cx.send(peer, Channel::Datagram, Cause::Updates, Body::Updates(updates));
+            self.cx.send(peer, Channel::Datagram, MessageCategory::Updates, Body::Updates(updates));
         }
         self.replication.piggyback(&mut self.cx, peer);
     }
 
-    /// Tells all connected peers that this node leaves the cluster.
+    /// Leaves the cluster gracefully, notifying all connected peers.
     pub(super) fn leave(&mut self) {
         self.replication.replica.send_all_backlogs(&mut self.cx);
         let leave_update = self.membership.leave(&mut self.cx);
         for peer in self.cx.links.peers().collect::<Vec<_>>() {
-            self.cx.send(peer, Channel::Stream, Cause::Leave, Body::Updates(vec![leave_update]));
+            self.cx.send(peer, Channel::Stream, MessageCategory::Leave, Body::Updates(vec![leave_update]));
         }
-        self.cx.stage = Stage::Gone;
+        self.cx.stage = Stage::Left;
     }
 }

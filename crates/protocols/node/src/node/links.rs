@@ -1,16 +1,16 @@
-//! The connections of a node.
+//! Per-connection state.
 
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{
     util::PeerMap,
-    wire::{Hello, Names},
+    wire::{Hello, IdEncoding},
 };
 
-/// A set of connections, one bit for each.
+/// A bitset of connections.
 pub(crate) type LinkSet = u64;
 
-/// All connections that are up. Only the module `node` opens and closes them.
+/// The open connections. Only the `node` module adds and removes them.
 #[derive(Debug, Default)]
 pub(crate) struct PeerLinks {
     links: PeerMap<Link>,
@@ -20,13 +20,14 @@ pub(crate) struct PeerLinks {
 
 #[derive(Debug)]
 struct Link {
-    /// The bit of this connection. 0 if all bits are in use; the node then cannot remember what it sent to the peer.
+    /// This connection's bit, or 0 if none was free, in which case we can't track what it has been sent.
     bit: LinkSet,
-    /// The length of the roster, if both ends have the same. They know the addresses of its members.
-    common_roster: u32,
-    /// The number of members with short names.
-    named: u32,
-    /// The last Hello to the peer and the length of the log at that time, until the peer's Hello arrives.
+    /// The number of initial members if both ends have the same ones, and so know their addresses. Otherwise
+    /// 0.
+    shared_initial_count: u32,
+    /// Number of members that can be encoded by index.
+    indexed_members: u32,
+    /// Our last Hello and the log length when we sent it, held until the peer's Hello arrives.
     pending_hello: Option<Box<(Hello, u64)>>,
     awaits_first_hello: bool,
     /// The hash of the peer's member table at the last Hello, until this node sends its own table.
@@ -34,12 +35,12 @@ struct Link {
     contact: Liveness,
 }
 
-/// The contact with a peer. It is part of the link, because each message needs both.
+/// Liveness timestamps for a peer, stored with the link because every message touches both.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Liveness {
     /// The time of the last message from the peer.
     pub(crate) heard_at: Time,
-    /// The time since which both ends have reached each other.
+    /// Start of the current period of uninterrupted contact.
     pub(crate) since: Time,
 }
 
@@ -50,7 +51,7 @@ pub(in crate::node) enum BitClaim {
     Unchanged,
     /// The connection got a free bit.
     Assigned,
-    /// The connection got this bit from another one. The node must forget what it sent over the bit.
+    /// The bit was taken from another connection, so any state associated with it must be reset.
     Reassigned(LinkSet),
 }
 
@@ -58,10 +59,11 @@ impl PeerLinks {
     /// Opens a connection. Returns the bit of the connection that it replaces.
     pub(in crate::node) fn open(&mut self, now: Time, peer: NodeId) -> LinkSet {
         let replaced = self.close(peer);
+
         let link = Link {
             bit: 0,
-            common_roster: 0,
-            named: 0,
+            shared_initial_count: 0,
+            indexed_members: 0,
             pending_hello: None,
             awaits_first_hello: true,
             table_hash: None,
@@ -79,7 +81,7 @@ impl PeerLinks {
         bit
     }
 
-    /// Gives a connection a bit if it has none. If no bit is free, it takes the bit of a peer that does not need one.
+    /// Ensures that a connection has a bit. If none is free, takes one from a peer that doesn't need it.
     pub(in crate::node) fn claim_bit(
         &mut self,
         peer: NodeId,
@@ -88,6 +90,7 @@ impl PeerLinks {
         if !self.is_up(peer) || self.bit(peer) != 0 {
             return BitClaim::Unchanged;
         }
+
         let lowest_free_bit = !self.used_mask & self.used_mask.wrapping_add(1);
         let (bit, claim) = if lowest_free_bit == 0 {
             let mut links = self.links.iter_mut();
@@ -99,17 +102,18 @@ impl PeerLinks {
         } else {
             (lowest_free_bit, BitClaim::Assigned)
         };
+
         let Some(link) = self.links.get_mut(peer) else { return BitClaim::Unchanged };
         link.bit = bit;
         self.used_mask |= bit;
         claim
     }
 
-    pub(crate) fn contact(&self, peer: NodeId) -> Option<Liveness> {
+    pub(crate) fn liveness(&self, peer: NodeId) -> Option<Liveness> {
         self.links.get(peer).map(|link| link.contact)
     }
 
-    pub(crate) fn contact_mut(&mut self, peer: NodeId) -> Option<&mut Liveness> {
+    pub(crate) fn liveness_mut(&mut self, peer: NodeId) -> Option<&mut Liveness> {
         self.links.get_mut(peer).map(|link| &mut link.contact)
     }
 
@@ -117,7 +121,7 @@ impl PeerLinks {
         self.links.contains(peer)
     }
 
-    /// All connected peers, ascending.
+    /// All connected peers, in ascending order.
     pub(crate) fn peers(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.links.peers()
     }
@@ -127,29 +131,29 @@ impl PeerLinks {
         self.links.get(peer).map_or(0, |link| link.bit)
     }
 
-    /// How messages to a peer name members.
-    pub(crate) fn names(&self, peer: NodeId) -> Names {
-        match self.named(peer) {
-            0 => Names::Full,
-            named => Names::Roster(named),
+    /// Returns the member ID encoding to use with `peer`.
+    pub(crate) fn id_encoding(&self, peer: NodeId) -> IdEncoding {
+        match self.indexed_members(peer) {
+            0 => IdEncoding::FullId,
+            indexed_members => IdEncoding::Indexed(indexed_members),
         }
     }
 
-    /// The number of members that have short names in messages to a peer.
-    pub(crate) fn named(&self, peer: NodeId) -> u32 {
-        self.links.get(peer).map_or(0, |link| link.named)
+    /// Number of members that can be encoded by index in messages to `peer`.
+    pub(crate) fn indexed_members(&self, peer: NodeId) -> u32 {
+        self.links.get(peer).map_or(0, |link| link.indexed_members)
     }
 
-    /// Both ends of a connection have agreed on short names for this number of members.
-    pub(in crate::node) fn set_named(&mut self, peer: NodeId, named: u32) {
+    /// Records that both ends agreed to encode the first `indexed_members` members by index.
+    pub(in crate::node) fn set_named(&mut self, peer: NodeId, indexed_members: u32) {
         if let Some(link) = self.links.get_mut(peer) {
-            link.named = named;
+            link.indexed_members = indexed_members;
         }
     }
 
-    /// The length of the roster that a peer has too. 0 if it has another one, or none.
-    pub(crate) fn common_roster(&self, peer: NodeId) -> u32 {
-        self.links.get(peer).map_or(0, |link| link.common_roster)
+    /// Returns the length of the initial member list shared with `peer`, or 0 if there is none.
+    pub(crate) fn shared_initial_count(&self, peer: NodeId) -> u32 {
+        self.links.get(peer).map_or(0, |link| link.shared_initial_count)
     }
 
     /// Whether both ends have exchanged their latest Hello.
@@ -157,38 +161,42 @@ impl PeerLinks {
         self.links.get(peer).is_some_and(|link| link.pending_hello.is_none())
     }
 
-    /// Whether a connection is up, and no Hello has arrived over it.
-    /// The peer wrote any message that arrives before the Hello while it did not have this connection yet.
+    /// Whether the connection is open but hasn't delivered a Hello yet. Anything that arrives before the
+    /// Hello was queued before the peer knew of this connection.
     pub(in crate::node) fn awaits_first_hello(&self, peer: NodeId) -> bool {
         self.links.get(peer).is_some_and(|link| link.awaits_first_hello)
     }
 
-    /// Notes a Hello to a peer. `log_end` is the present length of this node's log.
+    /// Records an outgoing Hello along with the current log length.
     pub(in crate::node) fn record_sent_hello(&mut self, peer: NodeId, hello: Hello, log_end: u64) {
         if let Some(link) = self.links.get_mut(peer) {
             link.pending_hello = Some(Box::new((hello, log_end)));
         }
     }
 
-    /// Takes in a peer's Hello. Returns this node's own Hello and the length of its log at that time.
-    /// Returns `None` if this node has not sent one.
+    /// Completes a Hello exchange. Returns our Hello and the log length when we sent it, or `None` if we have
+    /// none pending.
     pub(in crate::node) fn accept_hello(
         &mut self,
         peer: NodeId,
         theirs: &Hello,
-        roster_len: usize,
+        initial_count: usize,
     ) -> Option<(Hello, u64)> {
         let link = self.links.get_mut(peer)?;
         let (mine, log_end) = *link.pending_hello.take()?;
+
         link.awaits_first_hello = false;
-        link.table_hash = Some(theirs.members);
-        link.common_roster =
-            if mine.roster == theirs.roster { u32::try_from(roster_len).unwrap_or(u32::MAX) } else { 0 };
-        link.named = link.named.max(link.common_roster);
+        link.table_hash = Some(theirs.members_hash);
+        link.shared_initial_count = if mine.initial_members_hash == theirs.initial_members_hash {
+            u32::try_from(initial_count).unwrap_or(u32::MAX)
+        } else {
+            0
+        };
+        link.indexed_members = link.indexed_members.max(link.shared_initial_count);
         Some((mine, log_end))
     }
 
-    /// The hash of a peer's member table at the last Hello. Returns it once.
+    /// Takes the member table hash from the peer's last Hello.
     pub(in crate::node) fn take_table_hash(&mut self, peer: NodeId) -> Option<u64> {
         self.links.get_mut(peer)?.table_hash.take()
     }

@@ -1,15 +1,19 @@
-//! Describes the node to the benchmark: its configuration, its connections, and estimates of its resources.
-//! docs/design/method.md lists the constants.
+//! Integration with the harness: configuration, connection parameters and resource estimates.
+//!
+//! The constants are documented in docs/design/method.md.
 
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    ClusterShape, Footprint, LinkConfig, NodeId, PacketRates, ProtocolSpec, Unsupported, idle_connections,
+    ClusterShape, Footprint, NodeId, PacketRates, PoolConfig, ProtocolSpec, Unsupported, idle_connections,
 };
 
-use crate::{Config, Node, NodeSettings, Peers, membership::detector::PERIODS_PER_PROBE, sync::Cost};
+use crate::{
+    Config, Node, NodeSettings, Peers, membership::detector::PERIODS_PER_PROBE, sync::TrafficEstimate,
+};
 
-/// The longest time that partners delay an acknowledgement of QUIC. A lost packet waits for it, and so does each write behind it.
+/// Maximum QUIC ack delay between neighbors. Kept short because it delays loss recovery, and with it every
+/// write queued behind a lost packet.
 const ACK_DELAY: Duration = Duration::from_millis(2);
 
 /// Packets per node for each probe.
@@ -21,40 +25,42 @@ impl ProtocolSpec for Node {
 
     fn config(node: &NodeSettings, cluster: &ClusterShape) -> Arc<Config> {
         let prefers_own_zone =
-            node.zone_aware && node.kind_of_peers() == Peers::Sticky && !cluster.zones.is_empty();
+            node.zone_aware && node.peer_selection() == Peers::Sticky && !cluster.zones.is_empty();
         let zones = prefers_own_zone.then(|| cluster.zones.as_slice().into());
-        // A scenario that stops each node at some time has no fixed seed nodes.
+        // There are no fixed seed nodes if the scenario stops every node at some point.
         let seed_nodes =
             if cluster.seed_nodes.is_empty() { vec![NodeId(0)] } else { cluster.seed_nodes.clone() };
+
         let mut config = Config {
-            pool: Some(Arc::default()),
+            shared_cache: Some(Arc::default()),
             zones,
             seed_nodes,
             bundles_pages: cluster.allows_bundles,
             ..Config::from(node)
         };
-        // Agreement runs in gossip rounds under any strategy.
+
+        // Consensus uses the gossip interval regardless of the sync strategy.
         if cluster.has_proposals {
             config.gossip_interval = node.gossip_interval;
         }
         Arc::new(config)
     }
 
-    fn limits(node: &NodeSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
-        Ok(match node.kind_of_peers() {
-            // A node probes its partners in turn.
-            Peers::Sticky => LinkConfig {
+    fn limits(node: &NodeSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
+        Ok(match node.peer_selection() {
+            // Neighbors are probed round-robin, so a connection can be idle for a full cycle.
+            Peers::Sticky => PoolConfig {
                 ack_delay: ACK_DELAY,
-                ..LinkConfig::with_idle_gap(node.neighbors as u32 * PERIODS_PER_PROBE * node.protocol_period)
+                ..PoolConfig::with_idle_gap(node.neighbors as u32 * PERIODS_PER_PROBE * node.protocol_period)
             },
-            Peers::Uniform => LinkConfig::for_random_peers(cluster.total_nodes),
+            Peers::Uniform => PoolConfig::for_random_peers(cluster.total_nodes),
         })
     }
 
     fn footprint(node: &NodeSettings, cluster: &ClusterShape) -> Footprint {
         let cost = (node.sync.definition().cost)(&Config::from(node), cluster);
         Footprint {
-            connections: match node.kind_of_peers() {
+            connections: match node.peer_selection() {
                 Peers::Sticky => node.neighbors,
                 Peers::Uniform => idle_connections(cluster.total_nodes),
             },
@@ -65,16 +71,17 @@ impl ProtocolSpec for Node {
     }
 }
 
-fn packet_rates(node: &NodeSettings, cluster: &ClusterShape, cost: &Cost) -> PacketRates {
-    let periods_per_probe = match node.kind_of_peers() {
+fn packet_rates(node: &NodeSettings, cluster: &ClusterShape, cost: &TrafficEstimate) -> PacketRates {
+    let periods_per_probe = match node.peer_selection() {
         Peers::Sticky => PERIODS_PER_PROBE,
         Peers::Uniform => 1,
     };
     let probes_per_second = 1.0 / (node.protocol_period * periods_per_probe).as_secs_f64();
-    let unconnected_fraction = match node.kind_of_peers() {
+    let unconnected_fraction = match node.peer_selection() {
         Peers::Sticky => 0.0,
         Peers::Uniform => 1.0 - (idle_connections(cluster.nodes) as f64 / cluster.nodes as f64).min(1.0),
     };
+
     PacketRates {
         idle_packets_per_second: PACKETS_PER_PROBE * probes_per_second,
         packets_per_write: cost.packets_per_write,

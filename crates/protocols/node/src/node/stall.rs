@@ -1,6 +1,6 @@
-//! The behaviour of a node while the operating system accepts no packets.
+//! Models blocking sends while the operating system isn't accepting packets.
 
-/// While packets are blocked, each loop of the node runs until it sends one. Then it waits for the end of the stall.
+/// While the socket is blocked, the probe and gossip loops each run until their next send and then stall.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StallDetector {
     blocked: bool,
@@ -22,22 +22,20 @@ impl StallDetector {
         std::mem::take(self).blocked
     }
 
-    /// The failure detector has sent a packet.
+    /// Records a send by the failure detector.
     pub(crate) const fn record_probe(&mut self) {
         self.probe_is_stuck = self.blocked;
     }
 
-    /// The gossip loops have sent a packet.
+    /// Records a send by a gossip loop.
     pub(crate) const fn record_gossip_round(&mut self) {
         self.gossip_is_stuck = self.blocked;
     }
 
-    /// Whether the failure detector continues.
     pub(crate) const fn may_probe(self) -> bool {
         !self.probe_is_stuck
     }
 
-    /// Whether the gossip loops continue.
     pub(crate) const fn may_gossip(self) -> bool {
         !self.gossip_is_stuck
     }
@@ -48,16 +46,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_loop_runs_until_it_sends_and_all_continue_after_the_stall() {
+    fn stall_blocks_each_loop_after_its_first_send() {
         let mut stall = StallDetector::default();
         stall.record_probe();
         assert!(stall.may_probe());
+
         stall.block();
         stall.record_probe();
-        assert!(!stall.may_probe() && stall.may_gossip());
+        assert!(!stall.may_probe());
+        assert!(stall.may_gossip());
         stall.record_gossip_round();
         assert!(!stall.may_gossip());
-        assert!(stall.release() && !stall.release());
-        assert!(stall.may_probe() && stall.may_gossip());
+
+        assert!(stall.release());
+        assert!(!stall.release());
+        assert!(stall.may_probe());
+        assert!(stall.may_gossip());
     }
 }

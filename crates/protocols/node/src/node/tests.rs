@@ -1,4 +1,4 @@
-//! Replication alone: five nodes without failure detector, connected by pipes that keep the order and are cut at random.
+//! Tests replication without failure detection, on five nodes whose ordered connections fail at random.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -6,13 +6,13 @@ use std::{
 };
 
 use rand::RngExt;
-use rumormill_protocol::{Contact, Dot, Event, NodeId, Output, Start, Time, WarmBoot, generator};
+use rumormill_protocol::{Contact, Dot, Event, NodeId, Output, StartParams, Time, WarmBoot, seeded_rng};
 
-use super::{Context, NodePart, Stage};
+use super::{Context, Stage, Subsystem};
 use crate::{
     config::{Config, SyncStrategy},
     replication::{
-        HelloOutcome, LinkChange, LocalWrite, Replication, SyncTimer, send_flow_ack, store::BootState,
+        HelloOutcome, LinkChange, LocalWrite, Replication, SyncTimer, send_flow_ack, store::WarmBootState,
     },
     sync,
     wire::Body,
@@ -26,19 +26,21 @@ struct Node {
     applied: Vec<Dot>,
 }
 
-/// Messages under way, by sender and receiver.
+/// In-flight messages by sender and receiver.
 type Pipes = BTreeMap<(NodeId, NodeId), VecDeque<Body>>;
 
 impl Node {
     fn new(number: u32, strategy: SyncStrategy) -> Self {
         let address = ([127, 0, 0, 1], 1).into();
-        let roster = (0..NODES).map(|number| Contact { id: NodeId(number), address }).collect();
+        let contacts = (0..NODES).map(|number| Contact { id: NodeId(number), address }).collect();
         let config = Arc::new(Config::from(strategy));
-        let start = Start { me: NodeId(number), address, generation: 0, seed: u64::from(number) };
+        let start = StartParams { me: NodeId(number), address, generation: 0, seed: u64::from(number) };
+
         let mut cx = Context::new(&config, &start, Time::ZERO);
-        cx.members.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, Vec::new())))));
+        cx.members.load(Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(contacts, Vec::new())))));
         cx.stage = Stage::Running;
-        cx.neighbors.recompute(cx.start.me, &cx.members, None, cx.now, &mut cx.random[NodePart::Membership]);
+        cx.neighbors.recompute(cx.start.me, &cx.members, None, cx.now, &mut cx.random[Subsystem::Membership]);
+
         let mut replication = sync::start(&config);
         replication.strategy.begin(&mut cx);
         Self { cx, replication, applied: Vec::new() }
@@ -64,7 +66,7 @@ impl Node {
         match body {
             Body::Hello(theirs) => {
                 if let Some((mine, log_end)) = cx.links.accept_hello(from, &theirs, NODES as usize) {
-                    let equal_at = (mine.state == theirs.state).then_some(log_end);
+                    let equal_at = (mine.state_hash == theirs.state_hash).then_some(log_end);
                     let hello_outcome = HelloOutcome { peer: from, equal_at, recent_only: false };
                     replication.strategy.hello_exchanged(&mut replication.replica, cx, hello_outcome);
                 }
@@ -76,11 +78,13 @@ impl Node {
             Body::Rumors(entries) => replication.handle_rumors(cx, from, &entries),
             Body::Versions(digest) => replication.handle_versions(cx, from, &digest),
             Body::FullState(page) => replication.handle_full_state(cx, from, &page),
-            Body::IHave(dots) | Body::Changes(dots) => replication.handle_ihave(cx, from, &dots),
-            Body::Run { after, entries } => replication.handle_run(cx, from, after, &entries),
+            Body::IHave(dots) | Body::ChangedVersions(dots) => replication.handle_ihave(cx, from, &dots),
+            Body::SparseWrites { after, entries } => {
+                replication.handle_sparse_writes(cx, from, after, &entries)
+            }
             Body::FlowAckRequest => send_flow_ack(cx, from),
             Body::FlowAck { arrived_at_us } => replication.replica.handle_flow_ack(cx, from, arrived_at_us),
-            ref body @ (Body::Exchange | Body::Graft | Body::Prune | Body::Wave(_)) => {
+            ref body @ (Body::SyncRequest | Body::Graft | Body::Prune | Body::Wave(_)) => {
                 replication.strategy.handle_message(&mut replication.replica, cx, from, body);
             }
             other => panic!("{other:?}"),
@@ -92,6 +96,7 @@ impl Node {
         let cx = &mut self.cx;
         let Replication { replica, strategy } = &mut self.replication;
         cx.now = now;
+
         replica.request_next(cx);
         strategy.request_missing(replica, cx);
         for timer in [SyncTimer::Round, SyncTimer::Maintenance] {
@@ -99,6 +104,7 @@ impl Node {
                 strategy.handle_timeout(replica, cx);
             }
         }
+
         replica.send_batches(cx);
         cx.connected_neighbors().into_iter().for_each(|peer| strategy.piggyback(replica, cx, peer));
     }
@@ -119,37 +125,42 @@ impl Node {
 }
 
 #[test]
-fn all_nodes_apply_each_write_once_whatever_connections_end() {
+fn writes_apply_once_despite_dropped_connections() {
     // Rumors rely on probes to find what they missed, and these nodes don't probe.
-    let strategies = || SyncStrategy::all().filter(|strategy| Config::from(*strategy).is_sticky());
+    let strategies =
+        || SyncStrategy::all().filter(|strategy| Config::from(*strategy).has_persistent_neighbors());
     for (seed, strategy) in (0..30).flat_map(|seed| strategies().map(move |strategy| (seed, strategy))) {
-        let mut random = generator(seed);
+        let mut random = seeded_rng(seed);
         let mut nodes: Vec<Node> = (0..NODES).map(|number| Node::new(number, strategy)).collect();
         let mut pipes = Pipes::new();
         let pairs =
             || (0..NODES).flat_map(|from| (from + 1..NODES).map(move |to| (NodeId(from), NodeId(to))));
+
         for step in 0..3_000u64 {
-            let ends = step >= 1_500;
+            // The second half has no failures or writes, so that the nodes can converge.
+            let is_draining = step >= 1_500;
             for (from, to) in pairs() {
                 let is_up = pipes.contains_key(&(from, to));
-                if !is_up && (ends || random.random_bool(0.02)) {
+                if !is_up && (is_draining || random.random_bool(0.02)) {
                     for (from, to) in [(from, to), (to, from)] {
                         pipes.insert((from, to), VecDeque::new());
                         nodes[from.index()].open(to);
                     }
-                } else if is_up && !ends && random.random_bool(0.01) {
+                } else if is_up && !is_draining && random.random_bool(0.01) {
                     for (from, to) in [(from, to), (to, from)] {
                         pipes.remove(&(from, to));
                         nodes[from.index()].close(to);
                     }
                 }
             }
-            if !ends && random.random_bool(0.1) {
+
+            if !is_draining && random.random_bool(0.1) {
                 let Node { cx, replication, .. } = &mut nodes[random.random_range(0..NODES as usize)];
                 let key = format!("k{}", random.random_range(0..1_000));
                 let write = LocalWrite { number: 1, key: key.into(), value: Some(Arc::from([1])) };
                 replication.write(cx, write);
             }
+
             for ((from, to), pipe) in &mut pipes {
                 if random.random_bool(0.5)
                     && let Some(body) = pipe.pop_front()
@@ -157,11 +168,13 @@ fn all_nodes_apply_each_write_once_whatever_connections_end() {
                     nodes[to.index()].receive(*from, body);
                 }
             }
+
             for node in &mut nodes {
                 node.tick(Time(step * 20_000_000));
                 node.drain(&mut pipes);
             }
         }
+
         let written: BTreeSet<Dot> = nodes.iter().flat_map(|node| node.applied.iter().copied()).collect();
         assert!(written.len() > 100);
         for node in &nodes {

@@ -1,4 +1,4 @@
-//! The timers of a node: when it wants to be woken, and what it does then.
+//! Timer scheduling and dispatch.
 
 use rumormill_protocol::{Output, Time};
 
@@ -7,19 +7,19 @@ use crate::{
     replication::SyncTimer,
 };
 
-/// The timers of a node. Timers that are due together run in this order.
+/// Timers that are due at the same time fire in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Timer {
-    /// Dial overdue partners, or compute the partners again.
+    /// Dial overdue neighbors, or recompute the neighbor set.
     Neighbors,
-    /// A suspicion runs out.
+    /// Expire suspicions.
     Suspicion,
-    /// Repeat a ping, ask helpers, or report a missing ack as a helper.
+    /// Resend a ping, probe indirectly or send a nack.
     Probe,
     /// Start a protocol period.
     Period,
     Gossip,
-    /// Send writes that waited for a batch.
+    /// Flush batched writes.
     Batch,
     SyncRound,
     /// Request missing writes from the next peer.
@@ -28,10 +28,10 @@ enum Timer {
     Seeds,
     /// Stop waiting for the writes of earlier generations.
     LocalWrites,
-    /// Drop the names and keys of members that have left.
+    /// Drop the IDs and keys of members that have left.
     Expiry,
     /// Request announced writes that did not arrive.
-    Missing,
+    MissingWrites,
     SyncMaintenance,
     Election,
     Consensus,
@@ -52,15 +52,15 @@ impl Timer {
         Self::Seeds,
         Self::LocalWrites,
         Self::Expiry,
-        Self::Missing,
+        Self::MissingWrites,
         Self::SyncMaintenance,
         Self::Election,
         Self::Consensus,
         Self::Flood,
     ];
 
-    /// Whether this timer waits while the operating system accepts no packets. Suspicions and leases decide that themselves.
-    const fn is_held(self, stall: StallDetector) -> bool {
+    /// Whether a blocked socket suspends this timer. Suspicions and leases handle stalls themselves.
+    const fn is_suspended(self, stall: StallDetector) -> bool {
         match self {
             Self::Suspicion | Self::Election | Self::Consensus => false,
             Self::Probe | Self::Period => !stall.may_probe(),
@@ -70,7 +70,7 @@ impl Timer {
 }
 
 impl Node {
-    /// The time of a timer, if it runs.
+    /// Returns a timer's deadline, if it is armed.
     fn deadline(&self, timer: Timer) -> Option<Time> {
         match timer {
             Timer::Neighbors => self.cx.neighbors.next_deadline(),
@@ -81,29 +81,31 @@ impl Node {
             Timer::Batch => self.replication.replica.next_batch(),
             Timer::Flood => self.membership.next_flood(&self.cx).map(|at| at.max(self.cx.now)),
             Timer::SyncRound => self.replication.strategy.deadline(SyncTimer::Round),
-            Timer::CatchUp => self.replication.replica.next_source(),
+            Timer::CatchUp => self.replication.replica.source_deadline(),
             Timer::Seeds => self.seeds_due,
             Timer::LocalWrites => self.replication.next_recovery(),
             Timer::Expiry => self.cx.members.next_expiry().map(|at| at.max(self.cx.now)),
-            Timer::Missing => self.replication.replica.next_request(),
+            Timer::MissingWrites => self.replication.replica.next_request(),
             Timer::SyncMaintenance => self.replication.strategy.deadline(SyncTimer::Maintenance),
             Timer::Election => self.quorum.next_election(),
             Timer::Consensus => self.quorum.next_consensus(),
         }
     }
 
-    /// The time of the next timer. Timers that must wait for blocked packets do not count.
+    /// Returns the earliest deadline, ignoring timers that are suspended by a blocked socket.
     pub(super) fn next_deadline(&self) -> Option<Time> {
         const NEVER: Time = Time(u64::MAX);
+
         let mut first = NEVER;
         for timer in Timer::ALL {
             if let Some(at) = self.deadline(timer)
                 && at < first
-                && !timer.is_held(self.cx.stall)
+                && !timer.is_suspended(self.cx.stall)
             {
                 first = at;
             }
         }
+
         (first != NEVER).then_some(first)
     }
 
@@ -113,7 +115,8 @@ impl Node {
             if timer == Timer::Election {
                 self.finish();
             }
-            if self.deadline(timer).is_some_and(|at| at <= self.cx.now) && !timer.is_held(self.cx.stall) {
+            if self.deadline(timer).is_some_and(|at| at <= self.cx.now) && !timer.is_suspended(self.cx.stall)
+            {
                 self.run(timer);
             }
         }
@@ -141,7 +144,9 @@ impl Node {
                     self.replication.replica.expire(cx, member);
                 }
             }
-            Timer::Missing => self.replication.strategy.request_missing(&mut self.replication.replica, cx),
+            Timer::MissingWrites => {
+                self.replication.strategy.request_missing(&mut self.replication.replica, cx)
+            }
             Timer::Election => self.quorum.run_election(cx),
             Timer::Consensus => self.quorum.run_consensus(cx),
         }
@@ -150,7 +155,7 @@ impl Node {
     fn update_neighbors(&mut self) {
         let cx = &mut self.cx;
         for peer in cx.neighbors.take_overdue_dials(cx.now) {
-            cx.output(Output::Connect(peer));
+            cx.output(Output::Pin(peer));
         }
         if cx.neighbors.is_recompute_due(cx.now) {
             self.choose_neighbors();
@@ -161,12 +166,14 @@ impl Node {
     fn begin_period(&mut self) {
         self.membership.begin_period(&self.cx);
         self.ping_seeds();
+
         if let Some(probed) = self.membership.probe(&mut self.cx) {
-            self.offer_names(probed);
-            if self.cx.config.is_sticky() {
+            self.offer_member_index(probed);
+            if self.cx.config.has_persistent_neighbors() {
                 self.send_pending(probed);
             }
         }
+
         self.membership.check_suspects(&mut self.cx);
         self.membership.check_recently_dead(&mut self.cx);
         self.membership.ping_dead(&mut self.cx);

@@ -1,25 +1,26 @@
-//! The election of a leader by majority, for a lease at a time.
+//! Lease-based leader election, after `PaxosLease` (Trencséni, Gazsó and Reinhardt, 2012).
 //!
-//! A node without a leader for a lease stands for election. It sends a wave that asks all others for their votes,
-//! and the echo counts them ([`Echo`]). A node with the votes of a majority of all members leads, and renews
-//! the votes by another wave at each quarter of the lease. A voter promises to vote for nobody else for
-//! some time. The leader counts this time from the start of the wave. So it stops leading before any
-//! voter may vote for another node (leases as in PaxosLease: Trencséni, Gazsó, Reinhardt, 2012).
-//! Any two majorities have a member in common. So there are never two leaders, as long as the clocks of
-//! the nodes run equally fast, and for a fixed set of members. Nothing is written to disk.
-//! A restarted node votes only after all promises that it may have given have run out.
+//! A node that has had no leader for a lease period campaigns: it floods a vote request (a *wave*) and counts
+//! the replies with an [`Echo`]. With votes from a majority of all members it becomes the leader, and renews
+//! them with another wave every quarter lease. Nodes campaign in [`rank`] order, so there is usually only one
+//! candidate at a time.
 //!
-//! A candidate without a majority polls next: it asks who would vote for it, which binds nobody. It stands again
-//! as soon as a majority would. So no votes are blocked while the cluster is cut in two, and the first poll after
-//! the cut succeeds. Nodes also send each poll to some dead members, which connects both sides again.
+//! A candidate that fails runs nonbinding pre-votes, as in Raft, and only campaigns again once a majority
+//! would support it. No votes are tied up during a partition, so the first pre-vote after it heals succeeds.
+//! Pre-votes also go to a few dead members, which reconnects the two sides.
 //!
-//! All nodes know the order in which they stand ([`rank`]), so usually one stands at a time.
-//! Terms show other nodes which leader is the latest. Safety does not depend on them.
+//! # Correctness
+//!
+//! A vote is a time-limited promise not to vote for anyone else. The leader measures that time from the start
+//! of the wave, so it steps down before any promise expires. Because majorities intersect, there are never
+//! two leaders, provided that membership is fixed and clocks run at the same rate. Nothing is persisted, so a
+//! restarted node abstains until any promise it may have made has expired. Terms identify the most recent
+//! leader, but safety doesn't depend on them.
 
 use std::time::Duration;
 
 use rand::RngExt;
-use rumormill_protocol::{Cause, Channel, Event, NodeId, Status, Time, rank};
+use rumormill_protocol::{Channel, Event, MessageCategory, NodeId, Status, Time, rank};
 
 use super::{
     echo::Echo,
@@ -28,68 +29,66 @@ use super::{
     receivers,
 };
 use crate::{
-    node::{Context, NodePart, Stage},
+    node::{Context, Stage, Subsystem},
     util::earliest,
     wire::Body,
 };
 
-/// The most by which a term may exceed all known ones. A forged term could otherwise use up the numbers.
+/// Maximum jump beyond the highest known term, so that a forged message can't exhaust the term numbers.
 const TERM_STEP_MAX: u64 = 1 << 32;
 
-/// How often the time between two attempts doubles at most.
+/// Maximum backoff exponent between attempts.
 const DOUBLINGS_MAX: u32 = 2;
 
-/// The average number of dead members that all nodes together poll.
-const DEAD_MEMBERS_POLLED: f64 = 8.0;
-/// A node waits for silent peers for the lease divided by this number.
+/// Expected number of dead members contacted per pre-vote, across the whole cluster.
+const DEAD_MEMBERS_PER_PRE_VOTE: f64 = 8.0;
+/// We wait `lease / ECHO_TIMEOUT_DIVISOR` for replies before reporting without them.
 const ECHO_TIMEOUT_DIVISOR: u32 = 20;
-/// Late answers within the lease divided by this number are reported together.
+/// Late replies are batched for `lease / REPORT_DELAY_DIVISOR`.
 const REPORT_DELAY_DIVISOR: u32 = 80;
 
-/// The state of one node in the elections.
 #[derive(Debug, Default)]
 pub(super) struct ElectionState {
     lease: Duration,
     promise: Option<VotePromise>,
-    /// The node does not vote before this time, because it may have given a promise before its restart.
+    /// We abstain until this time, in case we made a promise before restarting.
     votes_from: Time,
-    /// The greatest term in which this node voted.
+    /// The highest term in which this node voted.
     voted_term: u64,
-    /// The greatest term that this node has received.
+    /// The highest term that this node has received.
     seen_term: u64,
-    /// Term and epoch of the latest wave of a leader that this node granted.
+    /// Term and epoch of the last lease renewal we granted.
     last_leader_wave: (u64, u64),
     leader: Option<(NodeId, u64)>,
-    /// The previous leader. Other nodes do not wait for its turn to stand for election.
+    /// Skipped in the campaign order, since it has probably failed.
     previous_leader: Option<NodeId>,
-    /// The time to stand for election.
-    stand_at: Option<Time>,
-    /// Failed attempts in a row.
+    campaign_at: Option<Time>,
+    /// Consecutive failed attempts.
     failures: u32,
-    /// Number and candidate of the latest poll.
-    poll: Option<(u64, NodeId)>,
+    /// Number and candidate of the latest pre-vote.
+    pre_vote: Option<(u64, NodeId)>,
     own_term: Option<OwnTerm>,
     wave: Option<(Candidacy, Echo<Votes>)>,
 }
 
-/// A promise to vote for nobody else.
+/// A promise not to vote for any other node.
 #[derive(Clone, Copy, Debug)]
 struct VotePromise {
     to: NodeId,
     until: Time,
 }
 
-/// This node's own attempt to become leader (epoch 0), or its time as leader.
+/// Our own campaign (epoch 0) or leadership.
 #[derive(Clone, Copy, Debug)]
 struct OwnTerm {
     term: u64,
     epoch: u64,
-    /// The start of the latest wave.
+    /// When we sent the latest wave.
     sent_at: Time,
-    /// The end of the attempt or of the time as leader, if no further votes arrive.
+    /// When the campaign or lease expires, unless more votes arrive.
     until: Time,
     next_wave: Time,
-    /// The least term with which all voters accept the next wave as the latest.
+    /// The lowest term that all voters will accept for the next wave.
     next_term: u64,
 }
 
@@ -103,82 +102,85 @@ impl ElectionState {
             self.own_term.map(|own| if own.epoch > 0 { own.until.min(own.next_wave) } else { own.until });
         let promise = if own.is_some() { None } else { self.promise.map(|promise| promise.until) };
         let echo = self.wave.as_ref().and_then(|(_, echo)| echo.deadline());
-        earliest([own, promise, self.stand_at, echo])
+        earliest([own, promise, self.campaign_at, echo])
     }
 
-    /// The longest time of an attempt.
     fn attempt_timeout(&self) -> Duration {
         self.lease / 2
     }
 
-    /// The time between the turns of two successive nodes to stand for election.
+    /// Delay between successive candidates in the campaign order.
     fn turn_interval(&self) -> Duration {
         self.lease / 8
     }
 
-    /// The number of the latest poll.
-    fn polls(&self) -> u64 {
-        self.poll.map_or(0, |(number, _)| number)
+    fn last_pre_vote(&self) -> u64 {
+        self.pre_vote.map_or(0, |(number, _)| number)
     }
 
     fn is_free(&self, now: Time, candidate: NodeId) -> bool {
         self.promise.is_none_or(|promise| promise.until <= now || promise.to == candidate)
     }
 
-    /// Gives a promise. It never shortens one.
+    /// Makes or extends a promise, but never shortens one.
     fn promise(&mut self, to: NodeId, until: Time) {
         let longer = self.promise.filter(|promise| promise.to == to && promise.until > until);
         self.promise = Some(longer.unwrap_or(VotePromise { to, until }));
     }
 
-    /// An answer without a vote, but with the term that a candidate must exceed or a leader must reach.
-    /// If most nodes have restarted, a new leader can have the term of an earlier one.
-    /// Nodes that remember the earlier leader then demand a later term.
+    /// Builds a reply with no vote, carrying the term that a candidate must exceed or a leader must reach.
+    ///
+    /// If most nodes have restarted, a new leader may reuse an old term. Nodes that remember the earlier
+    /// leader then demand a higher one.
     fn rejection(&self, candidacy: Candidacy) -> Votes {
-        let is_candidate = candidacy.epoch == 0 || candidacy.is_poll();
+        let is_candidate = candidacy.epoch == 0 || candidacy.is_pre_vote();
         let is_outdated = (candidacy.term, candidacy.epoch) < self.last_leader_wave;
         let term_min = self.last_leader_wave.0.saturating_add(u64::from(is_outdated));
         Votes { count: 0, term: if is_candidate { self.seen_term.max(self.voted_term) } else { term_min } }
     }
 
-    /// Whether this node votes for a wave and passes it on.
-    /// `electorate` is the number of voters that its sender knows, and `known` the number that this node knows.
-    /// A candidate that does not know all members would take too few votes for a majority.
+    /// Whether to vote for a wave and forward it.
+    ///
+    /// `electorate` and `known` are the sender's voter count and ours. A candidate that knows fewer voters is
+    /// rejected, because it would underestimate the majority.
     fn grants(&self, now: Time, candidacy: Candidacy, electorate: usize, known: usize) -> bool {
-        if candidacy.is_poll() {
-            let newer = Some((candidacy.epoch, candidacy.by)) > self.poll;
+        if candidacy.is_pre_vote() {
+            let newer = Some((candidacy.epoch, candidacy.candidate)) > self.pre_vote;
             return newer
                 && self.own_term.is_none()
-                && self.is_free(now, candidacy.by)
+                && self.is_free(now, candidacy.candidate)
                 && electorate >= known;
         }
+
         if candidacy.epoch == 0 {
-            return self.is_free(now, candidacy.by)
+            return self.is_free(now, candidacy.candidate)
                 && candidacy.term > self.voted_term
                 && electorate >= known;
         }
+
         let newer = (candidacy.term, candidacy.epoch) > self.last_leader_wave;
         let outranks_own = self.own_term.is_some_and(|own| own.epoch == 0 || candidacy.term > own.term);
-        newer && (self.is_free(now, candidacy.by) || outranks_own)
+        newer && (self.is_free(now, candidacy.candidate) || outranks_own)
     }
 
-    /// Plans the first attempt.
+    /// Schedules the first campaign.
     pub(super) fn begin(&mut self, cx: &mut Context) {
         let joins = cx.stage == Stage::Joining;
         let position = if joins { 0 } else { self.position(cx) };
         // A random phase separates the waves from all other periodic messages.
-        let phase: f64 = cx.random[NodePart::Quorum].random_range(0.0..1.0);
+        let phase: f64 = cx.random[Subsystem::Quorum].random_range(0.0..1.0);
         if cx.start.generation > 0 {
             self.votes_from = cx.now + self.lease;
         }
-        // A node that joins usually finds a leader.
+
+        // A joining node will usually find an existing leader.
         let wait = if joins { self.lease } else { Duration::ZERO };
-        self.stand_at =
+        self.campaign_at =
             Some(cx.now + wait + self.turn_interval() * (position + 1) + self.turn_interval().mul_f64(phase));
     }
 
-    /// The number of members that stand before this node.
-    /// The previous leader stands one place later, and the others do not wait for it.
+    /// Returns our position in the campaign order. The previous leader moves back one place, and the others
+    /// don't wait for it.
     fn position(&self, cx: &Context) -> u32 {
         let me = cx.start.me;
         let before = cx.members.known().filter(|(member, state)| {
@@ -189,7 +191,7 @@ impl ElectionState {
         u32::try_from(before.count()).unwrap_or(u32::MAX / 2) + u32::from(self.previous_leader == Some(me))
     }
 
-    /// Does what is due.
+    /// Handles expired timers.
     pub(super) fn run(&mut self, cx: &mut Context) {
         let is_over = match (self.own_term, self.promise) {
             (Some(own), _) => own.until <= cx.now,
@@ -197,31 +199,32 @@ impl ElectionState {
             (None, None) => false,
         };
         if is_over {
-            // If this node's candidate has no majority, this node would not get one either.
+            // If the candidate we backed didn't get a majority, neither would we.
             if self.leader.is_none() {
                 self.failures += 1;
             }
             self.promise = None;
-            self.follow_nobody(cx);
+            self.clear_leader(cx);
         } else if self.own_term.is_some_and(|own| own.epoch > 0 && own.next_wave <= cx.now) {
             self.renew(cx);
         }
-        if self.stand_at.is_some_and(|at| at <= cx.now) {
-            if self.failures > 0 { self.take_poll(cx) } else { self.campaign(cx) }
+
+        if self.campaign_at.is_some_and(|at| at <= cx.now) {
+            if self.failures > 0 { self.start_pre_vote(cx) } else { self.campaign(cx) }
         }
         self.send_due_report(cx);
     }
 
-    /// Ends this node's promise to a member that left or restarted.
-    pub(super) fn lose(&mut self, cx: &mut Context, member: NodeId) {
+    /// Releases our promise to a member that left or restarted.
+    pub(super) fn release_vote_for(&mut self, cx: &mut Context, member: NodeId) {
         if self.promise.is_some_and(|promise| promise.to == member) {
             self.promise = None;
-            self.follow_nobody(cx);
+            self.clear_leader(cx);
         }
     }
 
-    /// This node neither leads nor follows anyone. It waits for its turn to stand.
-    fn follow_nobody(&mut self, cx: &mut Context) {
+    /// Steps down or forgets the leader, and waits for our turn to campaign.
+    fn clear_leader(&mut self, cx: &mut Context) {
         self.own_term = None;
         self.wave = None;
         let lost = self.leader.take();
@@ -229,6 +232,7 @@ impl ElectionState {
             self.previous_leader = Some(leader);
             self.failures = 0;
         }
+
         self.wait_for_turn(cx);
         if lost.is_some() {
             cx.emit(Event::LeaderLost);
@@ -241,79 +245,86 @@ impl ElectionState {
             let doublings = self.failures.min(DOUBLINGS_MAX);
             wait += self
                 .turn_interval()
-                .mul_f64(cx.random[NodePart::Quorum].random_range(0.0..f64::from(1u32 << doublings)));
+                .mul_f64(cx.random[Subsystem::Quorum].random_range(0.0..f64::from(1u32 << doublings)));
         }
-        self.stand_at = Some(cx.now + wait);
+        self.campaign_at = Some(cx.now + wait);
     }
 
-    /// Asks who would vote for this node.
-    fn take_poll(&mut self, cx: &mut Context) {
+    /// Asks who would vote for us, without binding them.
+    fn start_pre_vote(&mut self, cx: &mut Context) {
         self.wait_for_turn(cx);
         if cx.stage == Stage::Running && cx.now >= self.votes_from {
-            let number = self.polls().saturating_add(1);
-            self.poll = Some((number, cx.start.me));
-            self.begin_wave(cx, None, Candidacy::poll(number, cx.start.me));
+            let number = self.last_pre_vote().saturating_add(1);
+            self.pre_vote = Some((number, cx.start.me));
+            self.begin_wave(cx, None, Candidacy::pre_vote(number, cx.start.me));
             self.tally_votes(cx);
         }
     }
 
-    /// Asks for votes.
+    /// Starts a new term and requests votes.
     fn campaign(&mut self, cx: &mut Context) {
         let term = self.seen_term.max(self.voted_term).checked_add(1);
-        let may_stand = cx.stage == Stage::Running && cx.now >= self.votes_from;
+        let may_campaign = cx.stage == Stage::Running && cx.now >= self.votes_from;
         let Some(term) = term else {
-            self.stand_at = None;
+            self.campaign_at = None;
             return;
         };
-        if !may_stand {
-            self.stand_at = Some(cx.now + self.lease);
+        if !may_campaign {
+            self.campaign_at = Some(cx.now + self.lease);
             return;
         }
-        self.stand_at = None;
+
+        self.campaign_at = None;
         let until = cx.now + self.attempt_timeout();
         self.voted_term = term;
         self.promise(cx.start.me, until);
         self.own_term =
             Some(OwnTerm { term, epoch: 0, sent_at: cx.now, until, next_wave: until, next_term: term });
-        self.begin_wave(cx, None, Candidacy { term, epoch: 0, by: cx.start.me });
+
+        self.begin_wave(cx, None, Candidacy { term, epoch: 0, candidate: cx.start.me });
         self.tally_votes(cx);
     }
 
-    /// Renews the votes for this node as leader.
+    /// Renews our lease as leader.
     fn renew(&mut self, cx: &mut Context) {
         let me = cx.start.me;
         let Some(own) = &mut self.own_term else { return };
+
         own.epoch += 1;
         own.sent_at = cx.now;
         own.next_wave = cx.now + self.lease / 2;
         let has_new_term = own.next_term > own.term;
         own.term = own.next_term;
-        let candidacy = Candidacy { term: own.term, epoch: own.epoch, by: me };
+        let candidacy = Candidacy { term: own.term, epoch: own.epoch, candidate: me };
         self.last_leader_wave = (candidacy.term, candidacy.epoch);
         self.voted_term = self.voted_term.max(candidacy.term);
+
         if has_new_term {
             self.leader = Some((me, candidacy.term));
             cx.emit(Event::LeaderChosen { leader: me, term: candidacy.term });
         }
+
         self.begin_wave(cx, None, candidacy);
         self.tally_votes(cx);
     }
 
-    /// Starts a wave, or passes it on.
+    /// Starts or forwards a wave.
     fn begin_wave(&mut self, cx: &mut Context, parent: Option<NodeId>, candidacy: Candidacy) {
         let mut peers = receivers(cx, parent);
-        if candidacy.is_poll() {
-            let fraction = DEAD_MEMBERS_POLLED / cx.members.count().max(1) as f64;
+        if candidacy.is_pre_vote() {
+            let fraction = DEAD_MEMBERS_PER_PRE_VOTE / cx.members.count().max(1) as f64;
             let count = fraction.floor() as usize
-                + usize::from(cx.random[NodePart::Quorum].random_bool(fraction.fract()));
-            let dead = cx.reconnect.sample(count, &mut cx.random[NodePart::Quorum]);
+                + usize::from(cx.random[Subsystem::Quorum].random_bool(fraction.fract()));
+            let dead = cx.reconnect.sample(count, &mut cx.random[Subsystem::Quorum]);
             peers.extend(
                 dead.into_iter().filter(|member| !cx.links.is_up(*member)).map(|member| (member, false)),
             );
         }
+
         let own_vote = Votes { count: u32::from(cx.now >= self.votes_from), ..self.rejection(candidacy) };
         let report_at = cx.now + self.lease / ECHO_TIMEOUT_DIVISOR;
         self.wave = Some((candidacy, Echo::new(parent, own_vote, &peers, report_at)));
+
         let electorate = electorate(cx);
         for (peer, _) in peers {
             send_content(cx, peer, candidacy, ElectionBody::Wave { electorate });
@@ -321,20 +332,21 @@ impl ElectionState {
     }
 
     pub(super) fn handle(&mut self, cx: &mut Context, from: NodeId, election: ElectionMessage) {
-        // If this node is a leader that was paused, its lease may have ended.
-        // It must stop leading before it learns of another leader.
+        // If we were paused, our lease may have expired. Step down before learning of another leader.
         self.run(cx);
+
         let ElectionMessage { candidacy, content } = election;
         match content {
             ElectionBody::Wave { .. } if candidacy.term > self.seen_term.saturating_add(TERM_STEP_MAX) => {}
             ElectionBody::Wave { .. }
-                if candidacy.is_poll() && candidacy.epoch > self.polls().saturating_add(TERM_STEP_MAX) => {}
+                if candidacy.is_pre_vote()
+                    && candidacy.epoch > self.last_pre_vote().saturating_add(TERM_STEP_MAX) => {}
             ElectionBody::Wave { electorate } => {
-                let has_it = match &mut self.wave {
-                    Some((present, echo)) if *present == candidacy => Some(echo.record_duplicate(from)),
+                let duplicate = match &mut self.wave {
+                    Some((current, echo)) if *current == candidacy => Some(echo.record_duplicate(from)),
                     _ => None,
                 };
-                match has_it {
+                match duplicate {
                     Some(true) => self.send_due_report(cx),
                     Some(false) => send_content(cx, from, candidacy, ElectionBody::Echo(Votes::default())),
                     None if self.grants(cx.now, candidacy, electorate as usize, cx.members.electorate()) => {
@@ -345,10 +357,10 @@ impl ElectionState {
             }
             ElectionBody::Echo(votes) => {
                 let report_delay = self.lease / REPORT_DELAY_DIVISOR;
-                if let Some((present, echo)) = &mut self.wave
-                    && *present == candidacy
+                if let Some((current, echo)) = &mut self.wave
+                    && *current == candidacy
                 {
-                    echo.record_answer(cx.now, from, votes, report_delay);
+                    echo.record_reply(cx.now, from, votes, report_delay);
                     self.send_due_report(cx);
                     self.tally_votes(cx);
                 }
@@ -356,34 +368,39 @@ impl ElectionState {
         }
     }
 
-    /// Votes for a wave and passes it on.
+    /// Votes for a wave and forwards it.
     fn grant(&mut self, cx: &mut Context, from: NodeId, candidacy: Candidacy) {
-        if candidacy.is_poll() {
-            self.poll = Some((candidacy.epoch, candidacy.by));
-            // This node waits, so that there is one poll at a time.
+        if candidacy.is_pre_vote() {
+            self.pre_vote = Some((candidacy.epoch, candidacy.candidate));
+            // Defer our own turn so that only one pre-vote runs at a time.
             let next = cx.now + self.turn_interval();
-            self.stand_at = self.stand_at.map(|at| at.max(next));
+            self.campaign_at = self.campaign_at.map(|at| at.max(next));
         } else {
             self.own_term = None;
-            self.stand_at = None;
+            self.campaign_at = None;
             self.seen_term = self.seen_term.max(candidacy.term);
             self.voted_term = self.voted_term.max(candidacy.term);
             let leads = candidacy.epoch > 0;
-            self.promise(candidacy.by, cx.now + if leads { self.lease } else { self.attempt_timeout() });
+            self.promise(
+                candidacy.candidate,
+                cx.now + if leads { self.lease } else { self.attempt_timeout() },
+            );
+
             if leads {
                 self.last_leader_wave = (candidacy.term, candidacy.epoch);
                 self.failures = 0;
-                let leader = (candidacy.by, candidacy.term);
+                let leader = (candidacy.candidate, candidacy.term);
                 if self.leader.replace(leader) != Some(leader) {
-                    cx.emit(Event::LeaderChosen { leader: candidacy.by, term: candidacy.term });
+                    cx.emit(Event::LeaderChosen { leader: candidacy.candidate, term: candidacy.term });
                 }
             }
         }
+
         self.begin_wave(cx, Some(from), candidacy);
         self.send_due_report(cx);
     }
 
-    /// Reports the votes to the node from which the wave came, if it is time.
+    /// Reports the tally to our parent in the wave, if a report is due.
     fn send_due_report(&mut self, cx: &mut Context) {
         if let Some((candidacy, echo)) = &mut self.wave
             && let Some((parent, votes)) = echo.poll_report(cx.now)
@@ -396,9 +413,11 @@ impl ElectionState {
     fn tally_votes(&mut self, cx: &mut Context) {
         let me = cx.start.me;
         let electorate = cx.members.electorate();
-        let Some((candidacy, echo)) = self.wave.as_ref().filter(|(candidacy, _)| candidacy.by == me) else {
+        let Some((candidacy, echo)) = self.wave.as_ref().filter(|(candidacy, _)| candidacy.candidate == me)
+        else {
             return;
         };
+
         let candidacy = *candidacy;
         let votes = echo.total();
         let is_majority = votes.count as usize * 2 > electorate;
@@ -406,25 +425,29 @@ impl ElectionState {
         if plausible {
             self.seen_term = self.seen_term.max(votes.term);
         }
-        if candidacy.is_poll() {
+
+        if candidacy.is_pre_vote() {
             if is_majority && self.is_free(cx.now, me) {
                 self.campaign(cx);
             }
             return;
         }
+
         let Some(own) =
             self.own_term.as_mut().filter(|own| (candidacy.term, candidacy.epoch) == (own.term, own.epoch))
         else {
             return;
         };
         if plausible && own.epoch > 0 && votes.term > own.term {
-            // Some voters consider another leader the latest as long as this one's term is lower.
+            // Some voters won't recognize us as the latest leader until we reach this term.
             own.next_term = votes.term;
         }
+
         // Votes that arrive after the end of the lease do not count.
         if own.until <= cx.now || !is_majority {
             return;
         }
+
         let elected = own.epoch == 0;
         let duration = if elected { self.lease / 2 } else { self.lease };
         own.until = own.until.max(own.sent_at + duration);
@@ -432,6 +455,7 @@ impl ElectionState {
         own.next_wave = if elected { cx.now } else { own.next_wave.min(renew_at) };
         let OwnTerm { term, until, .. } = *own;
         self.promise(me, until);
+
         if elected {
             self.leader = Some((me, term));
             self.failures = 0;
@@ -442,5 +466,10 @@ impl ElectionState {
 }
 
 fn send_content(cx: &mut Context, to: NodeId, candidacy: Candidacy, content: ElectionBody) {
-    cx.send(to, Channel::Stream, Cause::Election, Body::Election(ElectionMessage { candidacy, content }));
+    cx.send(
+        to,
+        Channel::Stream,
+        MessageCategory::Election,
+        Body::Election(ElectionMessage { candidacy, content }),
+    );
 }

@@ -1,59 +1,58 @@
-//! The messages of elections and of consensus.
+//! Election and consensus messages.
 
 use rumormill_protocol::{NodeId, Value};
 
 use super::echo::Tally;
 
-/// A wave, or an answer to it. A wave is a message of a candidate or leader that each node passes on to all others.
+/// A vote request or its reply. Requests spread as a *wave*, which every node forwards once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ElectionMessage {
-    /// The wave.
+    /// The wave that this message belongs to.
     pub candidacy: Candidacy,
-    /// The content of the wave or of the answer.
+    /// The request or reply.
     pub content: ElectionBody,
 }
 
-/// Identifies a wave. Epoch 0 asks for votes. Later epochs renew them for the leader.
+/// Identifies an election wave. Epoch 0 requests votes, and later epochs renew the leader's lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Candidacy {
-    /// The number of the term: each candidate starts a new one. 0 for a poll.
+    /// The election term, or 0 for a nonbinding pre-vote. Each campaign starts a new term.
     pub term: u64,
-    /// The number of the wave in its term.
+    /// Sequence number of the wave within its term.
     pub epoch: u64,
     /// The candidate or leader.
-    pub by: NodeId,
+    pub candidate: NodeId,
 }
 
 impl Candidacy {
-    /// The wave of a poll. The terms of candidates start at 1.
-    pub(super) const fn poll(number: u64, by: NodeId) -> Self {
-        Self { term: 0, epoch: number, by }
+    /// Pre-votes use term 0, since real terms start at 1.
+    pub(super) const fn pre_vote(number: u64, candidate: NodeId) -> Self {
+        Self { term: 0, epoch: number, candidate }
     }
 
-    /// Whether the wave only asks who would vote.
-    pub(super) const fn is_poll(self) -> bool {
+    pub(super) const fn is_pre_vote(self) -> bool {
         self.term == 0
     }
 }
 
-/// The content of an [`ElectionMessage`].
+/// The payload of an [`ElectionMessage`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ElectionBody {
-    /// Asks the receiver to vote for the candidate, and to pass this on.
+    /// Asks the receiver to vote for the candidate and forward the request.
     Wave {
-        /// The number of voters that the candidate knows.
+        /// Number of voting members known to the sender.
         electorate: u32,
     },
-    /// The votes of the sender and of all nodes that received the wave through it.
+    /// The combined votes of the sender and every node that received the wave through it.
     Echo(Votes),
 }
 
-/// The votes of some nodes for a wave.
+/// An aggregate of replies to an election wave.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Votes {
-    /// The number of votes.
+    /// Number of votes granted.
     pub count: u32,
-    /// The greatest term that any of these nodes knows, or demands from a leader. Nodes that did not vote count too.
+    /// The highest term that any of the nodes has seen or requires of a leader, whether or not it voted.
     pub term: u64,
 }
 
@@ -64,69 +63,69 @@ impl Tally for Votes {
     }
 }
 
-/// A message about one slot.
+/// A Paxos message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
-    /// The slot. Nodes agree on one value for each.
+    /// The consensus instance. Each slot decides one value.
     pub slot: u64,
-    /// The ballot.
+    /// The ballot that this message belongs to.
     pub ballot: Ballot,
-    /// The content.
+    /// The request, reply or decision.
     pub content: ProposalBody,
 }
 
-/// An attempt of a node to settle a slot. The greater ballot wins.
+/// One proposer's attempt to decide a slot. Higher ballots preempt lower ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ballot {
-    /// Counts from 1 in each slot.
+    /// The ballot number, starting at 1 in each slot.
     pub number: u64,
     /// The proposer.
-    pub by: NodeId,
+    pub proposer: NodeId,
 }
 
 impl Default for Ballot {
-    /// Lower than all others.
+    /// Returns a ballot lower than any real one.
     fn default() -> Self {
-        Self { number: 0, by: NodeId(0) }
+        Self { number: 0, proposer: NodeId(0) }
     }
 }
 
-/// The content of a [`Proposal`].
+/// The payload of a [`Proposal`]. Requests spread as a *wave*, which every node forwards once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProposalBody {
-    /// Take part in no earlier ballot, report the value that you accepted, and pass this on (phase 1a).
+    /// Phase 1a: asks the receiver to reject lower ballots and report the value it last accepted.
     Prepare {
-        /// The number of voters that the proposer knows.
+        /// Number of voting members known to the proposer.
         electorate: u32,
-        /// A hash of the generations of all members that the proposer knows.
+        /// Hash of every member's generation, as known to the proposer.
         generations: u32,
     },
-    /// Accept this value, unless you take part in a later ballot, and pass this on (phase 2a).
+    /// Phase 2a: asks the receiver to accept a value, unless it has promised a higher ballot.
     Accept {
-        /// The hash of the generations that [`Self::Prepare`] contained in this ballot.
+        /// The generation hash from this ballot's [`Self::Prepare`].
         generations: u32,
-        /// The value.
+        /// The proposed value.
         value: Value,
     },
-    /// The answer of the sender and of all nodes that received the wave through it (phases 1b and 2b).
+    /// Phase 1b or 2b: the reply of the sender and every node that received the wave through it.
     Echo {
-        /// Whether it answers [`Self::Accept`].
+        /// Whether this replies to [`Self::Accept`] rather than [`Self::Prepare`].
         accept: bool,
-        /// The answer.
+        /// The aggregated replies.
         tally: Promises,
     },
-    /// The slot has this value.
+    /// Announces the slot's decided value.
     Decided(Value),
 }
 
-/// The answers of some nodes in a ballot.
+/// An aggregate of acceptors' replies to a ballot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Promises {
-    /// The number of promises, or of nodes that accepted.
+    /// Number of nodes that promised (phase 1) or accepted (phase 2).
     pub count: u32,
-    /// The greatest ballot number that any of these nodes knows, including those that refused.
+    /// The highest ballot number promised by any of the nodes, including those that rejected this ballot.
     pub number: u64,
-    /// The value that any of these nodes accepted in the latest ballot.
+    /// The accepted value with the highest ballot, if any.
     pub accepted: Option<(Ballot, Value)>,
 }
 

@@ -1,17 +1,16 @@
-//! Agreement on one of several proposed values, for each slot: Paxos (Lamport, "Paxos made simple", 2001).
+//! Single-decree Paxos, with one instance per slot (Lamport, "Paxos Made Simple", 2001).
 //!
-//! Requests are waves, and the echo sums up the answers ([`Echo`]): how many nodes promise or accept,
-//! and the latest value that any of them accepted. So a ballot takes as many messages as there are connections,
-//! and each node hears only from its peers, whatever the size of the cluster.
+//! Requests are flooded as *waves*, and an [`Echo`] aggregates the replies into a count and the most recently
+//! accepted value. A ballot's cost is therefore proportional to the number of connections, and each node only
+//! hears from its own peers, however large the cluster.
 //!
-//! Two values are never agreed on, whatever messages are lost. Each takes a majority of all members, including
-//! dead ones, and any two majorities have a member in common. That holds for a fixed set of members.
-//! Nothing is written to disk, so a restarted node does not know its promises.
-//! It learns from a majority which slots there were, and votes in later ones only ([`recovery`](super::recovery)).
+//! A decision needs a majority of all members, including dead ones, so with fixed membership no amount of
+//! message loss can lead to two decisions. Nothing is persisted: a restarted node learns from a majority
+//! which slots exist, and only votes in later ones (see [`recovery`](super::recovery)).
 //!
-//! A proposer without a majority tries again after a random backoff, which grows with each attempt. If the proposer
-//! dies, nodes that accepted its value continue with this value. All timeouts follow from the time that waves take.
-//! Agreed values go over every new connection, and to peers whose checksum differs.
+//! A proposer that fails retries with randomized exponential backoff. If it crashes, nodes that accepted its
+//! value take over. Timeouts adapt to how long waves take. Decided values are resent to any peer whose Hello
+//! or probe checksum differs from ours.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +19,7 @@ use std::{
 };
 
 use rand::RngExt;
-use rumormill_protocol::{Cause, Channel, Event, MAX_PROPOSAL_BYTES, NodeId, Time, Value};
+use rumormill_protocol::{Channel, Event, MAX_PROPOSAL_BYTES, MessageCategory, NodeId, Time, Value};
 
 use super::{
     echo::Echo,
@@ -30,53 +29,52 @@ use super::{
     recovery::{FULL_RECOVERY, RECOVERY, is_recovery, recovery_value},
 };
 use crate::{
-    node::{Context, NodePart, Stage},
+    node::{Context, Stage, Subsystem},
     util::{earliest, mix_bytes, mix2},
     wire::Body,
 };
 
-/// The number of slots that a node remembers. Beyond it, the node forgets all slots up to the first one with a chosen
-/// value, and ignores them from then on. If no slot has a chosen value, the node ignores new slots.
+/// Maximum number of slots retained. When full, we evict all slots up to the first decided one and ignore
+/// them from then on. If none is decided, new slots are ignored instead.
 const MAX_SLOTS: usize = 512;
 
-/// The most by which the number of a ballot may exceed all known ones. A forged number could otherwise use up the numbers.
+/// Maximum jump beyond the highest known ballot, so that a forged message can't exhaust the ballot numbers.
 const BALLOT_STEP_MAX: u64 = 1 << 32;
 
-/// The number of gossip intervals without a further answer after which an attempt has failed.
+/// An attempt fails after this many gossip intervals without a new reply.
 const WAVE_INTERVALS: u32 = 10;
-/// The shortest backoff after a failed attempt, in gossip intervals.
+/// Minimum backoff after a failed attempt, in gossip intervals.
 const BACKOFF_INTERVALS: u32 = 5;
-/// The shortest wait before a node proposes a value that it has accepted, in gossip intervals.
+/// Minimum delay before taking over another proposer's value, in gossip intervals.
 const TAKEOVER_INTERVALS: u32 = 25;
 
-/// The maximum number of times that the backoff between two attempts doubles.
+/// Maximum backoff exponent between attempts.
 const BACKOFF_DOUBLINGS_MAX: u32 = 4;
-/// The maximum number of times that the wait for an answer doubles.
+/// Maximum backoff exponent for the reply timeout.
 const TIMEOUT_DOUBLINGS_MAX: u32 = 8;
 
-/// The latest slots with a chosen value, which nodes compare. All nodes still remember them.
+/// Number of recent decisions covered by the checksum, few enough that every node still retains them.
 const SLOTS_COMPARED: usize = MAX_SLOTS / 2;
 
-/// All slots that this node knows.
+/// Paxos state for all known slots.
 #[derive(Debug, Default)]
 pub(super) struct Consensus {
     slots: BTreeMap<u64, Slot>,
     /// The slots without a chosen value.
     open: BTreeSet<u64>,
-    /// This node ignores earlier slots.
+    /// Slots below this have been evicted and are ignored.
     floor: u64,
-    /// The greatest slot that this node heard of.
+    /// The highest slot seen.
     latest: u64,
-    /// The first slot in which this node votes. `None` while a restarted node does not know it.
+    /// The first slot we may vote in, or `None` until recovery finishes after a restart.
     votes_from: Option<u64>,
 }
 
 #[derive(Debug, Default)]
 struct Slot {
-    /// The latest ballot in which this node takes part, and the time of its promise.
+    /// The highest ballot we have promised.
     promised: Ballot,
     promised_at: Time,
-    /// The greatest number of a ballot that it heard of.
     highest_ballot_seen: u64,
     accepted: Option<(Ballot, Value)>,
     chosen: Option<Chosen>,
@@ -84,48 +82,49 @@ struct Slot {
     wave: Option<(PaxosPhase, Echo<Promises>)>,
 }
 
-/// An agreed value, and the number that it adds to the hash of all agreed values.
+/// A decided value and its contribution to the checksum.
 #[derive(Debug)]
 struct Chosen {
     value: Value,
     hash: u64,
 }
 
-/// A message for a ballot of a slot, which each node passes on to all others.
+/// Identifies the wave for one phase of a ballot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct PaxosPhase {
     ballot: Ballot,
-    /// Whether it asks nodes to accept a value. Otherwise it asks them for a promise.
+    /// `true` for Accept, `false` for Prepare.
     accept: bool,
 }
 
-/// The meaning of a wave from a peer for this node.
+/// How to treat an incoming wave.
 #[derive(Clone, Copy, Debug)]
 enum WaveArrival {
-    /// This node does not take part in the wave yet.
+    /// We haven't joined this wave yet.
     First,
-    /// A duplicate from a peer to which this node sent the wave too. This node stops waiting for that peer.
-    CountsAsAnswer,
-    /// Any other duplicate. Its sender waits for an answer.
-    NeedsAnswer,
+    /// A duplicate that crossed with our own copy, so we can stop waiting for its sender.
+    CountsAsReply,
+    /// Any other duplicate, whose sender is waiting for our reply.
+    NeedsReply,
 }
 
-/// A hash of the generations of all members at the start of a ballot.
-/// Nodes with another hash take no part in the ballot. So a vote from before a restart never counts beside
-/// the vote of a node that helped the restarted one to recall.
+/// Hash of every member's generation at the start of a ballot.
+///
+/// Nodes with a different hash reject the ballot. This ensures that a vote cast before a restart is never
+/// counted together with that of a node that has since helped the voter recover.
 type Generations = u32;
 
 /// This node's own attempts to get a value chosen in a slot.
 #[derive(Debug)]
 struct Proposer {
     value: Value,
-    /// The present wave. `None` during a backoff.
+    /// The phase in progress, or `None` while backing off.
     wave: Option<PaxosPhase>,
     generations: Generations,
-    /// The end of the wave or of the backoff.
+    /// When the phase times out or the backoff ends.
     until: Time,
     attempts: u32,
-    /// Waves in a row without any answer. The network may be slower than the node assumed.
+    /// Consecutive waves with no replies at all, which suggest that our timeout is too short.
     unanswered: u32,
 }
 
@@ -134,8 +133,8 @@ impl Proposer {
         Self { value, wave: None, generations: 0, until, attempts: 0, unanswered: 0 }
     }
 
-    /// How long the proposer waits for a further answer.
-    fn answer_timeout(&self, gossip_interval: Duration) -> Duration {
+    /// How long to wait for the next reply.
+    fn reply_timeout(&self, gossip_interval: Duration) -> Duration {
         gossip_interval * (WAVE_INTERVALS << self.unanswered.min(TIMEOUT_DOUBLINGS_MAX))
     }
 }
@@ -148,22 +147,20 @@ impl Slot {
 }
 
 impl Consensus {
-    /// Without any slots. A restarted node does not vote yet.
+    /// Creates empty state. A restarted node can't vote until it has recovered.
     pub(super) fn new(generation: u32) -> Self {
         Self { votes_from: (generation == 0).then_some(0), ..Self::default() }
     }
 
-    /// Whether this node has restarted, and does not know yet from which slot on it may vote.
     const fn is_recovering(&self) -> bool {
         self.votes_from.is_none()
     }
 
-    /// Whether this node votes in a slot.
     fn votes_in(&self, slot_id: u64) -> bool {
         self.votes_from.is_some_and(|from| slot_id >= from)
     }
 
-    /// Returns a slot, and creates it if it is new. That can evict the oldest slots. `None` if this node ignores the slot.
+    /// Gets or creates a slot, evicting old ones if necessary. Returns `None` if the slot must be ignored.
     fn get_or_insert_slot(&mut self, slot_id: u64) -> Option<&mut Slot> {
         if slot_id < self.floor {
             return None;
@@ -171,6 +168,7 @@ impl Consensus {
         if !is_recovery(slot_id) {
             self.latest = self.latest.max(slot_id);
         }
+
         if !self.slots.contains_key(&slot_id) && self.slots.len() >= MAX_SLOTS {
             let (&chosen, _) = self.slots.iter().find(|(_, slot)| slot.chosen.is_some())?;
             self.floor = chosen + 1;
@@ -180,6 +178,7 @@ impl Consensus {
                 return None;
             }
         }
+
         let open = &mut self.open;
         Some(self.slots.entry(slot_id).or_insert_with(|| {
             open.insert(slot_id);
@@ -195,7 +194,7 @@ impl Consensus {
         self.open.iter().filter_map(|slot_id| self.slots.get(slot_id)?.deadline()).min()
     }
 
-    /// Does what is due.
+    /// Handles expired timers.
     pub(super) fn run(&mut self, cx: &mut Context) {
         let due = self.open.iter().copied().filter(|slot_id| {
             self.slots.get(slot_id).and_then(Slot::deadline).is_some_and(|deadline| deadline <= cx.now)
@@ -206,10 +205,9 @@ impl Consensus {
         }
     }
 
-    /// Proposes a value.
     pub(super) fn propose(&mut self, cx: &mut Context, slot_id: u64, value: Value) {
         if !is_recovery(slot_id) {
-            self.recovery(cx);
+            self.start_recovery(cx);
         }
         let Some(slot) = self.get_or_insert_slot(slot_id) else { return };
         if slot.chosen.is_none() && slot.proposer.is_none() && value.len() <= MAX_PROPOSAL_BYTES {
@@ -218,8 +216,8 @@ impl Consensus {
         }
     }
 
-    /// Asks for the greatest slot, if this node needs to know it and has not asked yet.
-    fn recovery(&mut self, cx: &mut Context) {
+    /// Starts recovery, unless it is unnecessary or already running.
+    fn start_recovery(&mut self, cx: &mut Context) {
         if self.is_recovering() {
             for slot in [RECOVERY, FULL_RECOVERY] {
                 self.propose(cx, slot, Arc::from([]));
@@ -227,7 +225,7 @@ impl Consensus {
         }
     }
 
-    /// Enough others named the greatest slot. This node votes in all later ones.
+    /// Completes recovery with the highest slot known to a quorum. We may vote in all later slots.
     fn finish_recovery(&mut self, latest: &Value) {
         if let Ok(latest) = <[u8; 8]>::try_from(&latest[..]) {
             let latest = u64::from_le_bytes(latest);
@@ -236,51 +234,59 @@ impl Consensus {
         }
     }
 
-    /// The proposer's time is over. After a failed ballot comes a backoff, and after a backoff the next ballot.
+    /// Handles the proposer's timer: backs off after a failed ballot, or starts the next one.
     fn advance(&mut self, cx: &mut Context, slot_id: u64) {
         let interval = cx.config.gossip_interval;
-        let has_recalled = is_recovery(slot_id) && self.votes_in(slot_id);
+        let has_recovered = is_recovery(slot_id) && self.votes_in(slot_id);
         let Some(slot) = self.open_slot_mut(slot_id) else { return };
-        // Only a backoff uses this factor.
-        // Drawing it later would shift all further random numbers, and change the results of a seed.
+
+        // Only needed for a backoff, but drawing it lazily would shift the RNG stream and change the results
+        // for existing seeds.
         let backoff_factor = match slot.proposer.as_ref().map_or(0, |proposer| proposer.attempts) {
             0 => 0.0,
-            attempts => cx.random[NodePart::Quorum]
+            attempts => cx.random[Subsystem::Quorum]
                 .random_range(0.0..f64::from(1u32 << attempts.min(BACKOFF_DOUBLINGS_MAX))),
         };
-        if has_recalled {
+
+        if has_recovered {
             slot.proposer = None;
         }
         let Some(proposer) = slot.proposer.as_mut().filter(|proposer| proposer.until <= cx.now) else {
             return;
         };
+
         if let Some(wave) = proposer.wave {
-            let answers = slot.wave.as_ref().filter(|(present, _)| *present == wave);
-            let any_answered = answers.is_some_and(|(_, echo)| echo.any_answered());
-            proposer.unanswered = if any_answered { 0 } else { proposer.unanswered + 1 };
+            let replies = slot.wave.as_ref().filter(|(current, _)| *current == wave);
+            let any_replied = replies.is_some_and(|(_, echo)| echo.any_replied());
+            proposer.unanswered = if any_replied { 0 } else { proposer.unanswered + 1 };
         }
-        // A node that has not joined yet would be a majority of its own.
+
+        // A node that hasn't joined yet must not propose, because it would be a majority by itself.
         if proposer.wave.take().is_some() || cx.stage != Stage::Running {
             proposer.until = cx.now + (interval * BACKOFF_INTERVALS).mul_f64(1.0 + backoff_factor);
             return;
         }
+
         let Some(ballot_number) = slot.highest_ballot_seen.max(slot.promised.number).checked_add(1) else {
             slot.proposer = None;
             return;
         };
-        let wave = PaxosPhase { ballot: Ballot { number: ballot_number, by: cx.start.me }, accept: false };
+        let wave =
+            PaxosPhase { ballot: Ballot { number: ballot_number, proposer: cx.start.me }, accept: false };
         let electorate = electorate(cx);
-        let generations = cx.members.generations();
+        let generations = cx.members.generations_hash();
+
         proposer.wave = Some(wave);
         proposer.generations = generations;
         proposer.attempts += 1;
-        proposer.until = cx.now + proposer.answer_timeout(interval);
+        proposer.until = cx.now + proposer.reply_timeout(interval);
         slot.promised = wave.ballot;
+
         self.begin_wave(cx, None, slot_id, wave, &ProposalBody::Prepare { electorate, generations });
         self.tally_promises(cx, slot_id);
     }
 
-    /// Starts a wave, or passes it on.
+    /// Starts or forwards a wave.
     fn begin_wave(
         &mut self,
         cx: &mut Context,
@@ -291,15 +297,17 @@ impl Consensus {
     ) {
         let peers = receivers(cx, parent);
         let votes = self.votes_in(slot_id) || slot_id == FULL_RECOVERY;
-        let recalled = is_recovery(slot_id).then(|| recovery_value(self.latest));
+        let latest_slot = is_recovery(slot_id).then(|| recovery_value(self.latest));
         let Some(slot) = self.open_slot_mut(slot_id) else { return };
+
         let own_promise = Promises {
             count: u32::from(votes),
             number: slot.promised.number,
-            accepted: if wave.accept { None } else { recalled.or_else(|| slot.accepted.clone()) },
+            accepted: if wave.accept { None } else { latest_slot.or_else(|| slot.accepted.clone()) },
         };
         let report_at = cx.now + cx.config.gossip_interval;
         slot.wave = Some((wave, Echo::new(parent, own_promise, &peers, report_at)));
+
         for (peer, _) in peers {
             send_content(cx, peer, slot_id, wave.ballot, content.clone());
         }
@@ -310,13 +318,15 @@ impl Consensus {
         if let ProposalBody::Echo { accept, tally } = content {
             return self.handle_echo(cx, from, slot_id, PaxosPhase { ballot, accept }, tally);
         }
+
         if !is_recovery(slot_id) {
-            self.recovery(cx);
+            self.start_recovery(cx);
         }
         let Some(slot) = self.get_or_insert_slot(slot_id) else { return };
         if ballot.number > slot.highest_ballot_seen.saturating_add(BALLOT_STEP_MAX) {
             return;
         }
+
         if let ProposalBody::Decided(value) = content {
             if !is_recovery(slot_id) {
                 self.mark_chosen(cx, slot_id, Some(from), &value);
@@ -326,25 +336,27 @@ impl Consensus {
         if let Some(Chosen { value, .. }) = &slot.chosen {
             return send_content(cx, from, slot_id, ballot, ProposalBody::Decided(value.clone()));
         }
+
         let wave = PaxosPhase { ballot, accept: matches!(content, ProposalBody::Accept { .. }) };
         slot.highest_ballot_seen = slot.highest_ballot_seen.max(ballot.number);
         let arrival = match &mut slot.wave {
-            Some((present, echo)) if *present == wave => {
+            Some((current, echo)) if *current == wave => {
                 if echo.record_duplicate(from) {
-                    WaveArrival::CountsAsAnswer
+                    WaveArrival::CountsAsReply
                 } else {
-                    WaveArrival::NeedsAnswer
+                    WaveArrival::NeedsReply
                 }
             }
             _ => WaveArrival::First,
         };
+
         match (arrival, &content) {
-            (WaveArrival::CountsAsAnswer, _) => self.send_due_report(cx, slot_id),
-            // A proposer that does not know all members would take too few for a majority.
+            (WaveArrival::CountsAsReply, _) => self.send_due_report(cx, slot_id),
+            // A proposer that knows fewer members would underestimate the majority.
             (WaveArrival::First, ProposalBody::Prepare { electorate, generations })
                 if ballot > slot.promised
                     && *electorate as usize >= cx.members.electorate()
-                    && *generations == cx.members.generations() =>
+                    && *generations == cx.members.generations_hash() =>
             {
                 slot.promised = ballot;
                 slot.promised_at = cx.now;
@@ -352,9 +364,9 @@ impl Consensus {
                 self.participate(cx, from, slot_id, wave, &content);
             }
             (WaveArrival::First, ProposalBody::Accept { generations, value })
-                if ballot >= slot.promised && *generations == cx.members.generations() =>
+                if ballot >= slot.promised && *generations == cx.members.generations_hash() =>
             {
-                // The time from one wave to the next. The answers and the agreed value will take as long.
+                // Expect the decision to take about as long as it took to get from Prepare to Accept.
                 let round = if ballot == slot.promised { cx.now - slot.promised_at } else { Duration::ZERO };
                 slot.promised = ballot;
                 if is_recovery(slot_id) {
@@ -397,23 +409,25 @@ impl Consensus {
         if tally.number <= slot.highest_ballot_seen.saturating_add(BALLOT_STEP_MAX) {
             slot.highest_ballot_seen = slot.highest_ballot_seen.max(tally.number);
         }
-        if let Some((present, echo)) = &mut slot.wave
-            && *present == wave
+
+        if let Some((current, echo)) = &mut slot.wave
+            && *current == wave
         {
             let before = echo.total().count;
-            // Late answers within this time are reported together.
-            echo.record_answer(cx.now, from, tally, interval / 4);
+            // Late replies are batched for a quarter of the interval.
+            echo.record_reply(cx.now, from, tally, interval / 4);
             if let Some(proposer) = slot.proposer.as_mut().filter(|proposer| proposer.wave == Some(wave))
                 && echo.total().count > before
             {
-                proposer.until = proposer.until.max(cx.now + proposer.answer_timeout(interval));
+                proposer.until = proposer.until.max(cx.now + proposer.reply_timeout(interval));
             }
+
             self.send_due_report(cx, slot_id);
             self.tally_promises(cx, slot_id);
         }
     }
 
-    /// Reports the promises to the node from which the wave came, if it is time.
+    /// Reports the tally to our parent in the wave, if a report is due.
     fn send_due_report(&mut self, cx: &mut Context, slot_id: u64) {
         if let Some(slot) = self.open_slot_mut(slot_id)
             && let Some((wave, echo)) = &mut slot.wave
@@ -423,41 +437,45 @@ impl Consensus {
         }
     }
 
-    /// Counts the answers to this node's own ballot. After the promises of a majority, the node asks all to accept
-    /// a value. A value that a majority has accepted is chosen.
+    /// Counts the replies to our own ballot. A quorum of promises starts the accept phase, and a quorum of
+    /// accepts decides the value.
     fn tally_promises(&mut self, cx: &mut Context, slot_id: u64) {
         let electorate = cx.members.electorate();
-        let generations = cx.members.generations();
+        let generations = cx.members.generations_hash();
         let Some(slot) = self.open_slot_mut(slot_id) else { return };
         let Some(proposer) = &mut slot.proposer else { return };
         let Some((wave, echo)) = &slot.wave else { return };
+
         let wave = *wave;
         let promises = echo.total();
         let quorum = if slot_id == FULL_RECOVERY { electorate } else { electorate / 2 + 1 };
         if proposer.wave != Some(wave) || (promises.count as usize) < quorum {
             return;
         }
+
         if wave.accept {
             if let Some((_, value)) = slot.accepted.clone() {
                 self.mark_chosen(cx, slot_id, None, &value);
             }
             return;
         }
+
         if proposer.generations != generations {
-            // A member has restarted since the ballot began.
-            // Votes count only for the generations of that time, so the ballot must fail.
+            // A member restarted during the ballot, which invalidates its votes.
             return;
         }
-        // A value that any node accepted may be chosen already.
+
+        // An accepted value may already have been chosen, so it takes precedence over ours.
         let value = promises.accepted.map_or_else(|| proposer.value.clone(), |(_, value)| value);
         let wave = PaxosPhase { accept: true, ..wave };
         proposer.wave = Some(wave);
-        proposer.until = cx.now + proposer.answer_timeout(cx.config.gossip_interval);
+        proposer.until = cx.now + proposer.reply_timeout(cx.config.gossip_interval);
         if is_recovery(slot_id) {
             self.finish_recovery(&value);
         } else {
             slot.accepted = Some((wave.ballot, value.clone()));
         }
+
         self.begin_wave(cx, None, slot_id, wave, &ProposalBody::Accept { generations, value });
         self.tally_promises(cx, slot_id);
     }
@@ -468,11 +486,13 @@ impl Consensus {
         slot.proposer = None;
         slot.wave = None;
         slot.accepted = None;
+
         let value_hash = mix_bytes(value);
         slot.chosen = Some(Chosen { value: value.clone(), hash: mix2(slot_id, value_hash) });
         self.open.remove(&slot_id);
         let latest = self.slots.values().rev().filter_map(|slot| slot.chosen.as_ref()).take(SLOTS_COMPARED);
         cx.summary.decided = latest.fold(0, |sum, chosen| sum.wrapping_add(chosen.hash));
+
         cx.emit(Event::Decided { slot: slot_id, value: value_hash });
         cx.state_divergence.record_change(cx.now);
         for (peer, _) in receivers(cx, from) {
@@ -480,8 +500,8 @@ impl Consensus {
         }
     }
 
-    /// Sends all agreed values to a peer.
-    pub(super) fn send_chosen(&self, cx: &mut Context, peer: NodeId) {
+    /// Sends all decided values to a peer.
+    pub(super) fn send_decisions(&self, cx: &mut Context, peer: NodeId) {
         for (slot_id, slot) in &self.slots {
             if let Some(Chosen { value, .. }) = &slot.chosen {
                 send_content(cx, peer, *slot_id, Ballot::default(), ProposalBody::Decided(value.clone()));
@@ -490,11 +510,11 @@ impl Consensus {
     }
 }
 
-/// Another node's ballot is under way, so this node waits for its end. If the proposer dies, this node continues
-/// with the value that it accepted. `round` is the time of a wave and its echo, if it is known.
+/// Defers to another node's ballot, and schedules a takeover in case its proposer fails. `round` is the
+/// duration of one phase, or zero if unknown.
 fn yield_to_ballot(cx: &mut Context, slot: &mut Slot, round: Duration) {
     let timeout = (cx.config.gossip_interval * TAKEOVER_INTERVALS).max(2 * round);
-    let until = cx.now + timeout + timeout.mul_f64(cx.random[NodePart::Quorum].random_range(0.0..1.0));
+    let until = cx.now + timeout + timeout.mul_f64(cx.random[Subsystem::Quorum].random_range(0.0..1.0));
     if let Some(proposer) = &mut slot.proposer {
         proposer.wave = None;
         proposer.until = until;
@@ -504,5 +524,10 @@ fn yield_to_ballot(cx: &mut Context, slot: &mut Slot, round: Duration) {
 }
 
 fn send_content(cx: &mut Context, to: NodeId, slot: u64, ballot: Ballot, content: ProposalBody) {
-    cx.send(to, Channel::Stream, Cause::Consensus, Body::Proposal(Proposal { slot, ballot, content }));
+    cx.send(
+        to,
+        Channel::Stream,
+        MessageCategory::Consensus,
+        Body::Proposal(Proposal { slot, ballot, content }),
+    );
 }

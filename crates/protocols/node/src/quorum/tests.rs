@@ -1,15 +1,15 @@
-//! Elections alone: five nodes without failure detector and replication, connected by a network that loses messages.
+//! Tests leader election in isolation, on five nodes with a lossy network.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rand::RngExt;
-use rumormill_protocol::{Contact, Event, NodeId, Output, Start, Time, WarmBoot, generator};
+use rumormill_protocol::{Contact, Event, NodeId, Output, StartParams, Time, WarmBoot, seeded_rng};
 
 use super::Quorum;
 use crate::{
     config::{Config, ElectionMode, Peers},
     node::{Context, Stage},
-    replication::store::BootState,
+    replication::store::WarmBootState,
     wire::Body,
 };
 
@@ -18,16 +18,16 @@ const LEASE: Duration = Duration::from_secs(4);
 const DELAY: Duration = Duration::from_millis(10);
 
 #[test]
-fn there_are_never_two_leaders_whatever_the_network_loses() {
+fn at_most_one_leader_under_message_loss() {
     for seed in 0..20 {
         let address = ([127, 0, 0, 1], 1).into();
-        let roster = (0..NODES).map(|number| Contact { id: NodeId(number), address }).collect();
-        let boot = Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, Vec::new()))));
+        let contacts = (0..NODES).map(|number| Contact { id: NodeId(number), address }).collect();
+        let boot = Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(contacts, Vec::new()))));
         let election = ElectionMode::Majority { lease: LEASE };
         let config = Arc::new(Config { election, peers: Peers::Uniform, ..Config::default() });
         let mut nodes: Vec<(Context, Quorum)> = (0..NODES)
             .map(|number| {
-                let start = Start {
+                let start = StartParams {
                     me: NodeId(number),
                     address,
                     generation: 0,
@@ -41,19 +41,22 @@ fn there_are_never_two_leaders_whatever_the_network_loses() {
                 (cx, quorum)
             })
             .collect();
-        let mut random = generator(seed);
+
+        let mut random = seeded_rng(seed);
         let mut in_flight = VecDeque::new();
         let mut leads = [false; NODES as usize];
-        let mut reigns = 0;
+        let mut elections_won = 0;
         for step in 0..6_000u32 {
             let now = Time::ZERO + DELAY * step;
-            // The network fails for the first half, and loses a tenth of the messages after it.
+            // Heavy loss for the first half of the run, then moderate loss.
             let loss = if step < 3_000 { 0.6 } else { 0.1 };
+
             for (from, to, election) in std::mem::take(&mut in_flight) {
                 let (cx, quorum): &mut (Context, Quorum) = &mut nodes[NodeId::index(to)];
                 cx.now = now;
                 quorum.handle_election(cx, from, election);
             }
+
             for (number, (cx, quorum)) in nodes.iter_mut().enumerate() {
                 cx.now = now;
                 if quorum.next_election().is_some_and(|at| at <= now) {
@@ -63,12 +66,12 @@ fn there_are_never_two_leaders_whatever_the_network_loses() {
                     match output {
                         Output::Send { to, message, .. } if !random.random_bool(loss) => {
                             let Body::Election(election) = message.body else {
-                                panic!("only messages of the election are sent")
+                                panic!("expected an election message")
                             };
                             in_flight.push_back((cx.start.me, to, election));
                         }
                         Output::Event(Event::LeaderChosen { leader, .. }) => {
-                            reigns += u32::from(leader == cx.start.me && !leads[number]);
+                            elections_won += u32::from(leader == cx.start.me && !leads[number]);
                             leads[number] = leader == cx.start.me;
                         }
                         Output::Event(Event::LeaderLost) => leads[number] = false,
@@ -76,8 +79,11 @@ fn there_are_never_two_leaders_whatever_the_network_loses() {
                     }
                 }
             }
+
             assert!(leads.iter().filter(|leads| **leads).count() <= 1, "seed {seed}, step {step}");
         }
-        assert!(reigns > 0 && leads.contains(&true), "seed {seed} ends with a leader");
+
+        assert!(elections_won > 0, "seed {seed} should end with a leader");
+        assert!(leads.contains(&true), "seed {seed} should end with a leader");
     }
 }

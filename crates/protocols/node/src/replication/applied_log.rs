@@ -1,17 +1,19 @@
+//! A bounded log of recently applied writes, which per-peer cursors index into.
+
 use std::collections::VecDeque;
 
 use rumormill_protocol::Dot;
 
 use crate::node::LinkSet;
 
-/// Writes in the log. A partner that falls further behind compares digests again.
+/// Maximum log length. A neighbor that falls further behind has to resync with a digest.
 const CAPACITY: usize = 8192;
 
-/// How many of the last writes are searched for one that arrives again.
+/// Number of recent writes to search when a duplicate arrives.
 const LOOK_BACK: usize = 256;
 
-/// The writes that this node applied, in order, with the connections over which each was sent or received.
-/// Positions count from 0.
+/// Writes in the order we applied them, each with the connections whose peers are known to have it. Positions
+/// start at 0 and remain valid as old entries are evicted.
 #[derive(Debug, Default)]
 pub(crate) struct AppliedLog {
     writes: VecDeque<(Dot, LinkSet)>,
@@ -19,7 +21,7 @@ pub(crate) struct AppliedLog {
 }
 
 impl AppliedLog {
-    /// Adds a write. `source` is the connection that it came over.
+    /// Appends a write that arrived on `source`.
     pub(crate) fn push(&mut self, dot: Dot, source: LinkSet) {
         if self.writes.len() >= CAPACITY {
             self.writes.pop_front();
@@ -34,16 +36,16 @@ impl AppliedLog {
     }
 
     /// Whether the log still contains all writes from `position`.
-    pub(crate) fn reaches(&self, position: u64) -> bool {
+    pub(crate) fn retains(&self, position: u64) -> bool {
         (self.first..=self.end()).contains(&position)
     }
 
-    /// The earliest position for a new reader. The log keeps it until it has grown by half its capacity.
+    /// The oldest position at which a new reader may start, leaving half the capacity as headroom.
     pub(crate) fn earliest_start(&self) -> u64 {
         self.end().saturating_sub(CAPACITY as u64 / 2)
     }
 
-    /// A write arrived again, so its sender has it.
+    /// Records that the peer on `source` has a write, because it sent us a duplicate.
     pub(crate) fn record_duplicate(&mut self, dot: Dot, source: LinkSet) {
         let mut recent = self.writes.iter_mut().rev().take(LOOK_BACK);
         if let Some((_, links)) = recent.find(|(known, _)| *known == dot) {
@@ -51,8 +53,9 @@ impl AppliedLog {
         }
     }
 
-    /// A peer has these writes, ascending, and the earlier ones of their writers. Only the log after its `position` matters.
-    pub(crate) fn record_held(&mut self, dots: &[Dot], source: LinkSet, position: Option<u64>) {
+    /// Records that the peer on `source` has everything up to each of `dots`, which must be sorted. Only
+    /// scans the log from the peer's `position`.
+    pub(crate) fn record_peer_has(&mut self, dots: &[Dot], source: LinkSet, position: Option<u64>) {
         let unread = position.map_or(LOOK_BACK, |position| self.end().saturating_sub(position) as usize);
         for (known, links) in
             self.writes.iter_mut().rev().take(unread).filter(|(_, links)| *links & source == 0)
@@ -64,16 +67,16 @@ impl AppliedLog {
         }
     }
 
-    /// The write at a position, unless `reader` has it. From now on the reader has it.
+    /// Marks the write at `position` as sent to `reader`, and returns it unless the reader already had it.
     pub(crate) fn deliver_to(&mut self, position: u64, reader: LinkSet) -> Option<Dot> {
         let index = usize::try_from(position.checked_sub(self.first)?).ok()?;
         let (dot, links) = self.writes.get_mut(index)?;
-        let lacks = *links & reader == 0 || reader == 0;
+        let is_missing = *links & reader == 0 || reader == 0;
         *links |= reader;
-        lacks.then_some(*dot)
+        is_missing.then_some(*dot)
     }
 
-    /// Forgets what was sent over a connection that ended. The next connection may get the same bit.
+    /// Clears a closed connection's bit so that it can be reused.
     pub(crate) fn forget(&mut self, link: LinkSet) {
         if link != 0 {
             for (_, links) in &mut self.writes {
@@ -100,12 +103,14 @@ mod tests {
         log.push(dot(2), 0);
         log.push(dot(3), 0);
         log.record_duplicate(dot(3), 0b01);
+
         let read = |log: &mut AppliedLog, reader| {
             (0..log.end()).filter_map(|at| log.deliver_to(at, reader)).collect::<Vec<_>>()
         };
         assert_eq!(read(&mut log, 0b01), [dot(2)]);
         assert_eq!(read(&mut log, 0b10), [dot(1), dot(2), dot(3)]);
         assert!(read(&mut log, 0b10).is_empty());
+
         log.forget(0b10);
         assert_eq!(read(&mut log, 0b10).len(), 3);
     }
@@ -117,7 +122,8 @@ mod tests {
             log.push(dot(counter), 0);
         }
         assert_eq!(log.end(), CAPACITY as u64 + 10);
-        assert!(!log.reaches(9) && log.reaches(10));
+        assert!(!log.retains(9));
+        assert!(log.retains(10));
         assert_eq!(log.deliver_to(10, 1), Some(dot(10)));
     }
 }

@@ -1,9 +1,10 @@
-//! How a node finds out which writes a peer lacks if it does not know the peer's position in its log.
-//! One of the two nodes sends its digest: one version per writer.
+//! Digest-based catch-up, for peers whose position in the log is unknown.
+//!
+//! One node sends its digest (one version per writer), and the other replies with the missing writes.
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_protocol::{Cause, Channel, Entry, NodeId, Time};
+use rumormill_protocol::{Channel, Entry, MessageCategory, NodeId, Time};
 
 use super::{Replica, Replication, batches::digests, request_timeout};
 use crate::{
@@ -11,40 +12,38 @@ use crate::{
     wire::{Body, Digest},
 };
 
-/// The peers that can send what this node lacks. One does so at a time. Otherwise all of them would send the same writes.
+/// Queue of peers to catch up from. We use one at a time, or they would all send the same writes.
 #[derive(Debug, Default)]
 pub(crate) struct CatchUp {
-    /// The peer that sends at present, and its deadline.
+    /// The current source and its deadline.
     source: Option<(NodeId, Time)>,
-    /// Peers that asked for this node's digest.
+    /// Peers that requested our digest.
     waiting: VecDeque<NodeId>,
-    /// The length of the log after the last message with missing writes.
+    /// The log length after the last repair message.
     last: u64,
 }
 
 impl CatchUp {
-    /// The connection with a peer ended.
     pub(super) fn forget(&mut self, peer: NodeId) {
         self.waiting.retain(|waiting| *waiting != peer);
         self.finish_source(peer);
     }
 
-    /// A peer has sent everything.
     fn finish_source(&mut self, peer: NodeId) {
         self.source.take_if(|(source, _)| *source == peer);
     }
 
-    /// Whether old writes, which this node lacked, follow after a position of the log.
-    pub(crate) const fn is_before_last(&self, position: u64) -> bool {
+    /// Whether the log contains repaired writes at or after `position`.
+    pub(crate) const fn has_repairs_from(&self, position: u64) -> bool {
         position < self.last
     }
 
-    /// Whether a peer is sending all that this node lacks.
+    /// Whether a catch-up is in progress and hasn't timed out.
     pub(crate) fn is_running(&self, now: Time) -> bool {
         self.source.is_some_and(|(_, until)| until > now)
     }
 
-    /// The next source, unless one is sending.
+    /// Moves on to the next source, unless the current one is still active.
     fn start_next_source(&mut self, now: Time, timeout: Duration) -> Option<NodeId> {
         if self.is_running(now) {
             return None;
@@ -56,21 +55,21 @@ impl CatchUp {
 }
 
 impl Replica {
-    /// Whether a peer is sending what this node lacks.
+    /// Whether we're currently catching up from `peer`.
     pub(crate) fn receives_from(&self, cx: &Context, peer: NodeId) -> bool {
         self.catch_up.source.is_some_and(|(source, until)| source == peer && until > cx.now)
     }
 
-    /// The time to ask the next peer, although the present one has not finished.
+    /// When to give up on the current source, if another is waiting.
     #[inline]
-    pub(crate) fn next_source(&self) -> Option<Time> {
+    pub(crate) fn source_deadline(&self) -> Option<Time> {
         if self.catch_up.waiting.is_empty() {
             return None;
         }
         self.catch_up.source.map(|(_, until)| until)
     }
 
-    /// A peer asks for this node's digest, to send what this node lacks.
+    /// Queues `from` as a catch-up source.
     pub(crate) fn handle_digest_request(&mut self, cx: &mut Context, from: NodeId) {
         let has_cursor = self.cancel_request(from);
         if has_cursor && !self.catch_up.waiting.contains(&from) {
@@ -79,42 +78,50 @@ impl Replica {
         self.request_next(cx);
     }
 
-    /// Sends this node's digest to the next peer that can send missing writes, unless one is sending.
+    /// Sends our digest to the next source, unless the current one is still active.
     pub(crate) fn request_next(&mut self, cx: &mut Context) {
         if let Some(source) = self.catch_up.start_next_source(cx.now, request_timeout(cx)) {
             for digest in digests(&self.store) {
-                cx.send(source, Channel::Stream, Cause::Digest, Body::Digest(digest));
+                cx.send(source, Channel::Stream, MessageCategory::Digest, Body::Digest(digest));
             }
         }
     }
 
-    /// A peer's digest arrived. Sends the writes that the peer lacks.
+    /// Replies to a peer's digest with the writes it is missing.
     pub(crate) fn handle_digest(&mut self, cx: &mut Context, from: NodeId, theirs: &Digest) {
         let Some(requests) = self.record_digest_part(from, theirs.first == 0, theirs.is_last()) else {
             return;
         };
-        let mut lacking_here = Vec::new();
-        let mut lacking_there = Vec::new();
+
+        let mut missing_here = Vec::new();
+        let mut missing_there = Vec::new();
         for (writer, mine, theirs) in self.compare_versions(theirs) {
             if mine < theirs {
-                lacking_here.push((writer, mine));
+                missing_here.push((writer, mine));
             } else {
-                lacking_there.push((writer, theirs));
+                missing_there.push((writer, theirs));
             }
         }
-        // The last part gets an answer even if nothing is missing. The peer then knows that it has everything.
-        self.queue_repairs(cx, from, &lacking_there, theirs.is_last());
-        if requests && !lacking_here.is_empty() {
-            cx.send(from, Channel::Stream, Cause::Digest, Body::IWant { eager: false, after: lacking_here });
+
+        // Always reply to the last part, even with no writes, so the peer knows that it has caught up.
+        self.queue_repairs(cx, from, &missing_there, theirs.is_last());
+        if requests && !missing_here.is_empty() {
+            cx.send(
+                from,
+                Channel::Stream,
+                MessageCategory::Digest,
+                Body::IWant { eager: false, after: missing_here },
+            );
         }
     }
 
-    /// The writers whose versions differ, ascending, with this node's version and the peer's.
+    /// Returns `(writer, our version, their version)` for each writer where they differ, in writer order.
     pub(super) fn compare_versions(&self, theirs: &Digest) -> Vec<(NodeId, u64, u64)> {
         let mine = self.store.state();
         let first = NodeId(theirs.first);
         let end = NodeId(theirs.end);
-        if let Some(state) = theirs.versions.began_as(mine) {
+
+        if let Some(state) = theirs.versions.state_if_same_warm_boot(mine) {
             // Versions can differ only where the two nodes don't share a log.
             let changed = mine.unshared_logs(state, first, end).chain(state.unshared_logs(mine, first, end));
             let mut writers: Vec<NodeId> = changed.map(|(writer, _)| *writer).collect();
@@ -127,12 +134,15 @@ impl Replica {
                 .filter(|(_, mine, theirs)| mine != theirs)
                 .collect();
         }
+
+        // Otherwise, merge the two sorted lists.
         let mut theirs: Vec<_> = theirs.versions.iter().collect();
         theirs.sort_unstable();
         let mut versions = Vec::new();
         let mut theirs = theirs.into_iter().peekable();
         let only_there =
             |(writer, version)| (version > 0 && mine.version(writer) == 0).then_some((writer, 0, version));
+
         for (writer, version) in mine.versions().filter(|(writer, _)| (first..end).contains(writer)) {
             while let Some(earlier) = theirs.next_if(|(other, _)| *other < writer) {
                 versions.extend(only_there(earlier));
@@ -149,20 +159,22 @@ impl Replica {
 }
 
 impl Replication {
-    /// Missing writes arrived. With `complete`, this node now has all that the peer has.
+    /// Applies repair writes. `complete` means that we now have everything the peer has.
     pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
         let hash_before = self.replica.store.hash();
         let has_filled_gap = self.apply(cx, from, entries);
         self.replica.record_exchanged(cx, from, entries);
         if has_filled_gap {
-            self.replica.send_past_writes_hash(cx, from);
+            self.replica.send_ended_generations_hash(cx, from);
         }
+
         self.replica.catch_up.last = self.replica.log.end();
         if let Some(cursor) = self.replica.cursors.get_mut(from)
             && self.replica.store.hash() != hash_before
         {
             cursor.repaired_at = Some(cx.now);
         }
+
         if complete {
             self.replica.catch_up.finish_source(from);
             self.replica.request_next(cx);
@@ -172,6 +184,7 @@ impl Replication {
         {
             *until = cx.now + request_timeout(cx);
         }
+
         self.strategy.repair_applied(&mut self.replica, cx);
         self.end_recovery_if_arrived(cx);
         self.flush(cx);

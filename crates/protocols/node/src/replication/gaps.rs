@@ -1,95 +1,110 @@
-//! Finds and fills the gaps in a writer's log, which versions do not show.
+//! Repairs gaps in a writer's log, which version vectors can't reveal.
 //!
-//! A backlog skips a write that a later one has replaced. While the writer runs, the later write arrives and
-//! closes the gap. If the writer ends first, nodes have different values under the same version.
-//! A restarted writer that writes too early has such gaps in its own log.
+//! Send queues skip superseded writes. That is harmless while the writer is running, because the superseding
+//! write eventually arrives. If the writer stops first, however, nodes can end up with different values at
+//! the same version. A restarted node that writes before it has recovered has such gaps in its own log.
 //!
-//! So nodes compare the *closed* writes: those of generations that have ended. One node sends their hash.
-//! If the peer's hash differs, both list their closed writes, and send each other those that the list lacks.
+//! Nodes therefore compare the writes of ended generations, made before the writer failed, left or restarted.
+//! One node sends their hash. On a mismatch, both exchange inventories and then the writes that are missing.
 
 use std::time::Duration;
 
-use rumormill_protocol::{Cause, Channel, Dot, Entry, NodeId};
+use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId};
 
-use super::{Reconciliation, Replica, batches::weight};
+use super::{Reconciliation, Replica, batches::approximate_bytes};
 use crate::{
     node::Context,
     util::{
-        limits::{CHUNK_BYTES, COUNTER_BITS, DIGEST_WRITERS},
+        limits::{CHUNK_BYTES, COUNTER_BITS, MAX_DIGEST_ENTRIES},
         writes_hash,
     },
     wire::Body,
 };
 
-/// The shortest time between two comparisons that a node begins, unless one has filled a gap.
+/// Minimum interval between comparisons that we initiate, unless the last one filled a gap.
 const COMPARE_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Replica {
-    /// Begins a comparison with a peer that has the same member table, if one is due.
-    pub(crate) fn compare_past_writes(&mut self, cx: &mut Context, peer: NodeId, state_differs: bool) {
+    /// Starts a comparison if one is due. The peer's member table must match ours.
+    pub(crate) fn compare_ended_generations(&mut self, cx: &mut Context, peer: NodeId, state_differs: bool) {
         let may_have_gaps = match self.reconciliation {
             Reconciliation::Log => state_differs,
-            // The checksum doesn't cover the writes.
+            // In this mode the state checksum omits the store, so `state_differs` can't reveal a gap.
             Reconciliation::Versions => true,
             // Every exchange fills all gaps.
             Reconciliation::FullState => false,
         };
         if may_have_gaps && cx.now >= self.next_gap_check {
             self.next_gap_check = cx.now + COMPARE_INTERVAL;
-            self.send_past_writes_hash(cx, peer);
+            self.send_ended_generations_hash(cx, peer);
         }
     }
 
-    pub(super) fn send_past_writes_hash(&self, cx: &mut Context, to: NodeId) {
-        // A node without closed writes is asked by the peers that have some.
-        let hash = self.past_writes_hash(cx);
+    pub(super) fn send_ended_generations_hash(&self, cx: &mut Context, to: NodeId) {
+        // If we have no writes from ended generations, peers that do will start the comparison.
+        let hash = self.ended_generations_hash(cx);
         if hash != 0 {
-            cx.send(to, Channel::Stream, Cause::Digest, Body::PastWritesHash { hash });
+            cx.send(to, Channel::Stream, MessageCategory::Digest, Body::EndedGenerationsHash { hash });
         }
     }
 
-    pub(crate) fn handle_past_writes_hash(&self, cx: &mut Context, from: NodeId, theirs: u64) {
-        if theirs != self.past_writes_hash(cx) {
-            self.send_inventory(cx, from, self.past_writers(cx), false);
+    pub(crate) fn handle_ended_generations_hash(&self, cx: &mut Context, from: NodeId, theirs: u64) {
+        if theirs != self.ended_generations_hash(cx) {
+            self.send_inventory(cx, from, self.writers_with_ended_generations(cx), false);
         }
     }
 
-    /// A peer lists its closed writes.
-    /// It gets about [`CHUNK_BYTES`] of those that it lacks, and compares again if they fill a gap.
+    /// Replies to a peer's inventory with up to about [`CHUNK_BYTES`] of the writes it is missing. If
+    /// they fill a gap, the peer starts another comparison.
     pub(crate) fn handle_inventory(
         &mut self,
         cx: &mut Context,
         from: NodeId,
-        answer: bool,
+        is_reply: bool,
         mut dots: Vec<Dot>,
     ) {
         dots.sort_unstable();
         let by_writer = dots.chunk_by(|previous, next| previous.writer == next.writer);
+
         let mut entries = Vec::new();
         let mut bytes = 0;
-        for entry in by_writer.clone().flat_map(|held| self.lacking_writes(cx, held)) {
+        for entry in by_writer.clone().flat_map(|held| self.missing_writes(cx, held)) {
             if bytes >= CHUNK_BYTES {
                 break;
             }
-            bytes += weight(entry);
+            bytes += approximate_bytes(entry);
             entries.push(entry.clone());
         }
+
         if !entries.is_empty() && !self.is_sending_to(from) {
             entries.sort_unstable_by_key(|entry| entry.dot);
-            self.send_counted(cx, from, Cause::Delta, Body::Delta { complete: false, entries }, bytes);
+            self.send_and_charge_window(
+                cx,
+                from,
+                MessageCategory::Delta,
+                Body::Delta { complete: false, entries },
+                bytes,
+            );
         }
-        if !answer {
+
+        if !is_reply {
             self.send_inventory(cx, from, by_writer.map(|held| held[0].writer).collect(), true);
         }
     }
 
-    /// Takes the writes of a run that fill gaps. Returns whether there were any.
-    /// They do not enter the log of applied writes, because announcements and backlogs know only versions.
-    pub(super) fn fill_gaps(&mut self, cx: &mut Context, run: &[Entry]) -> bool {
-        // Full state also repairs the logs of running writers, because a connection can end between two pages of one log.
-        let checked = if self.reconciliation == Reconciliation::FullState { run } else { past_part(cx, run) };
+    /// Stores those of one writer's sorted `entries` that fill gaps, and returns whether there were any. They
+    /// aren't queued for forwarding, because announcements and send queues only track each writer's version,
+    /// which filling a gap doesn't change.
+    pub(super) fn fill_gaps(&mut self, cx: &mut Context, entries: &[Entry]) -> bool {
+        // Full-state sync also repairs live writers' logs, since a connection can close partway through one.
+        let checked = if self.reconciliation == Reconciliation::FullState {
+            entries
+        } else {
+            ended_generation_writes(cx, entries)
+        };
         let Some(last) = checked.last() else { return false };
-        let added = self.store.fill_gaps(last.dot.writer, run);
+
+        let added = self.store.fill_gaps(last.dot.writer, entries);
         for &dot in &added {
             self.report_applied(cx, dot);
             self.next_gap_check = cx.now;
@@ -97,45 +112,51 @@ impl Replica {
         !added.is_empty()
     }
 
-    /// The closed writes that are not in a peer's list of one writer. The list ends with the peer's version.
+    /// Returns the writes of ended generations that are absent from `held`, a peer's inventory for one
+    /// writer. The last dot in `held` is the peer's version of that writer.
     ///
-    /// The writes after this version come first. The others follow from the newest on, because the peer may have
-    /// replaced older writes. So each comparison gives at least one of both nodes a new write.
-    fn lacking_writes(&self, cx: &Context, held: &[Dot]) -> impl Iterator<Item = &Entry> {
+    /// Writes above that version come first. The rest follow newest first, because the peer may have
+    /// superseded the older ones. This order guarantees that each comparison makes progress on at least one
+    /// side.
+    fn missing_writes(&self, cx: &Context, held: &[Dot]) -> impl Iterator<Item = &Entry> {
         let last = held[held.len() - 1];
-        let closed = past_part(cx, self.store.log(last.writer));
-        let (earlier, later) = closed.split_at(closed.partition_point(|entry| entry.dot <= last));
+        let ended = ended_generation_writes(cx, self.store.log(last.writer));
+        let (earlier, later) = ended.split_at(ended.partition_point(|entry| entry.dot <= last));
         later.iter().chain(earlier.iter().rev().filter(|entry| held.binary_search(&entry.dot).is_err()))
     }
 
-    /// Lists the closed writes and the versions of these writers. No writer is divided between two messages.
-    fn send_inventory(&self, cx: &mut Context, to: NodeId, writers: Vec<NodeId>, answer: bool) {
+    /// Sends the dots of ended generations and our version for each of `writers`, keeping each writer's dots
+    /// in one message.
+    fn send_inventory(&self, cx: &mut Context, to: NodeId, writers: Vec<NodeId>, is_reply: bool) {
         let mut lists: Vec<Vec<Dot>> = Vec::new();
         for writer in writers {
             let mut held: Vec<Dot> =
-                past_part(cx, self.store.log(writer)).iter().map(|entry| entry.dot).collect();
+                ended_generation_writes(cx, self.store.log(writer)).iter().map(|entry| entry.dot).collect();
             held.push(Dot { writer, counter: self.store.version(writer) });
             held.dedup();
+
             match lists.last_mut() {
-                Some(list) if list.len() + held.len() <= DIGEST_WRITERS as usize => list.extend(held),
+                Some(list) if list.len() + held.len() <= MAX_DIGEST_ENTRIES as usize => list.extend(held),
                 _ => lists.push(held),
             }
         }
+
         for dots in lists {
-            cx.send(to, Channel::Stream, Cause::Digest, Body::Inventory { answer, dots });
+            cx.send(to, Channel::Stream, MessageCategory::Digest, Body::Inventory { is_reply, dots });
         }
     }
 
-    fn past_writes_hash(&self, cx: &Context) -> u64 {
-        let logs = self.past_writers(cx).into_iter().map(|writer| self.store.log(writer));
-        logs.map(|log| writes_hash(past_part(cx, log))).fold(0, u64::wrapping_add)
+    fn ended_generations_hash(&self, cx: &Context) -> u64 {
+        let logs = self.writers_with_ended_generations(cx).into_iter().map(|writer| self.store.log(writer));
+        logs.map(|log| writes_hash(ended_generation_writes(cx, log))).fold(0, u64::wrapping_add)
     }
 
-    /// The writers that can have closed writes, ascending. A writer of shared keys is among them even after its name has expired.
-    fn past_writers(&self, cx: &Context) -> Vec<NodeId> {
-        let mut writers = cx.members.ended();
+    /// Returns the writers that may have writes from ended generations, sorted. Includes writers of shared
+    /// keys that have since been reaped from the member table.
+    fn writers_with_ended_generations(&self, cx: &Context) -> Vec<NodeId> {
+        let mut writers = cx.members.departed_or_restarted();
         for (writer, log) in self.store.state().changed_logs(NodeId(0), NodeId(u32::MAX)) {
-            if !cx.members.is_listed(*writer) && !log.is_empty() {
+            if !cx.members.contains(*writer) && !log.is_empty() {
                 writers.push(*writer);
             }
         }
@@ -144,12 +165,13 @@ impl Replica {
     }
 }
 
-/// The closed writes among some ascending writes of one writer.
-fn past_part<'a>(cx: &Context, run: &'a [Entry]) -> &'a [Entry] {
-    let Some(first) = run.first() else { return run };
+/// Returns the prefix of one writer's sorted `entries` that belongs to ended generations.
+fn ended_generation_writes<'a>(cx: &Context, entries: &'a [Entry]) -> &'a [Entry] {
+    let Some(first) = entries.first() else { return entries };
     let writer = cx.members.state(first.dot.writer);
     if !writer.is_member() {
-        return run;
+        return entries;
     }
-    &run[..run.partition_point(|entry| entry.dot.counter >> COUNTER_BITS < u64::from(writer.generation()))]
+    &entries[..entries
+        .partition_point(|entry| entry.dot.counter >> COUNTER_BITS < u64::from(writer.generation()))]
 }

@@ -1,8 +1,8 @@
-//! The writes and deletes of this node.
+//! Local writes and deletes, and recovery after a restart.
 //!
-//! A restarted node has forgotten its earlier writes, but other nodes have not. Writes to shared keys
-//! depend on them, so new writes wait until a peer has sent them. After [`RECOVERY_TIMEOUT`], the node writes
-//! without them. No key is lost then: the earlier writes are [gaps](super::gaps) in its log, which peers fill later.
+//! A restarted node has lost its earlier writes, but the cluster hasn't. Because writes to shared keys depend
+//! on them, new writes are queued until a peer has sent the old ones back, or until [`RECOVERY_TIMEOUT`]. A
+//! timeout loses no keys: the earlier writes become [gaps](super::gaps) that peers fill later.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -11,28 +11,28 @@ use rumormill_protocol::{Dot, Event, Key, RejectReason, Time, Value, is_shared};
 use super::{Replication, store::compaction};
 use crate::{node::Context, util::limits::COUNTER_BITS};
 
-/// The longest time that the writes of a restarted node wait for the earlier ones.
+/// How long a restarted node holds back new writes while it recovers its earlier ones.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Waiting writes. The node refuses further ones.
+/// Maximum number of writes queued during recovery. Any more are rejected.
 const MAX_WAITING: usize = 1024;
 
-/// The writes that wait until the node knows its earlier ones.
+/// Recovery state, and the writes that are queued behind it.
 #[derive(Debug, Default)]
 pub(super) struct LocalWrites {
-    /// The time at which the node stops waiting for its earlier writes. `None` if it does not wait.
+    /// When recovery times out, or `None` if we aren't recovering.
     recovery_until: Option<Time>,
     waiting: VecDeque<LocalWrite>,
-    /// Whether a sweep of the earlier generations waits too.
+    /// Whether to compact away earlier generations once recovery ends.
     needs_compaction: bool,
-    /// Whether a peer with any writes has told all its versions in an exchange.
+    /// Whether we have received a complete, nonempty digest in a periodic exchange.
     pub(super) has_seen_versions: bool,
 }
 
 /// A requested write.
 #[derive(Debug)]
 pub(crate) struct LocalWrite {
-    /// The number of the command.
+    /// The command's sequence number.
     pub(crate) number: u64,
     pub(crate) key: Key,
     /// `None` deletes the key.
@@ -40,12 +40,12 @@ pub(crate) struct LocalWrite {
 }
 
 impl Replication {
-    /// A restarted node waits for its earlier writes.
+    /// Starts recovery if the node has restarted.
     pub(crate) fn begin(&mut self, cx: &Context) {
         self.replica.local.recovery_until = (cx.start.generation > 0).then(|| cx.now + RECOVERY_TIMEOUT);
     }
 
-    /// The end of the wait, if any writes wait.
+    /// Returns the recovery deadline, if anything is waiting for it.
     #[inline]
     pub(crate) fn next_recovery(&self) -> Option<Time> {
         let until = self.replica.local.recovery_until?;
@@ -56,7 +56,7 @@ impl Replication {
         }
     }
 
-    /// Makes a write, now or when the node knows its earlier ones.
+    /// Performs a write, or queues it until recovery ends.
     pub(crate) fn write(&mut self, cx: &mut Context, write: LocalWrite) {
         if self.replica.local.recovery_until.is_none_or(|until| until <= cx.now) {
             self.end_recovery(cx);
@@ -68,8 +68,8 @@ impl Replication {
         }
     }
 
-    /// This node returns after its keys have expired. A sweep makes that final.
-    /// Otherwise a peer that missed the goodbye would spread its old values again.
+    /// Writes a compaction marker after we rejoin with expired keys. Without it, a peer that missed our leave
+    /// would resurrect the old values.
     pub(crate) fn confirm_expiry(&mut self, cx: &mut Context) {
         if self.replica.local.recovery_until.is_some_and(|until| until > cx.now) {
             self.replica.local.needs_compaction = true;
@@ -78,14 +78,14 @@ impl Replication {
         }
     }
 
-    /// Ends the wait if this node has all its earlier writes that peers have named in exchanges.
+    /// Ends recovery once we have all of our earlier writes that peers have advertised.
     pub(super) fn end_recovery_if_arrived(&mut self, cx: &mut Context) {
         if self.replica.local.has_seen_versions && !self.replica.missing.contains(cx.start.me) {
             self.end_recovery(cx);
         }
     }
 
-    /// Ends the wait for earlier writes.
+    /// Ends recovery and performs the queued writes.
     pub(crate) fn end_recovery(&mut self, cx: &mut Context) {
         if self.replica.local.recovery_until.take().is_some() {
             if std::mem::take(&mut self.replica.local.needs_compaction) {
@@ -103,18 +103,21 @@ impl Replication {
         let me = cx.start.me;
         let generation = cx.start.generation;
         let floor = u64::from(generation) << COUNTER_BITS;
+
         if let Some(rejection) = RejectReason::check(&key, value.as_deref().unwrap_or_default()) {
             return cx.emit(rejected(rejection));
         }
         if value.is_none() && !self.may_exist(cx, &key) {
             return cx.emit(rejected(RejectReason::Absent));
         }
+
         let deletes = value.is_none();
         let entry = match value {
             Some(value) => self.replica.store.write(me, floor, key, value),
             None => self.replica.store.delete(me, floor, key),
         };
         let Some(entry) = entry else { return cx.emit(rejected(RejectReason::TooManyKeys)) };
+
         cx.emit(Event::Wrote { number, dot: entry.dot });
         self.record_local_write(cx, entry.dot);
         if deletes && generation == 0 && compaction::is_due(self.replica.store.state().view(me).iter()) {
@@ -122,7 +125,7 @@ impl Replication {
         }
     }
 
-    /// Writes a sweep that keeps the keys of this generation. Nobody asked for it, so there is no event.
+    /// Writes a compaction marker that retains this generation's keys. It's internal, so no event is emitted.
     fn compact(&mut self, cx: &mut Context) {
         if let Some(entry) =
             self.replica.store.compact(cx.start.me, u64::from(cx.start.generation) << COUNTER_BITS)
@@ -131,7 +134,7 @@ impl Replication {
         }
     }
 
-    /// Whether a key has a value. After a restart, other nodes may have one for a key that this node does not know.
+    /// Whether `key` may have a value. After a restart, peers may hold keys that we haven't recovered.
     fn may_exist(&self, cx: &Context, key: &Key) -> bool {
         let me = cx.start.me;
         self.replica.store.has(me, key)
@@ -146,6 +149,7 @@ impl Replication {
         {
             cx.emit(Event::Conflict(first, second));
         }
+
         if self.replica.keeps_log() {
             self.strategy.before_writes(&self.replica, cx);
             self.log_write(cx, dot, 0);

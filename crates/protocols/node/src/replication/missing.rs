@@ -1,47 +1,49 @@
+//! Tracks writes that were announced but haven't arrived, and schedules requests for them.
+
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
-use crate::util::limits::DIGEST_WRITERS;
+use crate::util::limits::MAX_DIGEST_ENTRIES;
 
-/// The greatest number of writers with missing writes that a node remembers. One request can name them all.
-const MAX_WRITERS: usize = DIGEST_WRITERS as usize;
+/// Maximum number of writers tracked, chosen so that they all fit in one request.
+const MAX_WRITERS: usize = MAX_DIGEST_ENTRIES as usize;
 
-/// For each writer, the number of peers that this node remembers as sources of its missing writes. A node has no more partners.
+/// Maximum number of sources tracked per writer, which equals the maximum neighbor count.
 const MAX_PEERS: usize = 64;
 
-/// The time after which a measured lateness counts half.
+/// Half-life of the lateness estimate.
 const LATENESS_HALF_LIFE: Duration = Duration::from_secs(2);
 const LATENESS_MAX: Duration = Duration::from_secs(15);
 /// The tree counts as congested if writes arrive this much later than their announcements.
 const CONGESTED_LATENESS: Duration = Duration::from_millis(500);
 
-/// The longest time without progress for which a request waits behind other answers of its peer.
-const ANSWER_TIMEOUT_MAX: Duration = Duration::from_secs(60);
+/// How long a request may make no progress while its peer is busy serving our other requests.
+const RESPONSE_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
-/// Announced writes that this node lacks, by writer.
+/// Announced writes that we haven't received, by writer.
 #[derive(Debug, Default)]
-pub(crate) struct Missing {
+pub(crate) struct MissingWrites {
     by_writer: BTreeMap<NodeId, Writes>,
     next: Option<Time>,
-    /// The longest recent wait for an announced write that then arrived without a request, and the time of this arrival.
+    /// Peak delay from an announcement to the pushed write, as measured at `lateness_at`.
     lateness: Duration,
     lateness_at: Time,
 }
 
 #[derive(Debug)]
 struct Writes {
-    /// The greatest announced counter.
+    /// The highest announced counter.
     counter: u64,
-    /// The peers that announced missing writes of this writer, in the order in which this node asks them.
+    /// Peers that announced these writes, in the order we will try them.
     sources: Vec<Source>,
-    /// The time of the first announcement, or of the last arrival of a write of this writer.
+    /// When the writes were first announced, or when one of them last arrived.
     since: Time,
     check_at: Time,
     stage: Stage,
 }
 
-/// A peer with the greatest counter that it has announced.
+/// A peer and the highest counter it announced.
 #[derive(Clone, Copy, Debug)]
 struct Source {
     peer: NodeId,
@@ -50,44 +52,46 @@ struct Source {
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// The writes may be on their way.
+    /// The writes may still be in flight.
     Announced,
-    /// A later write has arrived, so they are not.
+    /// A later write has arrived, so these are no longer expected.
     OutOfOrder,
     Requested(Source),
 }
 
-/// The state of a peer that has missing writes.
+/// The state of a peer that we could request writes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SourceState {
     Disconnected,
     Idle,
-    /// The peer is answering requests, so an open one will get its turn.
+    /// The peer is serving our requests, so an outstanding one will get its turn.
     Sending,
 }
 
 /// How long a node waits for missing writes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RepairTimeouts {
-    /// From an announcement to the request.
+    /// Delay between an announcement and the first request.
     pub(crate) before_request: Duration,
-    /// From a request to the request to another peer.
+    /// How long to wait for a response before trying another peer.
     pub(crate) for_response: Duration,
 }
 
-impl Missing {
-    /// A peer has a writer's writes up to `last`, which this node lacks. The node requests them after `delay`,
-    /// unless they arrive before. Returns whether there was room to remember them.
+impl MissingWrites {
+    /// Records that `peer` has writes up to `last`, to be requested if they don't arrive within `delay`.
+    /// Returns `false` if the tracker is full.
     pub(crate) fn add_announced(&mut self, now: Time, delay: Duration, last: Dot, peer: NodeId) -> bool {
         let Some(writes) = self.entry(now, now + delay.min(LATENESS_HALF_LIFE), last.writer) else {
             return false;
         };
+
         writes.counter = writes.counter.max(last.counter);
         if let Some(source) = writes.sources.iter_mut().find(|source| source.peer == peer) {
             source.counter = source.counter.max(last.counter);
         } else if writes.sources.len() < MAX_PEERS {
             writes.sources.push(Source { peer, counter: last.counter });
         }
+
         let check_at = writes.check_at;
         self.check_by(check_at);
         true
@@ -98,12 +102,13 @@ impl Missing {
         self.by_writer.contains_key(&writer)
     }
 
-    /// A peer sent writes up to `last`, but this node lacks earlier ones.
-    /// The node requests all of them from this peer immediately.
+    /// Schedules an immediate request to `peer`, which sent writes up to `last` that we couldn't apply
+    /// because earlier ones are missing.
     pub(crate) fn add_out_of_order(&mut self, now: Time, last: Dot, peer: NodeId) {
         let Some(writes) = self.entry(now, now, last.writer) else { return };
         writes.counter = writes.counter.max(last.counter);
-        // The answer to an open request contains all that the peer sent before it.
+
+        // The response to an outstanding request will cover everything that the peer has sent so far.
         if !matches!(writes.stage, Stage::Requested(source) if source.peer == peer) {
             writes.sources.retain(|source| source.peer != peer);
             writes.sources.insert(0, Source { peer, counter: last.counter });
@@ -114,11 +119,12 @@ impl Missing {
         }
     }
 
-    /// New writes up to `last` arrived. Further ones of this writer are probably on their way.
+    /// Records that writes up to `last` arrived, and restarts the timer since more are probably in flight.
     pub(crate) fn record_arrival(&mut self, now: Time, last: Dot) {
         let Some(writes) = self.by_writer.get_mut(&last.writer) else { return };
         writes.since = now;
         writes.sources.retain(|source| source.counter > last.counter);
+
         if last.counter >= writes.counter {
             self.by_writer.remove(&last.writer);
             if self.by_writer.is_empty() {
@@ -131,7 +137,7 @@ impl Missing {
         }
     }
 
-    /// A new write of this writer arrives along the tree. Call it before [`record_arrival`](Self::record_arrival).
+    /// Samples the delay of a pushed write. Must be called before [`record_arrival`](Self::record_arrival).
     pub(crate) fn measure_lateness(&mut self, now: Time, writer: NodeId) {
         let Some(writes) = self.by_writer.get(&writer) else { return };
         let waited = now.since(writes.since);
@@ -141,7 +147,7 @@ impl Missing {
         }
     }
 
-    /// The longest recent delay from an announcement to the unrequested write. It grows with the backlog of the tree.
+    /// Returns the decaying peak delay from announcement to pushed write, a measure of the tree's backlog.
     pub(crate) fn lateness(&self, now: Time) -> Duration {
         let halvings = now.since(self.lateness_at).as_nanos() / LATENESS_HALF_LIFE.as_nanos();
         self.lateness / (1 << halvings.min(31))
@@ -156,12 +162,12 @@ impl Missing {
         self.next
     }
 
-    /// No request is due before `until`.
+    /// Defers all requests to `until` at the earliest.
     pub(crate) fn postpone(&mut self, until: Time) {
         self.next = self.next.map(|next| next.max(until));
     }
 
-    /// The requests to send now: peers and writers. Forgets the writes that no connected peer has.
+    /// Returns the writers to request from each peer now. Drops entries with no connected source left.
     pub(crate) fn take_due_requests(
         &mut self,
         now: Time,
@@ -172,32 +178,37 @@ impl Missing {
         if self.next.is_none_or(|next| next > now) {
             return requests;
         }
+
         self.by_writer.retain(|&writer, writes| {
             if writes.check_at > now {
                 return true;
             }
+
             let waits_until = match writes.stage {
                 Stage::Announced => writes.since + repair_timeouts.before_request,
                 Stage::Requested(source) if state_of(source.peer) == SourceState::Sending => {
-                    writes.since + ANSWER_TIMEOUT_MAX
+                    writes.since + RESPONSE_TIMEOUT_MAX
                 }
                 Stage::Requested(_) | Stage::OutOfOrder => now,
             };
             if waits_until > now {
-                // The patience shrinks with the lateness.
+                // Check again early, because the timeout shrinks as the lateness decays.
                 writes.check_at = waits_until.min(now + LATENESS_HALF_LIFE);
                 return true;
             }
+
             writes.sources.retain(|source| state_of(source.peer) != SourceState::Disconnected);
             if writes.sources.is_empty() {
                 return false;
             }
+
             let source = writes.sources.remove(0);
             requests.entry(source.peer).or_default().push(writer);
             writes.stage = Stage::Requested(source);
             writes.check_at = now + repair_timeouts.for_response;
             true
         });
+
         self.next = self.by_writer.values().map(|writes| writes.check_at).min();
         requests
     }
@@ -222,7 +233,7 @@ mod tests {
 
     const WRITER: NodeId = NodeId(7);
     const DELAY: Duration = Duration::from_millis(100);
-    const PATIENCE: RepairTimeouts =
+    const TIMEOUTS: RepairTimeouts =
         RepairTimeouts { before_request: DELAY, for_response: Duration::from_secs(1) };
 
     fn at(millis: u64) -> Time {
@@ -233,75 +244,76 @@ mod tests {
         Dot { writer: WRITER, counter }
     }
 
-    /// The peers that the node asks at this time. Peer 2 is gone.
-    fn asked(missing: &mut Missing, millis: u64) -> Vec<u32> {
+    /// Returns the peers that get a request at this time. Peer 2 is disconnected.
+    fn requested(missing: &mut MissingWrites, millis: u64) -> Vec<u32> {
         let state_of = |peer| if peer == NodeId(2) { SourceState::Disconnected } else { SourceState::Idle };
-        missing.take_due_requests(at(millis), PATIENCE, state_of).keys().map(|peer| peer.0).collect()
+        missing.take_due_requests(at(millis), TIMEOUTS, state_of).keys().map(|peer| peer.0).collect()
     }
 
     #[test]
-    fn the_node_asks_one_peer_at_a_time_and_the_next_if_there_is_no_answer() {
-        let mut missing = Missing::default();
+    fn sources_are_tried_one_at_a_time() {
+        let mut missing = MissingWrites::default();
         for (peer, counter) in [(1, 3), (2, 5), (3, 4)] {
             missing.add_announced(at(0), DELAY, dot(counter), NodeId(peer));
         }
-        let asked = [99, 100, 1_099, 1_100, 2_100].map(|millis| asked(&mut missing, millis));
-        assert_eq!(asked, [vec![], vec![1], vec![], vec![3], vec![]]);
-        assert_eq!(missing.next_deadline(), None, "nobody is left");
+        let requested = [99, 100, 1_099, 1_100, 2_100].map(|millis| requested(&mut missing, millis));
+        assert_eq!(requested, [vec![], vec![1], vec![], vec![3], vec![]]);
+        assert_eq!(missing.next_deadline(), None, "no sources remain");
     }
 
     #[test]
-    fn a_write_that_arrives_by_itself_is_not_requested_and_shows_the_lateness() {
-        let mut missing = Missing::default();
+    fn pushed_write_cancels_the_request_and_updates_lateness() {
+        let mut missing = MissingWrites::default();
         missing.add_announced(at(0), DELAY, dot(3), NodeId(1));
         missing.measure_lateness(at(80), WRITER);
         missing.record_arrival(at(80), dot(3));
-        assert!(asked(&mut missing, 100).is_empty());
+        assert!(requested(&mut missing, 100).is_empty());
         assert_eq!(missing.next_deadline(), None);
         let lateness_ms = [80, 2_080, 60_000].map(|millis| missing.lateness(at(millis)).as_millis());
         assert_eq!(lateness_ms, [80, 40, 0]);
     }
 
     #[test]
-    fn the_node_does_not_request_writes_that_are_under_way_from_a_busy_writer() {
-        let mut missing = Missing::default();
+    fn in_flight_writes_are_not_requested() {
+        let mut missing = MissingWrites::default();
         // Each write is announced 160 ms before it arrives, and the first one is on time.
         missing.add_announced(at(0), DELAY, dot(16), NodeId(1));
         for counter in 1..100 {
             missing.add_announced(at(10 * counter), DELAY, dot(counter + 16), NodeId(1));
             missing.record_arrival(at(10 * counter), dot(counter));
-            assert!(asked(&mut missing, 10 * counter).is_empty(), "at {counter}");
+            assert!(requested(&mut missing, 10 * counter).is_empty(), "at {counter}");
         }
-        assert!(asked(&mut missing, 1_089).is_empty());
-        assert_eq!(asked(&mut missing, 1_090), [1], "no more came");
+
+        assert!(requested(&mut missing, 1_089).is_empty());
+        assert_eq!(requested(&mut missing, 1_090), [1], "writes stopped arriving");
     }
 
     #[test]
     fn a_gap_is_requested_immediately_and_once_from_the_peer_that_showed_it() {
-        let mut missing = Missing::default();
+        let mut missing = MissingWrites::default();
         missing.add_announced(at(0), DELAY, dot(3), NodeId(1));
         missing.add_out_of_order(at(10), dot(4), NodeId(5));
-        assert_eq!(asked(&mut missing, 10), [5]);
+        assert_eq!(requested(&mut missing, 10), [5]);
         missing.add_out_of_order(at(11), dot(5), NodeId(5));
-        assert!(asked(&mut missing, 11).is_empty());
+        assert!(requested(&mut missing, 11).is_empty());
     }
 
     #[test]
-    fn after_an_answer_the_node_asks_only_a_peer_that_has_more() {
-        let mut missing = Missing::default();
+    fn follow_up_request_goes_to_a_peer_with_newer_writes() {
+        let mut missing = MissingWrites::default();
         for (peer, counter) in [(1, 3), (3, 3), (4, 5)] {
             missing.add_announced(at(0), DELAY, dot(counter), NodeId(peer));
         }
-        assert_eq!(asked(&mut missing, 100), [1]);
+        assert_eq!(requested(&mut missing, 100), [1]);
         missing.record_arrival(at(110), dot(2));
-        assert!(asked(&mut missing, 300).is_empty(), "write 3 is on its way");
+        assert!(requested(&mut missing, 300).is_empty(), "write 3 is in flight");
         missing.record_arrival(at(300), dot(3));
-        assert_eq!(asked(&mut missing, 400), [4]);
+        assert_eq!(requested(&mut missing, 400), [4]);
     }
 
     #[test]
-    fn the_lists_are_bounded() {
-        let mut missing = Missing::default();
+    fn missing_write_tracking_is_bounded() {
+        let mut missing = MissingWrites::default();
         for number in 0..2 * MAX_WRITERS as u32 {
             missing.add_announced(at(0), DELAY, Dot { writer: NodeId(number), counter: 1 }, NodeId(1));
             missing.add_announced(at(0), DELAY, dot(1), NodeId(number));

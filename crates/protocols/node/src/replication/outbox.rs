@@ -1,16 +1,17 @@
-//! Flow control for all values that a node sends.
+//! Flow control for outgoing values.
 //!
-//! Writes and pages of full state wait for each peer. They leave in batches, as far as the peer's window allows.
-//! So an overloaded cluster falls behind, but sends each value once, and its probes still arrive in time.
+//! Writes and full-state pages are queued per peer and sent in batches as its window allows. The window is
+//! driven by application-level acknowledgments (*flow acks*). An overloaded cluster falls behind, but still
+//! sends each value only once and delivers its probes on time.
 
 mod backlog;
 mod window;
 
 use std::{collections::VecDeque, ops::Range, time::Duration};
 
-use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, Dot, NodeId, Status, Time};
+use rumormill_protocol::{BACKLOG_BYTES, Channel, Dot, MessageCategory, NodeId, Status, Time};
 
-pub(crate) use self::backlog::Reason;
+pub(crate) use self::backlog::QueueReason;
 use self::{
     backlog::Backlog,
     window::{Window, clock_us},
@@ -20,29 +21,29 @@ use crate::{
     node::Context,
     util::{
         TokenBucket, earliest,
-        limits::{CHUNK_BYTES, DIGEST_WRITERS},
+        limits::{CHUNK_BYTES, MAX_DIGEST_ENTRIES},
     },
     wire::Body,
 };
 
-/// The number of batches that leave immediately after a quiet time.
+/// Number of batches that can be sent back to back after an idle period.
 const BATCH_BURST: u32 = 4;
 
-/// A receipt that is this late shows a long queue. An even later one shows a broken path.
+/// Flow ack delays in this range indicate a long queue. Anything longer indicates a broken path.
 const LATE_FLOW_ACK: Range<Duration> = Duration::from_millis(750)..Duration::from_secs(10);
 
-/// A peer counts as reachable for this long after a receipt, plus two round trips.
+/// A peer is considered reachable for this long after a flow ack, plus two RTTs.
 const REACHABLE_AFTER_FLOW_ACK: Duration = Duration::from_secs(1);
 
-/// The values that wait for one peer, and the limits for them.
+/// One peer's send queue and flow control state.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     backlog: Backlog,
-    /// The rest of a transfer of full state.
+    /// Remaining pages of a full-state transfer.
     pages: VecDeque<StatePage>,
     window: Window,
     batches: TokenBucket,
-    /// The time of the last batch. Messages of the same moment share its packets, so they need no token.
+    /// When the last batch was sent. Messages sent at the same instant share its packets and need no token.
     batch_at: Option<Time>,
     last_flow_ack_at: Option<Time>,
 }
@@ -50,7 +51,7 @@ pub(super) struct Outbox {
 impl Outbox {
     /// Takes the next page, or a part of it on a slow link.
     fn pop_page(&mut self) -> Option<StatePage> {
-        // Equal cuts at many nodes let the simulator compress a part once.
+        // Round to a power of two so that nodes split alike, and the simulator can cache compressed sizes.
         let (page, rest) = self.pages.pop_front()?.split(1 << self.window.message_bytes().ilog2());
         if let Some(rest) = rest {
             self.pages.push_front(rest);
@@ -61,14 +62,25 @@ impl Outbox {
     }
 }
 
-/// Answers a peer that asks for a receipt.
+/// Replies to a [`Body::FlowAckRequest`].
 pub(crate) fn send_flow_ack(cx: &mut Context, to: NodeId) {
-    cx.send(to, Channel::Stream, Cause::Announce, Body::FlowAck { arrived_at_us: clock_us(cx.now) });
+    cx.send(
+        to,
+        Channel::Stream,
+        MessageCategory::Announce,
+        Body::FlowAck { arrived_at_us: clock_us(cx.now) },
+    );
 }
 
 impl Replica {
     /// Queues the [`unsent`](Self::unsent) part of the log for a peer, and moves its cursor past it.
-    pub(crate) fn queue_pushes(&mut self, cx: &mut Context, to: NodeId, unsent: Range<u64>, reason: Reason) {
+    pub(crate) fn queue_pushes(
+        &mut self,
+        cx: &mut Context,
+        to: NodeId,
+        unsent: Range<u64>,
+        reason: QueueReason,
+    ) {
         self.skip_to(to, unsent.end);
         let link = cx.links.bit(to);
         for position in unsent {
@@ -79,8 +91,8 @@ impl Replica {
         self.send_backlog(cx, to);
     }
 
-    /// Queues the writes of these writers that are newer than these versions.
-    /// With `completes`, the peer then has all that this node has.
+    /// Queues all writes newer than `versions`. If `completes` is set, the last message tells the peer that
+    /// it has caught up.
     pub(super) fn queue_repairs(
         &mut self,
         cx: &mut Context,
@@ -91,65 +103,67 @@ impl Replica {
         if !cx.links.is_up(to) {
             return;
         }
+
         for &(writer, version) in versions {
             if version < self.store.version(writer) {
-                self.outbox(to).backlog.add(Dot { writer, counter: version + 1 }, Reason::Repair);
+                self.outbox(to).backlog.add(Dot { writer, counter: version + 1 }, QueueReason::Repair);
             }
         }
         if completes {
-            self.outbox(to).backlog.complete();
+            self.outbox(to).backlog.queue_completion();
         }
+
         self.send_backlog(cx, to);
     }
 
     /// Measures the delay of a new connection before an exchange fills its queue.
     /// A later measurement would mistake the queueing delay for the delay of the path.
-    pub(crate) fn measure_path(&mut self, cx: &mut Context, peer: NodeId) {
+    pub(crate) fn measure_rtt(&mut self, cx: &mut Context, peer: NodeId) {
         request_flow_ack(cx, peer, &mut self.outbox(peer).window);
     }
 
-    /// The bytes that leave for a peer without a request for a receipt between them.
+    /// How many bytes can be sent to `peer` between flow ack requests.
     pub(crate) fn burst_bytes(&self, peer: NodeId) -> usize {
         self.outboxes
             .get(peer)
             .map_or(0, |outbox| outbox.window.flow_ack_bytes().min(outbox.window.message_bytes()))
     }
 
-    /// Queues the whole state.
+    /// Queues a full-state transfer.
     pub(crate) fn queue_pages(&mut self, cx: &mut Context, to: NodeId, pages: Vec<StatePage>) {
         self.outbox(to).pages = pages.into();
         self.send_backlog(cx, to);
     }
 
-    /// Sends a message of about `bytes` to a connected peer immediately. It takes room in the window.
-    pub(crate) fn send_counted(
+    /// Sends a message immediately if the peer is connected, charging `bytes` to its window.
+    pub(crate) fn send_and_charge_window(
         &mut self,
         cx: &mut Context,
         to: NodeId,
-        cause: Cause,
+        category: MessageCategory,
         body: Body,
         bytes: usize,
     ) {
         if cx.links.is_up(to) {
             let window = &mut self.outbox(to).window;
             request_flow_ack(cx, to, window);
-            cx.send(to, Channel::Stream, cause, body);
+            cx.send(to, Channel::Stream, category, body);
             window.record_sent(bytes);
             request_flow_ack(cx, to, window);
         }
     }
 
-    /// Whether the window of a peer is full. Values wait only then, apart from the short wait for a batch.
+    /// Whether the peer's window is full, which apart from batching is the only reason for values to queue.
     pub(crate) fn is_sending_to(&self, peer: NodeId) -> bool {
         self.outboxes.get(peer).is_some_and(|outbox| !outbox.window.is_open())
     }
 
-    /// Whether a peer's receipt is overdue.
+    /// Whether a peer's flow ack is overdue.
     pub(crate) fn is_stalled(&self, cx: &Context, peer: NodeId) -> bool {
         self.outboxes.get(peer).is_some_and(|outbox| LATE_FLOW_ACK.start <= outbox.window.lateness(cx.now))
     }
 
-    /// Whether the receipts of several live peers are late. The queue is then probably at this node's own uplink.
+    /// Whether flow acks from several live peers are late, which suggests that our own uplink is saturated.
     pub(crate) fn is_congested(&self, cx: &Context) -> bool {
         let mut late = self.outboxes.iter().filter(|(peer, outbox)| {
             LATE_FLOW_ACK.contains(&outbox.window.lateness(cx.now))
@@ -158,7 +172,8 @@ impl Replica {
         late.nth(1).is_some()
     }
 
-    /// Whether a wait for this peer's window, or for late receipts, is due to a link that is slow but still delivers.
+    /// Whether we're blocked by a link that is slow but working: either `awaited` has a full window, or some
+    /// peer's flow acks are late.
     pub(crate) fn waits_for_reachable_peer(&self, cx: &Context, awaited: Option<NodeId>) -> bool {
         let recently = REACHABLE_AFTER_FLOW_ACK + 2 * cx.round_trip;
         self.outboxes.iter().any(|(peer, outbox)| {
@@ -168,20 +183,20 @@ impl Replica {
         })
     }
 
-    /// The link with a peer has become lazy. The peer gets the writes that waited for it over other links,
-    /// so this node only announces them. Its own writes still leave, because no other node may have them.
+    /// Converts queued pushes into announcements when a link becomes lazy, since the peer will get them
+    /// elsewhere. Our own writes stay queued, because no other node may have them yet.
     pub(crate) fn announce_backlog(&mut self, cx: &mut Context, to: NodeId) {
         let Some(outbox) = self.outboxes.get_mut(to) else { return };
         let last_write = |writer| Dot { writer, counter: self.store.version(writer) };
         let dots: Vec<Dot> =
             outbox.backlog.take_pushes_except(cx.start.me).into_iter().map(last_write).collect();
-        for dots in dots.chunks(DIGEST_WRITERS as usize) {
-            cx.send(to, Channel::Stream, Cause::Announce, Body::IHave(dots.to_vec()));
+        for dots in dots.chunks(MAX_DIGEST_ENTRIES as usize) {
+            cx.send(to, Channel::Stream, MessageCategory::Announce, Body::IHave(dots.to_vec()));
         }
     }
 
-    /// A peer has shown that it has these writes, so they need not wait for it.
-    pub(super) fn unqueue(&mut self, peer: NodeId, dots: &[Dot]) {
+    /// Removes writes from a peer's queue once we know that it has them.
+    pub(super) fn dequeue(&mut self, peer: NodeId, dots: &[Dot]) {
         if let Some(outbox) = self.outboxes.get_mut(peer).filter(|outbox| !outbox.backlog.is_empty()) {
             for dot in dots {
                 outbox.backlog.skip(*dot);
@@ -198,7 +213,7 @@ impl Replica {
         }
     }
 
-    /// The time at which writes have waited long enough for a batch.
+    /// When the next batch is due.
     #[inline]
     pub(crate) const fn next_batch(&self) -> Option<Time> {
         self.next_batch
@@ -211,37 +226,40 @@ impl Replica {
         }
     }
 
-    /// Sends the waiting writes without regard to windows and batches, because this node leaves.
+    /// Flushes queued writes before a graceful leave, ignoring flow control and batching.
     pub(crate) fn send_all_backlogs(&mut self, cx: &mut Context) {
         for (peer, outbox) in self.outboxes.iter_mut() {
-            // A connection that overflows would lose all of them.
+            // Stay well below the connection's buffer limit, since an overflow would lose everything.
             let mut sent_bytes = 0;
             while sent_bytes < BACKLOG_BYTES / 2
                 && let Some((body, bytes)) = outbox.backlog.pop(&self.store, CHUNK_BYTES)
             {
-                cx.send(peer, Channel::Stream, Cause::Delta, body);
+                cx.send(peer, Channel::Stream, MessageCategory::Delta, body);
                 sent_bytes += bytes;
             }
         }
     }
 
-    /// Sends a peer as much of its backlog as the limits allow.
+    /// Sends as much of a peer's queue as its window and the batch rate allow.
     fn send_backlog(&mut self, cx: &mut Context, to: NodeId) {
         let interval = cx.config.batch_interval;
         while let Some(outbox) = self.outboxes.get_mut(to) {
-            // A window that has shrunk can need a receipt before anything is sent.
+            // If the window shrank, a flow ack request may be due before we send anything.
             request_flow_ack(cx, to, &mut outbox.window);
             if !outbox.window.is_open() {
                 return;
             }
+
             if let Some(page) = outbox.pop_page() {
                 outbox.window.record_sent(page.bytes_max());
-                cx.send(to, Channel::Stream, Cause::FullState, Body::FullState(page));
+                cx.send(to, Channel::Stream, MessageCategory::FullState, Body::FullState(page));
                 continue;
             }
             if outbox.backlog.is_empty() {
                 return;
             }
+
+            // Pushes are rate limited so that they form batches, but repairs go out immediately.
             if outbox.batch_at != Some(cx.now) && !outbox.backlog.has_repairs() {
                 let ready_at = outbox.batches.ready_at(BATCH_BURST * interval, interval);
                 if ready_at > cx.now {
@@ -251,14 +269,15 @@ impl Replica {
                 outbox.batches.spend(cx.now, interval);
                 outbox.batch_at = Some(cx.now);
             }
+
             let bytes_max = outbox.window.flow_ack_bytes().min(CHUNK_BYTES);
             let Some((body, bytes)) = outbox.backlog.pop(&self.store, bytes_max) else { return };
             outbox.window.record_sent(bytes);
-            // The backlog also sends the writes that were applied while it waited.
+            // The batch may include writes that were applied after it was queued.
             if let Body::Delta { entries, .. } = &body {
                 self.record_exchanged(cx, to, entries);
             }
-            cx.send(to, Channel::Stream, Cause::Delta, body);
+            cx.send(to, Channel::Stream, MessageCategory::Delta, body);
         }
     }
 
@@ -267,9 +286,9 @@ impl Replica {
     }
 }
 
-/// Asks for a receipt, if one is due.
+/// Requests a flow ack if one is due.
 fn request_flow_ack(cx: &mut Context, to: NodeId, window: &mut Window) {
     if window.poll_request(cx.now) {
-        cx.send(to, Channel::Stream, Cause::Announce, Body::FlowAckRequest);
+        cx.send(to, Channel::Stream, MessageCategory::Announce, Body::FlowAckRequest);
     }
 }

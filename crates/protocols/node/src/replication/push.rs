@@ -6,26 +6,37 @@ use super::{PushOutcome, Replication};
 use crate::node::Context;
 
 impl Replication {
-    /// Applies rumors: writes that a peer passes on to everyone. A write is applied only if the earlier writes of its
-    /// writer are known, because one version per writer could not describe a gap.
+    /// Applies pushed writes up to the first gap in each writer's counters, which a version vector couldn't
+    /// represent.
     pub(crate) fn handle_rumors(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) {
-        self.apply_pushed(cx, from, entries, |mut version, run| {
+        self.apply_pushed(cx, from, entries, |mut version, writer_entries| {
             let follows = |entry: &&Entry| {
                 let follows = entry.dot.counter <= version.saturating_add(1);
                 version = version.max(entry.dot.counter);
                 follows
             };
-            run.iter().take_while(follows).count()
+            writer_entries.iter().take_while(follows).count()
         });
     }
 
-    /// Writes with gaps arrived. They are all that the peer holds of their writer after the counter `after`.
-    pub(crate) fn handle_run(&mut self, cx: &mut Context, from: NodeId, after: u64, entries: &[Entry]) {
-        self.apply_pushed(cx, from, entries, |version, run| if version >= after { run.len() } else { 0 });
+    /// Applies pushed writes that skip superseded counters, provided we have everything up to `after`.
+    pub(crate) fn handle_sparse_writes(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        after: u64,
+        entries: &[Entry],
+    ) {
+        self.apply_pushed(
+            cx,
+            from,
+            entries,
+            |version, writer_entries| if version >= after { writer_entries.len() } else { 0 },
+        );
     }
 
-    /// Applies writes that this node has not requested. `usable` tells how many writes of a run can follow a version.
-    /// The rest of the run needs earlier writes first, so this node requests those from the sender.
+    /// Applies unsolicited writes. `usable` returns how many of a writer's entries apply on top of a given
+    /// version, and the strategy arranges repair for the rest.
     fn apply_pushed(
         &mut self,
         cx: &mut Context,
@@ -35,14 +46,16 @@ impl Replication {
     ) {
         let mut has_gap = false;
         let mut known = 0;
-        for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
-            let version = self.replica.store.version(run[0].dot.writer);
-            known += run.iter().filter(|entry| entry.dot.counter <= version).count();
-            let (applied, rest) = run.split_at(usable(version, run));
+        for writer_entries in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
+            let version = self.replica.store.version(writer_entries[0].dot.writer);
+            known += writer_entries.iter().filter(|entry| entry.dot.counter <= version).count();
+
+            let (applied, rest) = writer_entries.split_at(usable(version, writer_entries));
             if let Some(new) = applied.last().filter(|last| last.dot.counter > version) {
                 self.replica.missing.measure_lateness(cx.now, new.dot.writer);
             }
             self.apply(cx, from, applied);
+
             if let Some(last) =
                 rest.last().filter(|last| last.dot.counter > self.replica.store.version(last.dot.writer))
             {

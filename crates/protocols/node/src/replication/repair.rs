@@ -1,9 +1,10 @@
-//! Requests announced writes that do not arrive, and answers such requests.
-//! A node asks one peer at a time for the writes of a writer.
+//! IHAVE/IWANT repair: requests announced writes that don't arrive, and serves such requests.
+//!
+//! Each writer's writes are requested from one peer at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_protocol::{Cause, Channel, Dot, NodeId, Time};
+use rumormill_protocol::{Channel, Dot, MessageCategory, NodeId, Time};
 
 use super::{
     Replica, Replication,
@@ -11,15 +12,16 @@ use super::{
 };
 use crate::{
     node::Context,
-    util::limits::{DIGEST_WRITERS, MAX_MEMBERS},
+    util::limits::{MAX_DIGEST_ENTRIES, MAX_MEMBERS},
     wire::{Body, Digest},
 };
 
 impl Replication {
-    /// A peer announces writes.
+    /// Handles a peer's announcement of writes.
     pub(crate) fn handle_ihave(&mut self, cx: &mut Context, from: NodeId, dots: &[Dot]) {
-        self.replica.record_held(cx, from, dots);
-        self.replica.unqueue(from, dots);
+        self.replica.record_peer_has(cx, from, dots);
+        self.replica.dequeue(from, dots);
+
         let delay = self.strategy.repair_timeouts(&self.replica, cx).before_request;
         let mut overflow = BTreeSet::new();
         for dot in dots {
@@ -30,14 +32,15 @@ impl Replication {
                 overflow.insert(dot.writer);
             }
         }
-        // A peer tells each change only once.
+
+        // Each change is only announced once, so immediately request those we have no space to track.
         if self.replica.is_periodic && !overflow.is_empty() {
-            self.replica.send_iwant(cx, from, false, overflow.into_iter().take(DIGEST_WRITERS as usize));
+            self.replica.send_iwant(cx, from, false, overflow.into_iter().take(MAX_DIGEST_ENTRIES as usize));
         }
         self.strategy.request_missing(&mut self.replica, cx);
     }
 
-    /// A peer announces its versions. Outside of an exchange, this node answers with its newer ones.
+    /// Handles a peer's version vector. Non-periodic strategies reply by announcing their newer versions.
     pub(crate) fn handle_versions(&mut self, cx: &mut Context, from: NodeId, theirs: &Digest) {
         let mut newer_here = Vec::new();
         let mut newer_there = Vec::new();
@@ -48,20 +51,22 @@ impl Replication {
                 newer_there.push(Dot { writer, counter: theirs });
             }
         }
+
         if self.replica.is_periodic {
             self.replica.local.has_seen_versions |=
                 theirs.is_last() && theirs.versions.iter().next().is_some();
         } else {
-            for dots in newer_here.chunks(DIGEST_WRITERS as usize) {
-                cx.send(from, Channel::Stream, Cause::Digest, Body::IHave(dots.to_vec()));
+            for dots in newer_here.chunks(MAX_DIGEST_ENTRIES as usize) {
+                cx.send(from, Channel::Stream, MessageCategory::Digest, Body::IHave(dots.to_vec()));
             }
         }
+
         self.handle_ihave(cx, from, &newer_there);
         self.end_recovery_if_arrived(cx);
     }
 
-    /// A peer requests the writes of some writers that are newer than the given versions. With `eager` it also wants new writes
-    /// immediately.
+    /// Serves a request for all writes newer than `after`. With `eager`, the peer also wants future ones
+    /// pushed.
     pub(crate) fn handle_iwant(
         &mut self,
         cx: &mut Context,
@@ -83,7 +88,7 @@ impl Replica {
         self.missing.next_deadline()
     }
 
-    /// The overdue announced writes: each peer to ask, with the writers to ask it for.
+    /// Returns the writers whose announced writes are overdue, grouped by the peer to request them from.
     pub(crate) fn take_due_requests(
         &mut self,
         cx: &Context,
@@ -107,6 +112,6 @@ impl Replica {
         writers: impl IntoIterator<Item = NodeId>,
     ) {
         let after = writers.into_iter().map(|writer| (writer, self.store.version(writer))).collect();
-        cx.send(to, Channel::Stream, Cause::Announce, Body::IWant { eager, after });
+        cx.send(to, Channel::Stream, MessageCategory::Announce, Body::IWant { eager, after });
     }
 }

@@ -28,7 +28,7 @@ pub(crate) trait Strategy: Debug + Send {
 
     fn link_changed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId, change: LinkChange) {}
 
-    /// Whether a live member whose Hello has this state hash needs only recent writes, rather than a comparison of digests.
+    /// Whether a live member whose Hello has this state hash can skip the digest and get only recent writes.
     fn needs_recent_only(&mut self, cx: &mut Context, their_state: u64) -> bool {
         false
     }
@@ -45,10 +45,10 @@ pub(crate) trait Strategy: Debug + Send {
     /// A batch of writes or requests is complete.
     fn flush(&mut self, replica: &mut Replica, cx: &mut Context) {}
 
-    /// A probe, an ack or a gossip round is leaving for this peer, so writes can share its packet.
+    /// A probe, ack or gossip message is being sent to this peer, so writes can share its packet.
     fn piggyback(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {}
 
-    /// Whether a neighbor lacks enough writes to be worth a packet in this gossip round.
+    /// Whether a neighbor is missing enough writes to be worth a packet in this gossip round.
     fn has_gossip_for(&self, replica: &Replica, cx: &Context, peer: NodeId) -> bool {
         false
     }
@@ -66,14 +66,15 @@ pub(crate) trait Strategy: Debug + Send {
     /// Pushed writes up to `last` were dropped, because earlier ones by the same writer are missing.
     fn push_out_of_order(&mut self, replica: &mut Replica, cx: &Context, from: NodeId, last: Dot) {}
 
-    /// A message of writes that this node didn't request has been applied.
+    /// A message of unsolicited writes has been applied.
     fn push_applied(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, outcome: PushOutcome) {
         if outcome.has_gap {
             replica.handle_digest_request(cx, from);
         }
     }
 
-    /// How long to wait for an announced write. By default values come only on request, so there's no point in waiting.
+    /// How long to wait for an announced write. By default, values are never pushed, so we request it at
+    /// once.
     fn repair_timeouts(&self, replica: &Replica, cx: &Context) -> RepairTimeouts {
         RepairTimeouts { before_request: Duration::ZERO, for_response: request_timeout(cx) }
     }
@@ -99,7 +100,8 @@ pub(crate) trait Strategy: Debug + Send {
     }
 }
 
-/// A strategy's timers. When several are due at once, a round runs before repair requests, and maintenance after them.
+/// A strategy's timers. When several are due at once, a round runs before repair requests, and maintenance
+/// after them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SyncTimer {
     Round,

@@ -1,11 +1,12 @@
-//! Scuttlebutt with delta-encoded digests: neighbors exchange only the versions that changed since they last synced.
+//! Scuttlebutt with delta-encoded digests: neighbors exchange only the versions that changed since they last
+//! synced.
 
-use rumormill_protocol::{Cause, ClusterShape, NodeId};
+use rumormill_protocol::{ClusterShape, MessageCategory, NodeId};
 
 use super::{
-    Cost, Definition,
+    StrategyDefinition, TrafficEstimate,
     digest::{AllVersions, VERSION_BYTES},
-    periodic::{self, Offer},
+    periodic::{self, SyncPayload},
 };
 use crate::{
     config::{Config, Peers},
@@ -14,7 +15,7 @@ use crate::{
     wire::Body,
 };
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "delta",
     description: "In each round, a node and its peer exchange changed versions, then the missing values.",
     peers: &[Peers::Sticky],
@@ -29,9 +30,9 @@ pub(super) const DEFINITION: Definition = Definition {
 #[derive(Debug, Default)]
 pub(super) struct ChangedVersions;
 
-impl Offer for ChangedVersions {
+impl SyncPayload for ChangedVersions {
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
-        // The peer is new, or has fallen further behind than the log reaches.
+        // The peer is new, or has fallen behind the start of the log.
         if !replica.has_position(cx, peer) {
             return AllVersions.send(replica, cx, peer);
         }
@@ -40,17 +41,23 @@ impl Offer for ChangedVersions {
         if !dots.is_empty() {
             // Unlike a digest, this list has to name the writer of each version.
             let bytes = 2 * VERSION_BYTES * dots.len();
-            replica.send_counted(cx, peer, Cause::Digest, Body::Changes(dots), bytes);
+            replica.send_and_charge_window(
+                cx,
+                peer,
+                MessageCategory::Digest,
+                Body::ChangedVersions(dots),
+                bytes,
+            );
         }
     }
 }
 
-fn cost(config: &Config, cluster: &ClusterShape) -> Cost {
+fn cost(config: &Config, cluster: &ClusterShape) -> TrafficEstimate {
     let exchanges_per_second =
         config.exchanges_per_round(cluster.nodes) as f64 / config.sync_interval.as_secs_f64();
-    Cost {
-        packets_per_write: Cost::PACKETS_PER_FLOODED_WRITE,
-        write_packets_per_second_max: Cost::PACKETS_PER_FLOODED_WRITE * exchanges_per_second,
+    TrafficEstimate {
+        packets_per_write: TrafficEstimate::PACKETS_PER_FLOODED_WRITE,
+        write_packets_per_second_max: TrafficEstimate::PACKETS_PER_FLOODED_WRITE * exchanges_per_second,
         state_exchange: None,
     }
 }

@@ -4,20 +4,20 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{Cause, Channel, NodeId};
+use rumormill_protocol::{Channel, MessageCategory, NodeId};
 
 use super::{
-    Definition, delta,
-    periodic::{self, Offer},
+    StrategyDefinition, delta,
+    periodic::{self, SyncPayload},
 };
 use crate::{
     config::Config,
     node::Context,
-    replication::{Reason, Replica},
+    replication::{QueueReason, Replica},
     wire::Body,
 };
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "delta-push",
     description: "In each round, a node pushes the values that have not crossed the link yet, one way.",
     warm_up,
@@ -28,15 +28,15 @@ pub(super) const DEFINITION: Definition = Definition {
 #[derive(Debug, Default)]
 struct NewValues;
 
-impl Offer for NewValues {
+impl SyncPayload for NewValues {
     const IS_PUSH_PULL: bool = false;
 
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         if !replica.has_position(cx, peer) {
-            cx.send(peer, Channel::Stream, Cause::Digest, Body::DigestRequest);
+            cx.send(peer, Channel::Stream, MessageCategory::Digest, Body::DigestRequest);
         } else if let Some(unsent) = replica.unsent(cx, peer) {
-            // A neighbor has every write before its cursor, so these are exactly the ones it lacks.
-            replica.queue_pushes(cx, peer, unsent, Reason::Repair);
+            // A neighbor has every write before its cursor, so it is missing exactly these.
+            replica.queue_pushes(cx, peer, unsent, QueueReason::Repair);
         }
     }
 }

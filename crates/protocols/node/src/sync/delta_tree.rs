@@ -1,31 +1,31 @@
 //! Plumtree (Leitão, Pereira and Rodrigues, SRDS 2007): writes are pushed at once over the eager links, which
-//! form a spanning tree, and only announced over the lazy ones. A node requests an announced write that doesn't
-//! arrive, which also repairs the tree, so it receives each value about once.
+//! form a spanning tree, and only announced over the lazy ones. A node requests an announced write that
+//! doesn't arrive, which also repairs the tree, so it receives each value about once.
 
 mod tree;
 mod waves;
 
 use std::time::Duration;
 
-use rumormill_protocol::{Cause, Channel, ClusterShape, Dot, NodeId, Time};
+use rumormill_protocol::{Channel, ClusterShape, Dot, MessageCategory, NodeId, Time};
 
 use self::{tree::Tree, waves::settle_time};
 use super::{
-    Cost, Definition, SyncSetting, first_write_warm_up,
+    StrategyDefinition, SyncSetting, TrafficEstimate, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
     config::{Config, Peers},
     node::Context,
     replication::{
-        HelloOutcome, LinkChange, PushOutcome, Reason, Reconciliation, RepairTimeouts, Replica, Strategy,
-        SyncTimer, request_timeout, shared_digests,
+        HelloOutcome, LinkChange, PushOutcome, QueueReason, Reconciliation, RepairTimeouts, Replica,
+        Strategy, SyncTimer, request_timeout, shared_digests,
     },
     util::PeerMap,
     wire::Body,
 };
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "delta-tree",
     description: "A node sends each write once, immediately, along a spanning tree.",
     peers: &[Peers::Sticky],
@@ -108,7 +108,11 @@ impl Strategy for DeltaTree {
     }
 
     fn hello_exchanged(&mut self, replica: &mut Replica, cx: &mut Context, hello_outcome: HelloOutcome) {
-        replica.reset_cursor(cx, hello_outcome, self.recent.begin(recent_since(cx), replica.log_end()));
+        replica.reset_cursor(
+            cx,
+            hello_outcome,
+            self.recent.first_position_since(recent_since(cx), replica.log_end()),
+        );
     }
 
     fn before_writes(&mut self, replica: &Replica, cx: &Context) {
@@ -137,11 +141,11 @@ impl Strategy for DeltaTree {
         behind >= ANNOUNCE_BATCH || behind > 0 && self.role(peer).is_eager(cx, peer)
     }
 
-    /// The difference may consist of writes that are on their way, so both ends only announce what they have.
+    /// The mismatch may just be writes in flight, so both ends only announce what they have.
     fn state_differs(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) -> bool {
         cx.begin_state_repair();
         for digest in shared_digests(replica.store()) {
-            cx.send(peer, Channel::Stream, Cause::Digest, Body::Versions(digest));
+            cx.send(peer, Channel::Stream, MessageCategory::Digest, Body::Versions(digest));
         }
         false
     }
@@ -160,8 +164,8 @@ impl Strategy for DeltaTree {
         }
     }
 
-    /// In a congested tree, an announcement overtakes its write. Requesting it would send the value twice and add to
-    /// the congestion, so a node waits twice as long as other announced writes have taken.
+    /// In a congested tree, an announcement overtakes its write. Requesting it would send the value twice and
+    /// add to the congestion, so a node waits twice as long as other announced writes have taken.
     fn repair_timeouts(&self, replica: &Replica, cx: &Context) -> RepairTimeouts {
         let backlog = 2 * replica.missing.lateness(cx.now);
         RepairTimeouts {
@@ -177,8 +181,8 @@ impl Strategy for DeltaTree {
         }
 
         for (peer, writers) in replica.take_due_requests(cx, self.repair_timeouts(replica, cx)) {
-            // The peer replaces the link that should have brought the writes. Under congestion they are more likely
-            // just late, and another link would add traffic.
+            // Graft this peer in place of the link that failed to deliver. Under congestion the writes are
+            // probably just late, and another eager link would make things worse.
             let eager = !replica.missing.is_congested(cx.now);
             if eager {
                 self.add_backup(peer);
@@ -202,9 +206,9 @@ impl DeltaTree {
 
         // Nodes that catch up at the same time would otherwise push each other the same old writes.
         let has_many_old_writes =
-            unsent.end - unsent.start >= ANNOUNCE_BATCH && replica.catch_up.is_before_last(unsent.start);
+            unsent.end - unsent.start >= ANNOUNCE_BATCH && replica.catch_up.has_repairs_from(unsent.start);
         if self.role(peer).is_eager(cx, peer) && !has_many_old_writes {
-            replica.queue_pushes(cx, peer, unsent, Reason::Push);
+            replica.queue_pushes(cx, peer, unsent, QueueReason::Push);
         } else {
             replica.announce_up_to(cx, peer, unsent.end);
         }
@@ -227,7 +231,8 @@ impl DeltaTree {
 }
 
 impl LinkRole {
-    /// After the first wave any connection may be eager, because one end learns of a change of neighbors before the other.
+    /// Once there is a tree, even a non-neighbor can be eager, as the two ends see neighbor changes at
+    /// different times.
     fn is_eager(self, cx: &Context, peer: NodeId) -> bool {
         self == Self::Eager || self == Self::Undecided && cx.neighbors.contains(peer)
     }
@@ -237,13 +242,13 @@ fn recent_since(cx: &Context) -> Time {
     rounds_ago(cx, cx.config.retransmissions(cx.members.count()))
 }
 
-/// About the longest that a write takes along the tree: 2 · log2 N hops of half a round trip each.
+/// Approximate worst-case latency across the tree: 2 · log2 N hops of half an RTT each.
 fn tree_crossing_time(cx: &Context) -> Duration {
     cx.round_trip * cx.members.count().max(1).ilog2()
 }
 
-fn cost(config: &Config, _: &ClusterShape) -> Cost {
-    Cost {
+fn cost(config: &Config, _: &ClusterShape) -> TrafficEstimate {
+    TrafficEstimate {
         packets_per_write: PACKETS_PER_WRITE,
         write_packets_per_second_max: PACKETS_PER_BATCH_INTERVAL / config.batch_interval.as_secs_f64(),
         state_exchange: None,

@@ -1,21 +1,21 @@
 //! Scuttlebutt: peers exchange one version per writer and request the values they lack (van Renesse et al.,
 //! "Efficient reconciliation and flow control for anti-entropy protocols", 2008).
 
-use rumormill_protocol::{Cause, ClusterShape, NodeId, StateExchange};
+use rumormill_protocol::{ClusterShape, MessageCategory, NodeId, StateExchange};
 
 use super::{
-    Cost, Definition,
-    periodic::{self, Offer},
+    StrategyDefinition, TrafficEstimate,
+    periodic::{self, SyncPayload},
 };
 use crate::{
     config::{Config, Peers},
     node::Context,
     replication::{Reconciliation, Replica, shared_digests},
-    util::limits::DIGEST_WRITERS,
+    util::limits::MAX_DIGEST_ENTRIES,
     wire::Body,
 };
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "digest",
     description: "In each round, a node and its peer exchange all versions, then the missing values.",
     peers: &[Peers::Sticky, Peers::Uniform],
@@ -35,29 +35,30 @@ const EXCHANGE_BYTES: usize = 5_000;
 #[derive(Debug, Default)]
 pub(super) struct AllVersions;
 
-impl Offer for AllVersions {
+impl SyncPayload for AllVersions {
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         replica.move_to_end(peer);
-        let bytes = VERSION_BYTES * cx.members.count().min(DIGEST_WRITERS as usize);
+        let bytes = VERSION_BYTES * cx.members.count().min(MAX_DIGEST_ENTRIES as usize);
         for digest in shared_digests(replica.store()) {
-            replica.send_counted(cx, peer, Cause::Digest, Body::Versions(digest), bytes);
+            replica.send_and_charge_window(cx, peer, MessageCategory::Digest, Body::Versions(digest), bytes);
         }
     }
 }
 
-fn cost(config: &Config, cluster: &ClusterShape) -> Cost {
+fn cost(config: &Config, cluster: &ClusterShape) -> TrafficEstimate {
     let nodes = cluster.nodes;
     let exchanges = config.exchanges_per_round(nodes);
+
     let exchange = StateExchange {
         name: "digests",
         interval: config.sync_interval,
         interval_key: "node.sync_interval",
         bytes_per_interval: (nodes * exchanges) as f64 * (EXCHANGE_BYTES + 2 * nodes * VERSION_BYTES) as f64,
         calculation: format!(
-            "node.sync is {}, so each of {nodes} nodes exchanges the versions of all with its peers, \
-             {exchanges} × (2 × {nodes} × {VERSION_BYTES} bytes plus {EXCHANGE_BYTES} for the packets)",
+            "node.sync is {}, so each of {nodes} nodes exchanges every node's version with its peers: \
+             {exchanges} × (2 × {nodes} × {VERSION_BYTES} bytes + {EXCHANGE_BYTES} of packet overhead)",
             config.sync
         ),
     };
-    Cost { state_exchange: Some(exchange), ..Cost::default() }
+    TrafficEstimate { state_exchange: Some(exchange), ..TrafficEstimate::default() }
 }

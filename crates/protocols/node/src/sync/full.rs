@@ -3,8 +3,8 @@
 use rumormill_protocol::{ClusterShape, NodeId, StateExchange};
 
 use super::{
-    Cost, Definition,
-    periodic::{self, Offer},
+    StrategyDefinition, TrafficEstimate,
+    periodic::{self, SyncPayload},
 };
 use crate::{
     config::{Config, Peers},
@@ -13,7 +13,7 @@ use crate::{
     util::mix2,
 };
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "full",
     description: "In each round, a node and its peer send each other their whole state.",
     peers: &[Peers::Sticky, Peers::Uniform],
@@ -25,13 +25,13 @@ pub(super) const DEFINITION: Definition = Definition {
     start: periodic::start::<FullState>,
 };
 
-/// Bytes of an entry besides its value: key, writer and version.
+/// Per-entry overhead for the key, writer and version.
 const ENTRY_OVERHEAD_BYTES: f64 = 24.0;
 
 #[derive(Debug, Default)]
 pub(super) struct FullState;
 
-impl Offer for FullState {
+impl SyncPayload for FullState {
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         let estimate_seed = mix2(cx.now.nanos(), u64::from(peer.0));
         let state = replica.store().state();
@@ -44,20 +44,21 @@ impl Offer for FullState {
     }
 }
 
-fn cost(config: &Config, cluster: &ClusterShape) -> Cost {
+fn cost(config: &Config, cluster: &ClusterShape) -> TrafficEstimate {
     let nodes = cluster.nodes;
     let transfers = 2 * config.exchanges_per_round(nodes);
     let node_bytes = cluster.state_bytes_per_node + cluster.keys_per_node * ENTRY_OVERHEAD_BYTES;
+
     let exchange = StateExchange {
         name: "full state",
         interval: config.sync_interval,
         interval_key: "node.sync_interval",
         bytes_per_interval: transfers as f64 * (nodes as f64).powi(2) * node_bytes,
         calculation: format!(
-            "node.sync is {}, so each of {nodes} nodes exchanges the state of all with its peers, \
+            "node.sync is {}, so each of {nodes} nodes exchanges the full cluster state with its peers: \
              {transfers} × {nodes} × {node_bytes:.0} bytes of keys and values",
             config.sync
         ),
     };
-    Cost { state_exchange: Some(exchange), ..Cost::default() }
+    TrafficEstimate { state_exchange: Some(exchange), ..TrafficEstimate::default() }
 }

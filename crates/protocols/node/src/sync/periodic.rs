@@ -3,12 +3,12 @@
 use std::{fmt::Debug, time::Duration};
 
 use rand::seq::IndexedRandom;
-use rumormill_protocol::{Cause, Channel, Counter, NodeId, Time};
+use rumormill_protocol::{Channel, Counter, MessageCategory, NodeId, Time};
 
 use super::SyncSetting;
 use crate::{
     config::Config,
-    node::{Context, NodePart},
+    node::{Context, Subsystem},
     replication::{HelloOutcome, LinkChange, Replica, Strategy, SyncTimer},
     wire::Body,
 };
@@ -19,19 +19,20 @@ pub(super) const SETTINGS: &[SyncSetting] = &[SyncSetting::SyncInterval, SyncSet
 /// How often per interval a delayed exchange checks whether it can begin.
 const TRIES_PER_INTERVAL: u32 = 8;
 
-/// What a node sends in an exchange. Each node has one value of this type, which may keep state.
-pub(super) trait Offer: Debug + Default + Send + 'static {
-    /// Whether the peer answers with an offer of its own.
+/// What a node sends in an exchange. Each node has its own instance, which may keep state.
+pub(super) trait SyncPayload: Debug + Default + Send + 'static {
+    /// Whether the peer replies with a payload of its own.
     const IS_PUSH_PULL: bool = true;
 
-    /// Sends this node's half of an exchange, whichever end began it. The peer is connected and its window has room.
+    /// Sends this node's half of an exchange, whichever end began it. The peer is connected and its window
+    /// has room.
     ///
     /// This runs about twice per round and unit of fanout, so use `cx.now` to tell rounds apart.
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId);
 }
 
 /// Creates a strategy that sends `O` on this schedule.
-pub(super) fn start<O: Offer>() -> Box<dyn Strategy> {
+pub(super) fn start<O: SyncPayload>() -> Box<dyn Strategy> {
     Box::<Periodic<O>>::default()
 }
 
@@ -46,11 +47,11 @@ struct Periodic<O> {
     slots: Vec<Slot>,
     offers_sent: u64,
     offers_skipped: u64,
-    /// How often a busy link has postponed an exchange. [`TRIES_PER_INTERVAL`] of these cost a whole one.
+    /// Number of times a busy link postponed an exchange. Every [`TRIES_PER_INTERVAL`] count as one skipped.
     postponements: u64,
 }
 
-/// One of the `fanout` exchanges of a round. Each keeps its own time, so that a slow peer doesn't delay the others.
+/// One of a round's `fanout` exchanges. Each has its own timer, so a slow peer doesn't delay the others.
 #[derive(Clone, Copy, Debug)]
 struct Slot {
     due_at: Time,
@@ -58,9 +59,9 @@ struct Slot {
     peer: Option<NodeId>,
 }
 
-impl<O: Offer> Strategy for Periodic<O> {
+impl<O: SyncPayload> Strategy for Periodic<O> {
     fn begin(&mut self, cx: &mut Context) {
-        let due_at = cx.now + cx.random_part_of(NodePart::Replication, cx.config.sync_interval);
+        let due_at = cx.now + cx.random_fraction_of(Subsystem::Replication, cx.config.sync_interval);
         self.slots = vec![Slot { due_at, peer: None }; cx.config.fanout];
     }
 
@@ -98,14 +99,14 @@ impl<O: Offer> Strategy for Periodic<O> {
     }
 
     fn handle_message(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, body: &Body) {
-        if matches!(body, Body::Exchange) {
+        if matches!(body, Body::SyncRequest) {
             self.send_offer(replica, cx, from);
         }
     }
 
     fn link_changed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId, change: LinkChange) {
         if change == LinkChange::Up {
-            replica.measure_path(cx, peer);
+            replica.measure_rtt(cx, peer);
         }
     }
 
@@ -129,16 +130,16 @@ impl<O: Offer> Strategy for Periodic<O> {
     }
 }
 
-impl<O: Offer> Periodic<O> {
+impl<O: SyncPayload> Periodic<O> {
     /// Draws a connected neighbor, or any member if peers are uniform, that no slot is using.
     fn random_free_peer(&self, cx: &mut Context) -> Option<NodeId> {
         let taken: Vec<NodeId> = self.slots.iter().filter_map(|slot| slot.peer).collect();
-        if cx.config.is_sticky() {
+        if cx.config.has_persistent_neighbors() {
             let mut neighbors = cx.connected_neighbors();
             neighbors.retain(|peer| !taken.contains(peer));
-            neighbors.choose(&mut cx.random[NodePart::Replication]).copied()
+            neighbors.choose(&mut cx.random[Subsystem::Replication]).copied()
         } else {
-            cx.random_members(NodePart::Replication, taken.len() + 1)
+            cx.random_members(Subsystem::Replication, taken.len() + 1)
                 .into_iter()
                 .find(|peer| !taken.contains(peer))
         }
@@ -147,7 +148,7 @@ impl<O: Offer> Periodic<O> {
     fn begin_exchange(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         self.send_offer(replica, cx, peer);
         if O::IS_PUSH_PULL {
-            cx.send(peer, Channel::Stream, Cause::Digest, Body::Exchange);
+            cx.send(peer, Channel::Stream, MessageCategory::Digest, Body::SyncRequest);
         }
     }
 

@@ -1,22 +1,24 @@
+//! Tracks which part of the log is recent enough to gossip.
+
 use std::collections::VecDeque;
 
 use rumormill_protocol::Time;
 
 use crate::node::Context;
 
-/// The number of parts of the time window, with one mark each. The node can stop passing on a write up to one part too early.
-const PARTS: u32 = 32;
+/// Number of buckets in the window. A write may stop being forwarded up to one bucket early.
+const BUCKETS: u32 = 32;
 
-/// The writes that a node passes on to everyone: those that it applied recently
-/// (rumor mongering; Demers and others, PODC 1987, section 1.4, blind and counting).
+/// A sliding time window over the log, covering the writes that are still hot rumors (Demers et al., PODC
+/// 1987, section 1.4, "blind" with a counter).
 #[derive(Debug, Default)]
 pub(crate) struct RumorWindow {
-    /// Ascending times and the length of the log then. At most one for each part of the window, and one more.
+    /// `(time, log length)` checkpoints, oldest first. Holds at most `BUCKETS + 1`.
     marks: VecDeque<(Time, u64)>,
 }
 
 impl RumorWindow {
-    /// The next writes come at `position` of the log. Forgets marks from before `since`.
+    /// Records that the log has length `position` at `now`, and drops marks older than `since`.
     pub(crate) fn record_position(&mut self, now: Time, since: Time, position: u64) {
         while self.marks.front().is_some_and(|(at, _)| *at < since) {
             self.marks.pop_front();
@@ -24,13 +26,13 @@ impl RumorWindow {
         match self.marks.back_mut() {
             // There was no write after the last mark, so move that mark instead of adding one.
             Some((at, marked)) if *marked == position => *at = now,
-            Some((at, _)) if now.since(*at) < now.since(since) / PARTS => {}
+            Some((at, _)) if now.since(*at) < now.since(since) / BUCKETS => {}
             _ => self.marks.push_back((now, position)),
         }
     }
 
     /// The position of the first write that was applied at `since` or later, in a log that ends at `end`.
-    pub(crate) fn begin(&self, since: Time, end: u64) -> u64 {
+    pub(crate) fn first_position_since(&self, since: Time, end: u64) -> u64 {
         self.marks.iter().find(|(at, _)| *at >= since).map_or(end, |(_, position)| *position)
     }
 }
@@ -46,9 +48,9 @@ mod tests {
 
     const WINDOW: u64 = 3_200;
 
-    /// Writes at many times, with long gaps now and then.
+    /// Writes at irregular intervals, with occasional long pauses.
     #[test]
-    fn the_recent_writes_are_those_of_the_window_except_for_one_part_of_it() {
+    fn window_is_accurate_to_one_bucket() {
         let mut recent = RumorWindow::default();
         let mut applied = Vec::new();
         let mut now = 10_000;
@@ -59,11 +61,12 @@ mod tests {
             if step % 3 > 0 {
                 applied.push(now);
             }
-            let begin = recent.begin(since, applied.len() as u64) as usize;
+
+            let begin = recent.first_position_since(since, applied.len() as u64) as usize;
             assert!(applied[begin..].iter().all(|at| *at >= since.0));
-            let sure = since.0 + WINDOW / u64::from(PARTS);
-            assert!(applied[..begin].iter().all(|at| *at < sure), "at {now}");
-            assert!(recent.marks.len() <= PARTS as usize + 1);
+            let cutoff = since.0 + WINDOW / u64::from(BUCKETS);
+            assert!(applied[..begin].iter().all(|at| *at < cutoff), "at {now}");
+            assert!(recent.marks.len() <= BUCKETS as usize + 1);
         }
     }
 }

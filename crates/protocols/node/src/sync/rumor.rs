@@ -1,19 +1,20 @@
 //! Rumor mongering, as in memberlist: a node pushes each new write to random members for a fixed number of
-//! gossip rounds (Demers et al., PODC 1987, section 1.4, "blind" with a counter). Digests repair what that misses.
+//! gossip rounds (Demers et al., PODC 1987, section 1.4, "blind" with a counter). Digests repair what that
+//! misses.
 
 use rumormill_protocol::{ClusterShape, NodeId, Time};
 
 use super::{
-    Cost, Definition, SyncSetting, first_write_warm_up,
+    StrategyDefinition, SyncSetting, TrafficEstimate, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
     config::{Config, Peers},
     node::Context,
-    replication::{HelloOutcome, Reason, Reconciliation, Replica, Strategy},
+    replication::{HelloOutcome, QueueReason, Reconciliation, Replica, Strategy},
 };
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "rumor",
     description: "A node pushes each new write to random members for a few gossip rounds.",
     peers: &[Peers::Uniform],
@@ -33,13 +34,17 @@ struct Rumor {
 }
 
 impl Strategy for Rumor {
-    /// Random peers meet all the time, and usually differ only by writes that are still spreading.
+    /// Random peers connect constantly, and usually differ only by writes that are still propagating.
     fn needs_recent_only(&mut self, cx: &mut Context, their_state: u64) -> bool {
         their_state == cx.summary.state || !cx.record_state_mismatch()
     }
 
     fn hello_exchanged(&mut self, replica: &mut Replica, cx: &mut Context, hello_outcome: HelloOutcome) {
-        replica.reset_cursor(cx, hello_outcome, self.recent.begin(recent_since(cx), replica.log_end()));
+        replica.reset_cursor(
+            cx,
+            hello_outcome,
+            self.recent.first_position_since(recent_since(cx), replica.log_end()),
+        );
         if replica.take_sync_pending(hello_outcome.peer) {
             push(replica, cx, hello_outcome.peer);
         }
@@ -56,7 +61,7 @@ impl Strategy for Rumor {
 
     fn piggyback(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         // The peer has the older writes from other nodes.
-        replica.skip_to(peer, self.recent.begin(recent_since(cx), replica.log_end()));
+        replica.skip_to(peer, self.recent.first_position_since(recent_since(cx), replica.log_end()));
         push(replica, cx, peer);
     }
 
@@ -76,7 +81,7 @@ fn push(replica: &mut Replica, cx: &mut Context, peer: NodeId) {
     if !cx.links.has_exchanged_hello(peer) {
         replica.mark_sync_pending(peer);
     } else if let Some(unsent) = replica.unsent(cx, peer) {
-        replica.queue_pushes(cx, peer, unsent, Reason::Rumor);
+        replica.queue_pushes(cx, peer, unsent, QueueReason::Rumor);
     }
 }
 
@@ -89,9 +94,9 @@ fn recent_since(cx: &Context) -> Time {
     rounds_ago(cx, rounds_per_write(cx))
 }
 
-fn cost(config: &Config, _: &ClusterShape) -> Cost {
-    Cost {
-        packets_per_write: Cost::PACKETS_PER_FLOODED_WRITE,
+fn cost(config: &Config, _: &ClusterShape) -> TrafficEstimate {
+    TrafficEstimate {
+        packets_per_write: TrafficEstimate::PACKETS_PER_FLOODED_WRITE,
         write_packets_per_second_max: config.neighbors as f64 / config.gossip_interval.as_secs_f64(),
         state_exchange: None,
     }

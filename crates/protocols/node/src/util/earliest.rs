@@ -1,6 +1,8 @@
+//! Combines optional deadlines.
+
 use rumormill_protocol::Time;
 
-/// The first of these times. The node looks for it after each input, so this avoids nested iterators.
+/// Returns the earliest of `times`. Runs after every input, so it avoids the overhead of `flatten`.
 #[inline]
 pub(crate) fn earliest<const N: usize>(times: [Option<Time>; N]) -> Option<Time> {
     const NEVER: Time = Time(u64::MAX);

@@ -1,5 +1,7 @@
-/// Extends a list to `length`. The spare capacity is at most an eighth, not half as with [`Vec::resize`],
-/// because each node has such a list for all members.
+//! Vector growth with little spare capacity.
+
+/// Extends `list` to `length`, overallocating by an eighth instead of doubling like [`Vec::resize`]. Every
+/// node has lists with an entry per member, so spare capacity adds up.
 pub(crate) fn extend_to<T: Clone + Default>(list: &mut Vec<T>, length: usize) {
     if length > list.capacity() {
         list.reserve_exact(length + length / 8 - list.len());

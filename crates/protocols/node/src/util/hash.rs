@@ -1,3 +1,5 @@
+//! Deterministic, non-cryptographic hashes.
+
 use rumormill_protocol::{Entry, mix};
 
 /// A hash of two words.
@@ -5,12 +7,12 @@ pub(crate) const fn mix2(first: u64, second: u64) -> u64 {
     mix(mix(first) ^ second)
 }
 
-/// A hash of bytes. It names keys on the wire, and values in events.
+/// Hashes a byte string. Used to identify keys on the wire and values in events.
 pub(crate) fn mix_bytes(bytes: &[u8]) -> u64 {
     bytes.iter().fold(bytes.len() as u64, |hash, byte| mix2(hash, u64::from(*byte)))
 }
 
-/// The number that these writes add to the hash of a state. A dot determines its key and value.
+/// Returns the writes' contribution to the state hash. Hashing dots is enough, as they identify the contents.
 pub(crate) fn writes_hash(writes: &[Entry]) -> u64 {
     let hashes =
         writes.iter().map(|write| mix2(u64::from(write.dot.writer.0) | (1 << 40), write.dot.counter));

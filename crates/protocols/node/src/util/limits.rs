@@ -1,16 +1,16 @@
-//! Limits that several parts of a node share.
+//! Size limits shared between subsystems.
 
-/// Members in one table. A node ignores members with greater numbers.
+/// Capacity of the member table. Node IDs outside this range are ignored.
 pub(crate) const MAX_MEMBERS: usize = 1 << 20;
 
-/// Encoded bytes of writes in one message. Only the last write may exceed them.
+/// Target size of the writes in one message, which the last write may overshoot.
 pub(crate) const CHUNK_BYTES: usize = 64 * 1024;
 
-/// Writers in one digest. The digest then stays below the longest message.
-pub(crate) const DIGEST_WRITERS: u32 = 16_384;
+/// Maximum versions or dots per digest message, chosen to stay within the message size limit.
+pub(crate) const MAX_DIGEST_ENTRIES: u32 = 16_384;
 
-/// Member states in one message. It then stays below the longest message, even with full names and IPv6 addresses.
+/// Maximum member states per message. Stays within the size limit even with full IDs and IPv6 addresses.
 pub(crate) const MEMBERS_PER_MESSAGE: usize = 8192;
 
-/// Lower bits of a write's counter. The bits above them hold the writer's generation.
+/// Width of the sequence number in a write's counter. The bits above it hold the writer's generation.
 pub(crate) const COUNTER_BITS: u32 = 32;

@@ -1,10 +1,12 @@
+//! A compact map keyed by member.
+
 use rumormill_protocol::NodeId;
 
-/// A map from members to values. It has few entries most of the time, and sometimes one for each member.
-/// Keys and values are in separate vectors, so that a search reads only the value that it finds.
+/// A map that is usually tiny, but occasionally has an entry for every member. Keys are stored separately
+/// from values to keep searches cache-friendly.
 #[derive(Debug)]
 pub(crate) struct MemberMap<T> {
-    /// The position of each member's value, ascending by member.
+    /// Indexes into `values`, sorted by member.
     indices: Vec<(NodeId, u32)>,
     values: Vec<(NodeId, T)>,
 }
@@ -20,7 +22,7 @@ impl<T> MemberMap<T> {
         Some(&mut self.values[self.indices[index].1 as usize].1)
     }
 
-    /// Replaces the previous value.
+    /// Inserts or replaces a value.
     pub(crate) fn insert(&mut self, member: NodeId, value: T) {
         match self.index(member) {
             Ok(index) => self.values[self.indices[index].1 as usize].1 = value,
@@ -42,12 +44,12 @@ impl<T> MemberMap<T> {
         Some(removed)
     }
 
-    /// The members, ascending.
+    /// The members, in ascending order.
     pub(crate) fn members(&self) -> impl Iterator<Item = NodeId> {
         self.indices.iter().map(|(member, _)| *member)
     }
 
-    /// All entries, in an order that depends only on the previous calls.
+    /// Iterates in an arbitrary but deterministic order.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut T)> {
         self.values.iter_mut().map(|(member, value)| (*member, value))
     }
@@ -77,7 +79,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_map(steps in proptest::collection::vec((0u32..20, proptest::option::of(any::<u8>())), 0..200)) {
+        fn behaves_like_a_map(
+            steps in proptest::collection::vec((0u32..20, proptest::option::of(any::<u8>())), 0..200),
+        ) {
             let mut map = MemberMap::default();
             let mut model = BTreeMap::new();
             for (member, value) in steps {
@@ -89,6 +93,7 @@ mod tests {
                     }
                     None => prop_assert_eq!(map.remove(member), model.remove(&member)),
                 }
+
                 prop_assert!((0..20).map(NodeId).all(|member| map.get(member) == model.get(&member)));
                 let mut all: Vec<_> = map.iter_mut().map(|(member, value)| (member, *value)).collect();
                 all.sort_unstable();

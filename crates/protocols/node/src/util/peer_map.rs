@@ -1,10 +1,11 @@
+//! A compact map for per-peer state.
+
 use rumormill_protocol::NodeId;
 
-/// The number of entries by which a full map grows. It bounds the unused capacity, which doubling would not.
+/// The map grows linearly by this many entries, which bounds its spare capacity.
 const GROWTH_STEP: usize = 4;
 
-/// A map from peers to values, ascending by peer, for few entries.
-/// Peers and values are in separate vectors, so that a search reads few cache lines.
+/// A small sorted map. Keys are stored separately from values to keep searches cache-friendly.
 #[derive(Debug)]
 pub(crate) struct PeerMap<T> {
     peers: Vec<NodeId>,

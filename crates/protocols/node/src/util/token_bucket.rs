@@ -1,15 +1,17 @@
+//! Rate limiting.
+
 use std::time::Duration;
 
 use rumormill_protocol::Time;
 
-/// A token bucket. Tokens are measured in the time that the bucket needs to regain them. A new bucket is full.
+/// A token bucket that starts out full. Tokens are measured by the time they take to refill.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TokenBucket {
     full_at: Time,
 }
 
 impl TokenBucket {
-    /// The time from which a bucket of this `capacity` holds `cost`.
+    /// Returns when a bucket of this `capacity` will have `cost` available.
     pub(crate) fn ready_at(self, capacity: Duration, cost: Duration) -> Time {
         Time(self.full_at.nanos().saturating_sub(capacity.saturating_sub(cost).as_nanos() as u64))
     }
@@ -35,6 +37,7 @@ mod tests {
             }
             taken
         };
+
         let taken = [100, 101, 102, 200].map(|seconds| take_all(Time::ZERO + Duration::from_secs(seconds)));
         assert_eq!(taken, [6, 2, 2, 6]);
     }

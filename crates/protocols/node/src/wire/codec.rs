@@ -1,20 +1,20 @@
-//! The wire format, version 1. docs/design/wire.md describes all fields.
+//! Version 1 of the wire format, specified in docs/design/wire.md.
 //!
-//! A message consists of one header byte `vvkkkkkc` (version, kind, compressed) and the body.
-//! A compressed body consists of its length as a varint and one zstd frame.
+//! A message is a header byte `vvkkkkkc` (version, kind, compressed) followed by the body. A compressed body
+//! is its uncompressed length as a varint, followed by one zstd frame.
 
 mod compression;
 mod entropy;
 #[cfg(test)]
 mod estimate_tests;
-#[cfg(test)]
-mod page_tests;
 mod quorum;
 mod read;
 mod sizes;
+#[cfg(test)]
+mod spec_tests;
 mod write;
 
-use rumormill_protocol::{DecodeError, MAX_MESSAGE_BYTES, Reader, Sizes, Wire};
+use rumormill_protocol::{DecodeError, MAX_MESSAGE_BYTES, MessageSizes, Reader, Wire};
 
 use self::{
     compression::{compressed, compressed_batch, decompressed},
@@ -23,7 +23,7 @@ use self::{
 };
 use crate::{
     config::Compression,
-    wire::{Body, Message, Names},
+    wire::{Body, IdEncoding, Message},
 };
 
 const VERSION: u8 = 1;
@@ -31,16 +31,17 @@ const VERSION_SHIFT: u32 = 6;
 
 /// Shorter messages are not compressed, because a zstd frame itself takes about 10 bytes.
 const COMPRESS_FROM_BYTES: usize = 64;
-/// The five bits of the message kind, after a shift past the compression flag.
+/// Mask for the message kind, after shifting out the compression flag.
 const KIND_MASK: u8 = 0x1f;
 
 impl Wire for Message {
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         let start = out.len();
         let kind = kind_of(&self.body);
         out.push((VERSION << VERSION_SHIFT) | (kind << 1));
-        Writer { out, names: self.names }.put_body(&self.body);
+        Writer { out, id_encoding: self.id_encoding }.put_body(&self.body);
         let payload = out.len() - start;
+
         if self.compression == Compression::Zstd
             && payload > COMPRESS_FROM_BYTES
             && let Some(shorter) = compress_if_smaller(&self.body, &out[start + 1..])
@@ -49,10 +50,11 @@ impl Wire for Message {
             out.push((VERSION << VERSION_SHIFT) | (kind << 1) | 1);
             out.extend_from_slice(&shorter);
         }
-        Sizes { payload, compressed: out.len() - start }
+
+        MessageSizes { payload, compressed: out.len() - start }
     }
 
-    fn sizes(&self) -> Sizes {
+    fn sizes(&self) -> MessageSizes {
         sizes::sizes(self)
     }
 
@@ -62,6 +64,7 @@ impl Wire for Message {
         if header >> VERSION_SHIFT != VERSION {
             return Err(DecodeError::Version(header >> VERSION_SHIFT));
         }
+
         let kind = (header >> 1) & KIND_MASK;
         let body = if header & 1 == 0 {
             read::body(kind, reader)?
@@ -73,14 +76,15 @@ impl Wire for Message {
             let plain = decompressed(reader.take(reader.remaining())?, length as usize)?;
             read::body(kind, Reader::new(&plain))?
         };
-        Ok(Self { names: Names::Full, compression: Compression::None, body })
+
+        Ok(Self { id_encoding: IdEncoding::FullId, compression: Compression::None, body })
     }
 }
 
-/// The compressed form of a body with the bytes `plain`, if that is shorter.
+/// Compresses `plain`, the encoding of `body`, unless that wouldn't save space.
 fn compress_if_smaller(body: &Body, plain: &[u8]) -> Option<Vec<u8>> {
     match body {
-        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } => {
+        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. } => {
             if is_incompressible(entries, plain.len()) {
                 None
             } else {
@@ -91,7 +95,7 @@ fn compress_if_smaller(body: &Body, plain: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-/// The numbers of the message kinds, 0 to 31.
+/// Message kind codes, in the range 0 to 31.
 mod kind {
     pub(super) const PING: u8 = 0;
     pub(super) const ACK: u8 = 1;
@@ -112,15 +116,15 @@ mod kind {
     pub(super) const ELECTION: u8 = 19;
     pub(super) const PROPOSAL: u8 = 20;
     pub(super) const IWANT: u8 = 14;
-    pub(super) const NAMES: u8 = 13;
+    pub(super) const MEMBER_INDEX: u8 = 13;
     pub(super) const VERSIONS: u8 = 15;
-    pub(super) const RUN: u8 = 22;
+    pub(super) const SPARSE_WRITES: u8 = 22;
     pub(super) const FLOW_ACK_REQUEST: u8 = 23;
     pub(super) const FLOW_ACK: u8 = 24;
-    pub(super) const PAST_WRITES_HASH: u8 = 25;
+    pub(super) const ENDED_GENERATIONS_HASH: u8 = 25;
     pub(super) const INVENTORY: u8 = 26;
-    pub(super) const EXCHANGE: u8 = 27;
-    pub(super) const CHANGES: u8 = 28;
+    pub(super) const SYNC_REQUEST: u8 = 27;
+    pub(super) const CHANGED_VERSIONS: u8 = 28;
 }
 
 const fn kind_of(body: &Body) -> u8 {
@@ -144,15 +148,15 @@ const fn kind_of(body: &Body) -> u8 {
         Body::Election(_) => kind::ELECTION,
         Body::Proposal(_) => kind::PROPOSAL,
         Body::IWant { .. } => kind::IWANT,
-        Body::Names { .. } => kind::NAMES,
+        Body::MemberIndex { .. } => kind::MEMBER_INDEX,
         Body::Versions(_) => kind::VERSIONS,
-        Body::Run { .. } => kind::RUN,
+        Body::SparseWrites { .. } => kind::SPARSE_WRITES,
         Body::FlowAckRequest => kind::FLOW_ACK_REQUEST,
         Body::FlowAck { .. } => kind::FLOW_ACK,
-        Body::PastWritesHash { .. } => kind::PAST_WRITES_HASH,
+        Body::EndedGenerationsHash { .. } => kind::ENDED_GENERATIONS_HASH,
         Body::Inventory { .. } => kind::INVENTORY,
-        Body::Exchange => kind::EXCHANGE,
-        Body::Changes(_) => kind::CHANGES,
+        Body::SyncRequest => kind::SYNC_REQUEST,
+        Body::ChangedVersions(_) => kind::CHANGED_VERSIONS,
     }
 }
 
@@ -161,7 +165,7 @@ mod tests {
     use std::sync::Arc;
 
     use proptest::prelude::*;
-    use rumormill_protocol::{Dot, Entry, NodeId, Status, Tag, put_varint};
+    use rumormill_protocol::{Dot, Entry, NodeId, Status, WriteMetadata, put_varint};
 
     use super::*;
     use crate::{
@@ -181,7 +185,7 @@ mod tests {
 
     fn entry(writer: u32, counter: u64, value: &[u8]) -> Entry {
         let dot = Dot { writer: NodeId(writer), counter };
-        Entry { dot, key: Arc::from("key"), value: Arc::from(value), tag: Tag::default() }
+        Entry { dot, key: Arc::from("key"), value: Arc::from(value), metadata: WriteMetadata::default() }
     }
 
     fn bodies() -> Vec<Body> {
@@ -204,29 +208,30 @@ mod tests {
                 age_ms: 0,
             },
         ];
+
         vec![
-            Body::Ping { seq: 7, again: true, checksum: CHECKSUM, updates: updates.clone() },
+            Body::Ping { seq: 7, is_retry: true, checksum: CHECKSUM, updates: updates.clone() },
             Body::Ack { seq: u16::MAX, updates: Vec::new() },
             Body::Nack { seq: 300 },
             Body::PingRequest { seq: 1, target: NodeId(2), updates: updates.clone() },
             Body::Updates(updates.clone()),
             Body::Hello(Hello {
-                answer: false,
+                is_reply: false,
                 joining: true,
-                roster: 1,
-                members: 2,
-                state: 3,
+                initial_members_hash: 1,
+                members_hash: 2,
+                state_hash: 3,
                 generation: 0,
-                decided: 0,
+                decisions_hash: 0,
             }),
             Body::Hello(Hello {
-                answer: true,
+                is_reply: true,
                 joining: false,
-                roster: 1,
-                members: 2,
-                state: 3,
+                initial_members_hash: 1,
+                members_hash: 2,
+                state_hash: 3,
                 generation: 9,
-                decided: 300,
+                decisions_hash: 300,
             }),
             Body::Members { first: 5, more: true, dense: vec![MemberState::alive(1); 200], updates },
             Body::DigestRequest,
@@ -248,23 +253,39 @@ mod tests {
             Body::Graft,
             Body::IWant { eager: true, after: vec![(NodeId(1), 0), (NodeId(700), u64::MAX)] },
             Body::Prune,
-            Body::Wave(crate::Wave { epoch: 1 << 40, root: NodeId(700), distance: u32::MAX, offers: true }),
-            Body::Names { known: u64::MAX, ranked: u32::MAX, answer: true },
-            Body::PastWritesHash { hash: u64::MAX },
-            Body::Inventory { answer: true, dots: vec![entry(1, 0, b"").dot, entry(700, 1 << 40, b"").dot] },
+            Body::Wave(crate::Wave {
+                epoch: 1 << 40,
+                root: NodeId(700),
+                distance: u32::MAX,
+                offers_child_slot: true,
+            }),
+            Body::MemberIndex { member_set_hash: u64::MAX, indexed_count: u32::MAX, is_reply: true },
+            Body::EndedGenerationsHash { hash: u64::MAX },
+            Body::Inventory {
+                is_reply: true,
+                dots: vec![entry(1, 0, b"").dot, entry(700, 1 << 40, b"").dot],
+            },
             Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
-            Body::Run { after: 1 << 40, entries: vec![entry(1, 9, b"one"), entry(1, 12, b"two")] },
+            Body::SparseWrites { after: 1 << 40, entries: vec![entry(1, 9, b"one"), entry(1, 12, b"two")] },
             Body::FlowAckRequest,
-            Body::Exchange,
-            Body::Changes([0, 1, 2, 9, 98, 99, 100].map(|writer| entry(writer, 300, b"").dot).to_vec()),
+            Body::SyncRequest,
+            Body::ChangedVersions(
+                [0, 1, 2, 9, 98, 99, 100].map(|writer| entry(writer, 300, b"").dot).to_vec(),
+            ),
             Body::FlowAck { arrived_at_us: u32::MAX },
             Body::Rumors(vec![
-                Entry { tag: Tag::new(true, Vec::new()), ..entry(1, 10, b"") },
+                Entry { metadata: WriteMetadata::new(true, Vec::new()), ..entry(1, 10, b"") },
                 Entry {
-                    tag: Tag::new(true, vec![entry(70_000, 4, b"").dot, entry(5, 1 << 40, b"").dot]),
+                    metadata: WriteMetadata::new(
+                        true,
+                        vec![entry(70_000, 4, b"").dot, entry(5, 1 << 40, b"").dot],
+                    ),
                     ..entry(1, 11, b"")
                 },
-                Entry { tag: Tag::new(false, vec![entry(5, 3, b"").dot]), ..entry(6, 1, b"six") },
+                Entry {
+                    metadata: WriteMetadata::new(false, vec![entry(5, 3, b"").dot]),
+                    ..entry(6, 1, b"six")
+                },
             ]),
             Body::FullState(
                 (0..40).map(|writer| entry(writer, 8, &[writer as u8; 100])).collect::<Vec<_>>().into(),
@@ -273,11 +294,11 @@ mod tests {
     }
 
     #[test]
-    fn every_message_reads_back_under_all_namings_and_compressions() {
+    fn every_message_round_trips() {
         for body in bodies() {
-            for names in [Names::Full, Names::Roster(100)] {
+            for id_encoding in [IdEncoding::FullId, IdEncoding::Indexed(100)] {
                 for compression in [Compression::None, Compression::Zstd] {
-                    let bytes = encoded(&Message { names, compression, body: body.clone() });
+                    let bytes = encoded(&Message { id_encoding, compression, body: body.clone() });
                     assert_eq!(Message::decode(&bytes).map(|message| message.body), Ok(body.clone()));
                 }
             }
@@ -286,40 +307,49 @@ mod tests {
 
     #[test]
     fn an_idle_probe_takes_seven_bytes_at_most() {
-        let ping = Body::Ping { seq: (1 << 13) - 1, again: true, checksum: CHECKSUM, updates: Vec::new() };
+        let ping = Body::Ping { seq: (1 << 13) - 1, is_retry: true, checksum: CHECKSUM, updates: Vec::new() };
         assert_eq!(
-            encoded(&Message { names: Names::Full, compression: Compression::None, body: ping }).len(),
+            encoded(&Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body: ping })
+                .len(),
             7
         );
     }
 
     #[test]
-    fn a_plain_write_pays_nothing_for_contexts_and_deletes() {
+    fn context_and_tombstone_flags_add_no_bytes_to_plain_writes() {
         let bytes = |entry: Entry| {
             let body = Body::Delta { complete: false, entries: vec![entry] };
-            encoded(&Message { names: Names::Roster(100), compression: Compression::None, body }).len()
+            encoded(&Message { id_encoding: IdEncoding::Indexed(100), compression: Compression::None, body })
+                .len()
         };
+
         let plain = entry(1, 1, b"one");
-        // The header, the flag, the writer, the number of writes, the counter, both lengths, the key and the value.
+        // Header, flag, writer, write count, counter, and the length-prefixed key and value.
         assert_eq!(bytes(plain.clone()), 4 + 1 + 1 + 3 + 1 + 3);
+
         let context = vec![Dot { writer: NodeId(7), counter: 9 }];
-        // A longer number for the length of the key, the number of dots, and a name and a counter for each.
-        assert_eq!(bytes(Entry { tag: Tag::new(false, context), ..plain.clone() }), 13 + 1 + 1 + 2);
-        let deleted = Entry { tag: Tag::new(true, Vec::new()), value: Arc::from([]), ..plain };
+        // A context adds a byte to the key length field, a dot count, and an ID and counter per dot.
+        assert_eq!(
+            bytes(Entry { metadata: WriteMetadata::new(false, context), ..plain.clone() }),
+            13 + 1 + 1 + 2
+        );
+
+        let deleted = Entry { metadata: WriteMetadata::new(true, Vec::new()), value: Arc::from([]), ..plain };
         assert_eq!(bytes(deleted), 13 + 1 - 1 - 3);
     }
 
     #[test]
-    fn a_member_without_a_common_roster_is_named_by_sixteen_bytes() {
-        let named = |names| {
+    fn full_member_id_adds_sixteen_bytes() {
+        let named = |id_encoding| {
             let updates = vec![Update::new(NodeId(3), MemberState::alive(1))];
-            encoded(&Message { names, compression: Compression::None, body: Body::Updates(updates) }).len()
+            encoded(&Message { id_encoding, compression: Compression::None, body: Body::Updates(updates) })
+                .len()
         };
-        assert_eq!(named(Names::Full) - named(Names::Roster(10)), 16);
+        assert_eq!(named(IdEncoding::FullId) - named(IdEncoding::Indexed(10)), 16);
     }
 
     #[test]
-    fn a_forged_length_of_a_compressed_body_is_refused() {
+    fn oversized_uncompressed_length_is_rejected() {
         let mut bytes = vec![VERSION << VERSION_SHIFT | kind::UPDATES << 1 | 1];
         put_varint(&mut bytes, MAX_MESSAGE_BYTES as u64 + 1);
         bytes.extend_from_slice(&[0; 20]);
@@ -328,7 +358,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_make_the_decoder_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300), kind in 0u8..32) {
+        fn arbitrary_bytes_never_panic(
+            bytes in proptest::collection::vec(any::<u8>(), 0..300),
+            kind in 0u8..32,
+        ) {
             let mut forged = vec![VERSION << VERSION_SHIFT | kind << 1];
             forged.extend_from_slice(&bytes);
             let _ = Message::decode(&bytes);
@@ -339,11 +372,12 @@ mod tests {
         }
 
         #[test]
-        fn a_damaged_message_is_refused_or_read_but_never_panics(
+        fn corrupted_messages_never_panic(
             at in 0usize..4000, bit in 0u8..8, which in 0usize..bodies().len(),
         ) {
             let body = bodies()[which].clone();
-            let mut bytes = encoded(&Message { names: Names::Full, compression: Compression::Zstd, body });
+            let mut bytes =
+                encoded(&Message { id_encoding: IdEncoding::FullId, compression: Compression::Zstd, body });
             let at = at % bytes.len();
             bytes[at] ^= 1 << bit;
             let _ = Message::decode(&bytes);

@@ -1,8 +1,10 @@
+//! The messages that nodes exchange.
+
 use std::net::SocketAddr;
 
 use rumormill_protocol::{Dot, Entry, NodeId};
 
-use super::names::Names;
+use super::id_encoding::IdEncoding;
 use crate::{
     config::Compression,
     membership::MemberState,
@@ -11,147 +13,149 @@ use crate::{
     util::limits::MAX_MEMBERS,
 };
 
-/// A message between two nodes. Only `body` is sent. The other fields describe its encoding.
+/// A message between two nodes.
+///
+/// Only `body` is transmitted. The other fields are encoding options, which decoding doesn't restore.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
-    /// How the message names members.
-    pub names: Names,
-    /// Whether the message is compressed.
+    /// How to encode references to members.
+    pub id_encoding: IdEncoding,
+    /// How to compress the body, if that makes it smaller.
     pub compression: Compression,
-    /// The content.
+    /// The payload.
     pub body: Body,
 }
 
-/// The content of a message.
+/// The payload of a [`Message`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Body {
-    /// Asks whether the receiver is alive.
+    /// Probes the receiver's liveness.
     Ping {
-        /// The number of the probe. The ack repeats it.
+        /// The probe's sequence number, echoed in the ack.
         seq: u16,
-        /// Whether this ping repeats one without an ack. Both it and its ack then use the stream, which is reliable.
-        again: bool,
-        /// A hash of what the sender holds, with `seq` as salt.
+        /// Whether this retries an unacknowledged ping. A retry and its ack use the reliable stream.
+        is_retry: bool,
+        /// Checksum of the sender's data, salted with `seq`.
         checksum: StateChecksum,
-        /// Membership updates for the receiver.
+        /// Piggybacked membership updates.
         updates: Vec<Update>,
     },
-    /// Answers a ping, or a ping request: the target is alive.
+    /// Confirms that the target of a direct or indirect probe is alive.
     Ack {
-        /// The number of the probe.
+        /// The probe's sequence number.
         seq: u16,
-        /// Membership updates for the receiver.
+        /// Piggybacked membership updates.
         updates: Vec<Update>,
     },
     /// Asks the receiver to ping another member (SWIM's ping-req).
     PingRequest {
-        /// The number of the probe.
+        /// The probe's sequence number.
         seq: u16,
         /// The member to ping.
         target: NodeId,
-        /// Membership updates for the receiver.
+        /// Piggybacked membership updates.
         updates: Vec<Update>,
     },
-    /// Reports to the sender of a ping request that no ack arrived (Lifeguard).
+    /// Reports that an indirect probe's target hasn't responded (Lifeguard's nack).
     Nack {
-        /// The number of the probe.
+        /// The probe's sequence number.
         seq: u16,
     },
-    /// Membership updates.
+    /// Standalone membership updates.
     Updates(Vec<Update>),
-    /// The first message on a connection. Both ends send one and compare them.
+    /// Starts a comparison of both nodes' hashes, or replies to one.
     Hello(Hello),
-    /// A part of the member table, for a peer whose table differs.
+    /// A chunk of the sender's member table, for a peer whose table differs.
     Members {
-        /// The number of the first member in `dense`.
+        /// Node ID of the first member in `dense`.
         first: u32,
-        /// Whether further parts of the same table follow.
+        /// Whether more chunks follow.
         more: bool,
-        /// The states of members in the common roster, in the order of their numbers.
+        /// States of consecutive members of the shared initial member list.
         dense: Vec<MemberState>,
-        /// Members outside the common roster, and members whose address has changed.
+        /// Members that are outside the shared initial member list, have changed address or have left.
         updates: Vec<Update>,
     },
-    /// Offers short names for all known members, or accepts such an offer.
-    Names {
-        /// Hash of the set of members that the sender knows. The receiver ignores the message unless it knows the same set.
-        known: u64,
-        /// The number of short names that the sender has given, including those of expired members.
-        ranked: u32,
+    /// Offers or accepts encoding all known members by index. See [`IdEncoding::Indexed`].
+    MemberIndex {
+        /// Hash of the sender's member set. The message is ignored unless the receiver's matches.
+        member_set_hash: u64,
+        /// Number of indexes that the sender has assigned, including those of expired members.
+        indexed_count: u32,
         /// Whether this accepts an offer.
-        answer: bool,
+        is_reply: bool,
     },
-    /// Asks for the receiver's digest, because the sender does not know what the receiver lacks.
+    /// Requests the receiver's digest, to find out which writes it is missing.
     DigestRequest,
-    /// The versions of a range of writers.
+    /// The sender's versions. The receiver responds with the writes that the sender is missing.
     Digest(Digest),
-    /// Announces the versions of a range of writers. The receiver requests what it lacks, unless that arrives along the tree.
+    /// Announces the sender's versions. The receiver requests any missing writes that aren't pushed in time.
     Versions(Digest),
-    /// Announces the versions that have changed since the last exchange of these two nodes, ascending by writer.
-    Changes(Vec<Dot>),
-    /// Asks for the receiver's part of an exchange: its state, its versions or their changes.
-    Exchange,
-    /// Writes that the receiver lacks, in the order in which the sender applied them.
+    /// Announces the versions that changed since these two nodes last synced, sorted by writer.
+    ChangedVersions(Vec<Dot>),
+    /// Requests the receiver's half of a push-pull exchange: its full state, versions or changed versions.
+    SyncRequest,
+    /// Writes that the receiver is known to be missing.
     Delta {
-        /// Whether the receiver now has all that the sender has.
+        /// Whether the receiver has now caught up with the sender.
         complete: bool,
-        /// The writes.
+        /// The writes, in counter order for each writer.
         entries: Vec<Entry>,
     },
-    /// Writes that the sender passes on to everyone, in the order in which it applied them. The receiver may lack earlier ones.
+    /// Unsolicited writes, in counter order for each writer. The receiver may be missing earlier ones.
     Rumors(Vec<Entry>),
-    /// Writes of one writer with gaps between their counters. Later writes have replaced those in the gaps.
-    Run {
-        /// The counter of the writer's last write before these that the sender holds. The receiver needs it first.
+    /// Unsolicited writes by one writer, skipping counters that have been superseded.
+    SparseWrites {
+        /// Counter of the preceding write in the sender's log, which the receiver must already have.
         after: u64,
-        /// The writes, ascending.
+        /// The writes, in counter order.
         entries: Vec<Entry>,
     },
-    /// Asks for a receipt.
+    /// Requests a flow control acknowledgment.
     FlowAckRequest,
-    /// Confirms that the sender has received all messages before the receiver's oldest open [`FlowAckRequest`](Self::FlowAckRequest).
+    /// Acknowledges everything up to the oldest outstanding [`FlowAckRequest`](Self::FlowAckRequest).
     FlowAck {
-        /// The arrival of the request on the sender's clock, in microseconds. After the greatest number it starts again at 0.
+        /// When the request arrived, in microseconds on the acknowledging node's clock. Wraps around.
         arrived_at_us: u32,
     },
-    /// Announces writes, ascending. The receiver requests those that it lacks.
+    /// Announces writes by their sorted dots (Plumtree's IHAVE). The receiver requests those it is missing.
     IHave(Vec<Dot>),
-    /// Begins a comparison of the closed writes, which are those of generations that have ended.
-    PastWritesHash {
-        /// The hash of the sender's closed writes.
+    /// Starts a comparison of the writes made before their writer failed, left or restarted.
+    EndedGenerationsHash {
+        /// Hash of the sender's writes from ended generations.
         hash: u64,
     },
-    /// Asks for the closed writes that the sender lacks.
+    /// Lists the sender's writes from ended generations, so that the receiver can send any that are missing.
     Inventory {
-        /// Whether this answers the receiver's inventory. Otherwise the receiver also lists its writes of the same writers.
-        answer: bool,
-        /// For some writers, the sender's closed writes and its version, ascending.
+        /// Whether this replies to an inventory. If not, the receiver sends its own for the same writers.
+        is_reply: bool,
+        /// For each writer covered, the dots of its ended generations followed by its version, sorted.
         dots: Vec<Dot>,
     },
-    /// Makes the receiver the sender's parent in the tree: it sends new writes immediately from now on.
+    /// Makes the receiver the sender's parent in the broadcast tree, and their link eager (Plumtree's GRAFT).
     Graft,
-    /// Requests writes.
+    /// Requests missing writes.
     IWant {
-        /// Whether the receiver also sends new writes immediately from now on.
+        /// Whether the receiver should also push future writes.
         eager: bool,
-        /// Writers, ascending, and the last counter that the sender has of each. It requests the later writes.
+        /// The sender's version of each requested writer, sorted by writer. All later writes are wanted.
         after: Vec<(NodeId, u64)>,
     },
-    /// Asks the receiver to announce new writes, and not to send them immediately.
+    /// Makes the link lazy, so that writes are announced instead of pushed (Plumtree's PRUNE).
     Prune,
-    /// Builds the tree along which writes travel.
+    /// Rebuilds the broadcast tree.
     Wave(Wave),
-    /// A part of the sender's whole state.
+    /// One page of the sender's full state.
     FullState(StatePage),
-    /// A message of an election.
+    /// A leader election message.
     Election(ElectionMessage),
-    /// A message about a value to agree on.
+    /// A consensus message.
     Proposal(Proposal),
 }
 
 impl Body {
-    /// Whether it is a probe or an answer to one, and contains no member names. Their form does not matter then.
-    pub(crate) const fn has_no_member_names(&self) -> bool {
+    /// Whether this is a ping, ack or nack that mentions no members, so that [`IdEncoding`] is irrelevant.
+    pub(crate) const fn has_no_member_ids(&self) -> bool {
         match self {
             Self::Ping { updates, .. } | Self::Ack { updates, .. } => updates.is_empty(),
             Self::Nack { .. } => true,
@@ -160,64 +164,64 @@ impl Body {
     }
 }
 
-/// The state of a member, as one node tells it to another.
+/// A membership update: a claim about one member's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Update {
-    /// The member.
+    /// The member that the update is about.
     pub member: NodeId,
-    /// Its state.
+    /// Its incarnation number and status.
     pub state: MemberState,
-    /// For a suspicion: the node that raised or confirmed it, if that matters.
+    /// The node that raised or confirmed a suspicion, if the receiver should count it as a confirmation.
     pub accuser: Option<NodeId>,
     /// The address of a member that is alive or suspect, if the receiver may not know it.
     pub address: Option<SocketAddr>,
-    /// For a member that has left: the time since its goodbye, in milliseconds. Otherwise 0.
+    /// Milliseconds since the member left, or 0 if it hasn't.
     pub age_ms: u32,
 }
 
 impl Update {
-    /// An update without accuser, address and age.
+    /// Creates an update with no accuser, address or age.
     pub const fn new(member: NodeId, state: MemberState) -> Self {
         Self { member, state, accuser: None, address: None, age_ms: 0 }
     }
 }
 
-/// A short hash of what a node holds. Its salt changes, so that two different tables do not have equal hashes twice in a row.
+/// Short hashes that let probes detect divergence. They are salted per probe, so collisions don't persist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateChecksum {
-    /// The hash of the member table.
+    /// Hash of the member table.
     pub members: u16,
-    /// The hash of all writes.
+    /// Hash of all writes and decided values.
     pub state: u16,
 }
 
-/// The first message on a connection.
+/// A summary of a node's data, exchanged when a connection opens and again if the nodes diverge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hello {
-    /// Whether this answers the receiver's Hello. Nobody answers an answer.
-    pub answer: bool,
-    /// Whether the sender is joining and knows nobody yet.
+    /// Whether this replies to the receiver's Hello, and so needs no reply itself.
+    pub is_reply: bool,
+    /// Whether the sender is joining and has no member table yet.
     pub joining: bool,
-    /// Hash of the roster. If both are equal, messages name members by their numbers.
-    pub roster: u64,
+    /// Hash of the initial member list. If both ends have the same one, they encode its members by index.
+    pub initial_members_hash: u64,
     /// Hash of the member table.
-    pub members: u64,
-    /// Hash of all writes.
-    pub state: u64,
-    /// Counts the restarts of the sender.
+    pub members_hash: u64,
+    /// Hash of all writes, or 0 if the sync strategy doesn't use it.
+    pub state_hash: u64,
+    /// How many times the sender has restarted.
     pub generation: u32,
-    /// Hash of the agreed values. 0 if there are none.
-    pub decided: u64,
+    /// Hash of the decided consensus values, or 0 if there are none.
+    pub decisions_hash: u64,
 }
 
-/// The versions of a range of writers.
+/// The part of a version vector that covers a range of writers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Digest {
-    /// The first writer of the range.
+    /// The first node ID in the range.
     pub first: u32,
-    /// The writer after the last one of the range.
+    /// The end of the range, exclusive.
     pub end: u32,
-    /// Writers, ascending, and the last counter that the sender has of each. The sender has nothing of the others.
+    /// The sender's highest counter for each writer in the range, omitting those it has no writes from.
     pub versions: VersionList,
 }
 
@@ -228,17 +232,19 @@ impl Digest {
     }
 }
 
-/// A message that builds the tree. A member sends it over all its links, and each node passes it on once it has
-/// a parent. A node offers only some of its partners to become its children, and each node takes the first offer.
-/// So the tree has short paths to the root, as in 802.1D, but no node sends a write more than a few times.
+/// A message flooded from the root to rebuild the broadcast tree.
+///
+/// Each node forwards the wave once it has a parent, offering child slots to only some of its neighbors, and
+/// takes the first offer it receives. This yields short paths to the root, as in the 802.1D spanning tree
+/// protocol, while bounding each node's fanout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wave {
-    /// Counts the waves. It stays at the greatest number, which only a forged wave reaches.
+    /// The wave's sequence number. Saturates at `u64::MAX`, which only a forged wave can reach.
     pub epoch: u64,
-    /// The member that started the wave. If two waves have the same epoch, the lower root wins.
+    /// The member that started the wave. Within an epoch, the lowest ID wins.
     pub root: NodeId,
-    /// The number of links from the root to the sender.
+    /// The sender's hop count from the root.
     pub distance: u32,
-    /// Whether the sender has room for the receiver as a child.
-    pub offers: bool,
+    /// Whether the sender is offering the receiver a child slot.
+    pub offers_child_slot: bool,
 }

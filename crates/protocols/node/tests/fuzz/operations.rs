@@ -1,27 +1,28 @@
+//! Fuzz target for the node's state machine.
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
 };
 
-use rumormill_node::{Body, Compression, Config, Hello, Message, Names, Node, Wave};
+use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node, Wave};
 use rumormill_protocol::{
-    Command, Contact, Dot, Entry, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output, Protocol, Reader, Start, Tag,
-    Time, WarmBoot, Wire,
+    Command, ConnectionEvent, Contact, Dot, Entry, MAX_MESSAGE_BYTES, NodeId, Output, Protocol, Reader,
+    StartParams, Time, WarmBoot, Wire, WriteMetadata,
 };
 
-/// The number of nodes in the roster, including the node under test.
-const ROSTER: u32 = 8;
-/// The number of other nodes, inside and outside the roster.
+/// The number of nodes in the initial member list, including the node under test.
+const INITIAL_MEMBERS: u32 = 8;
+/// The number of other nodes, inside and outside the initial member list.
 const PEERS: u32 = 80;
-/// Outputs that one input may cause, besides two for each item that it contains. They are tables and updates for each peer.
-const OUTPUTS_BESIDES: usize = 64 * 1_024;
+/// Outputs allowed per input on top of two per item it contains, to cover tables and updates for every peer.
+const BASE_OUTPUT_LIMIT: usize = 64 * 1_024;
 /// The number of operations in one run.
 const OPERATIONS: usize = 200;
 
-/// A node receives random inputs in any order: messages of any content from many peers,
-/// connections that open and close, writes, and time. It does not panic,
-/// sends nothing that others would reject, and answers each input with a limited number of outputs.
+/// Feeds a node an arbitrary sequence of messages, connection events, writes and timeouts. It must not panic,
+/// send undecodable messages or produce unbounded output.
 pub(crate) fn operations(bytes: &[u8]) {
     let mut reader = Reader::new(bytes);
     let Ok(settings) = reader.u8() else { return };
@@ -43,66 +44,73 @@ struct Rig {
 
 impl Rig {
     fn new(settings: u8) -> Self {
-        let mut configs = Config::of_every_strategy();
+        let mut configs = Config::for_all_strategies();
         let strategy = configs.swap_remove(usize::from(settings & 15) % configs.len());
         let config =
             Config { compression: Compression::None, rotate_every: Duration::from_secs(20), ..strategy };
-        let start = Start { me: NodeId(0), address: contact(0).address, generation: 0, seed: 7 };
+        let start = StartParams { me: NodeId(0), address: contact(0).address, generation: 0, seed: 7 };
         let mut rig = Self {
             node: Node::new(&Arc::new(config), &start, Time::ZERO),
             now: Time::ZERO,
             up: BTreeSet::new(),
             last_sent: BTreeMap::new(),
         };
+
         let begin = if settings >> 4 & 1 == 0 {
-            let entries = (0..ROSTER).map(|writer| Entry {
+            let entries = (0..INITIAL_MEMBERS).map(|writer| Entry {
                 dot: Dot { writer: NodeId(writer), counter: 1 },
                 key: Arc::from("k"),
                 value: Arc::from([writer as u8; 9]),
-                tag: Tag::default(),
+                metadata: WriteMetadata::default(),
             });
-            Command::Warm(Arc::new(WarmBoot::new((0..ROSTER).map(contact).collect(), entries.collect())))
+            Command::WarmBoot(Arc::new(WarmBoot::new(
+                (0..INITIAL_MEMBERS).map(contact).collect(),
+                entries.collect(),
+            )))
         } else {
             Command::Join { seeds: vec![contact(1)] }
         };
+
         rig.node.handle_command(rig.now, begin);
         rig.drain(0);
         rig
     }
 
-    /// Runs the next operation. Returns nothing at the end of the bytes.
+    /// Runs the next operation, or returns `None` once the input is exhausted.
     fn step(&mut self, reader: &mut Reader<'_>) -> Option<()> {
         let operation = reader.u8().ok()?;
         let peer = NodeId(1 + u32::from(reader.u8().ok()?) % (PEERS - 1));
+
         match operation % 8 {
             0 | 1 => {
                 let length = usize::from(u16::from_be_bytes(reader.array().ok()?));
                 let bytes = reader.take(length.min(reader.remaining())).ok()?;
                 let Ok(message) = Message::decode(bytes) else { return Some(()) };
-                self.hear(peer, message.body);
+                self.receive(peer, message.body);
             }
-            // The peer agrees with the node: two nodes with equal data send equal hashes. Random bytes would never contain
-            // them.
+            // Mirror the node's last message, since the fuzzer would never guess matching hashes.
             2 => {
                 let Some(body) = self.last_sent.get(&peer).cloned() else { return Some(()) };
                 let body = match body {
-                    Body::Hello(meet) => Body::Hello(Hello { answer: true, ..meet }),
+                    Body::Hello(hello) => Body::Hello(Hello { is_reply: true, ..hello }),
                     Body::Ping { seq, .. } => Body::Ack { seq, updates: Vec::new() },
-                    Body::PastWritesHash { hash } => Body::PastWritesHash { hash: !hash },
-                    Body::Names { known, ranked, .. } => Body::Names { known, ranked, answer: true },
+                    Body::EndedGenerationsHash { hash } => Body::EndedGenerationsHash { hash: !hash },
+                    Body::MemberIndex { member_set_hash, indexed_count, .. } => {
+                        Body::MemberIndex { member_set_hash, indexed_count, is_reply: true }
+                    }
                     Body::FlowAckRequest => Body::FlowAck { arrived_at_us: peer.0 << 20 },
                     Body::Wave(wave) => Body::Wave(Wave { epoch: wave.epoch.wrapping_add(1), ..wave }),
                     other => other,
                 };
-                self.hear(peer, body);
+                self.receive(peer, body);
             }
             3 => {
-                self.node.handle_link(self.now, peer, LinkEvent::Up);
+                self.node.handle_connection_event(self.now, peer, ConnectionEvent::Up);
                 self.up.insert(peer);
                 self.drain(0);
             }
             4 if self.up.remove(&peer) => {
-                self.node.handle_link(self.now, peer, LinkEvent::Down);
+                self.node.handle_connection_event(self.now, peer, ConnectionEvent::Down);
                 self.drain(0);
             }
             5 => {
@@ -111,28 +119,29 @@ impl Rig {
                     .handle_command(self.now, Command::Put { number: 1, key, value: Arc::from([9; 20]) });
                 self.drain(0);
             }
-            6 => self.pass(Duration::from_millis(u64::from(peer.0) * 50)),
+            6 => self.advance(Duration::from_millis(u64::from(peer.0) * 50)),
             7 => {
                 let due = self.node.poll_timeout()?;
-                self.pass(Duration::from_nanos(due.nanos().saturating_sub(self.now.nanos())));
+                self.advance(Duration::from_nanos(due.nanos().saturating_sub(self.now.nanos())));
             }
             _ => {
-                self.node.handle_link(self.now, peer, LinkEvent::DialFailed);
+                self.node.handle_connection_event(self.now, peer, ConnectionEvent::DialFailed);
                 self.drain(0);
             }
         }
+
         Some(())
     }
 
-    fn hear(&mut self, from: NodeId, body: Body) {
-        let things = things(&body);
-        let message = Message { names: Names::Full, compression: Compression::None, body };
+    fn receive(&mut self, from: NodeId, body: Body) {
+        let items = item_count(&body);
+        let message = Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body };
         self.node.handle_message(self.now, from, message);
-        self.drain(things);
+        self.drain(items);
     }
 
-    /// Time passes, and the timers of the node run, some of them late.
-    fn pass(&mut self, time: Duration) {
+    /// Advances the clock and fires the timers that are due, possibly late.
+    fn advance(&mut self, time: Duration) {
         self.now += time;
         for _ in 0..20 {
             if self.node.poll_timeout().is_none_or(|due| due > self.now) {
@@ -141,33 +150,36 @@ impl Rig {
             self.node.handle_timeout(self.now);
             self.drain(0);
         }
+
         assert!(
             self.node.poll_timeout().is_none_or(|due| due > self.now),
-            "a deadline that was met stays due"
+            "a timer is still due after firing"
         );
     }
 
-    /// Checks the outputs of the node after an input with this number of items.
-    fn drain(&mut self, things: usize) {
+    /// Checks the node's outputs after an input containing `items` members or writes.
+    fn drain(&mut self, items: usize) {
         let mut outputs = 0;
         while let Some(output) = self.node.poll_output() {
             outputs += 1;
             let Output::Send { to, message, .. } = output else { continue };
-            assert_ne!(to, NodeId(0), "nobody talks to itself");
+            assert_ne!(to, NodeId(0), "the node sent a message to itself");
+
             let mut bytes = Vec::new();
             let sizes = message.encode(&mut bytes);
             assert!(sizes.payload <= MAX_MESSAGE_BYTES, "{sizes:?}");
             assert_eq!(sizes.payload, message.sizes().payload);
             let read = Message::decode(&bytes).map(|message| message.body);
-            assert_eq!(read.as_ref(), Ok(&message.body), "others can read what it says");
+            assert_eq!(read.as_ref(), Ok(&message.body), "sent messages must round-trip");
             self.last_sent.insert(to, message.body);
         }
-        assert!(outputs <= 2 * things + OUTPUTS_BESIDES, "{outputs} outputs for {things}");
+
+        assert!(outputs <= 2 * items + BASE_OUTPUT_LIMIT, "{outputs} outputs for {items}");
     }
 }
 
 /// The number of members and writes in a message.
-fn things(body: &Body) -> usize {
+fn item_count(body: &Body) -> usize {
     match body {
         Body::Ping { updates, .. } | Body::Ack { updates, .. } | Body::PingRequest { updates, .. } => {
             updates.len()
@@ -175,9 +187,11 @@ fn things(body: &Body) -> usize {
         Body::Updates(updates) => updates.len(),
         Body::Members { dense, updates, .. } => dense.len() + updates.len(),
         Body::Digest(digest) | Body::Versions(digest) => digest.versions.iter().count(),
-        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } => entries.len(),
+        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. } => {
+            entries.len()
+        }
         Body::FullState(part) => part.entries().count(),
-        Body::IHave(dots) | Body::Changes(dots) | Body::Inventory { dots, .. } => dots.len(),
+        Body::IHave(dots) | Body::ChangedVersions(dots) | Body::Inventory { dots, .. } => dots.len(),
         Body::IWant { after, .. } => after.len(),
         _ => 0,
     }

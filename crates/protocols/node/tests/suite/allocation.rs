@@ -1,29 +1,28 @@
-//! The memory that a message takes while it is read, whatever it contains, and the memory for each known member.
+//! Memory bounds for decoding untrusted messages and for storing members.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use allocation_counter::measure;
 use proptest::prelude::*;
-use rumormill_node::{Body, Compression, MemberState, Message, Names, Node, Update};
+use rumormill_node::{Body, Compression, IdEncoding, MemberState, Message, Node, Update};
 use rumormill_protocol::{
-    Command, Contact, MAX_MESSAGE_BYTES, NodeId, Protocol, Start, Status, Time, Wire, put_varint,
+    Command, Contact, MAX_MESSAGE_BYTES, NodeId, Protocol, StartParams, Status, Time, Wire, put_varint,
 };
 
-/// The greatest allocation for each byte of a message before compression.
-/// An update takes 2 bytes on the wire and 48 in memory, and up to three times as much while its list grows.
-/// A write takes 3 bytes on the wire, and less memory for each of them.
+/// Maximum allocation per uncompressed message byte. The worst case is an update, which takes 2 bytes on the
+/// wire and 48 in memory, or up to three times that while its vector grows. Writes expand less.
 const BYTES_PER_BYTE: u64 = 80;
 
-/// The greatest allocation for any message, and the greatest one before anything is read.
-const AT_MOST: u64 = 9 * MAX_MESSAGE_BYTES as u64;
-const AT_LEAST: u64 = 1_024;
+/// Maximum allocation for any message.
+const MAX_BYTES: u64 = 9 * MAX_MESSAGE_BYTES as u64;
+const FIXED_OVERHEAD_BYTES: u64 = 1_024;
 
-/// The greatest number of bytes that are allocated together while a message is read.
-fn taken(bytes: &[u8]) -> u64 {
+/// Returns the peak allocation while decoding `bytes`.
+fn peak_bytes(bytes: &[u8]) -> u64 {
     measure(|| drop(Message::decode(bytes))).bytes_max
 }
 
-/// A message of a few hundred bytes that claims to be a megabyte.
+/// Builds a decompression bomb: a few hundred bytes that expand to a megabyte.
 fn bomb(kind: u8, body: &[u8]) -> Vec<u8> {
     let mut bytes = vec![1 << 6 | kind << 1 | 1];
     put_varint(&mut bytes, body.len() as u64);
@@ -44,59 +43,62 @@ fn repeated() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn no_forged_message_takes_more_than_nine_times_the_longest() {
-    let mut most = 0;
+fn decompression_bombs_allocate_at_most_nine_times_the_message_limit() {
+    let mut peak = 0;
     for body in repeated() {
         for kind in 0..32 {
             let bytes = bomb(kind, &body);
-            assert!(bytes.len() < 1_000, "it is no bomb: {}", bytes.len());
-            most = most.max(taken(&bytes));
+            assert!(bytes.len() < 1_000, "the payload should compress well: {}", bytes.len());
+            peak = peak.max(peak_bytes(&bytes));
         }
     }
-    assert!(most <= AT_MOST, "{most}");
-    assert!(most > AT_MOST / 4, "the test has lost its teeth: {most}");
+
+    assert!(peak <= MAX_BYTES, "{peak}");
+    assert!(peak > MAX_BYTES / 4, "the inputs no longer approach the limit: {peak}");
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_message_takes_at_most_80_times_its_length(
+    fn decoding_allocates_at_most_80_times_the_input(
         kind in 0u8..32,
         parts in proptest::collection::vec((proptest::collection::vec(0u8..20, 1..6), 1usize..300), 1..5),
     ) {
         let mut bytes = vec![1 << 6 | kind << 1];
         bytes.extend(parts.into_iter().flat_map(|(part, times)| part.repeat(times)));
-        prop_assert!(taken(&bytes) <= BYTES_PER_BYTE * bytes.len() as u64 + AT_LEAST);
+        prop_assert!(peak_bytes(&bytes) <= BYTES_PER_BYTE * bytes.len() as u64 + FIXED_OVERHEAD_BYTES);
     }
 }
 
-/// A node that has received `count` members from another's table, and has nothing to send.
+/// Returns an idle node that has learned of `count` members from a peer's table.
 fn learned(count: u32, status: Status) -> Node {
     let address = |number: u32| SocketAddr::from((number.to_be_bytes(), 7_946));
-    let start = Start { me: NodeId(0), address: address(0), generation: 0, seed: 1 };
+    let start = StartParams { me: NodeId(0), address: address(0), generation: 0, seed: 1 };
     let mut node = Node::new(&Arc::default(), &start, Time::ZERO);
     let seeds = vec![Contact { id: NodeId(1), address: address(1) }];
     node.handle_command(Time::ZERO, Command::Join { seeds });
+
     let record = |number| {
-        let standing = MemberState::first_of_generation(0).with(status);
+        let state = MemberState::first_of_generation(0).with(status);
         Update {
             member: NodeId(number),
-            state: standing,
+            state,
             accuser: None,
-            address: standing.is_member().then(|| address(number)),
+            address: state.is_member().then(|| address(number)),
             age_ms: 0,
         }
     };
     let body =
         Body::Members { first: 0, more: false, dense: Vec::new(), updates: (1..count).map(record).collect() };
-    let message = Message { names: Names::Full, compression: Compression::None, body };
+    let message = Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body };
+
     node.handle_message(Time::ZERO, NodeId(1), message);
     while node.poll_output().is_some() {}
     node
 }
 
-/// The memory for each of 10,000 further members.
+/// Measures the marginal memory per member between 10,000 and 20,000 members.
 fn bytes_per_member(status: Status) -> f64 {
     let takes = |count| {
         let mut node = None;
@@ -111,8 +113,8 @@ fn bytes_per_member(status: Status) -> f64 {
 fn a_known_member_takes_sixteen_bytes_at_most() {
     for status in [Status::Alive, Status::Dead] {
         let bytes = bytes_per_member(status);
-        println!("{status:?}: {bytes} bytes a member");
+        println!("{status:?}: {bytes} bytes per member");
         assert!(bytes <= 16.0, "{status:?}: {bytes}");
-        assert!(bytes >= 4.0, "a standing alone takes four: {bytes}");
+        assert!(bytes >= 4.0, "the state alone takes 4 bytes: {bytes}");
     }
 }

@@ -1,10 +1,12 @@
-//! Single rules of the failure detector, with one node and scripted peers.
+//! Tests individual failure detector rules, using one node and scripted peers.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use crate::world::contact;
-use rumormill_node::{Body, Compression, Config, Lifeguard, MemberState, Message, Names, Node, Update};
-use rumormill_protocol::{Command, LinkEvent, NodeId, Output, Protocol, Start, Status, Time, WarmBoot};
+use rumormill_node::{Body, Compression, Config, IdEncoding, Lifeguard, MemberState, Message, Node, Update};
+use rumormill_protocol::{
+    Command, ConnectionEvent, NodeId, Output, Protocol, StartParams, Status, Time, WarmBoot,
+};
 
 const ME: NodeId = NodeId(0);
 const REPORTER: NodeId = NodeId(1);
@@ -17,16 +19,17 @@ struct Script {
 }
 
 impl Script {
-    /// A node that is connected with the reporter and the suspect. Its timers run only in `run_until`.
+    /// Creates a node connected to `REPORTER` and `SUSPECT`. Its timers only fire in `run_until`.
     fn new(members: u32) -> Self {
         let config = Config { lifeguard: Lifeguard { probe: false, ..Lifeguard::ALL }, ..Config::default() };
-        let start = Start { me: ME, address: contact(0).address, generation: 0, seed: 7 };
+        let start = StartParams { me: ME, address: contact(0).address, generation: 0, seed: 7 };
         let mut node = Node::new(&Arc::new(config), &start, Time::ZERO);
         let warm = WarmBoot::new((0..members).map(contact).collect(), Vec::new());
-        node.handle_command(Time::ZERO, Command::Warm(Arc::new(warm)));
+        node.handle_command(Time::ZERO, Command::WarmBoot(Arc::new(warm)));
+
         let mut script = Self { node, now: Time::ZERO, dialed: Vec::new() };
         for peer in [REPORTER, SUSPECT] {
-            script.node.handle_link(Time::ZERO, peer, LinkEvent::Up);
+            script.node.handle_connection_event(Time::ZERO, peer, ConnectionEvent::Up);
             for (_, body) in script.sent() {
                 if matches!(body, Body::Hello(_)) {
                     script.receive(0, peer, body);
@@ -41,7 +44,7 @@ impl Script {
         while let Some(output) = self.node.poll_output() {
             match output {
                 Output::Send { to, message, .. } => sent.push((to, message.body)),
-                Output::Connect(peer) => self.dialed.push(peer),
+                Output::Pin(peer) => self.dialed.push(peer),
                 _ => {}
             }
         }
@@ -53,7 +56,7 @@ impl Script {
         self.node.handle_message(
             self.now,
             from,
-            Message { names: Names::Full, compression: Compression::None, body },
+            Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body },
         );
         self.sent()
     }
@@ -76,7 +79,7 @@ fn update(member: NodeId, status: Status) -> Update {
     Update::new(member, MemberState::alive(1).with(status))
 }
 
-/// The status of the suspect after a suspicion, a message with these updates, and the report of its death.
+/// Returns `SUSPECT`'s status after a `Suspect` update, then `updates` from `from`, then a `Dead` update.
 fn status_after_death(from: NodeId, updates: Vec<Update>) -> Status {
     let mut script = Script::new(1_000);
     script.report(4, SUSPECT, Status::Suspect);
@@ -86,27 +89,27 @@ fn status_after_death(from: NodeId, updates: Vec<Update>) -> Status {
 }
 
 #[test]
-fn the_death_of_a_silent_suspect_is_believed() {
+fn dead_update_for_a_silent_suspect_is_accepted() {
     assert_eq!(status_after_death(REPORTER, Vec::new()), Status::Dead);
 }
 
 #[test]
-fn the_death_of_a_member_that_has_just_sent_a_message_is_doubted() {
+fn dead_update_for_a_recently_heard_member_is_downgraded() {
     assert_eq!(status_after_death(SUSPECT, Vec::new()), Status::Suspect);
 }
 
 #[test]
-fn a_death_that_a_suspect_reports_is_doubted() {
+fn dead_update_from_a_suspect_is_downgraded() {
     assert_eq!(status_after_death(NodeId(3), vec![update(REPORTER, Status::Suspect)]), Status::Suspect);
 }
 
 #[test]
-fn a_death_is_doubted_if_its_reporter_had_lost_contact_with_this_node() {
+fn dead_update_from_a_peer_that_suspected_us_is_downgraded() {
     assert_eq!(status_after_death(REPORTER, vec![update(ME, Status::Suspect)]), Status::Suspect);
 }
 
 #[test]
-fn deaths_are_doubted_after_two_members_have_refuted_theirs() {
+fn dead_updates_are_downgraded_after_two_refutations() {
     let mut script = Script::new(1_000);
     let returning = [NodeId(10), NodeId(11)];
     for (second, status) in [(1, Status::Suspect), (5, Status::Dead)] {
@@ -114,6 +117,7 @@ fn deaths_are_doubted_after_two_members_have_refuted_theirs() {
             script.report(second, member, status);
         }
     }
+
     let refutations = returning.map(|member| Update::new(member, MemberState::alive(2)));
     script.receive(6, REPORTER, Body::Updates(refutations.to_vec()));
     script.report(7, SUSPECT, Status::Suspect);
@@ -131,7 +135,8 @@ fn silent_peers_get_the_last_ping_for_a_suspect_without_a_connection() {
         update(distant, Status::Dead),
     ];
     script.receive(1, NodeId(3), Body::Updates(updates));
-    // A doubted death takes 4 · log10(1,000) = 12 s.
+
+    // A `Dead` update that was downgraded to a suspicion times out after 4 · log10(1,000) = 12 s.
     for (second, expected_pings) in [(12, 0), (14, 1)] {
         let sent = script.run_until(second);
         let pings = sent.iter().filter(|(to, body)| *to == SUSPECT && matches!(body, Body::Ping { .. }));
@@ -141,38 +146,40 @@ fn silent_peers_get_the_last_ping_for_a_suspect_without_a_connection() {
 }
 
 #[test]
-fn a_partner_that_returns_over_its_old_connection_gets_the_member_table() {
+fn a_neighbor_that_returns_over_its_old_connection_gets_the_member_table() {
     let mut script = Script::new(3);
     script.report(2, SUSPECT, Status::Suspect);
     script.report(7, SUSPECT, Status::Dead);
     script.run_until(9);
     assert_eq!(script.node.view().status(SUSPECT), Status::Dead);
+
     script.receive(9, SUSPECT, Body::Updates(vec![Update::new(SUSPECT, MemberState::alive(2))]));
     let sent = script.run_until(15);
     assert!(sent.iter().any(|(to, body)| *to == SUSPECT && matches!(body, Body::Members { .. })), "{sent:?}");
 }
 
-/// The number of partners that receive these updates immediately.
+/// Returns how many neighbors the updates are immediately forwarded to.
 fn flooded_neighbors(updates: Vec<Update>) -> usize {
     let mut script = Script::new(1_000);
     script.run_until(11);
     for neighbor in script.dialed.clone() {
-        script.node.handle_link(script.now, neighbor, LinkEvent::Up);
+        script.node.handle_connection_event(script.now, neighbor, ConnectionEvent::Up);
     }
-    // The source is no partner.
+
+    // The source isn't a neighbor.
     let sent = script.receive(11, NodeId(3), Body::Updates(updates));
     let receivers = sent.iter().filter(|(_, body)| matches!(body, Body::Updates(_))).map(|(to, _)| *to);
     receivers.collect::<BTreeSet<_>>().len()
 }
 
 #[test]
-fn few_suspicions_flood_half_of_the_partners() {
+fn few_suspicions_flood_half_of_the_neighbors() {
     let suspicions =
         |count: u32| (10..10 + count).map(|member| update(NodeId(member), Status::Suspect)).collect();
     assert_eq!([1, 10, 100].map(suspicions).map(flooded_neighbors), [4, 4, 8]);
 }
 
 #[test]
-fn a_refutation_floods_all_partners() {
+fn a_refutation_floods_all_neighbors() {
     assert_eq!(flooded_neighbors(vec![Update::new(SUSPECT, MemberState::alive(2))]), 8);
 }

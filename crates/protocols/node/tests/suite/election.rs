@@ -1,11 +1,11 @@
-//! All nodes agree on one leader after another, and there are never two.
+//! Election safety and liveness: nodes converge on a leader, and there are never two at once.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::world::{World, with_peers};
 use rumormill_node::{
-    Body, Candidacy, Compression, Config, ElectionBody, ElectionMessage, ElectionMode, Message, Names, Peers,
-    Votes,
+    Body, Candidacy, Compression, Config, ElectionBody, ElectionMessage, ElectionMode, IdEncoding, Message,
+    Peers, Votes,
 };
 use rumormill_protocol::{Command, Event, NodeId, Protocol, Time, rank};
 
@@ -23,13 +23,13 @@ fn ids(range: std::ops::Range<u32>) -> Vec<NodeId> {
     range.map(NodeId).collect()
 }
 
-/// The leader that each node follows, by its events so far.
-/// Asserts that terms rise and that no two live nodes lead at the same time.
-/// `crashed` lists the times of crashes, ascending.
+/// Replays the events to find each node's current leader, asserting that terms increase and that no two live
+/// nodes ever lead at once. `crashed` must be sorted by time.
 fn followed(world: &World, crashed: &[(NodeId, Time)]) -> BTreeMap<NodeId, NodeId> {
     let mut followed = BTreeMap::new();
     let mut latest = 0;
     let mut crashed = crashed.iter().peekable();
+
     for &(at, node, event) in &world.events {
         while let Some((gone, _)) = crashed.next_if(|(_, when)| *when <= at) {
             followed.remove(gone);
@@ -47,13 +47,14 @@ fn followed(world: &World, crashed: &[(NodeId, Time)]) -> BTreeMap<NodeId, NodeI
             }
             _ => {}
         }
+
         let leaders: Vec<_> = followed.iter().filter(|(node, leader)| node == leader).collect();
         assert!(leaders.len() <= 1, "{leaders:?} lead at {at:?}");
     }
     followed
 }
 
-/// The leader that all of these nodes follow, if it leads.
+/// Returns the leader that all of `nodes` follow, provided that it considers itself the leader too.
 fn agreed(followed: &BTreeMap<NodeId, NodeId>, nodes: &[NodeId]) -> Option<NodeId> {
     let leader = *followed.get(&nodes[0])?;
     (nodes.iter().all(|node| followed.get(node) == Some(&leader)) && followed.get(&leader) == Some(&leader))
@@ -67,7 +68,7 @@ fn by_rank(count: u32) -> Vec<NodeId> {
 }
 
 #[test]
-fn the_first_in_rank_leads_and_the_next_follows_after_its_death() {
+fn first_by_rank_leads_and_the_next_takes_over_after_a_crash() {
     for peers in [Peers::Sticky, Peers::Uniform] {
         let mut world = World::warm(50, &Config { election: config().election, ..with_peers(peers) });
         world.run(seconds(10));
@@ -78,20 +79,20 @@ fn the_first_in_rank_leads_and_the_next_follows_after_its_death() {
 
         let died = world.now;
         world.crash(order[0]);
-        // The rest of the lease, a step of half a second, and some time for the waves.
+        // Allow for the rest of the lease, one 500 ms turn in the campaign order, and the waves.
         world.run(LEASE + Duration::from_millis(800));
         let living: Vec<NodeId> = ids(0..50).into_iter().filter(|node| *node != order[0]).collect();
         let followed = followed(&world, &[(order[0], died)]);
         assert_eq!(agreed(&followed, &living), Some(order[1]), "{peers:?}");
         assert!(
             !world.events.iter().any(|(_, _, event)| matches!(event, Event::DeclaredDead(_))),
-            "nobody needs to be declared dead for it"
+            "failover shouldn't depend on failure detection"
         );
     }
 }
 
 #[test]
-fn a_leader_that_leaves_is_followed_by_the_next_within_two_seconds() {
+fn leaving_leader_is_replaced_within_two_seconds() {
     let mut world = World::warm(50, &config());
     world.run(seconds(10));
     let order = by_rank(50);
@@ -103,39 +104,42 @@ fn a_leader_that_leaves_is_followed_by_the_next_within_two_seconds() {
 }
 
 #[test]
-fn a_leader_that_is_cut_off_steps_down_before_another_leads_and_follows_afterwards() {
+fn partitioned_leader_steps_down_before_another_is_elected() {
     for alone in [1, 20] {
         let mut world = World::warm(50, &config());
         world.run(seconds(10));
+
         let order = by_rank(50);
         let (few, many) = order.split_at(alone);
-        world.cut(few, many);
-        world.cut(many, few);
+        world.partition(few, many);
+        world.partition(many, few);
         world.run(seconds(30));
         let during = followed(&world, &[]);
-        // The first of them in rank, unless some declared it dead with those that were cut off.
+        // Usually the first by rank, unless some nodes falsely declared it dead along with the minority.
         let leader = agreed(&during, many).expect("the majority has one leader");
-        assert!(many.contains(&leader), "{leader:?} is cut off");
+        assert!(many.contains(&leader), "{leader:?} is partitioned");
         assert!(few.iter().all(|node| !during.contains_key(node)), "a minority has no leader");
 
         world.heal();
         world.run(seconds(15));
-        assert_eq!(agreed(&followed(&world, &[]), &order), Some(leader), "{alone} were cut off");
+        assert_eq!(agreed(&followed(&world, &[]), &order), Some(leader), "{alone} were partitioned");
     }
 }
 
 #[test]
-fn neither_half_has_a_leader_and_the_whole_has_one_again_within_three_leases() {
+fn even_split_has_no_leader_and_recovers_within_three_leases() {
     for peers in [Peers::Sticky, Peers::Uniform] {
         for (count, duration) in [(4, 9), (10, 60), (40, 25)] {
             let mut world = World::warm(count, &Config { election: config().election, ..with_peers(peers) });
             world.run(seconds(10));
+
             let order = by_rank(count);
             let (left, right) = order.split_at(count as usize / 2);
-            world.cut(left, right);
-            world.cut(right, left);
+            world.partition(left, right);
+            world.partition(right, left);
             world.run(seconds(duration));
-            assert!(followed(&world, &[]).is_empty(), "half of the members are no majority");
+            assert!(followed(&world, &[]).is_empty(), "half is not a majority");
+
             world.heal();
             world.run(3 * LEASE);
             let followed = followed(&world, &[]);
@@ -151,37 +155,42 @@ fn neither_half_has_a_leader_and_the_whole_has_one_again_within_three_leases() {
 fn a_restarted_leader_does_not_lead() {
     let mut world = World::warm(30, &config());
     world.run(seconds(10));
+
     let order = by_rank(30);
     let died = world.now;
     world.crash(order[0]);
     world.run(Duration::from_millis(500));
     world.restart(order[0], 1, order[5]);
     world.run(seconds(15));
-    // Nobody receives its earlier messages any more. Those of the new generation count.
+
+    // The old generation's leadership ended with the crash.
     let followed = followed(&world, &[(order[0], died)]);
     assert!(agreed(&followed, &order).is_some(), "{followed:?}");
 }
 
-/// Restarted nodes have forgotten all terms, so they elect a leader in a term that the fifth node already knows.
+/// Restarted nodes have forgotten all terms, so they elect a leader in a term that the fifth node already
+/// knows.
 #[test]
 fn a_node_that_remembers_earlier_terms_follows_a_leader_of_restarted_nodes_soon() {
     for staying in 0..5 {
         let mut world = World::warm(5, &config());
         // The first leader reaches a high epoch in its term.
         world.run(seconds(60));
+
         let restarting: Vec<NodeId> = ids(0..5).into_iter().filter(|node| node.0 != staying).collect();
         let died = world.now;
         restarting.iter().for_each(|&node| world.crash(node));
         world.run(seconds(20));
         restarting.iter().for_each(|&node| world.restart(node, 1, NodeId(staying)));
-        // One lease without votes, the turns of all nodes, and a quarter of a lease until the next wave of the leader.
+
+        // Allow one lease of abstention, every node's turn, and a quarter lease until the next renewal.
         world.run(2 * LEASE + LEASE / 4);
         let leaders: BTreeMap<NodeId, NodeId> = latest(&world, died);
         assert!(agreed(&leaders, &ids(0..5)).is_some(), "node {staying} stayed: {leaders:?}");
     }
 }
 
-/// The leader that each node follows, by its events after this time.
+/// Returns each node's leader according to the events after `since`.
 fn latest(world: &World, since: Time) -> BTreeMap<NodeId, NodeId> {
     let mut followed = BTreeMap::new();
     for &(_, node, event) in world.events.iter().filter(|(at, ..)| *at > since) {
@@ -200,24 +209,34 @@ fn forged_terms_neither_overflow_nor_end_the_elections() {
     world.run(seconds(10));
     let order = by_rank(30);
     let forger = order[9];
-    let say = |world: &mut World, candidacy: Candidacy, content: ElectionBody| {
+
+    let send = |world: &mut World, candidacy: Candidacy, content: ElectionBody| {
         let body = Body::Election(ElectionMessage { candidacy, content });
         for to in ids(0..30).into_iter().filter(|to| *to != forger) {
-            let message = Message { names: Names::Full, compression: Compression::None, body: body.clone() };
+            let message = Message {
+                id_encoding: IdEncoding::FullId,
+                compression: Compression::None,
+                body: body.clone(),
+            };
             let now = world.now;
-            world.nodes[to.index()].as_mut().expect("it lives").handle_message(now, forger, message);
+            world.nodes[to.index()]
+                .as_mut()
+                .expect("the node is running")
+                .handle_message(now, forger, message);
             world.drain(to);
         }
     };
+
     for term in [u64::MAX, u64::MAX - 1, (1 << 32) + 1, 1 << 32] {
         for epoch in [0, 1, u64::MAX] {
-            let candidacy = Candidacy { term, epoch, by: forger };
-            say(&mut world, candidacy, ElectionBody::Wave { electorate: u32::MAX });
-            say(&mut world, candidacy, ElectionBody::Echo(Votes { count: u32::MAX, term: u64::MAX }));
+            let candidacy = Candidacy { term, epoch, candidate: forger };
+            send(&mut world, candidacy, ElectionBody::Wave { electorate: u32::MAX });
+            send(&mut world, candidacy, ElectionBody::Echo(Votes { count: u32::MAX, term: u64::MAX }));
         }
         world.run(seconds(1));
     }
     world.run(seconds(30));
+
     let follows = |world: &World| {
         let mut last = BTreeMap::new();
         for (_, node, event) in &world.events {

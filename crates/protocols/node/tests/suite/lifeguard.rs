@@ -1,13 +1,14 @@
-//! The three parts of Lifeguard, each compared with plain SWIM.
+//! Compares each of the three Lifeguard extensions with plain SWIM.
 
 use std::{sync::Arc, time::Duration};
 
 use crate::world::{World, contact, with_peers};
 use rumormill_node::{
-    Body, Config, Lifeguard, MemberState, Message, Names, Node, Peers, StateChecksum, Update,
+    Body, Config, IdEncoding, Lifeguard, MemberState, Message, Node, Peers, StateChecksum, Update,
 };
 use rumormill_protocol::{
-    Cause, Command, Event, LinkEvent, NodeId, Output, Protocol, Start, Status, Time, WarmBoot,
+    Command, ConnectionEvent, Event, MessageCategory, NodeId, Output, Protocol, StartParams, Status, Time,
+    WarmBoot,
 };
 
 const ME: NodeId = NodeId(0);
@@ -23,11 +24,11 @@ fn node(lifeguard: Lifeguard) -> Node {
 }
 
 fn node_of(config: Config) -> Node {
-    let start = Start { me: ME, address: contact(0).address, generation: 0, seed: 7 };
+    let start = StartParams { me: ME, address: contact(0).address, generation: 0, seed: 7 };
     let mut node = Node::new(&Arc::new(config), &start, Time::ZERO);
     let warm = WarmBoot::new((0..8).map(contact).collect(), Vec::new());
-    node.handle_command(Time::ZERO, Command::Warm(Arc::new(warm)));
-    node.handle_link(Time::ZERO, NodeId(1), LinkEvent::Up);
+    node.handle_command(Time::ZERO, Command::WarmBoot(Arc::new(warm)));
+    node.handle_connection_event(Time::ZERO, NodeId(1), ConnectionEvent::Up);
     outputs(&mut node);
     node
 }
@@ -36,14 +37,14 @@ fn outputs(node: &mut Node) -> Vec<Output<Message>> {
     std::iter::from_fn(|| node.poll_output()).collect()
 }
 
-fn hear(node: &mut Node, now: Time, from: u32, body: Body) -> Vec<Output<Message>> {
+fn receive(node: &mut Node, now: Time, from: u32, body: Body) -> Vec<Output<Message>> {
     let compression = rumormill_node::Compression::None;
-    node.handle_message(now, NodeId(from), Message { names: Names::Full, compression, body });
+    node.handle_message(now, NodeId(from), Message { id_encoding: IdEncoding::FullId, compression, body });
     outputs(node)
 }
 
-/// The messages of a node until `end`, if its messages arrive in time and nobody answers.
-fn say_until(node: &mut Node, end: Time) -> Vec<(Time, Output<Message>)> {
+/// Runs the node's timers on schedule until `end`, with no replies, and returns its outputs.
+fn run_until(node: &mut Node, end: Time) -> Vec<(Time, Output<Message>)> {
     let mut emitted = Vec::new();
     while let Some(now) = node.poll_timeout().filter(|at| *at <= end) {
         node.handle_timeout(now);
@@ -61,44 +62,52 @@ fn nacks(emitted: &[(Time, Output<Message>)]) -> Vec<(Time, NodeId, u16)> {
 }
 
 #[test]
-fn a_helper_reports_a_missing_ack_after_four_fifths_of_its_time() {
+fn helper_nacks_after_80_percent_of_the_remaining_time() {
     let request = Body::PingRequest { seq: 77, target: NodeId(5), updates: Vec::new() };
     let mut helper = node(Lifeguard::ALL);
-    hear(&mut helper, ms(100), 1, request.clone());
-    // In a period of 1 s the direct probe takes 500 ms, and 80 % of the rest are 400 ms.
-    assert_eq!(nacks(&say_until(&mut helper, ms(5_000))), [(ms(500), NodeId(1), 77)]);
+    receive(&mut helper, ms(100), 1, request.clone());
+    // The direct probe takes 500 ms of the 1 s period, and 80% of the remainder is 400 ms.
+    assert_eq!(nacks(&run_until(&mut helper, ms(5_000))), [(ms(500), NodeId(1), 77)]);
 
     let mut helper = node(Lifeguard::OFF);
-    hear(&mut helper, ms(100), 1, request.clone());
-    assert_eq!(nacks(&say_until(&mut helper, ms(5_000))), [], "plain SWIM has no nacks");
+    receive(&mut helper, ms(100), 1, request.clone());
+    assert_eq!(nacks(&run_until(&mut helper, ms(5_000))), [], "plain SWIM has no nacks");
 
     let mut helper = node(Lifeguard::ALL);
-    let pinged = hear(&mut helper, ms(100), 1, request);
+    let pinged = receive(&mut helper, ms(100), 1, request);
     let seq = pinged.iter().find_map(|output| match output {
         Output::Send { to: NodeId(5), message: Message { body: Body::Ping { seq, .. }, .. }, .. } => {
             Some(*seq)
         }
         _ => None,
     });
-    hear(&mut helper, ms(200), 5, Body::Ack { seq: seq.expect("it probes"), updates: Vec::new() });
-    assert_eq!(nacks(&say_until(&mut helper, ms(5_000))), [], "it was answered");
+    receive(
+        &mut helper,
+        ms(200),
+        5,
+        Body::Ack { seq: seq.expect("the node sent a probe"), updates: Vec::new() },
+    );
+    assert_eq!(nacks(&run_until(&mut helper, ms(5_000))), [], "the target acked");
 }
 
-/// Section 4.1 of the paper: a failed probe adds 1 to the health score, and so does each of its three helpers
-/// that sends no nack. The score is at most 8. A probe lasts for one period more than the score.
+/// Lifeguard, section 4.1: a failed probe and each of its three missed nacks add 1 to the health score, up to
+/// a maximum of 8. A probe then takes score + 1 periods.
 #[test]
 fn a_node_without_acks_and_nacks_probes_less_often() {
     for (lifeguard, periods) in [(Lifeguard::ALL, [1, 5, 9]), (Lifeguard::OFF, [1, 1, 1])] {
         let mut node = node_of(Config { lifeguard, ..with_peers(Peers::Uniform) });
-        (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
+        (2..8).for_each(|peer| node.handle_connection_event(Time::ZERO, NodeId(peer), ConnectionEvent::Up));
+
         let mut probes = Vec::new();
-        for (at, output) in say_until(&mut node, ms(20_000)) {
-            let Output::Send { message: Message { body: Body::Ping { again: false, .. }, .. }, .. } = output
+        for (at, output) in run_until(&mut node, ms(20_000)) {
+            let Output::Send { message: Message { body: Body::Ping { is_retry: false, .. }, .. }, .. } =
+                output
             else {
                 continue;
             };
             probes.push(at);
         }
+
         let lengths: Vec<u64> = probes.windows(2).map(|pair| (pair[1] - pair[0]).as_secs()).collect();
         assert_eq!(lengths[..3], periods, "{lifeguard:?}");
     }
@@ -109,6 +118,7 @@ fn a_suspect_learns_of_the_suspicion_with_the_next_ack() {
     let suspected = MemberState::first_of_generation(0).with(Status::Suspect);
     let record = |accuser| Update { accuser, ..Update::new(NodeId(1), suspected) };
     let without = Lifeguard { buddy: false, ..Lifeguard::ALL };
+
     for (peers, lifeguard, is_expected) in [
         (Peers::Uniform, Lifeguard::ALL, true),
         (Peers::Uniform, without, false),
@@ -116,45 +126,49 @@ fn a_suspect_learns_of_the_suspicion_with_the_next_ack() {
         (Peers::Sticky, without, true),
     ] {
         let mut node = node_of(Config { lifeguard, ..with_peers(peers) });
-        hear(&mut node, ms(10), 2, Body::Updates(vec![record(Some(NodeId(2)))]));
+        receive(&mut node, ms(10), 2, Body::Updates(vec![record(Some(NodeId(2)))]));
         let mut probe = |seq| {
-            let ping = Body::Ping { seq, again: false, checksum: CHECKSUM, updates: Vec::new() };
-            hear(&mut node, ms(20), 1, ping)
+            let ping = Body::Ping { seq, is_retry: false, checksum: CHECKSUM, updates: Vec::new() };
+            receive(&mut node, ms(20), 1, ping)
         };
-        // Until the suspicion has been sent as often as any update.
+
+        // Exhaust the suspicion's regular retransmissions.
         (0..10).for_each(|seq| drop(probe(seq)));
-        let tells = |output: &Output<Message>| {
-            matches!(output, Output::Send { to: NodeId(1), message: Message { body: Body::Ack { updates, .. }, .. }, .. }
-                if updates.contains(&record(None)))
+        let has_suspicion = |output: &Output<Message>| {
+            matches!(
+                output,
+                Output::Send { to: NodeId(1), message: Message { body: Body::Ack { updates, .. }, .. }, .. }
+                    if updates.contains(&record(None))
+            )
         };
-        assert_eq!(probe(10).iter().any(tells), is_expected, "{peers:?}, {lifeguard:?}");
+        assert_eq!(probe(10).iter().any(has_suspicion), is_expected, "{peers:?}, {lifeguard:?}");
     }
 }
 
 #[test]
-fn all_nodes_suspect_a_member_that_several_partners_suspect_and_then_declare_it_dead() {
+fn all_nodes_suspect_a_member_that_several_neighbors_suspect_and_then_declare_it_dead() {
     let config = Config::default();
     let mut world = World::warm(100, &config);
     world.run(Duration::from_secs(10));
     world.crash(NodeId(42));
     world.run(Duration::from_secs(30));
-    let count = |event| world.events.iter().filter(move |(_, _, on_event)| *on_event == event).count();
+    let count = |event| world.events.iter().filter(move |(_, _, emitted)| *emitted == event).count();
     assert_eq!([Event::Suspected(NodeId(42)), Event::DeclaredDead(NodeId(42))].map(count), [99, 99]);
 }
 
 #[test]
-fn if_a_member_has_two_partners_one_confirmation_is_enough() {
+fn if_a_member_has_two_neighbors_one_confirmation_is_enough() {
     let mut world = World::warm(20, &Config { neighbors: 2, ..Config::default() });
     world.run(Duration::from_secs(10));
     world.crash(NodeId(7));
-    // The shortest suspicion lasts 5.2 s. After one of three confirmations it would last 18.2 s.
+    // The minimum timeout is 6.2 s. With only one of three confirmations it would be 18.7 s.
     world.run(Duration::from_secs(15));
     assert!(world.events.iter().any(|(_, _, event)| *event == Event::DeclaredDead(NodeId(7))));
 }
 
-/// A partner stays for 12 rotations, which is shorter than a suspicion.
+/// A neighbor is replaced after 12 rotation intervals, before an unconfirmed suspicion would time out.
 #[test]
-fn partners_that_change_faster_than_a_suspicion_lasts_still_find_a_death() {
+fn crash_is_detected_despite_fast_neighbor_rotation() {
     let config = Config { rotate_every: Duration::from_millis(700), ..Config::default() };
     let mut world = World::warm(200, &config);
     world.run(Duration::from_secs(10));
@@ -167,17 +181,19 @@ fn partners_that_change_faster_than_a_suspicion_lasts_still_find_a_death() {
 fn all_nodes_learn_of_a_suspicion_if_the_suspect_has_no_connection() {
     let suspected = MemberState::first_of_generation(0).with(Status::Suspect);
     let record = |accuser| Update { accuser, ..Update::new(NodeId(1), suspected) };
-    for (link, is_expected) in [(None, false), (Some(LinkEvent::Down), true)] {
+    for (link, is_expected) in [(None, false), (Some(ConnectionEvent::Down), true)] {
         let mut node = node(Lifeguard::ALL);
-        (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
-        hear(&mut node, ms(10), 2, Body::Updates(vec![record(Some(NodeId(2)))]));
-        link.into_iter().for_each(|link| node.handle_link(ms(20), NodeId(1), link));
-        let emitted = say_until(&mut node, ms(900));
-        let tells = |(_, output): &(Time, Output<Message>)| {
+        (2..8).for_each(|peer| node.handle_connection_event(Time::ZERO, NodeId(peer), ConnectionEvent::Up));
+        receive(&mut node, ms(10), 2, Body::Updates(vec![record(Some(NodeId(2)))]));
+        link.into_iter().for_each(|link| node.handle_connection_event(ms(20), NodeId(1), link));
+        let emitted = run_until(&mut node, ms(900));
+
+        let has_suspicion = |(_, output): &(Time, Output<Message>)| {
             matches!(output, Output::Send { to, message: Message { body: Body::Updates(updates), .. }, .. }
-                if *to != NodeId(1) && updates.iter().any(|update| Update { address: None, ..*update } == record(None)))
+                if *to != NodeId(1)
+                    && updates.iter().any(|update| Update { address: None, ..*update } == record(None)))
         };
-        assert_eq!(emitted.iter().any(tells), is_expected, "{link:?}");
+        assert_eq!(emitted.iter().any(has_suspicion), is_expected, "{link:?}");
     }
 }
 
@@ -189,36 +205,45 @@ fn a_suspicion_lasts_until_enough_others_confirm_it() {
         for &accuser in accusers {
             let accuser = Some(NodeId(accuser));
             let record = Update { accuser, ..Update::new(NodeId(1), suspected) };
-            hear(&mut node, ms(0), 2, Body::Updates(vec![record]));
+            receive(&mut node, ms(0), 2, Body::Updates(vec![record]));
         }
-        // Nobody answers its own probes either, so it suspects the member itself later.
-        let emitted = say_until(&mut node, ms(60_000));
+
+        // The node's own probes go unanswered too, so it eventually adds its own confirmation.
+        let emitted = run_until(&mut node, ms(60_000));
         let died = |(_, output): &&(Time, Output<Message>)| {
             matches!(output, Output::Event(Event::DeclaredDead(NodeId(1))))
         };
-        emitted.iter().find(died).map(|(at, _)| at.since(Time::ZERO).as_millis()).expect("it dies")
+        emitted
+            .iter()
+            .find(died)
+            .map(|(at, _)| at.since(Time::ZERO).as_millis())
+            .expect("the suspect is declared dead")
     };
-    // With eight members, SWIM's suspicion lasts 4 · 1 s, and Max is 6 times that.
-    // Partners need Min = 1.55 · 4 s, and 10 ms for a last ping.
+
+    // With eight members SWIM's timeout is 4 · 1 s, and Max is six times that. Neighbors use Min = 1.55 · 4
+    // s, plus 10 ms for the final ping.
     assert_eq!(death(&[2], Lifeguard::OFF), 4_000);
     assert_eq!(death(&[2, 3, 4, 5], Lifeguard::ALL), 6_210);
     let confirmed_twice = death(&[2, 3, 3, 2], Lifeguard { probe: false, ..Lifeguard::ALL });
-    // 24 − 17.8 · log 2 / log 4 = 15.1 s. With its own suspicion as a third one, 24 − 17.8 · log 3 / log 4 = 9.89 s.
+    // 24 − 17.8 · log 2 / log 4 = 15.1 s. With its own suspicion as a third one, 24 − 17.8 · log 3 / log 4 =
+    // 9.89 s.
     assert!((9_890..=15_110).contains(&confirmed_twice), "{confirmed_twice}");
 }
 
 #[test]
-fn a_node_that_slept_ignores_the_silence_of_that_time() {
+fn paused_node_ignores_acks_missed_during_pause() {
     for (lifeguard, suspects) in [(Lifeguard::ALL, false), (Lifeguard::OFF, true)] {
         let mut node = node(lifeguard);
-        // Until the first probe is under way.
+
+        // Run until the first probe is in flight.
         let probes = |(_, output): &(Time, Output<Message>)| {
             matches!(output, Output::Send { message: Message { body: Body::Ping { .. }, .. }, .. })
         };
         let mut end = ms(100);
-        while !say_until(&mut node, end).iter().any(probes) {
+        while !run_until(&mut node, end).iter().any(probes) {
             end += Duration::from_millis(100);
         }
+
         node.handle_timeout(end + Duration::from_secs(20));
         let accused =
             outputs(&mut node).iter().any(|output| matches!(output, Output::Event(Event::Suspected(_))));
@@ -231,10 +256,11 @@ fn a_node_that_always_wakes_late_probes_less_and_suspects_nobody() {
     let mut probed = Vec::new();
     for (lifeguard, suspects) in [(Lifeguard::ALL, false), (Lifeguard::OFF, true)] {
         let mut node = node(lifeguard);
-        (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
+        (2..8).for_each(|peer| node.handle_connection_event(Time::ZERO, NodeId(peer), ConnectionEvent::Up));
         let mut probes = 0;
         let mut accused = false;
-        // For a minute the node wakes 200 ms after each planned time, and no answer arrives.
+
+        // For one minute, every timer fires 200 ms late and no acks arrive.
         while let Some(now) = node.poll_timeout().map(|at| at + ms(200).since(Time::ZERO)) {
             if now > ms(60_000) {
                 break;
@@ -248,6 +274,7 @@ fn a_node_that_always_wakes_late_probes_less_and_suspects_nobody() {
                 ));
             }
         }
+
         assert_eq!(accused, suspects, "{lifeguard:?}: {probes} probes");
         probed.push(probes);
     }
@@ -255,22 +282,24 @@ fn a_node_that_always_wakes_late_probes_less_and_suspects_nobody() {
 }
 
 #[test]
-fn a_suspicion_names_its_source_in_plain_swim_too() {
+fn suspicion_includes_accuser_without_lifeguard() {
     for peers in [Peers::Uniform, Peers::Sticky] {
         let mut node = node_of(Config { lifeguard: Lifeguard::OFF, ..with_peers(peers) });
-        (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
-        let updates = say_until(&mut node, ms(5_000)).into_iter().flat_map(|(_, output)| match output {
+        (2..8).for_each(|peer| node.handle_connection_event(Time::ZERO, NodeId(peer), ConnectionEvent::Up));
+
+        let updates = run_until(&mut node, ms(5_000)).into_iter().flat_map(|(_, output)| match output {
             Output::Send {
                 message: Message { body: Body::Updates(updates) | Body::Ping { updates, .. }, .. },
                 ..
             } => updates,
             _ => Vec::new(),
         });
+
         let suspicions: Vec<_> = updates.filter(|record| record.state.status() == Status::Suspect).collect();
         let (named, open): (Vec<Update>, Vec<Update>) =
             suspicions.into_iter().partition(|record| record.accuser == Some(ME));
         assert!(!named.is_empty(), "{peers:?}");
-        // Partners name the source among themselves. All others learn only of the suspicion.
+        // Only the suspect's neighbors are told the accuser.
         assert!(open.is_empty() || peers == Peers::Sticky, "{open:?}");
     }
 }
@@ -278,38 +307,35 @@ fn a_suspicion_names_its_source_in_plain_swim_too() {
 #[test]
 fn a_node_dials_a_uniform_peer_one_period_before_its_probe() {
     let mut node = node_of(Config { lifeguard: Lifeguard::OFF, ..with_peers(Peers::Uniform) });
-    let emitted = say_until(&mut node, ms(6_500));
+    let emitted = run_until(&mut node, ms(6_500));
+
     let dialed: Vec<(Time, NodeId)> = emitted
         .windows(2)
         .filter_map(|pair| match pair {
-            [(at, Output::Connect(peer)), (_, Output::Disconnect(same))] if peer == same => {
-                Some((*at, *peer))
-            }
+            [(at, Output::Pin(peer)), (_, Output::Unpin(same))] if peer == same => Some((*at, *peer)),
             _ => None,
         })
         .collect();
     let probed: Vec<(Time, NodeId)> = emitted
         .iter()
         .filter_map(|(at, output)| match output {
-            Output::Send { to, cause: Cause::Probe, .. } => Some((*at, *to)),
+            Output::Send { to, category: MessageCategory::Probe, .. } => Some((*at, *to)),
             _ => None,
         })
         .collect();
-    assert!(
-        dialed.len() >= 4,
-        "all but one of seven are strangers, and the first of a round is not foreseen"
-    );
-    assert!(dialed.iter().all(|(_, peer)| *peer != NodeId(1)), "with that one there is a connection");
-    let last = probed.last().expect("it probes").0;
+
+    assert!(dialed.len() >= 4, "six of seven peers need a dial, except for the first target of a round");
+    assert!(dialed.iter().all(|(_, peer)| *peer != NodeId(1)), "node 1 is already connected");
+    let last = probed.last().expect("the node sent a probe").0;
     for &(at, peer) in dialed.iter().filter(|(at, _)| *at < last) {
         assert!(probed.contains(&(at + Duration::from_secs(1), peer)), "{dialed:?} before {probed:?}");
     }
 }
 
 #[test]
-fn many_updates_take_few_floods() {
+fn updates_are_batched_into_few_floods() {
     let mut node = node(Lifeguard::ALL);
-    (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
+    (2..8).for_each(|peer| node.handle_connection_event(Time::ZERO, NodeId(peer), ConnectionEvent::Up));
     let is_flood = |outputs: &[Output<Message>]| {
         let updates = outputs.iter().filter(|output| {
             let Output::Send { message: Message { body: Body::Updates(updates), .. }, .. } = output else {
@@ -319,43 +345,50 @@ fn many_updates_take_few_floods() {
         });
         updates.count() > 2
     };
+
     let mut floods = 0;
-    // For 20 s a peer sends every 20 ms that the member has restarted.
+    // A peer reports another restart of the member every 20 ms for 20 s.
     for at in (20..20_000).step_by(20) {
         let state = MemberState::first_of_generation(at as u32 / 20);
-        let emitted = hear(&mut node, ms(at), 1, Body::Updates(vec![Update::new(NodeId(7), state)]));
-        assert!(at > 20 || is_flood(&emitted), "the first update leaves immediately");
+        let emitted = receive(&mut node, ms(at), 1, Body::Updates(vec![Update::new(NodeId(7), state)]));
+        assert!(at > 20 || is_flood(&emitted), "the first update is sent immediately");
         floods += usize::from(is_flood(&emitted));
         while let Some(due) = node.poll_timeout().filter(|due| *due < ms(at + 20)) {
             node.handle_timeout(due);
             floods += usize::from(is_flood(&outputs(&mut node)));
         }
     }
-    // The bucket holds 20 s, and regains 20 s. A flood costs 0.7 s on average, so there are 57 instead of 1,000.
+
+    // The bucket holds 20 s of tokens and refills another 20 s. At an average of 0.7 s per flood, that allows
+    // 57 floods for 1,000 updates.
     assert!((50..=65).contains(&floods), "{floods}");
 }
 
 #[test]
-fn after_a_warm_boot_a_node_probes_nobody_until_its_partners_are_connected() {
+fn after_a_warm_boot_a_node_probes_nobody_until_its_neighbors_are_connected() {
     let first_probe = |node: &mut Node| {
         let ping = |(_, output): &(Time, Output<Message>)| {
             matches!(output, Output::Send { message: Message { body: Body::Ping { .. }, .. }, .. })
         };
-        say_until(node, ms(90_000)).into_iter().find(ping).map(|(at, _)| at)
+        run_until(node, ms(90_000)).into_iter().find(ping).map(|(at, _)| at)
     };
-    // One of its seven partners is connected. The others never answer, which the node must find out in the end.
-    let waited = first_probe(&mut node(Lifeguard::ALL)).expect("it does not wait for ever");
+
+    // Only one of seven neighbors connects, but the node must still detect the failures eventually.
+    let waited = first_probe(&mut node(Lifeguard::ALL)).expect("probing starts eventually");
     assert!((ms(60_000)..ms(61_000)).contains(&waited), "{waited:?}");
+
     let mut linked = node(Lifeguard::ALL);
-    (2..8).for_each(|peer| linked.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
+    (2..8).for_each(|peer| linked.handle_connection_event(Time::ZERO, NodeId(peer), ConnectionEvent::Up));
     assert!(first_probe(&mut linked).is_some_and(|at| at < ms(1_000)));
 }
 
-/// Deaths of members that were never blocked. Five of forty nodes are blocked for 20 s, four times, with 10 ms between.
+/// Blocks 5 of 40 nodes for four 20 s periods, 10 ms apart, and counts how often a healthy member is declared
+/// dead.
 fn false_positives(lifeguard: Lifeguard) -> usize {
     let config = Config { lifeguard, ..with_peers(Peers::Uniform) };
     let mut world = World::warm(40, &config);
     world.run(Duration::from_secs(10));
+
     let victims: Vec<NodeId> = (3..8).map(NodeId).collect();
     for _ in 0..4 {
         victims.iter().for_each(|&victim| world.block(victim));
@@ -363,13 +396,15 @@ fn false_positives(lifeguard: Lifeguard) -> usize {
         victims.iter().for_each(|&victim| world.unblock(victim));
         world.run(Duration::from_millis(10));
     }
+
     world.run(Duration::from_secs(30));
     assert!(
         world.live().all(|node| world
             .ids()
             .all(|id| { rumormill_protocol::View::status(node, id) == Status::Alive })),
-        "nothing is left of it 30 s later: {lifeguard:?}"
+        "the cluster should recover within 30 s: {lifeguard:?}"
     );
+
     let unprovoked =
         |event: &Event| matches!(event, Event::DeclaredDead(member) if !victims.contains(member));
     world.events.iter().filter(|(_, _, event)| unprovoked(event)).count()
@@ -379,6 +414,6 @@ fn false_positives(lifeguard: Lifeguard) -> usize {
 fn blocked_members_declare_healthy_ones_dead_without_lifeguard() {
     let swim = false_positives(Lifeguard::OFF);
     let guarded = false_positives(Lifeguard::ALL);
-    assert!(swim >= 5, "each blocked one accuses somebody, and hears no refutation: {swim}");
+    assert!(swim >= 5, "each blocked node should cause a false positive: {swim}");
     assert_eq!(guarded, 0);
 }

@@ -1,4 +1,4 @@
-//! Integration tests in one program, which builds faster than one program per file.
+//! Integration tests, in a single binary to keep build times down.
 
 mod allocation;
 mod cluster;

@@ -1,33 +1,35 @@
-//! Nodes compare digests to find what they lack: after cuts, joins, restarts and lost rumors.
+//! Anti-entropy repair after partitions, joins, restarts and lost rumors.
 
 use std::time::Duration;
 
 use crate::world::{World, contact, entry, put, with_peers, with_sync};
 use rumormill_node::{Body, Config, Peers};
-use rumormill_protocol::{Command, LinkEvent, NodeId, Protocol};
+use rumormill_protocol::{Command, ConnectionEvent, NodeId, Protocol};
 
 fn agree(world: &World, writers: u32) -> bool {
     let versions = |node: &rumormill_node::Node| -> Vec<u64> {
         (0..writers).map(|writer| node.view().version(NodeId(writer))).collect()
     };
     let mut all = world.live().map(versions);
-    let first = all.next().expect("somebody lives");
+    let first = all.next().expect("a running node");
     all.all(|versions| versions == first)
 }
 
 #[test]
-fn both_sides_of_a_cut_receive_the_writes_of_the_other() {
+fn both_sides_converge_after_a_partition() {
     for peers in [Peers::Sticky, Peers::Uniform] {
         let mut world = World::warm(40, &with_peers(peers));
         world.run(Duration::from_secs(3));
+
         let (left, right): (Vec<_>, Vec<_>) = (0..40).map(NodeId).partition(|node| node.0 < 20);
-        world.cut(&left, &right);
-        world.cut(&right, &left);
+        world.partition(&left, &right);
+        world.partition(&right, &left);
         for round in 0..200 {
             world.command(NodeId(round % 40), put("k1"));
             world.run(Duration::from_millis(200));
         }
         assert!(!agree(&world, 40));
+
         world.heal();
         world.run(Duration::from_secs(90));
         assert!(agree(&world, 40), "{peers:?}");
@@ -37,7 +39,7 @@ fn both_sides_of_a_cut_receive_the_writes_of_the_other() {
 #[test]
 fn many_nodes_that_join_or_return_together_have_all_writes() {
     const NODES: u32 = 60;
-    let mut world = World::silent(NODES, &with_peers(Peers::Sticky));
+    let mut world = World::idle(NODES, &with_peers(Peers::Sticky));
     world.command(NodeId(0), Command::Join { seeds: Vec::new() });
     for number in 1..NODES {
         world.command(NodeId(number), Command::Join { seeds: vec![contact(0)] });
@@ -65,29 +67,30 @@ fn nodes_find_writes_that_rumors_missed() {
         world.command(NodeId(round), put("k2"));
         world.run(Duration::from_millis(100));
     }
+
     world.loss = 0.0;
     world.run(Duration::from_secs(60));
     assert!(agree(&world, 60));
 }
 
 #[test]
-fn the_rest_of_a_transfer_does_not_count_on_a_new_connection() {
+fn partial_transfer_is_ignored_on_a_new_connection() {
     let mut world = World::warm(3, &Config::default());
     world.run(Duration::from_secs(5));
-    world.tell(NodeId(0), NodeId(1), LinkEvent::Up);
+    world.notify_link(NodeId(0), NodeId(1), ConnectionEvent::Up);
     world.forge(NodeId(1), NodeId(0), Body::Delta { complete: true, entries: vec![entry(1, 5)] });
     world.run(Duration::from_secs(5));
     assert!(world.live().all(|node| node.view().version(NodeId(1)) == 3), "write 4 is missing");
 }
 
 #[test]
-fn full_state_brings_the_writes_of_a_lost_page() {
-    for typed in [false, true] {
+fn full_state_sync_recovers_from_lost_page() {
+    for skip_encoding in [false, true] {
         let mut world = World::warm(3, &with_sync("full"));
-        world.typed = typed;
+        world.skip_encoding = skip_encoding;
         world.forge(NodeId(1), NodeId(0), Body::FullState(vec![entry(1, 5)].into()));
         world.forge(NodeId(1), NodeId(2), Body::FullState(vec![entry(1, 4), entry(1, 5)].into()));
         world.run(Duration::from_secs(20));
-        assert!(world.live().all(|node| node.holds(NodeId(1), "k4")));
+        assert!(world.live().all(|node| node.contains_key(NodeId(1), "k4")));
     }
 }

@@ -1,4 +1,4 @@
-//! Seed nodes bring the parts of a cluster together, and share the joins.
+//! Seed nodes reunite a partitioned cluster and share the load of joins.
 
 use std::time::Duration;
 
@@ -17,10 +17,11 @@ fn a_partition_of_more_than_an_hour_heals() {
     for config in configs() {
         let mut world = World::warm(6, &config);
         world.run(MINUTE);
+
         let left = [0, 1, 2].map(NodeId);
         let right = [3, 4, 5].map(NodeId);
-        world.cut(&left, &right);
-        world.cut(&right, &left);
+        world.partition(&left, &right);
+        world.partition(&right, &left);
         for node in left {
             for other in right {
                 world.disconnect(node, other);
@@ -29,6 +30,7 @@ fn a_partition_of_more_than_an_hour_heals() {
         world.command(NodeId(4), put("k1"));
         world.run(65 * MINUTE);
         assert!(world.live().all(|node| node.view().alive() == 3));
+
         world.heal();
         world.run(2 * MINUTE);
         assert!(world.live().all(|node| node.view().alive() == 6), "{config:?}");
@@ -36,9 +38,9 @@ fn a_partition_of_more_than_an_hour_heals() {
     }
 }
 
-/// The seed node knows nobody to join through.
+/// The restarted seed has no other node to join through.
 #[test]
-fn the_cluster_finds_its_only_seed_node_after_a_goodbye() {
+fn the_cluster_finds_its_only_seed_node_after_a_leave() {
     for config in configs() {
         let mut world = World::warm(6, &config);
         world.run(MINUTE);
@@ -46,6 +48,7 @@ fn the_cluster_finds_its_only_seed_node_after_a_goodbye() {
         world.run(Duration::from_secs(1));
         world.crash(NodeId(0));
         world.run(5 * MINUTE);
+
         world.restart(NodeId(0), 1, NodeId(0));
         world.run(2 * MINUTE);
         assert!(world.live().all(|node| node.view().alive() == 6), "{config:?}");
@@ -53,17 +56,18 @@ fn the_cluster_finds_its_only_seed_node_after_a_goodbye() {
 }
 
 #[test]
-fn each_seed_node_is_dialled_first_by_a_third_of_the_new_nodes() {
-    let mut world = World::silent(303, &Config::default());
+fn each_seed_node_is_dialed_first_by_a_third_of_the_new_nodes() {
+    let mut world = World::idle(303, &Config::default());
     let mut first_dials = [0u32; 3];
     for node in world.nodes.iter_mut().flatten().skip(3) {
         node.handle_command(world.now, Command::Join { seeds: (0..3).map(contact).collect() });
         while let Some(output) = node.poll_output() {
-            if let Output::Connect(seed) = output {
+            if let Output::Pin(seed) = output {
                 first_dials[seed.index()] += 1;
             }
         }
     }
+
     // Four standard deviations are 33.
     assert!(first_dials.iter().all(|dials| dials.abs_diff(100) < 33), "{first_dials:?}");
 }
@@ -75,7 +79,7 @@ fn new_nodes_join_although_two_of_three_seed_nodes_are_down() {
     world.crash(NodeId(1));
     world.run(2 * MINUTE);
     for number in 6..16 {
-        world.enter(number);
+        world.add_node(number);
         world.command(NodeId(number), Command::Join { seeds: (0..3).map(contact).collect() });
     }
     world.run(Duration::from_secs(1));

@@ -1,4 +1,4 @@
-//! Shared keys, deletes, and writes after a restart: the final state of all nodes.
+//! Convergence with shared keys, deletes and writes after a restart.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -33,22 +33,24 @@ fn wrote(world: &World, from: usize) -> Vec<Dot> {
     world.events[from..].iter().filter_map(|(_, _, event)| dot(event)).collect()
 }
 
-/// If a write arrives together with one that it saw, the result is the same as if they arrived one by one.
+/// Writes delivered together with their causal dependencies must behave as if they arrived one by one.
 #[test]
-fn a_write_that_arrives_with_one_that_it_superseded_is_in_no_conflict() {
+fn causally_ordered_writes_delivered_together_do_not_conflict() {
     for config in configs() {
         let mut world = World::warm(12, &config);
-        world.typed = true;
+        world.skip_encoding = true;
         world.run(seconds(5));
+
         let few = [NodeId(11)];
         let many = (0..11).map(NodeId).collect::<Vec<_>>();
-        world.cut(&few, &many);
-        world.cut(&many, &few);
+        world.partition(&few, &many);
+        world.partition(&many, &few);
         let before = world.events.len();
         for writer in [8, 2, 5, 0] {
             world.command(NodeId(writer), put("@a"));
             world.run(seconds(30));
         }
+
         world.heal();
         world.run(seconds(60));
         let last = wrote(&world, before)[3];
@@ -57,8 +59,8 @@ fn a_write_that_arrives_with_one_that_it_superseded_is_in_no_conflict() {
     }
 }
 
-/// Two halves are cut off for 75 s and write the same keys. 10 s after the cut, the last writes of both sides are in conflict
-/// everywhere. Each reported conflict is real, and one more write ends it.
+/// Both sides of a 75 s partition write the same key. Within 10 s of healing, every node has their last
+/// writes as siblings. No spurious conflict is reported, and one more write resolves the real one.
 #[test]
 fn halves_that_wrote_the_same_keys_agree_on_their_conflicts_within_10_s() {
     for config in [Peers::Sticky, Peers::Uniform].map(with_peers) {
@@ -67,8 +69,9 @@ fn halves_that_wrote_the_same_keys_agree_on_their_conflicts_within_10_s() {
         world.run(seconds(5));
         world.command(NodeId(3), put("@a"));
         world.run(seconds(8));
-        world.cut(&left, &right);
-        world.cut(&right, &left);
+
+        world.partition(&left, &right);
+        world.partition(&right, &left);
         let before = world.events.len();
         for round in 0..12 {
             world.command(NodeId(2 * (round % 5)), put("@a"));
@@ -77,6 +80,7 @@ fn halves_that_wrote_the_same_keys_agree_on_their_conflicts_within_10_s() {
             world.run(seconds(if round == 0 { 20 } else { 5 }));
         }
         assert_eq!(conflicts(&world), BTreeSet::new(), "each side wrote in turn: {config:?}");
+
         let last = wrote(&world, before).split_off(22);
         world.heal();
         world.run(seconds(10));
@@ -85,16 +89,18 @@ fn halves_that_wrote_the_same_keys_agree_on_their_conflicts_within_10_s() {
             assert_eq!(node.view().siblings("@a"), [pair.0, pair.1], "{config:?}");
             assert!((0..40).all(|id| node.view().status(NodeId(id)) == Status::Alive), "{config:?}");
         }
-        // The halves do not connect at one moment. So a node may find the last write of one half in conflict with an earlier
-        // one of the other, but never two of the same half.
+
+        // Healing isn't instantaneous, so a node may report a conflict with an earlier write from the other
+        // side, but never between writes from the same side.
         let all = conflicts(&world);
         assert!(all.contains(&pair), "{config:?}");
         assert!(all.iter().all(|(first, second)| (first.writer.0 + second.writer.0) % 2 == 1), "{all:?}");
+
         world.command(NodeId(39), put("@a"));
         world.run(seconds(10));
-        let resolved = wrote(&world, before).pop().expect("it wrote");
+        let resolved = wrote(&world, before).pop().expect("the node issued a write");
         assert!(world.live().all(|node| node.view().siblings("@a") == [resolved]), "{config:?}");
-        assert_eq!(conflicts(&world), all, "who saw both sides is in conflict with neither");
+        assert_eq!(conflicts(&world), all, "the resolving write adds no conflicts");
     }
 }
 
@@ -105,9 +111,10 @@ fn a_deleted_key_does_not_return_however_long_a_node_was_away() {
         let away = [NodeId(11)];
         let rest = (0..11).map(NodeId).collect::<Vec<_>>();
         world.run(seconds(5));
-        world.cut(&away, &rest);
-        world.cut(&rest, &away);
-        // Far more keys appear and disappear than the log keeps deletes.
+        world.partition(&away, &rest);
+        world.partition(&rest, &away);
+
+        // Create enough tombstones to trigger several compactions.
         for round in 0..200 {
             let key = format!("gone{round}");
             world.command(NodeId(2), put(&key));
@@ -116,19 +123,25 @@ fn a_deleted_key_does_not_return_however_long_a_node_was_away() {
         }
         world.command(NodeId(2), delete("k1"));
         world.run(seconds(20));
+
         world.heal();
         world.run(seconds(20));
-        let last = world.live().next().expect("all live").view().version(NodeId(2));
-        assert!(last > 403, "deletes count, and so do sweeps");
+        let last = world.live().next().expect("no node has crashed").view().version(NodeId(2));
+        assert!(last > 403, "deletes and compaction markers advance the version");
         assert!(world.live().all(|node| node.view().version(NodeId(2)) == last), "{config:?}");
-        // The remaining keys are those of the nodes that were always connected.
+
+        // The returning node must have the same keys as those that stayed connected.
         let keys = |node: &Node| {
             let keys = ["k1", "k2", "k3", "gone0", "gone199"];
-            keys.map(|key| node.holds(NodeId(2), key))
+            keys.map(|key| node.contains_key(NodeId(2), key))
         };
         for node in world.live() {
             assert_eq!(keys(node), [false, true, true, false, false], "{config:?}");
-            assert!(node.writes_held(NodeId(2)) <= 3 + 64 + 1, "{}", node.writes_held(NodeId(2)));
+            assert!(
+                node.stored_write_count(NodeId(2)) <= 3 + 64 + 1,
+                "{}",
+                node.stored_write_count(NodeId(2))
+            );
         }
     }
 }
@@ -139,13 +152,15 @@ fn a_node_that_writes_immediately_after_a_restart_keeps_its_earlier_writes() {
         for others_know in [true, false] {
             let mut world = World::warm(20, &config);
             world.run(seconds(5));
+
             if !others_know {
                 // The tree would send the writes at once.
-                world.cut(&[NodeId(7)], &(0..20).map(NodeId).collect::<Vec<_>>());
+                world.partition(&[NodeId(7)], &(0..20).map(NodeId).collect::<Vec<_>>());
             }
             world.command(NodeId(7), put("old"));
             world.command(NodeId(7), put("@shared"));
             world.run(if others_know { seconds(10) } else { Duration::ZERO });
+
             world.crash(NodeId(7));
             world.run(seconds(3));
             world.heal();
@@ -154,13 +169,14 @@ fn a_node_that_writes_immediately_after_a_restart_keeps_its_earlier_writes() {
                 world.command(NodeId(7), put(key));
             }
             world.run(seconds(40));
+
             let version = (1 << 32) + 2;
             for node in world.live() {
                 assert_eq!(node.view().version(NodeId(7)), version, "{config:?}");
                 for key in ["new", "k1", "k2", "k3"] {
-                    assert!(node.holds(NodeId(7), key), "{key} {config:?}");
+                    assert!(node.contains_key(NodeId(7), key), "{key} {config:?}");
                 }
-                assert_eq!(node.holds(NodeId(7), "old"), others_know, "{config:?}");
+                assert_eq!(node.contains_key(NodeId(7), "old"), others_know, "{config:?}");
                 assert_eq!(node.view().siblings("@shared").len(), usize::from(others_know), "{config:?}");
             }
         }
@@ -175,14 +191,14 @@ fn with_digests_a_restarted_node_writes_when_it_has_its_earlier_writes() {
     world.run(seconds(3));
     world.restart(NodeId(7), 1, NodeId(2));
     world.command(NodeId(7), put("new"));
-    // Without digests from peers it would write after 10 s.
+    // Stop short of the 10 s recovery timeout, which would release the write anyway.
     world.run(seconds(9));
-    let node = world.nodes[7].as_ref().expect("it is up");
-    assert!(["k1", "k2", "k3", "new"].iter().all(|key| node.holds(NodeId(7), key)));
+    let node = world.nodes[7].as_ref().expect("the node is running");
+    assert!(["k1", "k2", "k3", "new"].iter().all(|key| node.contains_key(NodeId(7), key)));
 }
 
 #[test]
-fn the_node_reports_writes_that_it_refuses() {
+fn rejected_writes_are_reported() {
     let mut world = World::warm(3, &Config::default());
     let rejected = |world: &mut World, command: Command| {
         let from = world.events.len();
@@ -194,6 +210,7 @@ fn the_node_reports_writes_that_it_refuses() {
         key: "k".repeat(key).into(),
         value: vec![1; value].into(),
     };
+
     for (command, why) in [
         (long(0, 1), RejectReason::KeyLength),
         (long(MAX_KEY_BYTES + 1, 1), RejectReason::KeyLength),
@@ -204,6 +221,7 @@ fn the_node_reports_writes_that_it_refuses() {
     ] {
         assert_eq!(rejected(&mut world, command), [Event::Rejected { number: 1, rejection: why }]);
     }
+
     let next = Dot { writer: NodeId(1), counter: 4 };
     assert_eq!(
         rejected(&mut world, long(MAX_KEY_BYTES, MAX_VALUE_BYTES)),

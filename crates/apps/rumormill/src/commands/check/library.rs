@@ -1,13 +1,14 @@
-//! Tries a library that runs as all nodes.
+//! `check --library`: a conformance test for adapters, the subprocesses that connect third-party gossip
+//! libraries to the simulator.
 
 use rumormill_harness::{Error, Experiment, Registry};
 use rumormill_metrics::{AnomalyKind, VariantResult};
-use rumormill_protocol::{LIBRARY, Unreported, units};
+use rumormill_protocol::{LIBRARY, UnreportedData, units};
 use serde::Serialize;
 use serde_json::json;
 
 use crate::{
-    exit_code::{CHECK_FAILED, DONE},
+    exit_code::{CHECK_FAILED, SUCCESS},
     monitor::Monitor,
     terminal::{interruption, output},
 };
@@ -18,7 +19,7 @@ const LONG_RESTART_NODE: u32 = 3;
 /// The node that is down for 1 s. The others may not notice that it was down.
 const SHORT_RESTART_NODE: u32 = 2;
 
-/// Writes and faults of the test.
+/// The test scenario: one write, one crash and two restarts.
 const SETTINGS: [&str; 7] = [
     "name=library-check",
     "on=sim",
@@ -33,7 +34,7 @@ const SETTINGS: [&str; 7] = [
     ),
 ];
 
-/// One thing that a library should do.
+/// The outcome of one conformance check.
 #[derive(Serialize)]
 struct CheckStep {
     passed: bool,
@@ -46,7 +47,7 @@ impl CheckStep {
     }
 
     fn line(&self) -> String {
-        format!("{}  {}\n", if self.passed { "yes" } else { "NO " }, self.description)
+        format!("{}  {}\n", if self.passed { "ok  " } else { "FAIL" }, self.description)
     }
 }
 
@@ -57,10 +58,13 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     for setting in SETTINGS {
         builder.set(setting)?;
     }
-    let experiment = rumormill_sim::simulated(builder.finish()?, registry)?;
+    let experiment = rumormill_sim::build_experiment(builder.finish()?, registry)?;
+
+    // Run twice with the same seed to check determinism.
     let mut monitor = Monitor::open(true)?;
     let first = simulate(&experiment, registry, &mut monitor)?;
     let second = simulate(&experiment, registry, &mut monitor)?;
+
     let steps = steps(command, &first, &second);
     let passed = steps.iter().all(|step| step.passed);
     if json {
@@ -68,7 +72,7 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     } else {
         output::print(&steps.iter().map(CheckStep::line).collect::<String>())?;
     }
-    Ok(if passed { DONE } else { CHECK_FAILED })
+    Ok(if passed { SUCCESS } else { CHECK_FAILED })
 }
 
 fn simulate(
@@ -81,40 +85,46 @@ fn simulate(
     Ok(result.variants.into_iter().next().unwrap_or_default())
 }
 
-/// Judges two runs with the same seed. Leaves out the steps for events that the library does not report.
+/// Evaluates two runs with the same seed, skipping checks for events that the library doesn't report.
 fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<CheckStep> {
     let packets = run.bandwidth.packets_per_node_per_second;
     let mut steps = vec![
-        CheckStep::new(true, &format!("{command} starts, and answers")),
+        CheckStep::new(true, &format!("`{command}` starts and responds")),
         CheckStep::new(
             packets > 0.0,
-            &format!("the nodes send packets: {} per node and second", units::significant(packets)),
+            &format!("nodes send packets ({} per node per second)", units::significant(packets)),
         ),
     ];
-    if !run.lacks(Unreported::Writes) {
+
+    if !run.lacks(UnreportedData::Writes) {
         steps.push(CheckStep::new(
             run.convergence.undelivered_writes == 0,
-            "a write reaches all nodes (received or applied)",
+            "a write reaches all nodes (`received` or `applied`)",
         ));
     }
-    if !run.lacks(Unreported::Deaths) {
+
+    if !run.lacks(UnreportedData::Deaths) {
         steps.extend([
-            CheckStep::new(run.detection.undetected == 0, "all nodes notice a crash (dead)"),
+            CheckStep::new(run.detection.undetected == 0, "all nodes detect a crash (`dead`)"),
             CheckStep::new(
-                run.detection.first_suspect_us.count > 0 || run.lacks(Unreported::Suspicions),
-                "nodes report suspicions (suspected), or that they have none (lacks suspected)",
+                run.detection.first_suspect_us.count > 0 || run.lacks(UnreportedData::Suspicions),
+                "nodes report suspicions (`suspected`), or the library declares `lacks suspected`",
             ),
             CheckStep::new(run.detection.false_positives == 0, "live nodes are not declared dead"),
             CheckStep::new(
                 is_known_after_restart(run, LONG_RESTART_NODE),
-                "all nodes know a node again that was down for 20 s, in its new generation (alive)",
+                "a node rejoins with a new generation after 20 s of downtime (`alive`)",
             ),
-            CheckStep::new(is_known_after_restart(run, SHORT_RESTART_NODE), "the same after 1 s"),
+            CheckStep::new(
+                is_known_after_restart(run, SHORT_RESTART_NODE),
+                "a node rejoins after 1 s of downtime",
+            ),
         ]);
     }
+
     steps.push(CheckStep::new(
-        run.event_hash == repeated.event_hash || run.lacks(Unreported::Hashes),
-        "the same seed gives the same run, or the library says that it can differ (lacks repeatability)",
+        run.event_hash == repeated.event_hash || run.lacks(UnreportedData::Hashes),
+        "runs are deterministic, or the library declares `lacks repeatability`",
     ));
     steps
 }

@@ -1,4 +1,4 @@
-//! Checks whether this machine can run a number of real nodes.
+//! Checks whether this machine has the resources for a cluster of real nodes.
 
 use std::cmp::Ordering;
 
@@ -12,8 +12,8 @@ use serde_json::json;
 
 use crate::{
     backends,
-    clock::{self, ClockRule},
-    exit_code::DONE,
+    clock::{self, ClockPolicy},
+    exit_code::SUCCESS,
     options::{RunOptions, reject_epidemic},
     terminal::output,
     warm_up,
@@ -22,7 +22,6 @@ use crate::{
 /// The default scenario.
 const PRESET: &str = "idle";
 
-/// Indentation of the table rows and of the advice below them.
 const INDENT: &str = "  ";
 
 /// Checks this machine, prints the result, and returns an error if the nodes do not fit.
@@ -35,35 +34,44 @@ pub(super) fn check(
     if !options.source.is_given() {
         options.source.preset = Some(PRESET.to_owned());
     }
+
     let capacity = backends::capacity(&options.backend);
     let available = Resources::current();
     let mut builder = options.builder(protocols, registry)?;
-    clock::choose(ClockRule::Stepped, true, &mut builder, &options.backend)?;
+    clock::choose(ClockPolicy::PreferStepped, true, &mut builder, &options.backend)?;
     let mut matrix = builder.into_matrix()?;
-    let mut findings = Vec::new();
+
+    let mut checks = Vec::new();
     for point in &mut matrix.points {
-        warm_up::settle(&mut point.scenario);
+        warm_up::resolve(&mut point.scenario);
         reject_epidemic(&point.scenario, "check")?;
         let factory = registry.named("protocol", &point.scenario.protocol)?;
         check_processes(capacity.processes, point.scenario.cluster.nodes)?;
         factory.check(&point.scenario, Local::default().name())?;
-        findings.push(MachineCheck::new(point, factory, &capacity, &available, PacketCost::current()));
+        checks.push(MachineCheck::new(point, factory, &capacity, &available, PacketCost::current()));
     }
-    let hardest = findings.into_iter().max_by(MachineCheck::compare_needs);
-    let finding = hardest.expect("a matrix has at least one cell");
-    output::print(&if json { finding.json() } else { finding.table() })?;
-    let lacking = finding.insufficient_resources();
-    if lacking.is_empty() {
-        return Ok(DONE);
+
+    // In a sweep, report only the most demanding point.
+    let hardest = checks.into_iter().max_by(MachineCheck::compare_needs);
+    let check = hardest.expect("a matrix has at least one point");
+    output::print(&if json { check.json() } else { check.table() })?;
+
+    let insufficient = check.insufficient_resources();
+    if insufficient.is_empty() {
+        return Ok(SUCCESS);
     }
-    let nodes = units::count(finding.nodes as u64);
-    Err(Error::BadInput(format!("{nodes} nodes need more than this machine has: {}", lacking.join(", "))))
+    let nodes = units::count(check.nodes as u64);
+    Err(Error::BadInput(format!(
+        "{nodes} nodes don't fit on this machine (insufficient: {})\n\
+         hint: reduce `--nodes`, or simulate the cluster with `run --on sim`",
+        insufficient.join(", ")
+    )))
 }
 
 /// The result of the check for one scenario.
 struct MachineCheck {
     nodes: usize,
-    /// The name of the scenario, and the cell of the matrix if there are several.
+    /// The scenario name, followed by the sweep point if there is one.
     scenario: String,
     clock: Clock,
     cores: f64,
@@ -82,6 +90,7 @@ impl MachineCheck {
         let scenario = &point.scenario;
         let footprint = factory.footprint(scenario);
         let point_name = if point.values.is_empty() { String::new() } else { format!(", {}", point.name()) };
+
         Self {
             nodes: scenario.cluster.nodes,
             scenario: scenario.name.clone() + &point_name,
@@ -92,7 +101,7 @@ impl MachineCheck {
         }
     }
 
-    /// The verdict on the scarcest resource.
+    /// The rating of the scarcest resource.
     fn worst(&self) -> Option<CapacityRating> {
         self.rows.iter().map(|row| row.verdict).max()
     }
@@ -107,31 +116,37 @@ impl MachineCheck {
     }
 
     fn table(&self) -> String {
-        let mut lines = vec![["resource", "needed", "there", "verdict"]];
+        let mut lines = vec![["resource", "needed", "available", "verdict"]];
         for row in &self.rows {
             lines.push([row.resource, &row.needed, &row.available, row.verdict.name()]);
         }
+
         let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
         let resource_width = width(0);
         let needed_width = width(1);
         let available_width = width(2);
+
         let nodes = units::count(self.nodes as u64);
         let mut text = format!("{nodes} real nodes on this machine, scenario {}\n\n", self.scenario);
         for [resource, needed, available, verdict] in &lines {
             text += &format!(
-                "{INDENT}{resource:resource_width$}  {needed:>needed_width$}  {available:>available_width$}  {verdict}\n"
+                "{INDENT}{resource:resource_width$}  {needed:>needed_width$}  \
+                 {available:>available_width$}  {verdict}\n"
             );
         }
+
         let fixes: Vec<_> =
             self.rows.iter().filter_map(|row| Some((row.resource, row.fix.as_ref()?))).collect();
         if !fixes.is_empty() {
-            text += "\nWhat helps\n";
+            text += "\nSuggested fixes:\n";
         }
         for (resource, fix) in fixes {
             text += &format!("{INDENT}{resource:resource_width$}  {fix}\n");
         }
-        let verdict = if self.insufficient_resources().is_empty() { "They fit" } else { "They do not fit" };
-        text + &format!("\n{verdict}. By an estimate: {}.\n", self.needs.estimate(self.cores))
+
+        let verdict =
+            if self.insufficient_resources().is_empty() { "The nodes fit" } else { "The nodes don't fit" };
+        text + &format!("\n{verdict}. Estimate: {}.\n", self.needs.estimate(self.cores))
     }
 
     fn json(&self) -> String {
@@ -146,7 +161,7 @@ impl MachineCheck {
                 "ports": self.needs.ports,
                 "memory_bytes": self.needs.memory_bytes.round(),
                 "cores": self.needs.cores,
-                "until_warm_up_seconds": self.needs.until_warm_up(self.cores).as_secs_f64(),
+                "until_warm_up_seconds": self.needs.time_until_warm_up(self.cores).as_secs_f64(),
                 "seconds": self.needs.duration(self.cores).as_secs_f64(),
             },
         });
@@ -161,16 +176,18 @@ mod tests {
     use super::*;
     use crate::options::BackendOptions;
 
-    fn finding(descriptors: u64) -> MachineCheck {
+    fn with_descriptors(descriptors: u64) -> MachineCheck {
         let registry = crate::standard_registry();
         let mut builder = registry.builder();
         builder.apply_preset(PRESET).expect("a preset");
         builder.set("cluster.nodes=10000").expect("a valid size");
         let matrix = builder.into_matrix().expect("a valid scenario");
+
         let available = Resources { descriptors: Some(descriptors), cores: 2.0, ..Resources::default() };
-        let factory = registry.named("protocol", RUMORMILL).expect("our own node");
-        // With this cost, a packet of idle nodes takes 60 µs.
+        let factory = registry.named("protocol", RUMORMILL).expect("the default protocol is registered");
+        // Makes each packet in an idle cluster cost 60 µs.
         let cost = PacketCost { small_seconds: 60e-6 / 6.0, ..PacketCost::REFERENCE };
+
         MachineCheck::new(
             &matrix.points[0],
             factory,
@@ -182,21 +199,19 @@ mod tests {
 
     #[test]
     fn the_table_lists_all_resources_and_a_fix_for_each_missing_one() {
-        let table = finding(1_024).table();
-        for part in [
-            "10,000 real nodes",
-            "  file descriptors   10,064      1,024  too little\n",
-            "  file descriptors  sudo prlimit --pid $$ --nofile=10064:10064\n",
-            "They do not fit. By an estimate: 2.07 GB of memory, 0.930 of 2 cores, 31s until the warm-up",
-        ] {
-            assert!(table.contains(part), "{table} lacks {part}");
+        let check = with_descriptors(1_024);
+        assert_eq!(check.insufficient_resources(), ["file descriptors"]);
+        assert!(with_descriptors(20_000).insufficient_resources().is_empty());
+
+        let table = check.table();
+        for part in ["10,000", "10,064", "1,024", "--nofile=10064:10064", "2.07 GB", "0.930", "31s"] {
+            assert!(table.contains(part), "{part} not found in {table}");
         }
-        assert!(finding(20_000).table().contains("They fit."));
     }
 
     #[test]
     fn the_json_output_has_the_same_content() {
-        let json: serde_json::Value = serde_json::from_str(&finding(1_024).json()).expect("JSON");
+        let json: serde_json::Value = serde_json::from_str(&with_descriptors(1_024).json()).expect("JSON");
         assert_eq!(json["fits"], false);
         assert_eq!(json["rows"][0]["verdict"], "insufficient");
         assert_eq!(json["estimate"]["descriptors"], 10_064);

@@ -18,7 +18,7 @@ struct Entry {
     status: Status,
 }
 
-/// One line per result in `runs/`, oldest first. Directories without a readable summary are left out.
+/// One line per result in `runs/`, oldest first. Directories without a readable summary are skipped.
 pub(super) fn text() -> String {
     let directories = fs::read_dir(RUNS).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut results: Vec<_> =
@@ -28,6 +28,7 @@ pub(super) fn text() -> String {
     let Some(directory_width) = results.iter().map(|(_, directory)| width(directory)).max() else {
         return format!("No results in {RUNS}/ yet. Create one with rumormill run, compare or load.\n");
     };
+
     let mut text = format!("{:20}  {:7}  {:directory_width$}  command\n", "date", "status", "path");
     for (Entry { started_at, command, status }, directory) in results {
         text += &printable(&format!("{started_at:20}  {status:7}  {directory:directory_width$}  {command}"));

@@ -1,12 +1,12 @@
-//! A node of the library chitchat, for `rumormill run --program chitchat`.
+//! A chitchat node for `rumormill run --program chitchat`.
 //!
-//! usage: chitchat-node NAME ADDRESS [SEED_ADDRESS]
+//! Usage: `chitchat-node NAME ADDRESS [SEED_ADDRESS]`
 //!
-//! A line on TCP port 7001 has a key and a value that the node sets. The node logs each key that it sets
-//! or receives (`value`), and each member that it considers alive or dead (`alive`, `dead`).
+//! Send `KEY VALUE` to TCP port 7001 to set a key. The node logs every key that it sets or receives (`value`)
+//! and every membership change (`alive`, `dead`).
 //!
-//! The settings are the defaults of the library. The library has no default for the interval of gossip.
-//! 1 s is the value in its tests, and also that of Quickwit.
+//! It uses the library's defaults. There is none for the gossip interval, so it uses 1 s, like Quickwit and
+//! chitchat's own tests.
 
 use std::{
     collections::BTreeSet,
@@ -17,16 +17,16 @@ use std::{
 
 use anyhow::Context;
 use chitchat::{
-    ChitchatConfig, ChitchatId, FailureDetectorConfig, ProtocolVersion, spawn_chitchat, transport::UdpTransport,
+    ChitchatConfig, ChitchatId, FailureDetectorConfig, ProtocolVersion, spawn_chitchat,
+    transport::UdpTransport,
 };
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     net::TcpListener,
 };
 
-/// Port of the node, and port for its commands.
 const PORT: u16 = 7000;
-const COMMANDS: u16 = 7001;
+const COMMAND_PORT: u16 = 7001;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
@@ -36,6 +36,7 @@ async fn main() -> anyhow::Result<()> {
         println!("chitchat {}", env!("CARGO_PKG_VERSION"));
         return Ok(());
     }
+
     let ip: Ipv4Addr = arguments.next().context("the address is missing")?.parse()?;
     let address = SocketAddr::from((ip, PORT));
     let start = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?.as_millis() as u64;
@@ -51,6 +52,7 @@ async fn main() -> anyhow::Result<()> {
         extra_liveness_predicate: None,
         protocol_version: ProtocolVersion::V0,
     };
+
     let handle = spawn_chitchat(config, Vec::new(), &UdpTransport).await?;
     let chitchat = handle.chitchat();
     let mut members = {
@@ -58,7 +60,8 @@ async fn main() -> anyhow::Result<()> {
         chitchat.subscribe_event("", |write| println!("value {}", write.key)).forever();
         chitchat.live_nodes_watcher()
     };
-    let commands = TcpListener::bind((Ipv4Addr::LOCALHOST, COMMANDS)).await?;
+
+    let commands = TcpListener::bind((Ipv4Addr::LOCALHOST, COMMAND_PORT)).await?;
     println!("ready");
 
     let mut live = BTreeSet::from([name]);
@@ -66,7 +69,8 @@ async fn main() -> anyhow::Result<()> {
         tokio::select! {
             changed = members.changed() => {
                 changed?;
-                let now: BTreeSet<String> = members.borrow_and_update().keys().map(|id| id.node_id.to_string()).collect();
+                let now: BTreeSet<String> =
+                    members.borrow_and_update().keys().map(|id| id.node_id.to_string()).collect();
                 for member in now.difference(&live) {
                     println!("alive {member}");
                 }

@@ -1,15 +1,12 @@
-//! A gossipsub node of rust-libp2p, for `rumormill run --program libp2p-gossipsub`.
+//! A rust-libp2p gossipsub node for `rumormill run --program libp2p-gossipsub`.
 //!
-//! usage: libp2p-gossipsub-node [--quic] ADDRESS [PEER_ADDRESS...]
+//! Usage: `libp2p-gossipsub-node [--quic] ADDRESS [PEER_ADDRESS...]`
 //!
-//! With `--quic`, connections use QUIC instead of TCP.
+//! The node stays connected to the given peers over TCP or QUIC and subscribes to one topic. Each line sent
+//! to TCP port 7001 is published as a message, named by its first word. The node logs each new message
+//! (`value`) and every copy that it receives (`copy`).
 //!
-//! The node keeps connections to these peers, and subscribes to one topic.
-//! A line on TCP port 7001 is a message, and its first word is the name of the message.
-//! The node logs each message (`value`), and each copy that it receives (`copy`).
-//!
-//! The settings of gossipsub are the defaults of the library, with two exceptions.
-//! Messages have up to 10 MiB, and no author, as in Ethereum.
+//! It uses gossipsub's defaults, except that messages are anonymous and can be up to 10 MiB, as in Ethereum.
 
 use std::{env, error::Error, io, net::Ipv4Addr, time::Duration};
 
@@ -33,19 +30,17 @@ use tokio::{
     time,
 };
 
-/// Port of the node, and port for its commands.
 const PORT: u16 = 7000;
-const COMMANDS: u16 = 7001;
+const COMMAND_PORT: u16 = 7001;
 
 const MESSAGE_BYTES_MAX: usize = 10 << 20;
-/// Room for the topic and the lengths around a message.
+/// Allowance for the topic and length prefixes.
 const ENVELOPE_BYTES: usize = 1024;
 
-/// Length of a message id, as in Ethereum. Ethereum's ids are hashes. Here the start of a message is unique.
+/// Ethereum's message ID length. It uses hashes, but here a message's prefix is already unique.
 const ID_BYTES: usize = 20;
 
-/// Time between two attempts to reach peers without a connection.
-const REDIAL_EVERY: Duration = Duration::from_secs(1);
+const REDIAL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Gossipsub closes connections outside the mesh after this time.
 const IDLE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -59,6 +54,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         println!("libp2p-gossipsub {}", env!("CARGO_PKG_VERSION"));
         return Ok(());
     }
+
     let address = if first == "--quic" { quic_address } else { tcp_address };
     if first == "--quic" {
         first = arguments.next().ok_or(usage)?;
@@ -67,11 +63,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let peers = arguments.map(|peer| peer.parse()).collect::<Result<Vec<Ipv4Addr>, _>>()?;
 
     let mut config = ConfigBuilder::default();
-    config.validation_mode(ValidationMode::Anonymous).max_transmit_size(MESSAGE_BYTES_MAX + ENVELOPE_BYTES).message_id_fn(id);
+    config
+        .validation_mode(ValidationMode::Anonymous)
+        .max_transmit_size(MESSAGE_BYTES_MAX + ENVELOPE_BYTES)
+        .message_id_fn(id);
     let mut router: Behaviour<CopyLog> =
         Behaviour::new_with_transform(MessageAuthenticity::Anonymous, config.build()?, CopyLog)?;
     let topic = IdentTopic::new("blocks");
     router.subscribe(&topic)?;
+
     let mut swarm = SwarmBuilder::with_existing_identity(key(me))
         .with_tokio()
         .with_tcp(tcp::Config::default(), noise::Config::new, yamux::Config::default)?
@@ -82,9 +82,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
     swarm.listen_on(address(me))?;
 
     let (publish, mut to_publish) = unbounded_channel();
-    tokio::spawn(read_commands(TcpListener::bind((Ipv4Addr::LOCALHOST, COMMANDS)).await?, publish));
-    let mut redial = time::interval(REDIAL_EVERY);
+    tokio::spawn(read_commands(TcpListener::bind((Ipv4Addr::LOCALHOST, COMMAND_PORT)).await?, publish));
+    let mut redial = time::interval(REDIAL_INTERVAL);
     println!("ready");
+
     loop {
         tokio::select! {
             Some(line) = to_publish.recv() => {
@@ -98,16 +99,17 @@ async fn main() -> Result<(), Box<dyn Error>> {
                 for &peer in &peers {
                     let id = key(peer).public().to_peer_id();
                     if !swarm.is_connected(&id) {
-                        // Dial from a new port. From their listening ports, two nodes that dial each other
-                        // at the same time would fail.
+                        // Use a new port, because simultaneous dials between two listening ports would fail.
                         let dial = DialOpts::peer_id(id).addresses(vec![address(peer)]).allocate_new_port();
-                        // This fails if the node already dials the peer.
+                        // This fails if a dial is already in progress.
                         let _ = swarm.dial(dial.build());
                     }
                 }
             }
             event = swarm.select_next_some() => match event {
-                SwarmEvent::Behaviour(Event::Message { message, .. }) => println!("value {}", name(&message.data)),
+                SwarmEvent::Behaviour(Event::Message { message, .. }) => {
+                    println!("value {}", name(&message.data));
+                }
                 SwarmEvent::ConnectionEstablished { peer_id, .. } => println!("connected {peer_id}"),
                 SwarmEvent::ConnectionClosed { peer_id, cause, .. } => println!("closed {peer_id} {cause:?}"),
                 _ => {}
@@ -126,7 +128,7 @@ async fn read_commands(listener: TcpListener, publish: UnboundedSender<Vec<u8>>)
     }
 }
 
-/// The key of a node follows from its address, so that others know its id.
+/// Derives a node's key from its address, so that others can compute its peer ID.
 fn key(address: Ipv4Addr) -> Keypair {
     let mut seed = [0; 32];
     seed[..4].copy_from_slice(&address.octets());

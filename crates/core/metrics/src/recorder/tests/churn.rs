@@ -1,39 +1,49 @@
+//! Tests for joins and leaves.
+
 use super::*;
 
 /// Two nodes, and two that join in a storm at 2 s.
-fn stormed() -> Recorder {
+fn join_storm() -> Recorder {
     let storm = planned(FaultKind::JoinStorm, &[2, 3]);
     let mut recorder = cluster(2, 2, vec![storm]);
     // Events of a node before its join do not count.
     feed(&mut recorder, &[(1_500, 2, Event::Suspected(NodeId(0)))]);
-    recorder.begin(0, ms(2_000));
+    recorder.begin_fault(0, ms(2_000));
     recorder
 }
 
 #[test]
 fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
-    let mut recorder = stormed();
-    assert!(!recorder.settled());
+    let mut recorder = join_storm();
+    assert!(!recorder.is_settled());
+
     feed(
         &mut recorder,
         &[sees_alive(2_100, 2, 0), sees_alive(2_200, 2, 1), sees_alive(2_300, 3, 0), sees_alive(2_400, 3, 1)],
     );
     feed(&mut recorder, &[sees_alive(2_500, 0, 2), sees_alive(2_600, 0, 3), sees_alive(2_700, 1, 3)]);
     assert_eq!(result(&recorder).faults[0].healed_us, None);
+
     apply_initial_writes(&mut recorder, 2_800, 2, 2);
     apply_initial_writes(&mut recorder, 2_900, 3, 2);
     // New nodes need not know each other.
     feed(&mut recorder, &[sees_alive(3_000, 1, 2)]);
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
+
     let report = &result(&recorder).faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("join_storm", 2, 1_000_000));
     assert_eq!((report.until_us, report.healed_us, report.agreed_us), (None, Some(1_000_000), None));
+
     let churn = result(&recorder).churn;
     assert_eq!((churn.joined, churn.left, churn.join_propagation_us.count), (2, 0, 2));
-    assert!(near(churn.join_propagation_us.min, 700_000) && near(churn.join_propagation_us.max, 1_000_000));
-    assert!(near(churn.join_discovery_us.min, 200_000) && near(churn.join_discovery_us.max, 400_000));
-    assert!(near(churn.data_us.min, 800_000) && near(churn.data_us.max, 900_000));
+    assert!(near(churn.join_propagation_us.min, 700_000));
+    assert!(near(churn.join_propagation_us.max, 1_000_000));
+    assert!(near(churn.join_discovery_us.min, 200_000));
+    assert!(near(churn.join_discovery_us.max, 400_000));
+    assert!(near(churn.data_us.min, 800_000));
+    assert!(near(churn.data_us.max, 900_000));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0, 9.0]);
+
     // The node is up and known, so a suspicion of it is false.
     feed(
         &mut recorder,
@@ -41,7 +51,7 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
     );
     let detection = detection_of(&recorder);
     assert_eq!((detection.false_suspicions, detection.false_positives), (1, 1));
-    // A join storm is no harmful fault, so members and observers count as healthy.
+    // A join storm doesn't make nodes unhealthy.
     assert_eq!(
         (detection.false_positives_of_healthy, detection.false_positives_of_healthy_at_healthy),
         (1, 1)
@@ -49,26 +59,31 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
 }
 
 #[test]
-fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
-    let mut recorder = stormed();
+fn leave_propagation_ignores_crashed_observers() {
+    let mut recorder = join_storm();
     feed(&mut recorder, &[sees_alive(2_100, 2, 0), sees_alive(2_200, 0, 2), sees_alive(2_300, 0, 3)]);
-    recorder.left(NodeId(1), ms(3_000));
-    assert!(!recorder.settled());
+    recorder.node_left(NodeId(1), ms(3_000));
+    assert!(!recorder.is_settled());
+
     apply_initial_writes(&mut recorder, 3_000, 2, 2);
     // Node 2 and all remaining nodes knew each other when node 1 left.
     feed(&mut recorder, &[(3_400, 0, Event::Left(NodeId(1))), (3_500, 2, Event::DeclaredDead(NodeId(1)))]);
-    assert!(!recorder.settled(), "the other knows nobody yet");
-    recorder.left(NodeId(3), ms(4_000));
+    assert!(!recorder.is_settled(), "node 3 has not discovered any member");
+
+    recorder.node_left(NodeId(3), ms(4_000));
     feed(&mut recorder, &[(4_600, 0, Event::DeclaredDead(NodeId(3)))]);
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
+
     let churn = result(&recorder).churn;
     assert_eq!((churn.joined, churn.left), (2, 2));
     assert_eq!(
         (churn.join_propagation_us.count, churn.join_discovery_us.count, churn.leave_propagation_us.count),
         (2, 1, 2)
     );
-    assert!(near(churn.join_propagation_us.max, 1_000_000) && near(churn.join_discovery_us.max, 1_000_000));
-    assert!(near(churn.leave_propagation_us.min, 400_000) && near(churn.leave_propagation_us.max, 600_000));
+    assert!(near(churn.join_propagation_us.max, 1_000_000));
+    assert!(near(churn.join_discovery_us.max, 1_000_000));
+    assert!(near(churn.leave_propagation_us.min, 400_000));
+    assert!(near(churn.leave_propagation_us.max, 600_000));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 2.0, 9.0, 2.0]);
     let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.false_positives), (0, 0));
@@ -76,17 +91,18 @@ fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
 
 #[test]
 fn a_leave_is_not_awaited_at_nodes_that_never_knew_the_member() {
-    let mut recorder = stormed();
+    let mut recorder = join_storm();
     feed(&mut recorder, &[sees_alive(2_100, 0, 2)]);
-    recorder.left(NodeId(2), ms(2_200));
+    recorder.node_left(NodeId(2), ms(2_200));
     feed(&mut recorder, &[(2_500, 0, Event::Left(NodeId(2)))]);
-    let missed = result(&recorder).churn.leave_propagation_us;
-    assert!(missed.count == 1 && near(missed.max, 300_000), "{missed:?}");
+    let propagation = result(&recorder).churn.leave_propagation_us;
+    assert_eq!(propagation.count, 1, "{propagation:?}");
+    assert!(near(propagation.max, 300_000), "{propagation:?}");
 }
 
 #[test]
 fn a_new_node_must_get_all_writes_and_its_initial_ones_do_not_count() {
-    let mut recorder = stormed();
+    let mut recorder = join_storm();
     recorder.schedule_write(NodeId(0), ms(1_900), &"k0".into(), Some(128));
     feed(
         &mut recorder,
@@ -106,17 +122,19 @@ fn a_new_node_must_get_all_writes_and_its_initial_ones_do_not_count() {
         ],
     );
     [2, 3].into_iter().for_each(|node| apply_initial_writes(&mut recorder, 2_300, node, 2));
-    assert!(!recorder.settled(), "one of them lacks a write");
+    assert!(!recorder.is_settled(), "one of them lacks a write");
+
     feed(&mut recorder, &[(2_900, 3, Event::Applied(dot(0, 1)))]);
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
+
     let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.expected_deliveries, convergence.pairs_us.count), (1, 1, 1));
     assert!(near(convergence.pairs_us.max, 100_000));
 }
 
 #[test]
-fn writes_that_a_new_node_never_gets_count_from_its_join() {
-    let mut recorder = stormed();
+fn undelivered_writes_to_a_new_node_are_timed_from_its_join() {
+    let mut recorder = join_storm();
     assert_eq!(convergence_of(&recorder).missed_by_new_nodes, Some(0));
     for (number, at) in [(1, 1_900), (2, 3_000), (3, 4_000)] {
         recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
@@ -125,6 +143,7 @@ fn writes_that_a_new_node_never_gets_count_from_its_join() {
         feed(&mut recorder, &[(at, 1, Event::Received(dot(0, number)))]);
     }
     feed(&mut recorder, &[(4_100, 2, Event::Received(dot(0, 3)))]);
+
     let convergence = convergence_of(&recorder);
     // The first write came before the joins. Node 2 missed one of the others, and node 3 both.
     assert_eq!((convergence.undelivered_writes, convergence.missed_by_new_nodes), (0, Some(3)));

@@ -1,14 +1,17 @@
+//! Tests for detection latency and false positives.
+
 use super::*;
 
 #[test]
 fn a_crash_is_detected_by_one_node_and_then_by_all() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
-    recorder.begin(0, ms(4_000));
+    recorder.begin_fault(0, ms(4_000));
     feed(&mut recorder, &[(5_000, 0, Event::Suspected(NodeId(2))), (5_100, 1, Event::Suspected(NodeId(2)))]);
     feed(&mut recorder, &[(6_000, 1, Event::DeclaredDead(NodeId(2)))]);
-    assert!(!recorder.settled());
+    assert!(!recorder.is_settled());
     feed(&mut recorder, &[(8_000, 0, Event::DeclaredDead(NodeId(2)))]);
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
+
     let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.pairs_us.count), (1, 2));
     assert!(near(detection.first_suspect_us.max, 1_000_000));
@@ -16,7 +19,7 @@ fn a_crash_is_detected_by_one_node_and_then_by_all() {
     assert!(near(detection.all_dead_us.max, 4_000_000));
     assert_eq!((detection.false_suspicions, detection.false_positives), (0, 0));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 3.0]);
-    assert_eq!(recorder.doubted(), [NodeId(2)]);
+    assert_eq!(recorder.members_to_inspect(), [NodeId(2)]);
 }
 
 /// chitchat forgets dead members after a while.
@@ -24,13 +27,14 @@ fn a_crash_is_detected_by_one_node_and_then_by_all() {
 fn a_dead_node_is_missed_unless_all_nodes_consider_it_dead_or_have_forgotten_it() {
     let missed = |at_end| {
         let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
-        recorder.begin(0, ms(4_000));
+        recorder.begin_fault(0, ms(4_000));
         feed(&mut recorder, &[(6_000, 0, Event::DeclaredDead(NodeId(2)))]);
         feed(&mut recorder, &[(6_000, 1, Event::DeclaredDead(NodeId(2)))]);
         inspect(&mut recorder, 0, [Status::Alive, Status::Alive, at_end], 0);
         let detection = detection_of(&recorder);
         (detection.undetected, detection.all_dead_us.at_least.map_or(0, |all| all.missing))
     };
+
     for (at_end, expected) in [
         (Status::Dead, (0, 0)),
         (Status::Unknown, (0, 0)),
@@ -54,6 +58,7 @@ fn a_refuted_suspicion_and_a_false_positive_count_separately() {
         (5_000, 0, Event::Alive(NodeId(1))),
     ]);
     inspect(&mut recorder, 2, [Status::Alive, Status::Dead, Status::Alive], 0);
+
     let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.undetected), (0, 0));
     assert_eq!((detection.false_suspicions, detection.false_positives), (2, 1));
@@ -67,21 +72,23 @@ fn a_false_positive_after_the_measured_phase_counts_too() {
         events.extend(until.map(|until| (until, 0, Event::Alive(NodeId(1)))));
         let (early, late): (Vec<_>, Vec<_>) = events.into_iter().partition(|(at, ..)| *at < 1_000);
         let mut recorder = recorder(&early);
-        recorder.begin_measured(TimedSnapshot::default());
+        recorder.begin_measured_phase(TimedSnapshot::default());
         feed(&mut recorder, &late);
         let held = if until.is_some() { Status::Alive } else { Status::Dead };
         inspect(&mut recorder, 0, [Status::Alive, held, Status::Alive], 0);
+
         let detection = detection_of(&recorder);
-        // The sentence, the table and `explain` have the same cases.
+        // The count, the details and the anomalies must agree.
         let anomalies = result(&recorder)
             .anomalies
             .iter()
             .filter(|anomaly| anomaly.kind == AnomalyKind::FalsePositive)
             .count();
-        let counts = [detection.false_positive_details.map_or(0, |deaths| deaths.nodes), anomalies as u64];
+        let counts = [detection.false_positive_details.map_or(0, |details| details.nodes), anomalies as u64];
         assert_eq!(counts, [detection.false_positives; 2]);
         detection.false_positives
     };
+
     assert_eq!(
         [false_positives(12_000, Some(13_000)), false_positives(12_000, None), false_positives(500, None)],
         [1, 1, 1]
@@ -93,10 +100,10 @@ fn a_false_positive_after_the_measured_phase_counts_too() {
 }
 
 #[test]
-fn a_leave_is_no_failure_and_causes_no_false_alarm() {
+fn a_leave_is_neither_a_failure_nor_a_false_positive() {
     let mut recorder = faulty(&[(FaultKind::Leave, 2)]);
     feed(&mut recorder, &[(3_000, 0, Event::Suspected(NodeId(2)))]);
-    recorder.begin(0, ms(4_000));
+    recorder.begin_fault(0, ms(4_000));
     feed(
         &mut recorder,
         &[
@@ -105,11 +112,13 @@ fn a_leave_is_no_failure_and_causes_no_false_alarm() {
             (4_300, 2, Event::DeclaredDead(NodeId(0))),
         ],
     );
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
+
     inspect(&mut recorder, 0, [Status::Alive, Status::Alive, Status::Left], 0);
     inspect(&mut recorder, 1, [Status::Alive, Status::Alive, Status::Dead], 0);
     // The view of the node that left does not count.
     inspect(&mut recorder, 2, [Status::Dead; 3], 0);
+
     let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.undetected), (0, 0));
     assert_eq!((detection.false_suspicions, detection.false_positives), (1, 0));
@@ -118,13 +127,14 @@ fn a_leave_is_no_failure_and_causes_no_false_alarm() {
         (membership.alive_pairs, membership.phantom_pairs, membership.false_positive_pairs),
         (4, 0, 0)
     );
+
     let report = &result(&recorder).faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("leave", 1, 3_000_000));
     assert_eq!((report.until_us, report.healed_us), (None, None));
 }
 
 #[test]
-fn a_false_alarm_that_began_before_the_measured_phase_counts_if_it_exists_in_it() {
+fn false_positives_from_the_warm_up_count_if_they_persist() {
     let counted = |until: Option<u64>| {
         let mut recorder = recorder(&[
             (400, 0, Event::DeclaredDead(NodeId(1))),
@@ -136,10 +146,11 @@ fn a_false_alarm_that_began_before_the_measured_phase_counts_if_it_exists_in_it(
         if let Some(at) = until.filter(|&at| at < 1_000) {
             feed(&mut recorder, &end(at));
         }
-        recorder.begin_measured(TimedSnapshot::default());
+        recorder.begin_measured_phase(TimedSnapshot::default());
         if let Some(at) = until.filter(|&at| at >= 1_000) {
             feed(&mut recorder, &end(at));
         }
+
         let detection = detection_of(&recorder);
         assert_eq!(detection.false_positives_of_healthy, detection.false_positives);
         [detection.false_suspicions, detection.false_positives]
@@ -148,7 +159,7 @@ fn a_false_alarm_that_began_before_the_measured_phase_counts_if_it_exists_in_it(
 }
 
 #[test]
-fn a_false_positive_says_whether_several_nodes_believed_it() {
+fn multi_observer_false_positives_must_overlap() {
     let dead = |at, observer| (at, observer, Event::DeclaredDead(NodeId(1)));
     let detection =
         detection_of(&recorder(&[dead(2_000, 0), (3_000, 0, Event::Alive(NodeId(1))), dead(4_000, 2)]));
@@ -157,6 +168,7 @@ fn a_false_positive_says_whether_several_nodes_believed_it() {
         (1, 0),
         "not at the same time"
     );
+
     let detection = detection_of(&recorder(&[dead(2_000, 0), dead(3_000, 2)]));
     assert_eq!((detection.false_positives, detection.false_positives_multi_observer), (1, 1));
 }
@@ -164,11 +176,13 @@ fn a_false_positive_says_whether_several_nodes_believed_it() {
 #[test]
 fn half_of_the_nodes_know_of_a_failure_before_all_do() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
-    recorder.begin(0, ms(2_000));
+    recorder.begin_fault(0, ms(2_000));
     let dead = Event::DeclaredDead(NodeId(2));
     feed(&mut recorder, &[(3_000, 1, dead), (5_000, 0, dead)]);
     let detection = detection_of(&recorder);
     let times =
         [detection.half_dead_us, detection.most_dead_us, detection.all_dead_us].map(|times| times.p50);
-    assert!(near(times[0], 1_000_000) && near(times[1], 3_000_000) && near(times[2], 3_000_000), "{times:?}");
+    assert!(near(times[0], 1_000_000), "{times:?}");
+    assert!(near(times[1], 3_000_000), "{times:?}");
+    assert!(near(times[2], 3_000_000), "{times:?}");
 }

@@ -1,11 +1,13 @@
+//! Tests for recovery from faults.
+
 use crate::FalsePositiveDetails;
 
 use super::*;
 
 #[test]
-fn a_fault_heals_when_no_false_alarm_is_left_after_its_end() {
+fn a_fault_heals_once_all_views_are_correct() {
     let mut recorder = faulty(&[(FaultKind::Pause, 1), (FaultKind::Pause, 0)]);
-    recorder.begin(0, ms(2_000));
+    recorder.begin_fault(0, ms(2_000));
     feed(
         &mut recorder,
         &[
@@ -14,8 +16,8 @@ fn a_fault_heals_when_no_false_alarm_is_left_after_its_end() {
             (2_900, 1, Event::Suspected(NodeId(2))),
         ],
     );
-    recorder.end(0, ms(3_000));
-    assert!(!recorder.settled());
+    recorder.end_fault(0, ms(3_000));
+    assert!(!recorder.is_settled());
     feed(
         &mut recorder,
         &[
@@ -27,22 +29,25 @@ fn a_fault_heals_when_no_false_alarm_is_left_after_its_end() {
             (4_000, 2, Event::Suspected(NodeId(0))),
         ],
     );
-    assert!(recorder.settled());
-    recorder.begin(1, ms(4_100));
+    assert!(recorder.is_settled());
+
+    recorder.begin_fault(1, ms(4_100));
     feed(&mut recorder, &[(4_200, 2, Event::Alive(NodeId(0)))]);
-    recorder.end(1, ms(5_000));
+    recorder.end_fault(1, ms(5_000));
+
     let healed: Vec<_> = result(&recorder).faults.iter().map(|report| report.healed_us).collect();
     assert_eq!(healed, [Some(700_000), Some(0)]);
     assert_eq!(result(&recorder).faults[1].until_us, Some(4_000_000));
 }
 
 #[test]
-fn false_alarms_shortly_after_a_fault_belong_to_it() {
+fn false_suspicions_shortly_after_a_fault_are_attributed_to_it() {
     let mut recorder = faulty(&[(FaultKind::Pause, 1)]);
-    recorder.truth.faults.late_alarms = Duration::from_secs(1);
-    recorder.begin(0, ms(2_000));
-    recorder.end(0, ms(3_000));
-    assert_eq!([3_999, 4_000].map(|at| recorder.can_report_false_positive(ms(at))), [true, false]);
+    recorder.truth.faults.grace_period = Duration::from_secs(1);
+    recorder.begin_fault(0, ms(2_000));
+    recorder.end_fault(0, ms(3_000));
+    assert_eq!([3_999, 4_000].map(|at| recorder.is_in_fault_grace_period(ms(at))), [true, false]);
+
     // The second suspicion comes too late.
     for (from, until) in [(3_900, 4_500), (5_000, 5_500)] {
         feed(&mut recorder, &[(from, 0, Event::Suspected(NodeId(1))), (until, 0, Event::Alive(NodeId(1)))]);
@@ -57,13 +62,16 @@ fn recurring(fault: &str) -> Recorder {
     builder.set(&format!("fault=[{fault}]")).expect("a valid fault");
     let faults = builder.finish().expect("a valid scenario").plan.faults;
     let mut recorder = cluster(3, 0, faults);
-    recorder.begin(0, ms(1_000));
+    recorder.begin_fault(0, ms(1_000));
     recorder
 }
 
 #[test]
 fn a_node_is_healthy_between_recurring_faults() {
-    let fault = r#"{at = "0s", kind = "pause", for = "1s", every = "5s", repeat_for = "10s", nodes = [2], timing = "synchronized"}"#;
+    let fault = concat!(
+        r#"{at = "0s", kind = "pause", for = "1s", every = "5s", repeat_for = "10s", "#,
+        r#"nodes = [2], timing = "synchronized"}"#,
+    );
     let is_by_fault = |at| {
         let mut recorder = recurring(fault);
         feed(&mut recorder, &[(at, 2, Event::DeclaredDead(NodeId(0)))]);
@@ -75,7 +83,7 @@ fn a_node_is_healthy_between_recurring_faults() {
 }
 
 #[test]
-fn false_positives_of_healthy_members_exclude_nodes_hit_by_a_fault() {
+fn false_positives_of_healthy_members_exclude_faulty_nodes() {
     let fault = r#"{at = "0s", kind = "block", for = "1s", every = "5s", repeat_for = "10s", nodes = [2]}"#;
     let mut recorder = recurring(fault);
     let dead = |at, observer, member| (at, observer, Event::DeclaredDead(NodeId(member)));
@@ -84,17 +92,18 @@ fn false_positives_of_healthy_members_exclude_nodes_hit_by_a_fault() {
         &mut recorder,
         &[dead(2_000, 0, 2), dead(3_000, 2, 0), alive(3_500, 2, 0), dead(4_000, 2, 0), dead(5_000, 1, 0)],
     );
+
     let detection = detection_of(&recorder);
     // All declarations count, but the one by the blocked node is not at a healthy observer.
     let counted = [detection.false_positives_of_healthy, detection.false_positives_of_healthy_at_healthy];
     assert_eq!(counted, [3, 1]);
 }
 
-/// Links between node 0 and node 1 are cut. Both still reach node 2.
+/// Nodes 0 and 1 are partitioned from each other, but both can reach node 2.
 #[test]
-fn a_fault_between_two_groups_hits_their_nodes_only_in_the_view_of_the_other_group() {
+fn a_fault_between_groups_only_excuses_false_positives_across_them() {
     let fault = r#"{at = "0s", kind = "partition", for = "5s", between = [[0], [1]]}"#;
-    let deaths = |observer, member| {
+    let false_positives = |observer, member| {
         let mut recorder = recurring(fault);
         let events = [
             (2_000, observer, Event::DeclaredDead(NodeId(member))),
@@ -108,11 +117,12 @@ fn a_fault_between_two_groups_hits_their_nodes_only_in_the_view_of_the_other_gro
             detection.false_positives_of_healthy_at_healthy,
         ]
     };
+
     for (observer, member) in [(0, 1), (1, 0)] {
-        assert_eq!(deaths(observer, member), [0; 3]);
+        assert_eq!(false_positives(observer, member), [0; 3]);
     }
     for (observer, member) in [(0, 2), (2, 0), (1, 2), (2, 1)] {
-        assert_eq!(deaths(observer, member), [1; 3]);
+        assert_eq!(false_positives(observer, member), [1; 3]);
     }
 }
 
@@ -120,7 +130,7 @@ fn a_fault_between_two_groups_hits_their_nodes_only_in_the_view_of_the_other_gro
 fn a_partition_is_noticed_and_heals_step_by_step() {
     let faults = vec![planned(FaultKind::Partition, &[0])];
     let mut recorder = cluster(21, 0, faults);
-    recorder.begin(0, ms(2_000));
+    recorder.begin_fault(0, ms(2_000));
     let others = 1..=20;
     for other in others.clone() {
         feed(&mut recorder, &[(3_000, other, Event::DeclaredDead(NodeId(0)))]);
@@ -128,7 +138,8 @@ fn a_partition_is_noticed_and_heals_step_by_step() {
     for other in others.clone() {
         feed(&mut recorder, &[(4_000, 0, Event::DeclaredDead(NodeId(other)))]);
     }
-    recorder.end(0, ms(7_000));
+
+    recorder.end_fault(0, ms(7_000));
     // 40 of 420 pairs of nodes have a wrong view. Then it is 20, 4 and 0.
     for other in others.clone() {
         feed(&mut recorder, &[(8_000, other, Event::Alive(NodeId(0)))]);
@@ -137,19 +148,21 @@ fn a_partition_is_noticed_and_heals_step_by_step() {
         let at = if other <= 16 { 9_000 } else { 10_000 };
         feed(&mut recorder, &[(at, 0, Event::Alive(NodeId(other)))]);
     }
+
     let report = &result(&recorder).faults[0];
-    assert_eq!(report.declared_dead, 1, "the others are not cut off");
-    let noticed = [report.detected_50_us, report.detected_99_us, report.detected_us];
-    assert_eq!(noticed, [1, 2, 2].map(|seconds| Some(seconds * 1_000_000)));
+    assert_eq!(report.declared_dead, 1, "the others are not isolated");
+    let detected = [report.detected_50_us, report.detected_99_us, report.detected_us];
+    assert_eq!(detected, [1, 2, 2].map(|seconds| Some(seconds * 1_000_000)));
     let healed = [report.healed_95_us, report.healed_99_us, report.healed_us];
     assert_eq!(healed, [1, 2, 3].map(|seconds| Some(seconds * 1_000_000)));
 }
 
-/// Consul's agents do this after a short cut. The suspicions of the cut node never left it, so the suspect cannot refute them.
+/// Consul does this after a short partition: the isolated node's suspicions never got out, so they couldn't
+/// be refuted.
 #[test]
-fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
+fn a_false_positive_after_a_partition_counts_and_delays_recovery() {
     let mut recorder = faulty(&[(FaultKind::Partition, 0)]);
-    recorder.begin(0, ms(2_000));
+    recorder.begin_fault(0, ms(2_000));
     feed(
         &mut recorder,
         &[
@@ -159,11 +172,12 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
         ],
     );
     assert_eq!(
-        detection_of(&recorder).false_positive_details.map(|deaths| deaths.nodes),
+        detection_of(&recorder).false_positive_details.map(|details| details.nodes),
         Some(0),
-        "the cut explains these"
+        "the partition explains these"
     );
-    recorder.end(0, ms(5_000));
+
+    recorder.end_fault(0, ms(5_000));
     feed(
         &mut recorder,
         &[
@@ -178,6 +192,7 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
             (10_000, 2, Event::Alive(NodeId(1))),
         ],
     );
+
     let expected = FalsePositiveDetails {
         nodes: 1,
         healthy: 1,
@@ -192,24 +207,25 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
     assert_eq!(result(&recorder).faults[0].no_false_positive_us, Some(4_000_000));
 }
 
-/// memberlist forgets dead members, so a long partition can last for ever.
+/// memberlist forgets dead members, so it may never recover from a long partition.
 #[test]
 fn nodes_that_others_still_consider_dead_at_the_end_count_as_false_positives() {
-    let deaths = |heals: bool| {
+    let false_positives = |heals: bool| {
         let mut recorder = faulty(&[(FaultKind::Partition, 0)]);
-        recorder.begin(0, ms(2_000));
+        recorder.begin_fault(0, ms(2_000));
         feed(&mut recorder, &[(4_000, 1, Event::DeclaredDead(NodeId(0)))]);
         feed(&mut recorder, &[(4_000, 0, Event::DeclaredDead(NodeId(1)))]);
-        recorder.end(0, ms(7_000));
+        recorder.end_fault(0, ms(7_000));
         let mut status = Status::Dead;
         if heals {
             feed(&mut recorder, &[(8_000, 1, Event::Alive(NodeId(0))), (8_000, 0, Event::Alive(NodeId(1)))]);
             status = Status::Alive;
         }
+
         inspect(&mut recorder, 0, [Status::Alive, status, Status::Alive], 0);
         inspect(&mut recorder, 1, [status, Status::Alive, Status::Alive], 0);
         let detection = detection_of(&recorder);
-        (detection.false_positives, detection.false_positive_details.map(|deaths| deaths.persistent))
+        (detection.false_positives, detection.false_positive_details.map(|details| details.persistent))
     };
-    assert_eq!([true, false].map(deaths), [(0, Some(0)), (2, Some(2))]);
+    assert_eq!([true, false].map(false_positives), [(0, Some(0)), (2, Some(2))]);
 }

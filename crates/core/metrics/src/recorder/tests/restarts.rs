@@ -1,19 +1,22 @@
+//! Tests for nodes that restart.
+
 use super::*;
 use crate::time::{micros, micros_between};
 
 #[test]
-fn late_news_of_an_earlier_life_is_no_false_alarm() {
+fn late_detection_of_an_earlier_generation_is_not_a_false_positive() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
-    recorder.begin(0, ms(4_000));
+    recorder.begin_fault(0, ms(4_000));
     feed(&mut recorder, &[(4_500, 0, Event::Suspected(NodeId(2)))]);
-    recorder.end(0, ms(5_000));
+    recorder.end_fault(0, ms(5_000));
     feed(&mut recorder, &[(5_100, 0, Event::Alive(NodeId(2))), (5_500, 1, Event::Suspected(NodeId(2)))]);
     feed(&mut recorder, &[(6_000, 1, Event::DeclaredDead(NodeId(2))), (6_500, 2, Event::Alive(NodeId(0)))]);
     apply_initial_writes(&mut recorder, 6_500, 2, 3);
-    assert!(!recorder.settled());
+    assert!(!recorder.is_settled());
     assert_eq!(result(&recorder).faults[0].healed_us, None);
+
     feed(&mut recorder, &[(7_000, 1, Event::Alive(NodeId(2)))]);
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
     assert_eq!(result(&recorder).faults[0].healed_us, Some(2_000_000));
     assert_eq!(
         result(&recorder).faults[0].until_us,
@@ -22,7 +25,7 @@ fn late_news_of_an_earlier_life_is_no_false_alarm() {
     let before = detection_of(&recorder);
     assert_eq!((before.failures, before.false_suspicions, before.false_positives), (0, 0, 0));
 
-    // From now on the observer knows the new life, so its suspicion is false.
+    // From now on the observer knows the new generation, so its suspicion is false.
     feed(&mut recorder, &[(8_000, 1, Event::Suspected(NodeId(2))), (8_100, 2, Event::Suspected(NodeId(1)))]);
     assert_eq!(detection_of(&recorder).false_suspicions, 2);
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0]);
@@ -38,31 +41,32 @@ fn late_news_of_an_earlier_life_is_no_false_alarm() {
     );
 }
 
-/// Node 2 restarts while a partition cuts it off. The others declared it dead before its restart, and learn of it after the
-/// partition.
+/// Node 2 restarts behind a partition. The others had already declared it dead, and only learn of the restart
+/// after the partition heals.
 #[test]
 fn a_partition_heals_only_when_all_know_a_node_that_restarted_in_it() {
     let mut recorder = faulty(&[(FaultKind::Partition, 2), (FaultKind::Restart, 2)]);
-    recorder.begin(0, ms(2_000));
+    recorder.begin_fault(0, ms(2_000));
     feed(&mut recorder, &[0, 1].map(|observer| (2_500, observer, Event::DeclaredDead(NodeId(2)))));
-    recorder.begin(1, ms(3_000));
-    recorder.end(1, ms(4_000));
-    recorder.end(0, ms(7_000));
+    recorder.begin_fault(1, ms(3_000));
+    recorder.end_fault(1, ms(4_000));
+    recorder.end_fault(0, ms(7_000));
     feed(&mut recorder, &[sees_alive(7_500, 0, 2)]);
-    assert_eq!(result(&recorder).faults[0].healed_us, None, "node 1 still holds it dead");
+    assert_eq!(result(&recorder).faults[0].healed_us, None, "node 1 still considers it dead");
+
     feed(&mut recorder, &[sees_alive(7_900, 1, 2)]);
     let healed: Vec<_> = result(&recorder).faults.iter().map(|report| report.healed_us).collect();
     assert_eq!(healed, [Some(900_000), Some(3_900_000)]);
 }
 
-/// All nodes restart one after the other, so no node lives through the whole run.
+/// All nodes restart sequentially, so no node lives through the whole run.
 #[test]
 fn a_restarted_node_must_be_known_to_others_that_restarted_before() {
     let mut recorder = faulty(&[(FaultKind::Restart, 0), (FaultKind::Restart, 1), (FaultKind::Restart, 2)]);
     for fault in 0..3 {
         let at = 2_000 * (fault as u64 + 1);
-        recorder.begin(fault, ms(at));
-        recorder.end(fault, ms(at + 1_000));
+        recorder.begin_fault(fault, ms(at));
+        recorder.end_fault(fault, ms(at + 1_000));
         let others = (0..3).filter(|&other| other != fault as u32);
         others.for_each(|other| feed(&mut recorder, &[sees_alive(at + 1_500, other, fault as u32)]));
     }
@@ -78,16 +82,19 @@ fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
     feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
     feed(&mut recorder, &[1, 2].map(|node| (2_100, node, Event::Applied(dot(0, 1)))));
 
-    recorder.begin(0, ms(4_000));
-    recorder.end(0, ms(5_000));
+    recorder.begin_fault(0, ms(4_000));
+    recorder.end_fault(0, ms(5_000));
     feed(&mut recorder, &[sees_alive(5_010, 2, 0), sees_alive(5_010, 2, 1)]);
     apply_initial_writes(&mut recorder, 7_000, 2, 3);
-    assert!(!recorder.settled());
-    let bound = result(&recorder).churn.data_us.at_least.expect("it lacks a write");
-    assert!(bound.missing == 1 && near(bound.p50, micros(END - ms(5_000))), "{bound:?}");
+    assert!(!recorder.is_settled());
+    let bound = result(&recorder).churn.data_us.at_least.expect("the node should still be missing a write");
+    assert_eq!(bound.missing, 1, "{bound:?}");
+    assert!(near(bound.p50, micros(END - ms(5_000))), "{bound:?}");
+
     feed(&mut recorder, &[(9_000, 2, Event::Applied(dot(0, 1)))]);
     let data = result(&recorder).churn.data_us;
-    assert!(data.count == 1 && near(data.max, 4_000_000), "{data:?}");
+    assert_eq!(data.count, 1, "{data:?}");
+    assert!(near(data.max, 4_000_000), "{data:?}");
 }
 
 #[test]
@@ -102,24 +109,26 @@ fn a_restarted_node_must_get_earlier_writes_again() {
             (2_900, 2, Event::Applied(dot(0, 1))),
         ],
     );
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
 
-    recorder.begin(0, ms(4_000));
-    recorder.end(0, ms(5_000));
+    recorder.begin_fault(0, ms(4_000));
+    recorder.end_fault(0, ms(5_000));
     feed(&mut recorder, &[(5_500, 0, Event::Alive(NodeId(2))), (5_500, 1, Event::Alive(NodeId(2)))]);
     apply_initial_writes(&mut recorder, 5_500, 2, 3);
-    assert!(!recorder.settled(), "its new life does not have the write");
+    assert!(!recorder.is_settled(), "its new generation does not have the write");
     feed(&mut recorder, &[(6_000, 2, Event::Applied(dot(0, 1)))]);
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
+
     let convergence = convergence_of(&recorder);
-    assert!(convergence.pairs_us.count == 2 && near(convergence.t100_us.max, 900_000));
+    assert_eq!(convergence.pairs_us.count, 2);
+    assert!(near(convergence.t100_us.max, 900_000));
     inspect_generations(&mut recorder, 2, [Status::Alive; 3], [0, 0, 1], 0);
     assert_eq!(convergence_of(&recorder).undelivered_writes, 1);
 }
 
-/// Node 2 restarts at 4 s. It lacks a write from 2 s, which all other nodes had, and gets it at 6 s.
+/// Node 2 restarts at 4 s. It is missing a write from 2 s, which all other nodes had, and gets it at 6 s.
 #[test]
-fn a_restarted_node_counts_after_it_has_caught_up() {
+fn restarted_node_is_measured_only_after_catching_up() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
     for at in [2_000, 5_500, 7_000, 8_000] {
         recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
@@ -133,8 +142,8 @@ fn a_restarted_node_counts_after_it_has_caught_up() {
         ],
     );
 
-    recorder.begin(0, ms(4_000));
-    recorder.end(0, ms(5_000));
+    recorder.begin_fault(0, ms(4_000));
+    recorder.end_fault(0, ms(5_000));
     feed(
         &mut recorder,
         &[
@@ -154,16 +163,18 @@ fn a_restarted_node_counts_after_it_has_caught_up() {
             (8_100, 1, Event::Applied(dot(0, 4))),
         ],
     );
+
     let convergence = convergence_of(&recorder);
-    // Node 1 has four writes. Node 2 has one in its first life, and one of two in its second life.
+    // Node 1 has four writes. Node 2 has one in its first generation, and one of two in its second
+    // generation.
     assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (7, 6));
     assert!(near(convergence.pairs_us.max, 2_000_000), "{convergence:?}");
     assert!(near(convergence.pairs_us.including_missing().max, micros(END - ms(8_000))), "{convergence:?}");
 
     let stale = result(&recorder).staleness.expect("there were writes");
     // Each node reads from two writers. Node 0 and 1 count for 10 s each, node 2 for 3 s and then from 6 s
-    // on.
-    // Node 1 lacks four writes for 0.1 s each. Node 2 lacks the first for 0.1 s, and is stale from 7 s to the end.
+    // on. Node 1 is missing four writes for 0.1 s each. Node 2 is missing the first for 0.1 s, and is stale
+    // from 7 s to the end.
     let stale_seconds = 4.0 * 0.1 + 0.1 + 4.0;
     assert!((stale.fraction - stale_seconds / (2.0 * (10.0 + 10.0 + 3.0 + 5.0))).abs() < 1e-12, "{stale:?}");
 }
@@ -175,12 +186,14 @@ fn dead(at: u64, observer: u32) -> (u64, u32, Event) {
 #[test]
 fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
-    recorder.begin(0, ms(2_000));
+    recorder.begin_fault(0, ms(2_000));
     feed(&mut recorder, &[dead(3_000, 0), dead(3_400, 1)]);
-    recorder.end(0, ms(7_000));
+    recorder.end_fault(0, ms(7_000));
     feed(&mut recorder, &[sees_alive(7_100, 1, 2)]);
-    let bound = result(&recorder).churn.restart_missing_us.at_least.expect("node 0 still misses it");
-    assert!(bound.missing == 1 && near(bound.max, micros(END - ms(3_000))), "{bound:?}");
+    let bound = result(&recorder).churn.restart_missing_us.at_least.expect("node 0 still considers it dead");
+    assert_eq!(bound.missing, 1, "{bound:?}");
+    assert!(near(bound.max, micros(END - ms(3_000))), "{bound:?}");
+
     feed(&mut recorder, &[sees_alive(7_500, 0, 2)]);
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (1, 1));
@@ -193,22 +206,24 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
 fn a_node_that_leaves_for_a_while_is_missing_but_not_declared_dead() {
     let leave = PlannedFault { duration: Some(Duration::from_secs(5)), ..planned(FaultKind::Leave, &[2]) };
     let mut recorder = cluster(3, 0, vec![leave]);
-    recorder.begin(0, ms(2_000));
+    recorder.begin_fault(0, ms(2_000));
     feed(&mut recorder, &[0, 1].map(|observer| (2_000, observer, Event::Left(NodeId(2)))));
-    recorder.end(0, ms(7_000));
+    recorder.end_fault(0, ms(7_000));
     feed(&mut recorder, &[0, 1].map(|observer| sees_alive(7_000, observer, 2)));
+
     let churn = result(&recorder).churn;
     assert_eq!((churn.left, churn.restarts, churn.restarts_declared_dead), (0, 1, 0));
     assert_eq!((churn.restart_dead_us.count, churn.restart_dead_us.at_least), (0, None));
     assert!(near(churn.restart_missing_us.max, 5_000_000), "{churn:?}");
 }
 
-/// Node 2 stops twice. Nobody notices the first time. The second time, node 1 declares it dead after it has started again.
+/// Node 2 stops twice. No node notices the first time. The second time, node 1 declares it dead after it has
+/// started again.
 #[test]
-fn each_stop_that_others_notice_is_an_absence() {
+fn each_detected_restart_records_downtime() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2), (FaultKind::Restart, 2)]);
-    recorder.begin(0, ms(2_000));
-    recorder.end(0, ms(3_000));
+    recorder.begin_fault(0, ms(2_000));
+    recorder.end_fault(0, ms(3_000));
     feed(&mut recorder, &[0, 1].map(|observer| sees_alive(3_100, observer, 2)));
     let unnoticed = result(&recorder).churn;
     assert_eq!((unnoticed.restarts, unnoticed.restarts_declared_dead), (1, 0));
@@ -217,8 +232,8 @@ fn each_stop_that_others_notice_is_an_absence() {
         [0; 2]
     );
 
-    recorder.begin(1, ms(5_000));
-    recorder.end(1, ms(6_000));
+    recorder.begin_fault(1, ms(5_000));
+    recorder.end_fault(1, ms(6_000));
     feed(&mut recorder, &[sees_alive(6_100, 0, 2), dead(6_500, 1), sees_alive(6_700, 1, 2)]);
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
@@ -226,16 +241,16 @@ fn each_stop_that_others_notice_is_an_absence() {
     assert!(near(churn.restart_missing_us.max, 200_000), "{churn:?}");
 }
 
-/// Node 2 stops again before node 0 knows its new life.
+/// Node 2 stops again before node 0 knows its new generation.
 #[test]
-fn a_node_that_stops_again_while_it_is_missing_has_one_long_absence() {
+fn overlapping_restart_downtimes_are_merged() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2), (FaultKind::Restart, 2)]);
-    recorder.begin(0, ms(2_000));
+    recorder.begin_fault(0, ms(2_000));
     feed(&mut recorder, &[dead(3_000, 0)]);
-    recorder.end(0, ms(4_000));
+    recorder.end_fault(0, ms(4_000));
 
-    recorder.begin(1, ms(5_000));
-    recorder.end(1, ms(6_000));
+    recorder.begin_fault(1, ms(5_000));
+    recorder.end_fault(1, ms(6_000));
     feed(&mut recorder, &[sees_alive(7_000, 0, 2)]);
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
@@ -245,12 +260,12 @@ fn a_node_that_stops_again_while_it_is_missing_has_one_long_absence() {
 #[test]
 fn a_run_that_ends_before_the_restart_gives_lower_bounds() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
-    recorder.begin(0, ms(2_000));
-    let bound = result(&recorder).churn.restart_dead_us.at_least.expect("nobody has noticed the stop");
+    recorder.begin_fault(0, ms(2_000));
+    let bound = result(&recorder).churn.restart_dead_us.at_least.expect("no node has noticed the stop");
     assert!(near(bound.max, micros(END - ms(2_000))), "{bound:?}");
     feed(&mut recorder, &[dead(4_000, 0)]);
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts_declared_dead, churn.restart_dead_us.at_least), (1, None));
-    let bound = churn.restart_missing_us.at_least.expect("it is still down");
+    let bound = churn.restart_missing_us.at_least.expect("the node should still be down");
     assert!(near(bound.max, micros(END - ms(4_000))), "{bound:?}");
 }

@@ -1,3 +1,5 @@
+//! Tests for stale reads.
+
 use super::*;
 
 /// A write misses node 2, so its reads are stale until a later write arrives.
@@ -18,9 +20,10 @@ fn a_read_is_stale_until_the_write_arrives() {
             (5_000, 2, Event::Applied(dot(0, 2))),
         ],
     );
+
     let stale = result(&recorder).staleness.expect("there were writes");
-    // Node 1 lacked each write for 0.5 s, node 2 lacked one for 3 s. There are 6 pairs of a reader and a
-    // writer, for 10 s.
+    // Node 1 was missing each write for 0.5 s, node 2 was missing one for 3 s. There are 6 pairs of a reader
+    // and a writer, for 10 s.
     assert!((stale.fraction - 4.0 / 60.0).abs() < 1e-12, "{stale:?}");
 }
 
@@ -42,8 +45,9 @@ fn a_read_is_stale_while_a_write_of_the_warm_up_is_missing() {
             (5_000, 2, Event::Applied(dot(0, 2))),
         ],
     );
+
     let stale = result(&recorder).staleness.expect("there were writes");
-    // Node 2 lacked the write for 2 s. There are 6 pairs of a reader and a writer, for 10 s.
+    // Node 2 was missing the write for 2 s. There are 6 pairs of a reader and a writer, for 10 s.
     assert!((stale.fraction - 2.0 / 60.0).abs() < 1e-12, "{stale:?}");
     assert_eq!(convergence_of(&recorder).writes, 1);
 }

@@ -1,5 +1,7 @@
+//! Tests for throughput and backlog detection.
+
 use super::*;
-use crate::{Recent, Throughput};
+use crate::{RecentWriteStats, Throughput};
 
 fn throughput(recorder: &Recorder) -> Throughput {
     result(recorder).throughput.expect("there are writes")
@@ -39,10 +41,8 @@ fn an_overloaded_cluster_delivers_its_capacity() {
     for factor in [2, 20] {
         let found = throughput(&steady_workload(|at| at * factor));
         assert_eq!(found.delivered_per_second, 100.0 / factor as f64);
-        assert!(
-            found.backlog_grows && (found.backlog_growth - (factor - 1) as f64).abs() < 1e-6,
-            "{found:?}"
-        );
+        assert!(found.backlog_grows, "{found:?}");
+        assert!((found.backlog_growth - (factor - 1) as f64).abs() < 1e-6, "{found:?}");
         assert_eq!(found.recovery_us, None);
     }
 }
@@ -55,9 +55,10 @@ fn writes_that_never_arrive_are_a_growing_backlog() {
 }
 
 #[test]
-fn a_latency_of_seconds_is_no_backlog() {
+fn high_but_steady_latency_is_not_a_backlog() {
     let found = throughput(&steady_workload(|at| at + 6_000));
-    assert!(!found.backlog_grows && found.arrived_fraction == 0.4, "{found:?}");
+    assert!(!found.backlog_grows, "{found:?}");
+    assert_eq!(found.arrived_fraction, 0.4, "{found:?}");
 }
 
 #[test]
@@ -70,6 +71,7 @@ fn only_a_replaced_write_that_never_arrived_is_superseded() {
     feed(&mut recorder, &[1, 2, 3].map(|number| (2_100, 1, Event::Applied(dot(0, number)))));
     // This node reports only its version.
     feed(&mut recorder, &[(11_500, 2, Event::Applied(dot(0, 3)))]);
+
     let found = throughput(&recorder);
     assert_eq!((found.deliveries, found.superseded_fraction, found.arrived_fraction), (5, 1.0 / 6.0, 1.0));
     assert_eq!((found.delivered_per_second, found.recovery_us), (0.15, Some(500_000)));
@@ -78,14 +80,14 @@ fn only_a_replaced_write_that_never_arrived_is_superseded() {
 #[test]
 fn a_write_is_late_unless_a_fault_explains_it() {
     let mut recorder = faulty(&[(FaultKind::Pause, 1)]);
-    recorder.begin(0, ms(2_000));
-    for (writer, taken) in [(0, 2_100), (0, 2_101), (1, 2_900)] {
+    recorder.begin_fault(0, ms(2_000));
+    for (writer, issued_at) in [(0, 2_100), (0, 2_101), (1, 2_900)] {
         let number = recorder.schedule_write(NodeId(writer), ms(2_000), &"k0".into(), Some(128));
-        feed(&mut recorder, &[(taken, writer, wrote(number, dot(writer, number)))]);
+        feed(&mut recorder, &[(issued_at, writer, wrote(number, dot(writer, number)))]);
     }
     assert_eq!(throughput(&recorder).late_writes, 1);
     recorder.schedule_write(NodeId(2), ms(3_000), &"k0".into(), Some(128));
-    assert_eq!(throughput(&recorder).late_writes, 2, "its node never took it");
+    assert_eq!(throughput(&recorder).late_writes, 2, "its node never issued it");
 }
 
 #[test]
@@ -93,23 +95,23 @@ fn dropped_writes_count_after_the_warm_up() {
     let mut recorder = recorder(&[]);
     recorder.drop_write();
     assert_eq!(result(&recorder).throughput, None);
-    recorder.begin_measured(TimedSnapshot::default());
+    recorder.begin_measured_phase(TimedSnapshot::default());
     recorder.drop_write();
     assert_eq!(throughput(&recorder).dropped_writes, 1);
 }
 
 #[test]
-fn recent_writes_are_taken_once() {
+fn taking_recent_write_stats_resets_them() {
     let mut recorder = steady_workload(|at| at + 2);
     let time = Some(2_000);
-    let expected = Recent {
+    let expected = RecentWriteStats {
         offered: 1_100,
         delivered_writes: 1_100.0,
         convergence_p50_us: time,
         convergence_p99_us: time,
     };
-    assert_eq!(recorder.take_recent(), expected);
-    assert_eq!(recorder.take_recent(), Recent::default());
+    assert_eq!(recorder.take_recent_write_stats(), expected);
+    assert_eq!(recorder.take_recent_write_stats(), RecentWriteStats::default());
 }
 
 #[test]
@@ -119,14 +121,16 @@ fn a_continued_recorder_ignores_the_writes_of_the_earlier_run() {
     recorder.continue_after(&earlier);
     let number = recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
     assert_eq!(number, 1_101);
+
     feed(
         &mut recorder,
         &[(1_500, 1, Event::Applied(dot(0, 1_100))), (2_000, 0, wrote(number, dot(0, number)))],
     );
     feed(&mut recorder, &[(2_000, 1, Event::Conflict(dot(0, 1), dot(0, 2)))]);
-    assert!(!recorder.settled());
+    assert!(!recorder.is_settled());
     feed(&mut recorder, &[1, 2].map(|node| (2_010, node, Event::Applied(dot(0, number)))));
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
+
     let result = result(&recorder);
     assert_eq!((result.convergence.writes, result.convergence.pairs_us.count), (1, 2));
     assert_eq!(result.conflicts.map(|conflicts| conflicts.spurious_pairs), Some(0));

@@ -1,3 +1,5 @@
+//! Tests for convergence latency and undelivered writes.
+
 use super::*;
 
 #[test]
@@ -6,7 +8,8 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
     for at in [900, 2_000, 3_000] {
         recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
-    assert!(!recorder.settled());
+    assert!(!recorder.is_settled());
+
     feed(
         &mut recorder,
         &[
@@ -20,25 +23,28 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
             (2_400, 2, Event::Applied(dot(0, 2))),
         ],
     );
-    assert!(!recorder.settled());
+    assert!(!recorder.is_settled());
     assert_eq!(recorder.writers(), [NodeId(0)]);
+
     inspect(&mut recorder, 1, [Status::Alive; 3], 3);
     inspect(&mut recorder, 2, [Status::Alive; 3], 2);
     let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.undelivered_writes), (2, 1));
-    assert!(convergence.pairs_us.count == 3 && near(convergence.pairs_us.min, 100_000));
+    assert_eq!(convergence.pairs_us.count, 3);
+    assert!(near(convergence.pairs_us.min, 100_000));
     assert_eq!((convergence.t50_us.count, convergence.t90_us.count, convergence.t100_us.count), (2, 1, 1));
-    assert!(near(convergence.t50_us.max, 200_000) && near(convergence.t100_us.max, 400_000));
+    assert!(near(convergence.t50_us.max, 200_000));
+    assert!(near(convergence.t100_us.max, 400_000));
+
     // The last pair was missing for 8 s, from 3 s until the end.
     let missing =
         [convergence.pairs_us, convergence.t100_us].map(|times| times.at_least.map(|all| all.missing));
     assert_eq!((convergence.expected_deliveries, missing), (4, [Some(1); 2]));
-    assert!(
-        near(convergence.pairs_us.including_missing().max, 8_000_000)
-            && near(convergence.t100_us.including_missing().max, 8_000_000)
-    );
+    assert!(near(convergence.pairs_us.including_missing().max, 8_000_000));
+    assert!(near(convergence.t100_us.including_missing().max, 8_000_000));
+
     feed(&mut recorder, &[(3_900, 2, Event::Applied(dot(0, 3)))]);
-    assert!(recorder.settled());
+    assert!(recorder.is_settled());
 }
 
 #[test]
@@ -56,11 +62,13 @@ fn an_overwritten_write_arrives_with_its_successor() {
             (2_600, 2, Event::Applied(dot(0, 2))),
         ],
     );
-    assert!(recorder.settled());
+
+    assert!(recorder.is_settled());
     let convergence = convergence_of(&recorder);
     assert_eq!((convergence.pairs_us.count, convergence.t100_us.count), (4, 2));
     assert!(near(convergence.pairs_us.min, 50_000));
-    assert!(near(convergence.t100_us.min, 500_000) && near(convergence.t100_us.max, 600_000));
+    assert!(near(convergence.t100_us.min, 500_000));
+    assert!(near(convergence.t100_us.max, 600_000));
 }
 
 #[test]
@@ -69,7 +77,7 @@ fn a_write_lost_with_its_writer_is_not_unconverged() {
         let mut recorder = faulty(&[(FaultKind::Crash, 0)]);
         recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
         feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
-        recorder.begin(0, ms(2_001));
+        recorder.begin_fault(0, ms(2_001));
         inspect(&mut recorder, 1, [Status::Dead, Status::Alive, Status::Alive], reached);
         inspect(&mut recorder, 2, [Status::Dead, Status::Alive, Status::Alive], 0);
         let convergence = convergence_of(&recorder);
@@ -80,15 +88,15 @@ fn a_write_lost_with_its_writer_is_not_unconverged() {
 #[test]
 fn a_write_of_a_restarted_node_that_all_others_ignore_is_unconverged() {
     let mut recorder = faulty(&[(FaultKind::Restart, 0)]);
-    recorder.begin(0, ms(2_000));
-    recorder.end(0, ms(3_000));
+    recorder.begin_fault(0, ms(2_000));
+    recorder.end_fault(0, ms(3_000));
     recorder.schedule_write(NodeId(0), ms(4_000), &"k0".into(), Some(128));
     feed(&mut recorder, &[(4_000, 0, wrote(1, dot(0, 1)))]);
     assert_eq!(convergence_of(&recorder).undelivered_writes, 1);
 }
 
 #[test]
-fn a_node_counts_for_writes_until_it_goes_down() {
+fn node_is_an_expected_receiver_until_it_goes_down() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
     for at in [2_000, 5_000] {
         recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
@@ -96,15 +104,16 @@ fn a_node_counts_for_writes_until_it_goes_down() {
     let written = [(2_000, 0, wrote(1, dot(0, 1))), (2_100, 1, Event::Applied(dot(0, 1)))];
     feed(&mut recorder, &written);
     feed(&mut recorder, &[(3_500, 2, Event::Applied(dot(0, 1)))]);
-    recorder.begin(0, ms(4_000));
+    recorder.begin_fault(0, ms(4_000));
     feed(&mut recorder, &[(5_000, 0, wrote(2, dot(0, 2))), (5_100, 1, Event::Applied(dot(0, 2)))]);
+
     let convergence = convergence_of(&recorder);
     assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (3, 3));
     assert!(near(convergence.pairs_us.max, 1_500_000));
 }
 
 #[test]
-fn each_scheduled_write_is_made_or_refused_or_counted_as_never_made() {
+fn each_scheduled_write_is_issued_rejected_or_unissued() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
     for (writer, at) in [(0, 900), (0, 2_000), (0, 3_000), (1, 3_000), (2, 3_500), (2, 3_600)] {
         recorder.schedule_write(NodeId(writer), ms(at), &"k0".into(), Some(128));
@@ -117,12 +126,13 @@ fn each_scheduled_write_is_made_or_refused_or_counted_as_never_made() {
             (3_550, 2, wrote(5, dot(2, 1))),
         ],
     );
-    recorder.begin(0, ms(4_000));
+    recorder.begin_fault(0, ms(4_000));
+
     let convergence = convergence_of(&recorder);
     // The first write belongs to the warm-up. Nodes 0 and 1 each have one pending write. Node 2 had one when
     // it crashed.
     assert_eq!((convergence.writes, convergence.rejected_writes, convergence.unissued_writes), (1, 1, 3));
-    assert!(!recorder.settled());
+    assert!(!recorder.is_settled());
 }
 
 /// The second of three writes never reaches node 2.
@@ -139,6 +149,7 @@ fn without_an_ordered_log_each_write_counts_separately() {
             feed(&mut recorder, &[(at + 200, 2, Event::Received(dot(0, number)))]);
         }
     }
+
     // Without an ordered log, the version does not tell which writes a node has.
     inspect(&mut recorder, 2, [Status::Alive; 3], 0);
     let convergence = convergence_of(&recorder);
@@ -148,7 +159,7 @@ fn without_an_ordered_log_each_write_counts_separately() {
 }
 
 #[test]
-fn a_refused_write_is_not_confused_with_the_next_one() {
+fn a_rejected_write_is_not_confused_with_the_next_one() {
     let mut recorder = recorder(&[]);
     for at in [2_000, 3_000] {
         recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
@@ -162,12 +173,14 @@ fn a_refused_write_is_not_confused_with_the_next_one() {
             (3_100, 2, Event::Applied(dot(0, 1))),
         ],
     );
+
     let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.rejected_writes), (1, 1));
-    assert!(near(convergence.pairs_us.max, 100_000) && recorder.settled());
+    assert!(near(convergence.pairs_us.max, 100_000));
+    assert!(recorder.is_settled());
 }
 
-/// Node 1 gets the write from its writer, and passes it on to node 2, whose packet waits for a full link.
+/// Node 1 receives the write directly and forwards it to node 2 over a congested link.
 #[test]
 fn the_last_delivery_is_followed_back_to_the_writer() {
     let mut recorder = recorder(&[]);
@@ -176,13 +189,14 @@ fn the_last_delivery_is_followed_back_to_the_writer() {
     for (at, node, from, queueing_us) in [(2_010, 1, 0, 0), (2_100, 2, 1, 40_000)] {
         let times = TransitTimes { propagation_us: 10_000, queueing_us, ..TransitTimes::default() };
         let delivery = Some(Delivery { from: NodeId(from), times });
-        recorder.event(TimedEvent {
+        recorder.record_event(TimedEvent {
             at: ms(at),
             node: NodeId(node),
             event: Event::Received(dot(0, 1)),
             delivery,
         });
     }
+
     let convergence = convergence_of(&recorder);
     assert_eq!(convergence.last_hops, Some(2.0));
     let times = convergence.critical_path.expect("the times are known");

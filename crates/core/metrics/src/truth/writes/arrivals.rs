@@ -1,11 +1,13 @@
+//! Compact storage for a write's deliveries.
+
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{Delivery, TransitTimes};
 
-/// The sender of an arrival whose message the backend does not know.
+/// Sentinel for deliveries whose sender the backend doesn't know.
 const UNKNOWN_SENDER: NodeId = NodeId(u32::MAX);
 
-/// A write arrives at a node.
+/// The delivery of a write to a node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Arrival {
     pub(crate) node: NodeId,
@@ -18,7 +20,7 @@ pub(crate) struct Arrival {
 #[derive(Debug, Default)]
 pub(super) struct WriteArrivals {
     hops: Vec<Hop>,
-    /// In the order of `hops`. Ends with the last hop that has transit times.
+    /// Parallel to `hops`, but truncated after the last hop with transit times.
     transit_times: Vec<TransitTimes>,
 }
 

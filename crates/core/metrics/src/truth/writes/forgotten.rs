@@ -1,6 +1,9 @@
+//! What remains of writes after they have been evicted.
+
 use std::ops::RangeInclusive;
 
-/// The summary of one writer's forgotten writes. It suffices to compare them with the final versions of all nodes.
+/// The summary of one writer's forgotten writes. It suffices to compare them with the final versions of all
+/// nodes.
 #[derive(Debug, Default)]
 pub(super) struct ForgottenWrites {
     /// The highest counter.
@@ -16,7 +19,7 @@ impl ForgottenWrites {
         self.last
     }
 
-    /// Adds a write. `is_inspected` tells whether the final inspection checks it.
+    /// Adds a write, which the final inspection will check if `is_inspected`.
     pub(super) fn add(&mut self, counter: u64, is_inspected: bool) {
         self.last = self.last.max(counter);
         if !is_inspected {
@@ -28,21 +31,22 @@ impl ForgottenWrites {
         }
     }
 
-    /// A live node has the writes up to `version` at the end.
-    pub(super) fn record_held(&mut self, version: u64) {
+    /// Records a live node's final version.
+    pub(super) fn record_stored(&mut self, version: u64) {
         let (lowest, highest) = self.versions.take().unwrap_or(version..=version).into_inner();
         self.versions = Some(lowest.min(version)..=highest.max(version));
     }
 
-    /// The number of writes that a live node lacked at the end. If the writer went down, writes that no node had do not count.
-    pub(super) fn count_missing(&self, is_writer_throughout: bool) -> u64 {
+    /// The number of writes that a live node was missing at the end. If the writer went down, writes that no
+    /// node had do not count.
+    pub(super) fn count_missing(&self, is_writer_always_up: bool) -> u64 {
         let Some(versions) = &self.versions else { return 0 };
-        let highest = if is_writer_throughout { u64::MAX } else { *versions.end() };
-        self.count_until(highest) - self.count_until(*versions.start())
+        let highest = if is_writer_always_up { u64::MAX } else { *versions.end() };
+        self.count_at_most(highest) - self.count_at_most(*versions.start())
     }
 
     /// The number of inspected writes up to this counter.
-    fn count_until(&self, counter: u64) -> u64 {
+    fn count_at_most(&self, counter: u64) -> u64 {
         let begun = self.inspected_counters.iter().filter(|range| *range.start() <= counter);
         begun.map(|range| counter.min(*range.end()) - range.start() + 1).sum()
     }

@@ -1,3 +1,5 @@
+//! A view of which nodes one write has reached.
+
 use std::time::Duration;
 
 use rumormill_protocol::{Dot, NodeId, Time};
@@ -10,9 +12,9 @@ const WAIT_MIN: Duration = Duration::from_secs(1);
 
 /// How far a write has spread.
 #[derive(Debug)]
-pub(crate) struct Reach<'a> {
+pub(crate) struct WriteCoverage<'a> {
     pub(crate) dot: Dot,
-    pub(crate) intended_at: Time,
+    pub(crate) scheduled_at: Time,
     /// Whether the writer has been up since the write.
     pub(super) is_writer_up: bool,
     /// Whether another node has reported this write, or a later one from before the writer's next restart.
@@ -21,33 +23,35 @@ pub(crate) struct Reach<'a> {
     pub(super) writes: &'a Writes,
     /// By receiver index, the time at which the receiver got the write.
     pub(super) received_at: &'a [Option<Time>],
-    /// By receiver index, this write if the receiver has reported it, and not only a later one.
+    /// Indexed by receiver. Equals `dot` if the receiver reported this very write, rather than just a later
+    /// one.
     pub(super) reported: &'a [Option<Dot>],
     pub(super) receivers: &'a Receivers,
 }
 
-/// A pair of a write and a node that counts for it.
+/// An expected delivery.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AwaitedPair {
+pub(crate) struct ExpectedDelivery {
     pub(crate) node: NodeId,
-    /// The time at which the node got the write, or a later write that replaced it.
+    /// When the node got the write, or a later write that replaced it.
     pub(crate) received_at: Option<Time>,
-    /// Whether a later write to the same key replaced the write on its way, so that its value never arrived.
+    /// Whether a later write to the same key replaced the write in flight, so that its value never arrived.
     pub(crate) is_superseded: bool,
 }
 
-impl Reach<'_> {
-    /// The number of the request.
+impl WriteCoverage<'_> {
+    /// The write's sequence number.
     pub(crate) const fn number(&self) -> u64 {
         self.write.request_number
     }
 
     /// Whether the write belongs to the measured phase.
     pub(crate) fn counts(&self) -> bool {
-        self.writes.counts(self.intended_at)
+        self.writes.counts(self.scheduled_at)
     }
 
-    /// The number of arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
+    /// The number of arrivals after the warm-up. Excludes nodes that got a later write of the same writer
+    /// first.
     pub(crate) const fn count_arrivals(&self) -> usize {
         self.write.arrivals.len()
     }
@@ -57,25 +61,27 @@ impl Reach<'_> {
         self.write.arrivals.find(node, until)
     }
 
-    /// The nodes that count for this write. Excludes nodes that went down without it.
-    pub(crate) fn awaited(&self) -> impl Iterator<Item = AwaitedPair> {
+    /// The expected deliveries, excluding those to nodes that went down before receiving the write.
+    pub(crate) fn awaited(&self) -> impl Iterator<Item = ExpectedDelivery> {
         self.counted_receivers().filter_map(|(index, receiver)| {
             let received_at = self.received_at[index];
             let is_awaited =
-                receiver.must_receive(self.intended_at) && (received_at.is_some() || receiver.is_up_at_end());
-            // Some nodes report only the last one of several writes that they apply together. So a missing report proves nothing.
+                receiver.must_receive(self.scheduled_at) && (received_at.is_some() || receiver.is_still_up());
+
+            // Some nodes report only the last write of a batch, so a missing report alone doesn't mean that
+            // the write was superseded.
             let was_replaced = self
                 .write
                 .replaced_at
                 .zip(received_at)
                 .is_some_and(|(replaced, received_at)| replaced <= received_at);
             let is_superseded = was_replaced && self.reported[index] != Some(self.dot);
-            is_awaited.then_some(AwaitedPair { node: receiver.node, received_at, is_superseded })
+            is_awaited.then_some(ExpectedDelivery { node: receiver.node, received_at, is_superseded })
         })
     }
 
-    /// The time at which all awaited nodes had the write, which is [`Time::ZERO`] if there are none.
-    /// `None` if one of them lacks it.
+    /// When all awaited nodes had the write, which is [`Time::ZERO`] if there are none. `None` if one of them
+    /// is missing it.
     pub(crate) fn completed(&self) -> Option<Time> {
         self.awaited().try_fold(Time::ZERO, |last, pair| Some(last.max(pair.received_at?)))
     }
@@ -90,33 +96,34 @@ impl Reach<'_> {
         !self.is_writer_up && (!self.has_left_writer || self.is_lost())
     }
 
-    /// Whether no later event can change the times of the write, or the recorder stops waiting for it.
+    /// Whether the write can be evicted because its latencies are final or it has timed out.
     pub(crate) fn is_finished(&self, now: Time) -> bool {
-        let age = now - self.intended_at;
+        let age = now - self.scheduled_at;
         let waits = |(receiver, received_at): (&Receiver, Option<Time>)| {
-            received_at.is_none() && receiver.is_up_at_end() && receiver.up.start <= self.intended_at
+            received_at.is_none() && receiver.is_still_up() && receiver.up.start <= self.scheduled_at
         };
+
         if age < WAIT_MIN {
             false
         } else if self.writes.is_unordered {
             age > WAIT_MAX || !self.others().any(waits)
         } else {
-            // Wait for ignored nodes too, because their stale reads are counted.
+            // Wait for ignored nodes too because their stale reads are counted.
             !self.everyone().any(waits)
         }
     }
 
-    /// For each node that is up at the end, the time at which it got the write.
-    /// New nodes are excluded if they need not get old writes: without an ordered log, or after the writer's goodbye.
+    /// When each node that is up at the end received the write. New nodes are excluded if they aren't
+    /// expected to receive old writes, as with unordered protocols or after the writer has left.
     fn live(&self) -> impl Iterator<Item = Option<Time>> {
-        let is_kept = !self.writes.is_unordered && !self.may_expire();
-        let live = self.others().filter(|(receiver, _)| receiver.is_up_at_end());
-        live.filter(move |(receiver, _)| is_kept || receiver.must_receive(self.intended_at))
+        let is_retained = !self.writes.is_unordered && !self.may_expire();
+        let live = self.others().filter(|(receiver, _)| receiver.is_still_up());
+        live.filter(move |(receiver, _)| is_retained || receiver.must_receive(self.scheduled_at))
             .map(|(_, received_at)| received_at)
     }
 
     fn may_expire(&self) -> bool {
-        self.writes.may_expire(self.dot.writer, self.intended_at)
+        self.writes.may_expire(self.dot.writer, self.scheduled_at)
     }
 
     /// Whether live nodes need the write, and none of them has it.
@@ -129,7 +136,7 @@ impl Reach<'_> {
         self.writes.is_inspected && !self.may_expire()
     }
 
-    /// Whether a live node lacked the write at the end.
+    /// Whether a live node was missing the write at the end.
     pub(crate) fn was_missing(&self) -> bool {
         if self.is_inspected() {
             self.write.is_missing
@@ -141,9 +148,10 @@ impl Reach<'_> {
     /// Whether the writer went down before another node had the write.
     pub(crate) fn was_lost_with_writer(&self) -> bool {
         if self.is_inspected() {
-            // After a restart of the writer, the versions of all nodes also cover a write that none of them got.
+            // After a restart of the writer, the versions of all nodes also cover a write that none of them
+            // got.
             let is_only_covered = !self.has_left_writer && !self.write.is_missing;
-            !self.is_writer_up && (!self.write.is_held || is_only_covered)
+            !self.is_writer_up && (!self.write.is_active || is_only_covered)
         } else {
             self.cannot_spread()
         }

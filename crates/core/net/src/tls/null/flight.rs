@@ -1,37 +1,37 @@
+//! Fake TLS handshake flights, padded to the size of the real ones.
+
 use rumormill_protocol::NodeId;
 
-/// Sizes of the TLS handshake messages without transport parameters. They are equal for all nodes, because
-/// names, certificates and signatures have fixed lengths. A test compares them with real TLS.
+/// TLS flight sizes, excluding transport parameters. Names, certificates and signatures have fixed lengths,
+/// so these hold for every node. The calibration tests check them against real TLS.
 const CLIENT_HELLO_BYTES: usize = 226;
 const SERVER_HELLO_BYTES: usize = 90;
-const SERVER_PROOF_BYTES: usize = 578;
-const CLIENT_PROOF_BYTES: usize = 472;
-/// Size of the Finished message at the end of both proofs. A peer can be verified before it arrives.
+const SERVER_AUTH_BYTES: usize = 578;
+const CLIENT_AUTH_BYTES: usize = 472;
+/// Size of the Finished message that ends each side's last flight. The certificate is verified before it
+/// arrives.
 const FINISHED_BYTES: usize = 36;
 
-/// Size of the header: the node number, and the length of the transport parameters.
-const HEAD_BYTES: usize = 6;
+/// Our header holds the node ID and the length of the transport parameters.
+const HEADER_BYTES: usize = 6;
 
-/// The messages that one end of a handshake sends at one encryption level.
+/// The handshake messages that one side sends at one encryption level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flight {
-    /// ClientHello.
     ClientHello,
-    /// ServerHello.
     ServerHello,
     /// EncryptedExtensions, CertificateRequest, Certificate, CertificateVerify, Finished.
-    ServerProof,
+    ServerAuth,
     /// Certificate, CertificateVerify, Finished.
-    ClientProof,
+    ClientAuth,
 }
 
-/// The content of a flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FlightContent<'a> {
     pub(super) node: NodeId,
     /// The sender's encoded transport parameters. Empty if the flight has none.
     pub(super) params: &'a [u8],
-    /// Number of bytes of the flight that are still to arrive. They are padding.
+    /// Bytes of padding still to arrive.
     pub(super) missing: usize,
 }
 
@@ -49,14 +49,15 @@ impl Flight {
         buf.resize(end, 0);
     }
 
-    /// Reads the flight. `None` until the bytes have arrived that TLS would need.
+    /// Parses the flight, or returns `None` until as many bytes have arrived as real TLS would need.
     pub(super) fn read(self, received: &[u8]) -> Option<FlightContent<'_>> {
-        let (head, rest) = received.split_first_chunk::<HEAD_BYTES>()?;
+        let (head, rest) = received.split_first_chunk::<HEADER_BYTES>()?;
         let node = head.first_chunk()?;
         let params_len = head.last_chunk()?;
         let params_len = usize::from(u16::from_be_bytes(*params_len));
+
         let missing = self.bytes(params_len).saturating_sub(received.len());
-        if missing > self.idle_tail() {
+        if missing > self.trailer_bytes() {
             return None;
         }
         Some(FlightContent { node: NodeId(u32::from_be_bytes(*node)), params: &rest[..params_len], missing })
@@ -67,16 +68,16 @@ impl Flight {
             + match self {
                 Self::ClientHello => CLIENT_HELLO_BYTES,
                 Self::ServerHello => SERVER_HELLO_BYTES,
-                Self::ServerProof => SERVER_PROOF_BYTES,
-                Self::ClientProof => CLIENT_PROOF_BYTES,
+                Self::ServerAuth => SERVER_AUTH_BYTES,
+                Self::ClientAuth => CLIENT_AUTH_BYTES,
             }
     }
 
-    /// Number of bytes at the end that are not needed to verify the peer.
-    const fn idle_tail(self) -> usize {
+    /// The number of trailing bytes that aren't needed to verify the peer.
+    const fn trailer_bytes(self) -> usize {
         match self {
             Self::ClientHello | Self::ServerHello => 0,
-            Self::ServerProof | Self::ClientProof => FINISHED_BYTES,
+            Self::ServerAuth | Self::ClientAuth => FINISHED_BYTES,
         }
     }
 }

@@ -1,3 +1,5 @@
+//! Fake packet protection with the same overhead and limits as AES-128-GCM.
+
 use bytes::BytesMut;
 use quinn_proto::{
     ConnectionId, Side,
@@ -5,8 +7,7 @@ use quinn_proto::{
 };
 use rumormill_protocol::mix;
 
-/// The values of AES-128-GCM: tag size, sample size for header protection, maximum number of packets per key,
-/// and maximum number of packets that fail authentication.
+/// AES-128-GCM's parameters in QUIC (RFC 9001).
 const TAG_BYTES: usize = 16;
 const SAMPLE_BYTES: usize = 16;
 const CONFIDENTIALITY_LIMIT: u64 = 1 << 23;
@@ -14,18 +15,18 @@ const INTEGRITY_LIMIT: u64 = 1 << 52;
 /// Bit in the first byte of a packet that marks a long header.
 const LONG_HEADER: u8 = 0x80;
 
-/// The base for the keys of one encryption level.
+/// The secret from which one encryption level's keys are derived.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Secret(u64);
 
 impl Secret {
-    /// For the first packets to this connection ID.
+    /// The secret for Initial packets.
     pub(super) fn initial(id: &ConnectionId) -> Self {
         Self(digest(1, id))
     }
 
-    /// The keys of the handshake. Each connection has its own, because the client's transport parameters contain
-    /// the connection ID.
+    /// The secret for Handshake packets. It is unique per connection because the client's transport
+    /// parameters contain its connection ID.
     pub(super) fn handshake(client_params: &[u8]) -> Self {
         Self(digest(2, client_params))
     }
@@ -52,17 +53,17 @@ impl Secret {
     }
 }
 
-/// Authenticates packets and tokens without encrypting them. Header protection is real, so that a header
-/// looks random under a wrong key, as with TLS.
+/// Authenticates packets and tokens without encrypting them. The first header byte is still masked, so that
+/// it decodes to garbage under the wrong key, as it would with TLS.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NullKey(pub(super) u64);
 
 impl NullKey {
-    /// A tag that changes with the key, the packet number, and any change within one word of header or body.
+    /// Computes a tag that depends on the key and packet number and detects any single-word corruption.
     fn tag(self, number: u64, header: &[u8], body: &[u8]) -> [u8; TAG_BYTES] {
-        let seen =
+        let sum =
             checksum(header).rotate_left(32).wrapping_add(checksum(body)).wrapping_add(body.len() as u64);
-        let check = mix(mix(self.0 ^ mix(number)).wrapping_add(seen));
+        let check = mix(mix(self.0 ^ mix(number)).wrapping_add(sum));
         let mut tag = [0; TAG_BYTES];
         tag[..8].copy_from_slice(&check.to_le_bytes());
         tag
@@ -136,12 +137,12 @@ impl HeaderKey for NullKey {
     }
 }
 
-/// A hash for short inputs. Different inputs give different values.
+/// A well-mixed, non-cryptographic hash for short inputs.
 pub(super) fn digest(seed: u64, bytes: &[u8]) -> u64 {
     words(bytes).fold(mix(seed ^ (bytes.len() as u64) << 8), |state, word| mix(state ^ word))
 }
 
-/// A checksum for long inputs. It is much faster, but ignores the order of words.
+/// Much faster than [`digest`] on long inputs, but insensitive to word order.
 fn checksum(bytes: &[u8]) -> u64 {
     words(bytes).fold(0, u64::wrapping_add)
 }
@@ -178,6 +179,7 @@ mod tests {
                 assert_eq!(packet, b"what it says"[..]);
                 assert!(from.remote.decrypt(phase, &HEADER, &mut sealed(&*from.local, phase, b"")).is_err());
             }
+
             secret = secret.next();
             let later = secret.packet_keys(Side::Server);
             let mut packet = sealed(&*client.local, phase, b"what it says");
@@ -194,18 +196,22 @@ mod tests {
         let opens = |number, header: &[u8], packet: &[u8]| {
             key.decrypt(number, header, &mut BytesMut::from(packet)).is_ok()
         };
+
         assert!(opens(7, &HEADER, &packet));
         assert!(!opens(8, &HEADER, &packet));
+
         for bit in 0..8 * packet.len() {
             let mut changed = packet.clone();
             changed[bit / 8] ^= 1 << (bit % 8);
             assert!(!opens(7, &HEADER, &changed));
         }
+
         for bit in 0..8 * HEADER.len() {
             let mut changed = HEADER;
             changed[bit / 8] ^= 1 << (bit % 8);
             assert!(!opens(7, &changed, &packet));
         }
+
         for end in 0..packet.len() {
             assert!(!opens(7, &HEADER, &packet[..end]));
         }
@@ -217,21 +223,24 @@ mod tests {
             let keys = Secret::initial(&ConnectionId::new(&[number; 8])).keys(Side::Server);
             keys.header.local
         };
-        let mut odd = 0;
+
+        let mut invalid = 0;
         for number in 0..=255 {
             let mut packet: Vec<u8> = (0..60).map(|index| index ^ number).collect();
             packet[0] = 0xc1;
             let plain = packet.clone();
             header(1).encrypt(20, &mut packet);
             assert_eq!(packet[0] & 0xf0, 0xc0, "the packet type stays readable");
-            let mut foreign = packet.clone();
-            header(2).decrypt(20, &mut foreign);
-            odd += usize::from(foreign[0] & 0x0c != 0);
+
+            let mut wrong_key = packet.clone();
+            header(2).decrypt(20, &mut wrong_key);
+            invalid += usize::from(wrong_key[0] & 0x0c != 0);
+
             header(1).decrypt(20, &mut packet);
             assert_eq!(packet, plain);
         }
-        // The expected value is 3/4 of 256, which is 192. The limits are five standard deviations of sqrt(256
-        // · 3 / 16).
-        assert!((157..=227).contains(&odd), "{odd} of 256 set reserved bits");
+
+        // We expect 3/4 of 256 = 192, give or take five standard deviations of √(256 · 3/16).
+        assert!((157..=227).contains(&invalid), "{invalid} of 256 set reserved bits");
     }
 }

@@ -1,6 +1,9 @@
+//! The handshake state machine of the [null crypto provider](super), which mimics TLS message sizes in
+//! simulations without encrypting anything.
+
 use std::{any::Any, io::Cursor, sync::Arc};
 
-use crate::{node_named, server_name};
+use crate::{parse_server_name, server_name};
 use quinn_proto::{
     ConnectError, ConnectionId, Side, TransportError, TransportErrorCode,
     crypto::{
@@ -13,12 +16,12 @@ use rumormill_protocol::NodeId;
 
 use super::{flight::Flight, keys::Secret};
 
-/// TLS alert for a message at the wrong time.
+/// TLS alert for an out-of-sequence message.
 const UNEXPECTED_MESSAGE: u8 = 10;
-/// TLS alert for a certificate with another name than the dialled one.
+/// TLS alert for a certificate that doesn't match the dialed name.
 const BAD_CERTIFICATE: u8 = 42;
 
-/// Creates the handshakes of a node.
+/// A node's client and server crypto configuration.
 pub(super) struct NullIdentity(pub(super) NodeId);
 
 impl ClientConfig for NullIdentity {
@@ -28,7 +31,7 @@ impl ClientConfig for NullIdentity {
         server_name: &str,
         params: &TransportParameters,
     ) -> Result<Box<dyn Session>, ConnectError> {
-        let dialed = node_named(server_name);
+        let dialed = parse_server_name(server_name);
         let dialed = dialed.ok_or_else(|| ConnectError::InvalidServerName(server_name.into()))?;
         Ok(Box::new(Handshake::dial(self.0, dialed, encode(params))))
     }
@@ -53,7 +56,7 @@ impl ServerConfig for NullIdentity {
 struct Handshake {
     side: Side,
     me: NodeId,
-    /// The expected node at the other end. `None` for accepted connections.
+    /// The peer we expect, for outgoing connections.
     dialed_peer: Option<NodeId>,
     peer: Option<NodeId>,
     /// Our transport parameters, until they are sent.
@@ -62,15 +65,15 @@ struct Handshake {
     /// The secret from which the current keys are derived.
     secret: Secret,
     /// The next part of the handshake that this end sends.
-    next_to_send: Option<Due>,
-    /// The next flight from the peer. `None` after the handshake.
+    next_to_send: Option<NextWrite>,
+    /// The next flight expected from the peer, or `None` once the handshake is complete.
     awaited_flight: Option<Flight>,
-    /// The bytes of this flight that have arrived.
+    /// The bytes of `awaited_flight` received so far.
     received: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Due {
+enum NextWrite {
     ClientHello,
     /// The keys for handshake packets. A server also writes its ServerHello.
     HandshakeKeys,
@@ -88,7 +91,7 @@ impl Handshake {
             secret: Secret::handshake(&params),
             params,
             peer_params: Vec::new(),
-            next_to_send: Some(Due::ClientHello),
+            next_to_send: Some(NextWrite::ClientHello),
             awaited_flight: Some(Flight::ServerHello),
             received: Vec::new(),
         }
@@ -109,8 +112,7 @@ impl Handshake {
         }
     }
 
-    /// Rejects a peer that is not the dialled node. The error text is that of TLS, because it is sent to the
-    /// peer.
+    /// Rejects any peer but the one we dialed. The reason goes on the wire, so it must match rustls exactly.
     fn verify_peer(&self, peer: NodeId) -> Result<(), TransportError> {
         let Some(dialed) = self.dialed_peer.filter(|&dialed| dialed != peer) else { return Ok(()) };
         let reason = format!(
@@ -153,31 +155,36 @@ impl Session for Handshake {
         let Some(awaited) = self.awaited_flight else {
             return Err(alert(UNEXPECTED_MESSAGE, "the handshake is complete".into()));
         };
+
         self.received.extend_from_slice(buf);
         let Some(content) = awaited.read(&self.received) else { return Ok(false) };
-        if awaited == Flight::ServerProof {
+
+        // Like TLS, reject a bad certificate without waiting for the rest of the flight.
+        if awaited == Flight::ServerAuth {
             self.verify_peer(content.node)?;
         }
         if content.missing > 0 {
             return Ok(false);
         }
+
         (self.next_to_send, self.awaited_flight) = match awaited {
             Flight::ClientHello => {
                 self.secret = Secret::handshake(content.params);
                 self.peer_params = content.params.to_vec();
-                (Some(Due::HandshakeKeys), Some(Flight::ClientProof))
+                (Some(NextWrite::HandshakeKeys), Some(Flight::ClientAuth))
             }
-            Flight::ServerHello => (Some(Due::HandshakeKeys), Some(Flight::ServerProof)),
-            Flight::ServerProof => {
+            Flight::ServerHello => (Some(NextWrite::HandshakeKeys), Some(Flight::ServerAuth)),
+            Flight::ServerAuth => {
                 self.peer_params = content.params.to_vec();
                 self.peer = Some(content.node);
-                (Some(Due::ApplicationKeys), None)
+                (Some(NextWrite::ApplicationKeys), None)
             }
-            Flight::ClientProof => {
+            Flight::ClientAuth => {
                 self.peer = Some(content.node);
                 (None, None)
             }
         };
+
         self.received = Vec::new();
         Ok(false)
     }
@@ -191,22 +198,23 @@ impl Session for Handshake {
 
     fn write_handshake(&mut self, buf: &mut Vec<u8>) -> Option<Keys> {
         match (self.next_to_send.take()?, self.side) {
-            (Due::ClientHello, _) => {
+            (NextWrite::ClientHello, _) => {
                 Flight::ClientHello.write(self.me, &self.params, buf);
                 self.params = Vec::new();
                 return None;
             }
-            (Due::HandshakeKeys, Side::Client) => {}
-            (Due::HandshakeKeys, Side::Server) => {
+            (NextWrite::HandshakeKeys, Side::Client) => {}
+            (NextWrite::HandshakeKeys, Side::Server) => {
                 Flight::ServerHello.write(self.me, &[], buf);
-                self.next_to_send = Some(Due::ApplicationKeys);
+                self.next_to_send = Some(NextWrite::ApplicationKeys);
             }
-            (Due::ApplicationKeys, Side::Client) => Flight::ClientProof.write(self.me, &[], buf),
-            (Due::ApplicationKeys, Side::Server) => {
-                Flight::ServerProof.write(self.me, &self.params, buf);
+            (NextWrite::ApplicationKeys, Side::Client) => Flight::ClientAuth.write(self.me, &[], buf),
+            (NextWrite::ApplicationKeys, Side::Server) => {
+                Flight::ServerAuth.write(self.me, &self.params, buf);
                 self.params = Vec::new();
             }
         }
+
         self.secret = self.secret.next();
         Some(self.secret.keys(self.side))
     }
@@ -245,8 +253,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_connection_end_is_small() {
-        // Other memory on the heap is released after the handshake, except the peer's parameters.
+    fn session_state_is_small() {
+        // Apart from the peer's parameters, all heap memory is freed after the handshake.
         assert!(size_of::<Handshake>() <= 192, "{} bytes", size_of::<Handshake>());
     }
 

@@ -1,11 +1,13 @@
+//! Fake keys for stateless resets and address validation.
+
 use quinn_proto::crypto::{AeadKey, CryptoError, HandshakeTokenKey, HmacKey};
 
 use super::keys::{NullKey, digest};
 
-/// The size of HMAC-SHA-256.
+/// The output size of HMAC-SHA-256.
 const SIGNATURE_BYTES: usize = 32;
 
-/// Signs stateless reset tokens. The signature only makes them different.
+/// Derives stateless reset tokens, which are distinct but not secret.
 pub(super) struct ResetKey;
 
 impl HmacKey for ResetKey {
@@ -49,6 +51,7 @@ mod tests {
             assert!(ResetKey.verify(&(id + 1).to_be_bytes(), &token).is_err());
             token
         };
+
         let mut tokens: Vec<_> = (0..10_000).map(token).map(|token| token[..16].to_vec()).collect();
         tokens.sort_unstable();
         tokens.dedup();

@@ -1,10 +1,13 @@
+//! A mock protocol controlled by the test.
+
 use std::{
     collections::VecDeque,
     sync::{Arc, Mutex, MutexGuard},
 };
 
 use rumormill_protocol::{
-    Command, DecodeError, LinkEvent, NodeId, Output, Protocol, Sizes, Start, Status, Time, View, Wire,
+    Command, ConnectionEvent, DecodeError, MessageSizes, NodeId, Output, Protocol, StartParams, Status, Time,
+    View, Wire,
 };
 
 /// A protocol that produces the given outputs and records its inputs.
@@ -24,11 +27,11 @@ struct Queues {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Input {
-    Link(NodeId, LinkEvent),
+    Link(NodeId, ConnectionEvent),
     Note(NodeId, Note),
 }
 
-/// A message with any bytes that do not begin with 0xff.
+/// An opaque message. Decoding fails if it starts with 0xff.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Note(pub(crate) Vec<u8>);
 
@@ -50,7 +53,7 @@ impl Protocol for Scripted {
     type Config = Script;
     type Message = Note;
 
-    fn new(config: &Script, _: &Start, _: Time) -> Self {
+    fn new(config: &Script, _: &StartParams, _: Time) -> Self {
         Self { script: config.clone() }
     }
 
@@ -58,7 +61,7 @@ impl Protocol for Scripted {
         self.script.queues().inputs.push((now, Input::Note(from, message)));
     }
 
-    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
+    fn handle_connection_event(&mut self, now: Time, peer: NodeId, link: ConnectionEvent) {
         self.script.queues().inputs.push((now, Input::Link(peer, link)));
     }
 
@@ -98,9 +101,9 @@ impl View for Scripted {
 }
 
 impl Wire for Note {
-    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         out.extend_from_slice(&self.0);
-        Sizes { payload: self.0.len(), compressed: self.0.len() }
+        MessageSizes { payload: self.0.len(), compressed: self.0.len() }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {

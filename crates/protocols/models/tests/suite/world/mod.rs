@@ -1,5 +1,4 @@
-//! A small simulated cluster for any protocol. Every message takes 1 ms. Messages are only lost if a node is
-//! cut off.
+//! A minimal simulator for protocol tests, with a fixed 1 ms latency and no loss outside partitions.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,26 +7,26 @@ use std::{
 };
 
 use rumormill_protocol::{
-    Cause, Command, Contact, Dot, Entry, Event, LinkEvent, NodeId, Output, Protocol, Purpose, Start, Status,
-    Tag, Time, WarmBoot, Wire, stream,
+    Command, ConnectionEvent, Contact, Dot, Entry, Event, MessageCategory, NodeId, Output, Protocol,
+    RandomStream, StartParams, Status, Time, WarmBoot, Wire, WriteMetadata, derive_seed,
 };
 
 pub(crate) const DELAY: Duration = Duration::from_millis(1);
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
-/// The number of writes of each node in the warm boot.
-pub(crate) const BOOTED: u64 = 3;
+/// Number of writes per node in the warm-boot state.
+pub(crate) const BOOT_VERSION: u64 = 3;
 
-enum Parcel {
+enum Input {
     Message(NodeId, Vec<u8>),
-    Link(NodeId, LinkEvent),
+    Link(NodeId, ConnectionEvent),
 }
 
 pub(crate) struct World<P: Protocol> {
     pub(crate) nodes: Vec<Option<P>>,
     pub(crate) now: Time,
     pub(crate) events: Vec<(Time, NodeId, Event)>,
-    /// The number of messages that protocols sent, by cause, even without a connection.
-    pub(crate) sent_by_cause: [usize; Cause::ALL.len()],
+    /// Messages sent per category, including undeliverable ones.
+    pub(crate) sent_by_category: [usize; MessageCategory::ALL.len()],
     config: P::Config,
     seed: u64,
     /// The writes that each generation of each node has applied.
@@ -35,26 +34,26 @@ pub(crate) struct World<P: Protocol> {
     generations: BTreeMap<NodeId, u32>,
     links: BTreeSet<(NodeId, NodeId)>,
     pins: BTreeSet<(NodeId, NodeId)>,
-    /// Nodes that can neither send nor receive.
-    cut_off: BTreeSet<NodeId>,
-    in_flight: BTreeMap<(Time, u64), (NodeId, Parcel)>,
+    /// Nodes on the far side of the partition.
+    isolated: BTreeSet<NodeId>,
+    in_flight: BTreeMap<(Time, u64), (NodeId, Input)>,
     sent: u64,
 }
 
 impl<P: Protocol> World<P> {
-    pub(crate) fn silent(count: u32, config: &P::Config, seed: u64) -> Self {
+    pub(crate) fn unstarted(count: u32, config: &P::Config, seed: u64) -> Self {
         let mut world = Self {
             nodes: Vec::new(),
             now: Time::ZERO,
             events: Vec::new(),
-            sent_by_cause: [0; Cause::ALL.len()],
+            sent_by_category: [0; MessageCategory::ALL.len()],
             config: config.clone(),
             seed,
             applied: BTreeSet::new(),
             generations: BTreeMap::new(),
             links: BTreeSet::new(),
             pins: BTreeSet::new(),
-            cut_off: BTreeSet::new(),
+            isolated: BTreeSet::new(),
             in_flight: BTreeMap::new(),
             sent: 0,
         };
@@ -64,19 +63,20 @@ impl<P: Protocol> World<P> {
 
     /// Creates a cluster with a warm boot, and runs it for two seconds.
     pub(crate) fn warm(count: u32, config: &P::Config, seed: u64) -> Self {
-        let mut world = Self::silent(count, config, seed);
-        let entries = (0..count).flat_map(|writer| (1..=BOOTED).map(move |counter| entry(writer, counter)));
+        let mut world = Self::unstarted(count, config, seed);
+        let entries =
+            (0..count).flat_map(|writer| (1..=BOOT_VERSION).map(move |counter| entry(writer, counter)));
         let warm = Arc::new(WarmBoot::new((0..count).map(contact).collect(), entries.collect()));
         for number in 0..count {
-            world.command(number, Command::Warm(Arc::clone(&warm)));
+            world.command(number, Command::WarmBoot(Arc::clone(&warm)));
         }
         world.run(Duration::from_secs(2));
         world
     }
 
     fn node(&self, me: NodeId, generation: u32) -> P {
-        let seed = stream(self.seed, Purpose::Protocol, Some(me)) ^ u64::from(generation);
-        P::new(&self.config, &Start { me, address: contact(me.0).address, generation, seed }, self.now)
+        let seed = derive_seed(self.seed, RandomStream::Protocol, Some(me)) ^ u64::from(generation);
+        P::new(&self.config, &StartParams { me, address: contact(me.0).address, generation, seed }, self.now)
     }
 
     pub(crate) fn command(&mut self, node: u32, command: Command) {
@@ -95,7 +95,7 @@ impl<P: Protocol> World<P> {
         self.command(node, Command::Join { seeds: seeds.iter().map(|&seed| contact(seed)).collect() });
     }
 
-    /// Ends a node without any message to the others.
+    /// Stops a node without notifying its peers.
     pub(crate) fn crash(&mut self, victim: u32) {
         let victim = NodeId(victim);
         self.nodes[victim.index()] = None;
@@ -107,7 +107,7 @@ impl<P: Protocol> World<P> {
     /// Restarts a crashed node. Its old connections end immediately.
     pub(crate) fn restart(&mut self, node: u32, generation: u32, seeds: &[u32]) {
         for peer in (0..self.nodes.len() as u32).map(NodeId) {
-            self.post(peer, DELAY, Parcel::Link(NodeId(node), LinkEvent::Down));
+            self.post(peer, DELAY, Input::Link(NodeId(node), ConnectionEvent::Down));
         }
         self.nodes[node as usize] = Some(self.node(NodeId(node), generation));
         self.generations.insert(NodeId(node), generation);
@@ -115,72 +115,72 @@ impl<P: Protocol> World<P> {
     }
 
     /// Moves a node to the other side of a partition, and closes its connections to this side.
-    pub(crate) fn cut_off(&mut self, node: u32) {
+    pub(crate) fn isolate(&mut self, node: u32) {
         let node = NodeId(node);
-        self.cut_off.insert(node);
-        let (broken, kept) = self.links.iter().partition(|(node, peer)| self.are_separate(*node, *peer));
+        self.isolated.insert(node);
+        let (broken, kept) = self.links.iter().partition(|(node, peer)| self.are_partitioned(*node, *peer));
         self.links = kept;
         let broken: BTreeSet<(NodeId, NodeId)> = broken;
         for (node, peer) in broken {
-            self.post(node, DELAY, Parcel::Link(peer, LinkEvent::Down));
-            self.post(peer, DELAY, Parcel::Link(node, LinkEvent::Down));
+            self.post(node, DELAY, Input::Link(peer, ConnectionEvent::Down));
+            self.post(peer, DELAY, Input::Link(node, ConnectionEvent::Down));
         }
     }
 
-    fn are_separate(&self, node: NodeId, peer: NodeId) -> bool {
-        self.cut_off.contains(&node) != self.cut_off.contains(&peer)
+    fn are_partitioned(&self, node: NodeId, peer: NodeId) -> bool {
+        self.isolated.contains(&node) != self.isolated.contains(&peer)
     }
 
     pub(crate) fn heal(&mut self) {
-        self.cut_off.clear();
+        self.isolated.clear();
     }
 
-    /// Delivers a message that no node of the cluster has sent.
-    pub(crate) fn hear(&mut self, node: u32, from: u32, bytes: &[u8]) {
-        self.post(NodeId(node), DELAY, Parcel::Message(NodeId(from), bytes.to_vec()));
+    /// Delivers raw bytes as if `from` had sent them.
+    pub(crate) fn inject(&mut self, node: u32, from: u32, bytes: &[u8]) {
+        self.post(NodeId(node), DELAY, Input::Message(NodeId(from), bytes.to_vec()));
     }
 
-    fn post(&mut self, to: NodeId, after: Duration, parcel: Parcel) {
+    fn post(&mut self, to: NodeId, after: Duration, input: Input) {
         self.sent += 1;
-        self.in_flight.insert((self.now + after, self.sent), (to, parcel));
+        self.in_flight.insert((self.now + after, self.sent), (to, input));
     }
 
     fn drain(&mut self, from: NodeId) {
         while let Some(output) = self.nodes[from.index()].as_mut().and_then(Protocol::poll_output) {
             match output {
-                Output::Connect(to) => {
+                Output::Pin(to) => {
                     self.pins.insert((from, to));
                     self.connect(from, to);
                 }
-                Output::Disconnect(to) => {
+                Output::Unpin(to) => {
                     self.pins.remove(&(from, to));
                     if !self.pins.contains(&(to, from)) && self.links.remove(&(from.min(to), from.max(to))) {
-                        self.post(from, DELAY, Parcel::Link(to, LinkEvent::Down));
-                        self.post(to, DELAY, Parcel::Link(from, LinkEvent::Down));
+                        self.post(from, DELAY, Input::Link(to, ConnectionEvent::Down));
+                        self.post(to, DELAY, Input::Link(from, ConnectionEvent::Down));
                     }
                 }
-                Output::Release(to) => {
+                Output::Close(to) => {
                     if !self.pins.contains(&(from, to)) && self.links.remove(&(from.min(to), from.max(to))) {
-                        self.post(from, DELAY, Parcel::Link(to, LinkEvent::Down));
-                        self.post(to, DELAY, Parcel::Link(from, LinkEvent::Down));
+                        self.post(from, DELAY, Input::Link(to, ConnectionEvent::Down));
+                        self.post(to, DELAY, Input::Link(from, ConnectionEvent::Down));
                     }
                 }
-                Output::Send { to, cause, message, .. } => {
-                    assert!(to != from, "a node sends itself nothing");
-                    self.sent_by_cause[cause.index()] += 1;
+                Output::Send { to, category, message, .. } => {
+                    assert!(to != from, "a node must not send to itself");
+                    self.sent_by_category[category.index()] += 1;
                     let mut bytes = Vec::new();
                     assert_eq!(message.encode(&mut bytes), message.sizes());
                     if self.connect(from, to) {
-                        self.post(to, DELAY, Parcel::Message(from, bytes));
+                        self.post(to, DELAY, Input::Message(from, bytes));
                     }
                 }
-                Output::Event(event) => self.note(from, event),
-                Output::Introduce { .. } => {}
+                Output::Event(event) => self.record_event(from, event),
+                Output::SetAddress { .. } => {}
             }
         }
     }
 
-    fn note(&mut self, node: NodeId, event: Event) {
+    fn record_event(&mut self, node: NodeId, event: Event) {
         if let Event::Applied(dot) = event {
             let generation = self.generations.get(&node).copied().unwrap_or(0);
             assert!(self.applied.insert((node, generation, dot)), "{node} applied {dot:?} twice");
@@ -188,20 +188,22 @@ impl<P: Protocol> World<P> {
         self.events.push((self.now, node, event));
     }
 
-    /// Returns whether there is a connection. Creates one if possible, and reports it to both nodes.
+    /// Connects two nodes if necessary and possible. Returns whether they are connected.
     fn connect(&mut self, from: NodeId, to: NodeId) -> bool {
         let link = (from.min(to), from.max(to));
         if self.links.contains(&link) {
             return true;
         }
+
         let is_gone = self.nodes.get(to.index()).is_none_or(Option::is_none);
-        if is_gone || self.are_separate(from, to) {
-            self.post(from, DIAL_TIMEOUT, Parcel::Link(to, LinkEvent::DialFailed));
+        if is_gone || self.are_partitioned(from, to) {
+            self.post(from, DIAL_TIMEOUT, Input::Link(to, ConnectionEvent::DialFailed));
             return false;
         }
+
         self.links.insert(link);
-        self.post(from, DELAY, Parcel::Link(to, LinkEvent::Up));
-        self.post(to, DELAY, Parcel::Link(from, LinkEvent::Up));
+        self.post(from, DELAY, Input::Link(to, ConnectionEvent::Up));
+        self.post(to, DELAY, Input::Link(from, ConnectionEvent::Up));
         true
     }
 
@@ -212,12 +214,13 @@ impl<P: Protocol> World<P> {
             let timers =
                 timers.filter_map(|(number, node)| Some((node.as_ref()?.poll_timeout()?, NodeId(number))));
             let timer = timers.min();
-            let parcel = self.in_flight.keys().next().map(|(at, _)| *at);
-            let next = timer.map(|(at, _)| at).into_iter().chain(parcel).min().filter(|at| *at <= end);
+            let input = self.in_flight.keys().next().map(|(at, _)| *at);
+            let next = timer.map(|(at, _)| at).into_iter().chain(input).min().filter(|at| *at <= end);
             let Some(next) = next else { break };
             self.now = self.now.max(next);
+
             let woken = match timer {
-                Some((at, woken)) if parcel.is_none_or(|parcel| at < parcel) => {
+                Some((at, woken)) if input.is_none_or(|input| at < input) => {
                     let now = self.now;
                     if let Some(node) = &mut self.nodes[woken.index()] {
                         node.handle_timeout(now);
@@ -225,32 +228,33 @@ impl<P: Protocol> World<P> {
                     woken
                 }
                 _ => {
-                    let (_, (to, parcel)) = self.in_flight.pop_first().expect("a parcel came first");
-                    self.deliver(to, parcel);
+                    let (_, (to, input)) = self.in_flight.pop_first().expect("an input is due");
+                    self.deliver(to, input);
                     to
                 }
             };
             self.drain(woken);
         }
+
         self.now = end;
     }
 
-    fn deliver(&mut self, to: NodeId, parcel: Parcel) {
+    fn deliver(&mut self, to: NodeId, input: Input) {
         let now = self.now;
         let Some(node) = &mut self.nodes[to.index()] else { return };
-        match parcel {
+        match input {
             // The peer has connected in the meantime.
-            Parcel::Link(peer, LinkEvent::DialFailed)
+            Input::Link(peer, ConnectionEvent::DialFailed)
                 if self.links.contains(&(to.min(peer), to.max(peer))) => {}
-            Parcel::Link(peer, link) => {
-                node.handle_link(now, peer, link);
-                // A node that requested a permanent connection dials again.
+            Input::Link(peer, link) => {
+                node.handle_connection_event(now, peer, link);
+                // Pinned connections are redialed.
                 self.drain(to);
-                if link != LinkEvent::Up && self.pins.contains(&(to, peer)) {
+                if link != ConnectionEvent::Up && self.pins.contains(&(to, peer)) {
                     self.connect(to, peer);
                 }
             }
-            Parcel::Message(from, bytes) => {
+            Input::Message(from, bytes) => {
                 if let Ok(message) = P::Message::decode(&bytes) {
                     node.handle_message(now, from, message);
                 }
@@ -258,11 +262,14 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// Runs the cluster for this time, and returns the number of messages with these causes.
-    pub(crate) fn count(&mut self, duration: Duration, causes: &[Cause]) -> usize {
-        let before = self.sent_by_cause;
+    /// Runs the cluster for this time, and returns the number of messages with these categories.
+    pub(crate) fn count(&mut self, duration: Duration, categories: &[MessageCategory]) -> usize {
+        let before = self.sent_by_category;
         self.run(duration);
-        causes.iter().map(|cause| self.sent_by_cause[cause.index()] - before[cause.index()]).sum()
+        categories
+            .iter()
+            .map(|category| self.sent_by_category[category.index()] - before[category.index()])
+            .sum()
     }
 
     pub(crate) fn live(&self) -> impl Iterator<Item = (u32, &P)> {
@@ -275,7 +282,7 @@ impl<P: Protocol> World<P> {
         others.map(|(_, node)| node.view().status(NodeId(member))).collect()
     }
 
-    /// The versions up to which live nodes have the writes of `writer`.
+    /// The distinct versions of `writer` across all live nodes.
     pub(crate) fn versions(&self, writer: u32) -> BTreeSet<u64> {
         self.live().map(|(_, node)| node.view().version(NodeId(writer))).collect()
     }
@@ -286,8 +293,8 @@ impl<P: Protocol> World<P> {
         seen.map(|(at, observer, _)| (*observer, *at)).collect()
     }
 
-    /// The number of suspicions and declarations of death, over all nodes.
-    pub(crate) fn alarms(&self) -> usize {
+    /// Total number of `Suspected` and `DeclaredDead` events.
+    pub(crate) fn failure_event_count(&self) -> usize {
         let alarm = |event: &Event| matches!(event, Event::Suspected(_) | Event::DeclaredDead(_));
         self.events.iter().filter(|(.., event)| alarm(event)).count()
     }
@@ -304,7 +311,7 @@ fn entry(writer: u32, counter: u64) -> Entry {
         dot: Dot { writer: NodeId(writer), counter },
         key,
         value: Arc::from([writer as u8; 100]),
-        tag: Tag::default(),
+        metadata: WriteMetadata::default(),
     }
 }
 
@@ -312,8 +319,8 @@ pub(crate) const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// Returns the only value of a set. Fails if there are several.
+/// Returns a set's only element, or panics.
 pub(crate) fn only<T: Copy + std::fmt::Debug + Ord>(all: &BTreeSet<T>) -> T {
     assert_eq!(all.len(), 1, "{all:?}");
-    *all.first().expect("there is one")
+    *all.first().expect("the set has one element")
 }

@@ -1,41 +1,41 @@
-//! The partners of a suspect check it at the same time.
+//! Parallel confirmation of suspicions by the suspect's neighbors.
 //!
-//! A node makes one probe after the other, and waits longer for each if many fail. After a mass crash,
-//! confirmations would wait for these probes. So a node pings all its suspected partners in each period,
-//! and confirms the suspicion of those that stay silent.
+//! Regular probes are sequential and slow down when many of them fail, which would delay confirmations after
+//! a mass failure. Instead, we ping every suspected neighbor each period and confirm the suspicion if it
+//! doesn't respond.
 
 use std::time::Duration;
 
-use rumormill_protocol::{Cause, Channel, NodeId, Status};
+use rumormill_protocol::{Channel, MessageCategory, NodeId, Status};
 
-use super::probe::UNNUMBERED;
+use super::probe::NON_PROBE_PING_SEQ;
 use crate::{membership::Membership, node::Context};
 
-/// The number of protocol periods for which a suspect must be silent before a partner confirms the suspicion.
-/// It has missed a ping by then.
+/// Protocol periods of silence before we confirm a suspicion, enough for the suspect to have missed a ping.
 const SILENT_PERIODS: u32 = 2;
 
-/// The number of protocol periods after a late wake-up in which a node confirms nothing.
+/// Protocol periods after a late wakeup during which we don't confirm suspicions.
 const RECOVERY_PERIODS: u32 = 3;
 
-/// The shortest time that a suspect has to answer its last ping.
+/// Minimum timeout for the final ping to a suspect.
 const LAST_PING_WAIT_MIN: Duration = Duration::from_millis(10);
 
-/// The number of silent peers that a node pings to learn whether a cut has ended.
+/// Number of unresponsive peers to ping when checking whether a partition has healed.
 const WITNESSES: usize = 3;
-/// The number of mean round trips that a suspect has to answer its last ping.
+/// Timeout for the final ping to a suspect, in smoothed RTTs.
 const LAST_PING_ROUND_TRIPS: u32 = 3;
 
 impl Membership {
-    /// Pings each suspected partner.
-    /// The ping tells it of the suspicion, and does not wait for the stream's back-off after an outage.
+    /// Pings every suspected neighbor. The ping carries the suspicion, and is sent as a datagram to bypass
+    /// the stream's retransmission backoff after an outage.
     pub(crate) fn check_suspects(&mut self, cx: &mut Context) {
-        if self.suspicions.next().is_none() || !cx.config.neighbors_decide() {
+        if self.suspicions.next().is_none() || !cx.config.only_neighbors_confirm() {
             return;
         }
+
         for peer in cx.connected_neighbors() {
             if self.suspects(cx, peer) {
-                self.ping(cx, peer, Channel::Datagram, UNNUMBERED, Cause::Probe);
+                self.ping(cx, peer, Channel::Datagram, NON_PROBE_PING_SEQ, MessageCategory::Probe);
                 if self.has_stayed_silent(cx, peer) {
                     self.confirm(cx, peer);
                 }
@@ -43,55 +43,61 @@ impl Membership {
         }
     }
 
-    /// Pings a suspect just before the verdict, and extends the suspicion for the answer. Returns whether it did.
-    /// An outage may have ended since the last period, and the member would then be declared dead although
-    /// it is reachable. Without a connection to the suspect, this node pings other silent peers,
-    /// whose answers would show the end of the outage.
+    /// Pings a suspect one last time before declaring it dead, extending the timeout to allow for the ack.
+    /// Returns whether the timeout was extended.
+    ///
+    /// This catches outages that ended since the last period. If we aren't connected to the suspect, we ping
+    /// other unresponsive peers instead, since their acks would also show that the outage is over.
     pub(super) fn send_last_ping(&mut self, cx: &mut Context, member: NodeId) -> bool {
-        if !cx.config.neighbors_decide() || !self.suspects(cx, member) {
+        if !cx.config.only_neighbors_confirm() || !self.suspects(cx, member) {
             return false;
         }
-        let targets = if cx.links.is_up(member) { vec![member] } else { self.witnesses(cx) };
+
+        let targets = if cx.links.is_up(member) { vec![member] } else { self.unresponsive_peers(cx) };
         let wait =
             (LAST_PING_ROUND_TRIPS * cx.round_trip).max(LAST_PING_WAIT_MIN).min(cx.config.probe_timeout);
-        if targets.is_empty() || !self.suspicions.claim_last_ping(member, cx.now + wait) {
+        if targets.is_empty() || !self.suspicions.try_start_last_ping(member, cx.now + wait) {
             return false;
         }
-        // Many suspicions can end together.
-        let has_asked = !cx.links.is_up(member) && self.witnesses_pinged_at.replace(cx.now) == Some(cx.now);
-        if !has_asked {
+
+        // Many suspicions can expire at once, but the witnesses only need one ping.
+        let already_pinged =
+            !cx.links.is_up(member) && self.witnesses_pinged_at.replace(cx.now) == Some(cx.now);
+        if !already_pinged {
             for target in targets {
-                self.ping(cx, target, Channel::Datagram, UNNUMBERED, Cause::Probe);
+                self.ping(cx, target, Channel::Datagram, NON_PROBE_PING_SEQ, MessageCategory::Probe);
             }
         }
+
         true
     }
 
-    /// Some connected peers that this node suspects or has declared dead. Empty unless there are several, which points to a cut.
-    pub(super) fn witnesses(&self, cx: &Context) -> Vec<NodeId> {
+    /// Returns a few connected peers that are suspect or dead, if there are enough to suggest a partition.
+    pub(super) fn unresponsive_peers(&self, cx: &Context) -> Vec<NodeId> {
         let silent: Vec<NodeId> =
             cx.links.peers().filter(|peer| self.is_suspect_or_dead(cx, *peer)).take(WITNESSES).collect();
         if silent.len() > 1 { silent } else { Vec::new() }
     }
 
-    /// Pings each dead member whose connection has not ended. After a short outage, it then refutes its death within one period.
+    /// Pings dead members that are still connected, so they can refute within one period of a short outage.
     pub(crate) fn check_recently_dead(&mut self, cx: &mut Context) {
-        if cx.reconnect.is_empty() || !cx.config.is_sticky() {
+        if cx.reconnect.is_empty() || !cx.config.has_persistent_neighbors() {
             return;
         }
+
         let dead: Vec<NodeId> =
             cx.links.peers().filter(|peer| cx.members.status(*peer) == Status::Dead).collect();
         for peer in dead {
-            self.ping(cx, peer, Channel::Datagram, UNNUMBERED, Cause::Reconnect);
+            self.ping(cx, peer, Channel::Datagram, NON_PROBE_PING_SEQ, MessageCategory::Reconnect);
         }
     }
 
-    /// Whether this node suspects a member, openly or among the partners of the member.
+    /// Whether we suspect `member`, either locally or cluster-wide.
     pub(super) fn suspects(&self, cx: &Context, member: NodeId) -> bool {
-        cx.members.status(member) == Status::Suspect || self.locally_suspected_as(cx, member).is_some()
+        cx.members.status(member) == Status::Suspect || self.local_suspicion(cx, member).is_some()
     }
 
-    /// Whether a suspect has sent nothing since the suspicion began, although this node could have received it.
+    /// Whether a suspect has been silent since the suspicion began, and we were able to receive.
     fn has_stayed_silent(&self, cx: &Context, member: NodeId) -> bool {
         let period = cx.config.protocol_period;
         let Some(since) = self.suspicions.started_at(member) else { return false };
@@ -101,8 +107,8 @@ impl Membership {
             && !cx.stall.is_blocked()
     }
 
-    /// Confirms a suspicion. If another node agrees, the suspected partners of the member count as confirmations
-    /// too, because they cannot send any (the implicit alerts of Rapid, ATC 2018, section 4.2).
+    /// Confirms a suspicion. If another node agrees, the member's suspected neighbors count as confirmations
+    /// too, since they can't send their own (Rapid's implicit alerts, ATC 2018, section 4.2).
     fn confirm(&mut self, cx: &mut Context, member: NodeId) {
         let suspect = cx.members.state(member).with(Status::Suspect);
         let me = cx.start.me;
@@ -110,6 +116,7 @@ impl Membership {
         if !accusers.contains(&me) {
             self.suspect_locally(cx, member);
         }
+
         if self.suspicions.accusers_if_unconfirmed(member, suspect).is_some_and(|accusers| accusers.len() > 1)
         {
             for neighbor in cx.neighbors_of(member) {

@@ -1,4 +1,6 @@
-//! Lifeguard (Dadgar, Phillips, Currey, arXiv 1707.00788): a node that receives few acks checks whether it is itself at fault.
+//! Local health awareness from Lifeguard (Dadgar, Phillips and Currey, arXiv 1707.00788).
+//!
+//! A node that misses many acks may itself be the problem, so it backs off.
 
 use std::time::Duration;
 
@@ -6,13 +8,13 @@ use rumormill_protocol::Time;
 
 use crate::{membership::Membership, node::Context};
 
-/// The greatest local health score (the paper's S).
+/// Maximum local health score (S in the paper).
 const SCORE_MAX: u8 = 8;
 
-/// A helper sends a nack if no ack has come after this fraction of the probe's remaining time.
+/// Fraction of the probe's remaining time after which an indirect prober sends a nack.
 const NACK_TIMEOUT_FRACTION: f64 = 0.8;
 
-/// A node that wakes at least `probe_timeout / LATE_WAKE_DIVISOR` late suspects nobody because of the current probe.
+/// Waking up at least `probe_timeout / LATE_WAKE_DIVISOR` late invalidates the current probe.
 const LATE_WAKE_DIVISOR: u32 = 4;
 
 /// The local health score of a node, from 0 (healthy) to [`SCORE_MAX`] (section 4.1).
@@ -20,38 +22,39 @@ const LATE_WAKE_DIVISOR: u32 = 4;
 pub(crate) struct Health(u8);
 
 impl Health {
-    /// A probe was acknowledged.
+    /// Records a successful probe.
     pub(crate) fn improve(&mut self) {
         self.0 = self.0.saturating_sub(1);
     }
 
-    /// There are `signs` that this node is at fault: a failed probe, a silent helper, or a suspicion of this node.
+    /// Raises the score by one for each sign of local trouble: a failed probe, a missed nack or a suspicion
+    /// against this node.
     pub(crate) fn worsen(&mut self, signs: u8) {
         self.0 = self.0.saturating_add(signs).min(SCORE_MAX);
     }
 
-    /// Multiplies a duration of the failure detector by the score plus one.
+    /// Multiplies a timeout or interval by the score plus one.
     pub(crate) fn scale_timeout(self, time: Duration) -> Duration {
         time * (u32::from(self.0) + 1)
     }
 }
 
-/// How long a helper waits for an ack. `left` is the rest of the probe's time when the node asks its helpers.
+/// How long an indirect prober waits for an ack, given the time `left` in the probe when it was requested.
 pub(crate) fn nack_timeout(left: Duration) -> Duration {
     left.mul_f64(NACK_TIMEOUT_FRACTION)
 }
 
 impl Membership {
-    /// Discounts the current probe and extends all suspicions if this node woke up late.
+    /// Invalidates the current probe and extends all suspicions if we woke up late.
     ///
-    /// Such a node was not running, or its machine is overloaded, so the silence of others means nothing.
-    /// The health score rises too, so that the node probes less often. Otherwise each late ack would add
-    /// to the overload. While the operating system blocks its packets, the node does not probe,
-    /// and nothing is corrected here.
+    /// We were suspended or overloaded, so other members' silence means nothing. The health score rises too,
+    /// because probing at the full rate would add to the overload. Does nothing while probing is stalled on a
+    /// blocked socket.
     pub(crate) fn compensate_late_wake(&mut self, cx: &Context, planned: Option<Time>) {
         if !cx.stall.may_probe() || !cx.config.lifeguard.probe {
             return;
         }
+
         let late = planned.map_or(Duration::ZERO, |planned| cx.now.since(planned.max(self.woke_late_at)));
         if late >= cx.config.probe_timeout / LATE_WAKE_DIVISOR {
             self.woke_late_at = cx.now;
@@ -61,7 +64,7 @@ impl Membership {
         }
     }
 
-    /// The operating system sends the blocked packets now. A ping among them gets its full time.
+    /// Restarts the probe timeout when the socket unblocks, since the ping is only being sent now.
     pub(crate) fn resume_probe(&mut self, cx: &Context) {
         if !cx.stall.may_probe() {
             self.prober.restart_timeout(cx.now, self.health.scale_timeout(cx.config.probe_timeout));
@@ -74,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn health_stays_in_its_bounds_and_multiplies_times_by_the_score_plus_one() {
+    fn score_is_bounded_and_scales_timeouts() {
         let second = Duration::from_secs(1);
         let mut health = Health::default();
         health.improve();

@@ -1,10 +1,11 @@
-//! Silence from everybody at once means that this node is cut off, not that all others are dead.
+//! Handling of isolation and healed partitions.
 //!
-//! An isolated node still declares others dead, since it may be the last one left. It tells nobody. As soon as it hears from
-//! anybody, it withdraws all such verdicts, and learns from the others who is dead.
+//! If every peer goes silent at once, we have probably lost connectivity. An isolated node still declares
+//! members dead, since it may really be the last one left, but doesn't broadcast that. As soon as it hears
+//! from a peer, it withdraws those declarations and relearns the failures from the cluster.
 //!
-//! Nodes that are cut off together cannot know it until some of the others refute their deaths.
-//! For a while after that, a reported death counts as a suspicion only, which the member can refute.
+//! A group of nodes can't tell that it was partitioned until supposedly dead members start refuting. For a
+//! while after that, `Dead` updates are treated as suspicions so that the rest can refute too.
 
 use std::time::Duration;
 
@@ -13,26 +14,26 @@ use rumormill_protocol::{Event, NodeId, Status, Time};
 
 use crate::{
     membership::{Membership, handle_state_change},
-    node::{Context, NodePart},
+    node::{Context, Subsystem},
     wire::Update,
 };
 
-/// The shortest silence, in protocol periods, after which a node counts as isolated. A healthy node hears at least the answers
-/// to its own probes.
+/// Minimum number of silent protocol periods before we consider ourselves isolated. A healthy node would at
+/// least receive acks to its own probes.
 const SILENT_PERIODS: u32 = 4;
 
-/// The approximate number of nodes that contact a member whose reported death they doubt.
+/// Expected number of nodes that contact a member to verify a questionable `Dead` update.
 const VERIFYING_NODES: f64 = 8.0;
 
-/// The decisions of a node since it last heard from another.
+/// State for detecting isolation and undoing its effects.
 #[derive(Debug, Default)]
 pub(crate) struct Isolation {
     heard_at: Time,
-    /// Members that it suspected openly or declared dead, in the order of the decisions.
+    /// Members we marked suspect or dead since we last heard from a peer, in order.
     accused_members: Vec<NodeId>,
-    /// The last member that refuted its death, and when.
+    /// The member that most recently refuted being dead, and when.
     last_return: Option<(NodeId, Time)>,
-    /// Until when deaths are doubted.
+    /// `Dead` updates are treated as suspicions until this time.
     suspects_partition_until: Time,
 }
 
@@ -41,7 +42,7 @@ impl Isolation {
         self.accused_members.push(member);
     }
 
-    /// Whether several members, or `peer` alone, refuted their deaths less than `timeout` ago.
+    /// Whether a partition healed recently, or `peer` refuted being dead within the last `timeout`.
     pub(super) fn suspects_partition(&self, now: Time, peer: NodeId, timeout: Duration) -> bool {
         now < self.suspects_partition_until
             || self.last_return.is_some_and(|(member, at)| member == peer && now.since(at) <= timeout)
@@ -49,31 +50,32 @@ impl Isolation {
 }
 
 impl Membership {
-    /// Notes that this node is not isolated, because it heard from another node or could not receive anything.
-    /// Returns the members that it judged during the silence.
+    /// Resets the isolation timer, because we heard from a peer or were unable to receive. Returns the
+    /// members we accused during the silence.
     pub(crate) fn end_isolation(&mut self, now: Time) -> Vec<NodeId> {
         self.isolation.heard_at = now;
         std::mem::take(&mut self.isolation.accused_members)
     }
 
-    /// Whether this node has heard from nobody for as long as a suspicion lasts.
+    /// Whether we haven't heard from any peer for a whole suspicion timeout.
     pub(in crate::membership) fn is_isolated(&self, cx: &Context) -> bool {
         let silence = cx.now.since(self.isolation.heard_at);
         silence >= cx.config.protocol_period * SILENT_PERIODS
-            && silence >= cx.shortest_suspicion()
+            && silence >= cx.min_suspicion_timeout()
             && !cx.stall.is_blocked()
     }
 
-    /// A message or a connection came from another node.
+    /// Records a message or connection from any peer.
     pub(crate) fn record_contact(&mut self, cx: &mut Context) {
         if cx.now.since(self.isolation.heard_at) < cx.config.protocol_period {
-            // The usual case avoids the logarithm in `is_isolated`.
+            // Fast path that avoids the logarithm in `is_isolated`.
             self.isolation.accused_members.clear();
             self.isolation.heard_at = cx.now;
             return;
         }
+
         let was_isolated = self.is_isolated(cx);
-        let judged = self.end_isolation(cx.now);
+        let accused = self.end_isolation(cx.now);
         if was_isolated {
             self.prober.invalidate_probe();
             for member in self.suspicions.members() {
@@ -81,15 +83,15 @@ impl Membership {
                 self.suspicions.forget(member);
                 self.withdraw(cx, member);
             }
-            for member in judged {
+            for member in accused {
                 self.withdraw(cx, member);
             }
         }
     }
 
-    /// Withdraws a suspicion or a death that this node has not spread.
+    /// Reverts a `Suspect` or `Dead` state that we haven't broadcast.
     fn withdraw(&mut self, cx: &mut Context, member: NodeId) {
-        if cx.members.state(member).is_refutable() {
+        if cx.members.state(member).is_suspect_or_dead() {
             self.link_queue.withdraw(member);
             self.piggyback.withdraw(member);
             cx.members_divergence.record_change(cx.now);
@@ -100,8 +102,10 @@ impl Membership {
         }
     }
 
-    /// A member refuted its death. If another member did so shortly before, a cut probably separated a group of nodes.
-    /// A member that was cut off alone has told nobody of any deaths.
+    /// Records that a member refuted being dead.
+    ///
+    /// Two members doing so in quick succession suggest a healed partition. A single one is no concern,
+    /// because an isolated node doesn't broadcast its `Dead` updates.
     pub(in crate::membership) fn record_return(&mut self, cx: &Context, member: NodeId) {
         let timeout = cx.refutation_timeout();
         let before = self.isolation.last_return.replace((member, cx.now));
@@ -111,7 +115,7 @@ impl Membership {
         self.record_partition_healed(cx);
     }
 
-    /// A cut has probably ended. All suspects get more time to refute, and this node doubts reported deaths for a while.
+    /// Gives all suspects more time to refute, and treats `Dead` updates as suspicions for a while.
     pub(super) fn record_partition_healed(&mut self, cx: &Context) {
         let timeout = cx.refutation_timeout();
         if cx.now >= self.isolation.suspects_partition_until {
@@ -120,7 +124,8 @@ impl Membership {
         self.isolation.suspects_partition_until = cx.now + timeout;
     }
 
-    /// Applies what a member table says. After a cut, each side has declared the other one dead. So this node doubts each death.
+    /// Applies an entry from a peer's member table. `Dead` entries are treated as suspicions, because after a
+    /// partition each side has declared the other dead.
     pub(crate) fn apply_table(&mut self, cx: &mut Context, from: NodeId, update: Update) {
         if cx.members.state(update.member).is_member() && update.state.status() == Status::Dead {
             self.apply_unverified_death(cx, from, update, cx.refutation_timeout());
@@ -129,8 +134,8 @@ impl Membership {
         }
     }
 
-    /// Applies a reported death as a suspicion, which the member can refute. The reporter has waited for the end
-    /// of a suspicion already. So the new suspicion lasts at most `timeout`, even without confirmations.
+    /// Applies a `Dead` update as a suspicion that the member can refute. The sender has already waited out
+    /// one suspicion, so this one is capped at `timeout` even without confirmations.
     pub(in crate::membership) fn apply_unverified_death(
         &mut self,
         cx: &mut Context,
@@ -143,9 +148,14 @@ impl Membership {
         let is_new_update = suspect > cx.members.state(member);
         self.apply(cx, Some(from), Update::new(member, suspect));
         self.suspicions.cap_duration(cx.now, member, suspect, timeout);
-        // The member may be on this side, and all its partners on the other. Then only a node of this side can tell it.
+
+        // The member may be on our side of a partition with all its neighbors on the other, in which case one
+        // of us has to notify it.
         let fraction = (VERIFYING_NODES / cx.members.count() as f64).min(1.0);
-        if is_new_update && cx.config.is_sticky() && cx.random[NodePart::Membership].random_bool(fraction) {
+        if is_new_update
+            && cx.config.has_persistent_neighbors()
+            && cx.random[Subsystem::Membership].random_bool(fraction)
+        {
             self.notify_accused(cx, member, suspect);
         }
     }

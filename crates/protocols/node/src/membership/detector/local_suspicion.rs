@@ -1,10 +1,10 @@
-//! Suspicions among the partners of a member.
+//! Local suspicions, known only to the suspect and its neighbors.
 //!
-//! With sticky peers only the partners of a member ping it, so nobody else can confirm a suspicion.
-//! A suspicion of one partner stays among the partners and the member. If another partner confirms it,
-//! or the connection with the member ends, all nodes learn of it: some of them may reach the member.
+//! With sticky peers (long-lived neighbors), only a member's neighbors probe it, so no other node could
+//! confirm a suspicion. It is therefore broadcast only once a second neighbor confirms it or the connection
+//! to the suspect closes. At that point, some other node may still be able to reach the suspect.
 
-use rumormill_protocol::{Cause, Channel, Event, NodeId, Status};
+use rumormill_protocol::{Channel, Event, MessageCategory, NodeId, Status};
 
 use super::suspicion_timeouts;
 use crate::{
@@ -14,39 +14,42 @@ use crate::{
 };
 
 impl Membership {
-    /// A member did not answer this node's probe.
+    /// Suspects a member that failed our probe.
     pub(super) fn suspect_locally(&mut self, cx: &mut Context, member: NodeId) {
         let state = cx.members.state(member);
         if !state.is_member() {
             return;
         }
-        // Suspicions name their source (DSN 2002, section 4.2).
+
+        // Suspicions identify their accuser (SWIM, DSN 2002, section 4.2).
         let local_suspicion =
             Update { accuser: Some(cx.start.me), ..Update::new(member, state.with(Status::Suspect)) };
-        if !cx.config.is_sticky() {
+        if !cx.config.has_persistent_neighbors() {
             return self.apply(cx, None, local_suspicion);
         }
+
         self.handle_local_suspicion(cx, member, local_suspicion.state, cx.start.me);
         if !self.is_isolated(cx) {
-            // The member can refute the accusation, and its other partners can confirm it.
+            // Notify the member so it can refute, and its other neighbors so they can confirm.
             let others = cx.neighbors_of(member).into_iter().map(|other| (other, Channel::Datagram));
-            for (concerned, channel) in others.chain([(member, Channel::Stream)]) {
-                if cx.links.is_up(concerned) {
+            for (peer, channel) in others.chain([(member, Channel::Stream)]) {
+                if cx.links.is_up(peer) {
                     let mut updates = vec![local_suspicion];
-                    add_addresses(cx, concerned, &mut updates);
-                    cx.send(concerned, channel, Cause::Updates, Body::Updates(updates));
+                    add_addresses(cx, peer, &mut updates);
+                    cx.send(peer, channel, MessageCategory::Updates, Body::Updates(updates));
                 }
             }
         }
-        // In plain SWIM all nodes learn of each suspicion.
-        // With Lifeguard, they learn of it only if this node has no connection to the member.
+
+        // Plain SWIM broadcasts every suspicion. With Lifeguard, we only need to if we can't notify the
+        // member directly.
         if !cx.links.is_up(member) || !cx.config.lifeguard.suspicion {
             self.broadcast_suspicion(cx, member);
         }
     }
 
-    /// Handles a suspicion that this node or another partner of the member has raised.
-    /// A node that is no partner ignores the suspicion, because it never talks to the member.
+    /// Handles a suspicion raised by us or by another of the member's neighbors. Ignored unless the member is
+    /// our neighbor, since we would never talk to it.
     pub(in crate::membership) fn handle_local_suspicion(
         &mut self,
         cx: &mut Context,
@@ -58,9 +61,10 @@ impl Membership {
         if !cx.neighbors.contains(member) || !known.is_member() || known.with(Status::Suspect) != reported {
             return;
         }
-        if self.suspicions.holds(member, reported) {
+
+        if self.suspicions.is_open(member, reported) {
             if self.suspicions.confirm(cx.now, member, reported, accuser) {
-                // The member may be cut off from its accusers only. It then learns of the suspicion from others.
+                // If only its accusers can't reach the member, it will find out through other nodes.
                 self.broadcast_suspicion(cx, member);
             }
         } else {
@@ -69,31 +73,27 @@ impl Membership {
         }
     }
 
-    /// Spreads a suspicion that only the partners of the member know to all nodes. The connection with the member
-    /// has ended, or will end soon, so the member could not learn of the suspicion otherwise.
+    /// Broadcasts the local suspicion of `member`, if any. Used when our connection to it is closing or
+    /// unresponsive, so that it can still learn of the suspicion.
     pub(crate) fn broadcast_suspicion(&mut self, cx: &mut Context, member: NodeId) {
-        if let Some(suspect) = self.locally_suspected_as(cx, member) {
+        if let Some(suspect) = self.local_suspicion(cx, member) {
             self.apply(cx, None, Update::new(member, suspect));
         }
     }
 
-    /// Ends a suspicion that only the partners of the member know. The member has shown that it is alive.
+    /// Drops the local suspicion of a member that has proven to be alive.
     pub(in crate::membership) fn clear_local_suspicion(&mut self, cx: &mut Context, member: NodeId) {
-        if self.locally_suspected_as(cx, member).is_some() && self.suspicions.forget(member) {
+        if self.local_suspicion(cx, member).is_some() && self.suspicions.forget(member) {
             cx.emit(Event::Alive(member));
         }
     }
 
-    /// The suspicion of a member that only its partners know, if any. The table still shows such a member as alive.
-    pub(in crate::membership) fn locally_suspected_as(
-        &self,
-        cx: &Context,
-        member: NodeId,
-    ) -> Option<MemberState> {
+    /// Returns the local suspicion of `member`, if any. The member table still lists such a member as alive.
+    pub(in crate::membership) fn local_suspicion(&self, cx: &Context, member: NodeId) -> Option<MemberState> {
         self.accused(cx, member, cx.members.state(member))
     }
 
-    /// Like [`locally_suspected_as`](Self::locally_suspected_as), for a state that the table contains now, or contained before.
+    /// Like [`local_suspicion`](Self::local_suspicion), but for a given current or previous state.
     pub(in crate::membership) fn accused(
         &self,
         cx: &Context,
@@ -101,10 +101,10 @@ impl Membership {
         state: MemberState,
     ) -> Option<MemberState> {
         let suspect = state.with(Status::Suspect);
-        let is_accused = cx.config.is_sticky()
+        let is_accused = cx.config.has_persistent_neighbors()
             && state.status() == Status::Alive
             && self.suspicions.next().is_some()
-            && self.suspicions.holds(member, suspect);
+            && self.suspicions.is_open(member, suspect);
         is_accused.then_some(suspect)
     }
 }

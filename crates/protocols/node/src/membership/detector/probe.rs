@@ -1,79 +1,83 @@
+//! Bookkeeping for in-flight probes.
+//!
+//! A *helper* is a member that probes a target indirectly on another node's behalf (SWIM's `ping-req`).
+
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::{NodeId, Time};
 
 use crate::util::earliest;
 
-/// Limit for the simultaneous probes on behalf of other nodes. Beyond it, the oldest one is forgotten.
+/// Maximum number of concurrent probes on behalf of other nodes. The oldest is evicted first.
 const MAX_RELAYS: usize = 64;
 
-/// The numbers of probes stay below this limit, so that with a flag they take at most two bytes.
+/// Sequence numbers wrap at this value so that they encode in two bytes, including a flag bit.
 const SEQ_LIMIT: u16 = 1 << 13;
 
-/// The number of a ping that belongs to no probe. Its ack only shows that the peer lives.
-pub(super) const UNNUMBERED: u16 = SEQ_LIMIT;
+/// Sequence number for pings that aren't part of a probe, whose acks only show that the peer is alive.
+pub(super) const NON_PROBE_PING_SEQ: u16 = SEQ_LIMIT;
 
-/// The present probe of this node, and its probes for others.
+/// Tracks our current probe and those we relay for other nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Prober {
     seq: u16,
     current: Option<Probe>,
     relays: VecDeque<Relay>,
-    /// The mean round trip of its probes. A new one counts for an eighth, as in TCP (RFC 6298). 0 before the first.
+    /// Smoothed probe RTT, with a gain of 1/8 as in RFC 6298. Zero until the first sample.
     round_trip: Duration,
-    /// The first time at which this node reports a missing ack to another.
+    /// The earliest `nack_at` in `relays`.
     next_nack: Option<Time>,
 }
 
-/// A probe without an ack.
+/// A probe that is awaiting its ack.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Probe {
     pub(crate) target: NodeId,
     pub(crate) seq: u16,
     began_at: Time,
-    /// The time to repeat the ping. `None` once the node has done it.
+    /// When to resend the ping, if that is still pending.
     repeat_at: Option<Time>,
-    /// The time to ask helpers. `None` once the node has done it.
+    /// When to probe indirectly, if that is still pending.
     indirect_probe_at: Option<Time>,
     fails_at: Time,
-    /// Helpers, and those of them that reported a missing ack.
+    /// Number of helpers asked, of which `nacked` have sent a nack.
     helpers: u8,
     nacked: u8,
-    /// Whether its failure means nothing, because this node could not have received an ack in time.
-    excused: bool,
+    /// Whether to ignore a failure, because we couldn't have received the ack in time.
+    invalidated: bool,
 }
 
 impl Probe {
-    /// The number of helpers that did not answer at all.
+    /// Number of helpers that didn't respond at all.
     pub(crate) const fn missed_nacks(&self) -> u8 {
         self.helpers - self.nacked
     }
 }
 
-/// A probe for another node.
+/// An indirect probe on behalf of another node.
 #[derive(Clone, Copy, Debug)]
 struct Relay {
     seq: u16,
     target: NodeId,
     requester: NodeId,
     requester_seq: u16,
-    /// The time to report a missing ack, if the requester wants that.
+    /// When to send a nack, if one is still owed.
     nack_at: Option<Time>,
 }
 
 /// The probe that an ack belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AckTarget {
-    /// This node's own probe. `round_trip` is the new mean.
+    /// Our own probe. `round_trip` is the updated smoothed RTT.
     Own { round_trip: Duration },
-    /// A probe that has ended.
-    Nobody,
-    /// A probe for another node.
-    For { requester: NodeId, seq: u16 },
+    /// A probe that has already finished.
+    Stale,
+    /// An indirect probe on behalf of `requester`.
+    Relayed { requester: NodeId, seq: u16 },
 }
 
 impl Prober {
-    /// Starts a probe and returns its number.
+    /// Starts a probe and returns its sequence number.
     pub(crate) fn start(
         &mut self,
         now: Time,
@@ -93,18 +97,19 @@ impl Prober {
             fails_at,
             helpers: 0,
             nacked: 0,
-            excused: false,
+            invalidated: false,
         });
         seq
     }
 
-    /// A member showed that it is alive.
-    /// Returns the nodes that asked this node to probe the member, with the sequence numbers of their requests.
+    /// Completes all probes of a member that has proven to be alive. Returns the requester and sequence
+    /// number of each indirect one.
     pub(crate) fn resolve_as_alive(&mut self, member: NodeId) -> Vec<(NodeId, u16)> {
         self.current.take_if(|probe| probe.target == member);
         if self.relays.is_empty() {
             return Vec::new();
         }
+
         let relays = self.relays.iter().filter(|relay| relay.target == member);
         let requesters = relays.map(|relay| (relay.requester, relay.requester_seq)).collect();
         self.relays.retain(|relay| relay.target != member);
@@ -112,36 +117,35 @@ impl Prober {
         requesters
     }
 
-    /// The probe whose ping must be repeated now.
+    /// Returns the current probe if its ping is due to be resent.
     pub(crate) fn poll_ping_retry(&mut self, now: Time) -> Option<Probe> {
         let probe = self.current.as_mut()?;
         probe.repeat_at.take_if(|at| *at <= now)?;
         Some(*probe)
     }
 
-    /// Ends the present probe without a verdict, if its target needs none.
-    pub(crate) fn cancel_if(&mut self, needs_none: impl Fn(NodeId) -> bool) {
-        self.current.take_if(|probe| needs_none(probe.target));
+    /// Cancels the current probe if its target matches the predicate.
+    pub(crate) fn cancel_if(&mut self, predicate: impl Fn(NodeId) -> bool) {
+        self.current.take_if(|probe| predicate(probe.target));
     }
 
-    /// Whether the present probe may still receive an ack.
+    /// Whether the current probe may still receive an ack.
     pub(crate) fn is_waiting(&self, now: Time) -> bool {
         self.current.is_some_and(|probe| now < probe.fails_at)
     }
 
-    /// This node could not have received an ack in time. It asks no helpers,
-    /// and the failure of the probe means nothing. The probe still lasts its full time,
-    /// so that the next one does not start early.
+    /// Skips the current probe's remaining steps and ignores its failure, because we couldn't have received
+    /// the ack in time. It keeps its deadline so that the next probe doesn't start early.
     pub(crate) const fn invalidate_probe(&mut self) {
         if let Some(probe) = &mut self.current {
             probe.repeat_at = None;
             probe.indirect_probe_at = None;
-            probe.excused = true;
+            probe.invalidated = true;
         }
     }
 
-    /// The operating system blocked the ping, and sends it only now.
-    /// The time until the node asks helpers starts now, as in memberlist. The end of the probe stays the same.
+    /// Restarts the ack timeout after a blocked socket delayed the ping. As in memberlist, the probe's
+    /// overall deadline doesn't move.
     pub(crate) fn restart_timeout(&mut self, now: Time, timeout: Duration) {
         let Some(probe) = &mut self.current else { return };
         for (at, time) in [(&mut probe.repeat_at, timeout / 2), (&mut probe.indirect_probe_at, timeout)] {
@@ -149,26 +153,24 @@ impl Prober {
         }
     }
 
-    /// Ends the present probe. Returns it if it failed and the failure counts.
+    /// Finishes the current probe, returning it if it failed and wasn't invalidated.
     pub(crate) fn finish(&mut self) -> Option<Probe> {
-        self.current.take().filter(|probe| !probe.excused)
+        self.current.take().filter(|probe| !probe.invalidated)
     }
 
-    /// The probe for which this node must ask helpers now.
+    /// Returns the current probe if it is time to probe indirectly.
     pub(crate) fn poll_indirect_probe(&mut self, now: Time) -> Option<Probe> {
         let probe = self.current.as_mut()?;
         probe.indirect_probe_at.take_if(|at| *at <= now)?;
         Some(*probe)
     }
 
-    /// Notes the number of helpers.
     pub(crate) const fn set_helpers(&mut self, helpers: usize) {
         if let Some(probe) = &mut self.current {
             probe.helpers = if helpers < u8::MAX as usize { helpers as u8 } else { u8::MAX };
         }
     }
 
-    /// A helper reported a missing ack.
     pub(crate) fn record_nack(&mut self, seq: u16) {
         if let Some(probe) = self.current.as_mut().filter(|probe| probe.seq == seq) {
             probe.nacked = (probe.nacked + 1).min(probe.helpers);
@@ -187,11 +189,12 @@ impl Prober {
         self.next_nack = self.relays.iter().filter_map(|relay| relay.nack_at).min();
     }
 
-    /// Takes a due nack for a relayed probe without an ack: the requester and its sequence number. The ack may still come.
+    /// Returns the requester and sequence number of the next nack that is due. A late ack is still relayed.
     pub(crate) fn poll_nack(&mut self, now: Time) -> Option<(NodeId, u16)> {
         if self.next_nack? > now {
             return None;
         }
+
         let relay = self.relays.iter_mut().find(|relay| relay.nack_at.is_some_and(|at| at <= now))?;
         relay.nack_at = None;
         let requester = (relay.requester, relay.requester_seq);
@@ -199,7 +202,7 @@ impl Prober {
         Some(requester)
     }
 
-    /// Starts a probe for another node and returns its number.
+    /// Starts an indirect probe for `requester` and returns its sequence number.
     pub(crate) fn relay(
         &mut self,
         requester: NodeId,
@@ -211,16 +214,17 @@ impl Prober {
         if self.relays.len() >= MAX_RELAYS {
             self.relays.pop_front();
         }
+
         self.relays.push_back(Relay { seq, target, requester, requester_seq, nack_at });
         self.update_next_nack();
         seq
     }
 
-    /// An ack arrived, from the member itself or from a helper.
+    /// Handles a direct or relayed ack.
     pub(crate) fn handle_ack(&mut self, now: Time, from: NodeId, seq: u16) -> AckTarget {
         if let Some(probe) = self.current.take_if(|probe| probe.seq == seq) {
-            // An ack from a helper also includes the time before this node asked it. If that counted,
-            // a node that reaches few members directly would ask its helpers later and later, and in the end too late.
+            // A relayed ack includes the direct probe's timeout. Sampling it would make a node with few
+            // direct paths delay its indirect probes more and more, until they came too late.
             if from == probe.target {
                 let took = now.since(probe.began_at);
                 self.round_trip =
@@ -228,12 +232,13 @@ impl Prober {
             }
             return AckTarget::Own { round_trip: self.round_trip };
         }
+
         let Some(at) = self.relays.iter().position(|relay| relay.seq == seq) else {
-            return AckTarget::Nobody;
+            return AckTarget::Stale;
         };
         let relay = self.relays.remove(at).expect("the position was just found");
         self.update_next_nack();
-        AckTarget::For { requester: relay.requester, seq: relay.requester_seq }
+        AckTarget::Relayed { requester: relay.requester, seq: relay.requester_seq }
     }
 
     const fn next_seq(&mut self) -> u16 {
@@ -247,26 +252,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_ack_ends_its_own_probe_and_no_other() {
+    fn ack_completes_only_the_matching_probe() {
         let mut prober = Prober::default();
         let own = prober.start(Time(1), NodeId(1), Some(Time(3)), Time(5), Time(9));
         let other = prober.relay(NodeId(7), 99, NodeId(2), None);
         assert_eq!(
             prober.handle_ack(Time(2), NodeId(2), other),
-            AckTarget::For { requester: NodeId(7), seq: 99 }
+            AckTarget::Relayed { requester: NodeId(7), seq: 99 }
         );
-        assert!(prober.poll_ping_retry(Time(2)).is_none() && prober.poll_ping_retry(Time(3)).is_some());
+
+        assert!(prober.poll_ping_retry(Time(2)).is_none());
+        assert!(prober.poll_ping_retry(Time(3)).is_some());
         assert!(prober.poll_ping_retry(Time(4)).is_none(), "the ping is repeated once");
         assert!(prober.poll_indirect_probe(Time(4)).is_none());
         assert!(prober.poll_indirect_probe(Time(5)).is_some());
         assert!(prober.poll_indirect_probe(Time(6)).is_none(), "helpers are asked once");
-        assert!(prober.is_waiting(Time(8)) && !prober.is_waiting(Time(9)));
+        assert!(prober.is_waiting(Time(8)));
+        assert!(!prober.is_waiting(Time(9)));
+
         assert!(matches!(prober.handle_ack(Time(9), NodeId(1), own), AckTarget::Own { .. }));
         assert!(prober.finish().is_none());
     }
 
     #[test]
-    fn a_new_round_trip_counts_for_an_eighth_of_the_mean_unless_a_helper_sent_the_ack() {
+    fn smoothed_rtt_ignores_relayed_acks() {
         let mut prober = Prober::default();
         for (took, from, mean) in [(80, 1, 80), (160, 1, 90), (300, 7, 90), (10, 1, 80)] {
             let seq = prober.start(Time(100), NodeId(1), None, Time(500), Time(900));
@@ -276,42 +285,45 @@ mod tests {
     }
 
     #[test]
-    fn a_delayed_ping_gets_its_full_time_but_the_probe_does_not_last_longer() {
+    fn delayed_ping_restarts_the_timeout_but_keeps_the_deadline() {
         let timeout = Duration::from_secs(4);
         let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
         let mut prober = Prober::default();
         prober.start(Time(1), NodeId(1), None, at(4), at(9));
         prober.restart_timeout(at(4), timeout);
-        assert!(prober.poll_indirect_probe(at(7)).is_none() && prober.is_waiting(at(8)));
+        assert!(prober.poll_indirect_probe(at(7)).is_none());
+        assert!(prober.is_waiting(at(8)));
         prober.restart_timeout(at(7), timeout);
         assert!(prober.poll_indirect_probe(at(8)).is_none());
-        assert!(prober.poll_indirect_probe(at(9)).is_some() && !prober.is_waiting(at(9)));
+        assert!(prober.poll_indirect_probe(at(9)).is_some());
+        assert!(!prober.is_waiting(at(9)));
         prober.restart_timeout(at(9), timeout);
         assert_eq!(prober.next_deadline(), None, "the node has asked its helpers");
     }
 
     #[test]
-    fn a_member_that_shows_itself_answers_all_probes_of_it() {
+    fn live_member_resolves_all_its_probes() {
         let mut prober = Prober::default();
         prober.start(Time(1), NodeId(2), None, Time(5), Time(9));
         let relays = [(7, 1, 2), (8, 2, 3), (9, 3, 2)];
         let seqs =
             relays.map(|(requester, seq, target)| prober.relay(NodeId(requester), seq, NodeId(target), None));
+
         assert_eq!(prober.resolve_as_alive(NodeId(2)), [(NodeId(7), 1), (NodeId(9), 3)]);
         assert!(prober.finish().is_none());
         assert_eq!(
             prober.handle_ack(Time(3), NodeId(2), seqs[2]),
-            AckTarget::Nobody,
+            AckTarget::Stale,
             "each requester gets one ack"
         );
         assert_eq!(
             prober.handle_ack(Time(3), NodeId(3), seqs[1]),
-            AckTarget::For { requester: NodeId(8), seq: 2 }
+            AckTarget::Relayed { requester: NodeId(8), seq: 2 }
         );
     }
 
     #[test]
-    fn a_helper_reports_a_missing_ack_once_and_may_still_receive_it() {
+    fn helper_nacks_once_and_still_relays_a_late_ack() {
         let mut prober = Prober::default();
         let first = prober.relay(NodeId(7), 9, NodeId(2), Some(Time(4)));
         prober.relay(NodeId(8), 5, NodeId(3), Some(Time(6)));
@@ -319,9 +331,10 @@ mod tests {
         assert_eq!(prober.poll_nack(Time(3)), None);
         assert_eq!(prober.poll_nack(Time(5)), Some((NodeId(7), 9)));
         assert_eq!((prober.poll_nack(Time(5)), prober.next_deadline()), (None, Some(Time(6))));
+
         assert_eq!(
             prober.handle_ack(Time(6), NodeId(2), first),
-            AckTarget::For { requester: NodeId(7), seq: 9 }
+            AckTarget::Relayed { requester: NodeId(7), seq: 9 }
         );
     }
 

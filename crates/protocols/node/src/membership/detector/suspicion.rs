@@ -1,37 +1,39 @@
+//! Suspicion timers with Lifeguard's dynamic timeout.
+
 use std::{cmp::Reverse, collections::BinaryHeap, time::Duration};
 
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{membership::MemberState, util::MemberMap};
 
-/// Independent confirmations after which a suspicion lasts only as long as in plain SWIM (Lifeguard's K).
+/// Number of independent confirmations that reduce the timeout to its minimum (Lifeguard's K).
 const CONFIRMATIONS: usize = 3;
 
-/// The present suspicions, at most one for each member, and the times at which they become deaths.
+/// Open suspicions and their deadlines, at most one per member.
 ///
-/// A refuted suspicion stays until its time. The caller then finds that it is out of date.
+/// A refuted suspicion isn't removed until it expires, so the caller must check whether it still applies.
 #[derive(Debug, Default)]
 pub(crate) struct Suspicions {
     open: MemberMap<Suspicion>,
-    /// The times of each suspicion. This list is separate, because most searches in `open` do not need the times.
+    /// Stored separately because most lookups in `open` don't need the timers.
     clocks: MemberMap<SuspicionClock>,
-    /// The ends of all suspicions. If an end has changed, its old value is also here. The first value is always valid.
-    ends: BinaryHeap<Reverse<(Time, NodeId)>>,
+    /// Min-heap of deadlines. Stale entries are removed lazily, but the top one is always current.
+    deadlines: BinaryHeap<Reverse<(Time, NodeId)>>,
     next: Option<Time>,
 }
 
-/// A suspicion. Several fit into a cache line.
+/// Kept small so that several fit in a cache line.
 #[derive(Clone, Copy, Debug)]
 struct Suspicion {
     suspected_as: MemberState,
     /// The first accuser, and those that confirmed it.
     accusers: [NodeId; CONFIRMATIONS + 1],
     accuser_count: u8,
-    /// The number of confirmations after which the suspicion has its shortest length.
+    /// Number of confirmations at which the timeout reaches its minimum.
     confirmations_needed: u8,
-    /// Whether this node has planned to probe the member because of the suspicion.
+    /// Whether this suspicion has already triggered a probe.
     checked: bool,
-    /// Whether this node has sent the member its last ping.
+    /// Whether we have sent the final ping.
     has_last_ping: bool,
 }
 
@@ -39,27 +41,27 @@ struct Suspicion {
 struct SuspicionClock {
     since: Time,
     end: Time,
-    /// The length with enough confirmations, and without any.
+    /// The timeout when fully confirmed. `max` applies with no confirmations.
     min: Duration,
     max: Duration,
 }
 
-/// The length of a suspicion.
+/// Bounds on a suspicion's timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Timeouts {
     min: Duration,
     max: Duration,
-    /// The number of confirmations after which it lasts `min`, at most [`CONFIRMATIONS`].
+    /// Number of confirmations at which the timeout reaches `min`. At most [`CONFIRMATIONS`].
     confirmations_needed: usize,
 }
 
 impl Timeouts {
-    /// Plain SWIM: the length never changes.
+    /// A constant timeout, as in plain SWIM.
     pub(crate) const fn fixed(timeout: Duration) -> Self {
         Self { min: timeout, max: timeout, confirmations_needed: 0 }
     }
 
-    /// Lifeguard: confirmations shorten the suspicion. A cluster with too few members to confirm it uses plain SWIM.
+    /// A timeout that shrinks with each confirmation, or a fixed one if the cluster is too small to confirm.
     pub(crate) fn until_confirmed(min: Duration, max: Duration, members: usize) -> Self {
         // Subtract the suspect and this node, which cannot confirm the suspicion.
         if members.saturating_sub(2) < CONFIRMATIONS {
@@ -68,15 +70,15 @@ impl Timeouts {
         Self { min, max, confirmations_needed: CONFIRMATIONS }
     }
 
-    /// The same suspicion if at most `confirmations` can arrive.
-    pub(crate) fn with_at_most(self, confirmations: usize) -> Self {
+    /// Caps the number of confirmations needed.
+    pub(crate) fn with_max_confirmations(self, confirmations: usize) -> Self {
         Self { confirmations_needed: self.confirmations_needed.min(confirmations), ..self }
     }
 }
 
-/// The length of a suspicion after `confirmations` of at most `enough` (section 4.2 of Lifeguard): `max` at first, and `min` with
-/// enough confirmations. If `enough` is 0, nobody can confirm it, and it lasts `min`.
-fn length(min: Duration, max: Duration, confirmations: usize, enough: usize) -> Duration {
+/// Interpolates logarithmically from `max` with no confirmations to `min` with `enough` of them (Lifeguard,
+/// section 4.2). Returns `min` if `enough` is 0.
+fn timeout(min: Duration, max: Duration, confirmations: usize, enough: usize) -> Duration {
     if confirmations >= enough {
         return min;
     }
@@ -84,8 +86,9 @@ fn length(min: Duration, max: Duration, confirmations: usize, enough: usize) -> 
     max.saturating_sub(max.saturating_sub(min).mul_f64(fraction)).max(min)
 }
 
-/// The part of the shortest suspicion for which all nodes know it. The partners of the member know it earlier.
-pub(super) fn published_length(shortest: Duration) -> Duration {
+/// Minimum time a suspicion stays open after it is broadcast. The rest of the `shortest` timeout may elapse
+/// while it is still local.
+pub(super) fn broadcast_timeout(shortest: Duration) -> Duration {
     shortest * 3 / 4
 }
 
@@ -110,15 +113,15 @@ impl Suspicions {
         if let Some(accuser) = accuser {
             suspicion.add_accuser(accuser);
         }
-        let end = now + suspicion.length(timeouts.min, timeouts.max);
+
+        let end = now + suspicion.timeout(timeouts.min, timeouts.max);
         self.open.insert(member, suspicion);
         self.clocks.insert(member, SuspicionClock { since: now, end, min: timeouts.min, max: timeouts.max });
-        self.ends.push(Reverse((end, member)));
+        self.deadlines.push(Reverse((end, member)));
         self.drop_stale_deadlines();
     }
 
-    /// Records a confirmation, which shortens the suspicion. Only the first confirmations count.
-    /// Returns whether other nodes need to receive this confirmation.
+    /// Records a confirmation and shortens the timeout. Returns whether it counted and should be forwarded.
     pub(crate) fn confirm(
         &mut self,
         now: Time,
@@ -133,16 +136,17 @@ impl Suspicions {
         {
             return false;
         }
+
         suspicion.add_accuser(accuser);
         let Some(clock) = self.clocks.get_mut(member) else { return false };
-        // If the new end has passed already, the suspicion ends now.
-        clock.end = (clock.since + suspicion.length(clock.min, clock.max)).max(now);
-        self.ends.push(Reverse((clock.end, member)));
+        // The new deadline may already have passed.
+        clock.end = (clock.since + suspicion.timeout(clock.min, clock.max)).max(now);
+        self.deadlines.push(Reverse((clock.end, member)));
         self.drop_stale_deadlines();
         true
     }
 
-    /// Limits the length of a suspicion to `max`.
+    /// Caps a suspicion's timeout at `max`.
     pub(crate) fn cap_duration(
         &mut self,
         now: Time,
@@ -150,26 +154,27 @@ impl Suspicions {
         suspected_as: MemberState,
         max: Duration,
     ) {
-        if self.holds(member, suspected_as)
+        if self.is_open(member, suspected_as)
             && let Some(clock) = self.clocks.get_mut(member)
         {
             clock.min = clock.min.min(max);
             clock.max = clock.max.min(max);
+
             let end = (clock.since + max).max(now);
             if end < clock.end {
                 clock.end = end;
-                self.ends.push(Reverse((end, member)));
+                self.deadlines.push(Reverse((end, member)));
                 self.drop_stale_deadlines();
             }
         }
     }
 
-    /// Whether there is this suspicion.
-    pub(crate) fn holds(&self, member: NodeId, suspected_as: MemberState) -> bool {
+    /// Whether a suspicion is open for this incarnation of `member`.
+    pub(crate) fn is_open(&self, member: NodeId, suspected_as: MemberState) -> bool {
         self.open.get(member).is_some_and(|suspicion| suspicion.suspected_as == suspected_as)
     }
 
-    /// The accusers of this suspicion, while further confirmations would shorten it.
+    /// Returns the accusers so far, unless the suspicion is already fully confirmed.
     pub(crate) fn accusers_if_unconfirmed(
         &self,
         member: NodeId,
@@ -179,12 +184,11 @@ impl Suspicions {
         (!suspicion.is_confirmed()).then(|| suspicion.accusers())
     }
 
-    /// The start of the suspicion of a member.
     pub(crate) fn started_at(&self, member: NodeId) -> Option<Time> {
         self.clocks.get(member).map(|clock| clock.since)
     }
 
-    /// Ends a suspicion without a verdict. Returns whether there was one.
+    /// Cancels a suspicion, returning whether there was one.
     pub(crate) fn forget(&mut self, member: NodeId) -> bool {
         let was_open = self.open.remove(member).is_some();
         self.clocks.remove(member);
@@ -192,7 +196,7 @@ impl Suspicions {
         was_open
     }
 
-    /// The number of suspicions, including those that are out of date.
+    /// Number of open suspicions, including refuted ones that haven't expired yet.
     pub(crate) const fn count(&self) -> usize {
         self.open.len()
     }
@@ -204,80 +208,83 @@ impl Suspicions {
 
     /// Returns whether `me` must probe a member because others suspect it.
     /// Marks the suspicion as checked, so this is true only once.
-    pub(crate) fn claim_check(&mut self, me: NodeId, member: NodeId) -> bool {
+    pub(crate) fn try_start_confirmation(&mut self, me: NodeId, member: NodeId) -> bool {
         let Some(suspicion) = self.open.get_mut(member) else { return false };
         !std::mem::replace(&mut suspicion.checked, true) && !suspicion.accusers().contains(&me)
     }
 
-    /// The next time at which a suspicion runs out.
+    /// Returns the earliest deadline.
     pub(crate) const fn next(&self) -> Option<Time> {
         self.next
     }
 
     /// The suspect that [`pop`](Self::pop) would return.
     pub(crate) fn peek(&self, now: Time) -> Option<NodeId> {
-        self.ends.peek().filter(|Reverse((end, _))| *end <= now).map(|Reverse((_, member))| *member)
+        self.deadlines.peek().filter(|Reverse((end, _))| *end <= now).map(|Reverse((_, member))| *member)
     }
 
-    /// Extends a suspicion until `end`, so that the member can answer a last ping. Returns true only once for each suspicion.
-    pub(crate) fn claim_last_ping(&mut self, member: NodeId, end: Time) -> bool {
+    /// Moves the deadline to `end` to allow for a final ping. Succeeds only once per suspicion.
+    pub(crate) fn try_start_last_ping(&mut self, member: NodeId, end: Time) -> bool {
         let Some((suspicion, clock)) = self.open.get_mut(member).zip(self.clocks.get_mut(member)) else {
             return false;
         };
         if std::mem::replace(&mut suspicion.has_last_ping, true) {
             return false;
         }
+
         clock.end = end;
-        self.ends.push(Reverse((end, member)));
+        self.deadlines.push(Reverse((end, member)));
         self.drop_stale_deadlines();
         true
     }
 
-    /// Removes a suspicion that has run out. Returns the suspect, its state at that time, and the start of the suspicion.
+    /// Removes an expired suspicion, returning the suspect, its suspected state and the start time.
     pub(crate) fn pop(&mut self, now: Time) -> Option<(NodeId, MemberState, Time)> {
         if self.next()? > now {
             return None;
         }
-        let Reverse((_, member)) = self.ends.pop()?;
+
+        let Reverse((_, member)) = self.deadlines.pop()?;
         let suspicion = self.open.remove(member)?;
         let clock = self.clocks.remove(member)?;
         self.drop_stale_deadlines();
         Some((member, suspicion.suspected_as, clock.since))
     }
 
-    /// A suspicion becomes known to all nodes.
-    /// From now on, it lasts at least its [`published_length`], even if others confirm it.
-    pub(crate) fn publish(&mut self, now: Time, member: NodeId) {
+    /// Marks a local suspicion as broadcast. It stays open for at least [`broadcast_timeout`] from now,
+    /// regardless of confirmations.
+    pub(crate) fn mark_broadcast(&mut self, now: Time, member: NodeId) {
         if let Some(clock) = self.clocks.get_mut(member) {
-            let counted = now.since(clock.since).min(clock.min - published_length(clock.min));
+            let counted = now.since(clock.since).min(clock.min - broadcast_timeout(clock.min));
             clock.since = Time(now.nanos() - counted.as_nanos() as u64);
             clock.end = clock.end.max(clock.since + clock.min);
-            self.ends.push(Reverse((clock.end, member)));
+            self.deadlines.push(Reverse((clock.end, member)));
             self.drop_stale_deadlines();
         }
     }
 
-    /// Lengthens all suspicions.
+    /// Extends every deadline.
     pub(crate) fn postpone(&mut self, now: Time, by: Duration) {
-        self.ends.clear();
+        self.deadlines.clear();
         for (member, clock) in self.clocks.iter_mut() {
             clock.since = (clock.since + by).min(now);
             clock.end += by;
-            self.ends.push(Reverse((clock.end, member)));
+            self.deadlines.push(Reverse((clock.end, member)));
         }
         self.drop_stale_deadlines();
     }
 
-    /// Removes outdated ends until the first one is valid.
+    /// Pops stale deadlines until the top of the heap is current.
     fn drop_stale_deadlines(&mut self) {
-        while let Some(Reverse((end, member))) = self.ends.peek()
+        while let Some(Reverse((end, member))) = self.deadlines.peek()
             && self.clocks.get(*member).is_none_or(|clock| clock.end != *end)
         {
-            self.ends.pop();
+            self.deadlines.pop();
         }
-        self.next = self.ends.peek().map(|Reverse((end, _))| *end);
-        if self.ends.is_empty() {
-            // A node without suspicions uses no memory for them.
+        self.next = self.deadlines.peek().map(|Reverse((end, _))| *end);
+
+        if self.deadlines.is_empty() {
+            // Release the allocations.
             *self = Self::default();
         }
     }
@@ -297,9 +304,9 @@ impl Suspicion {
         &self.accusers[..self.accuser_count as usize]
     }
 
-    fn length(&self, min: Duration, max: Duration) -> Duration {
+    fn timeout(&self, min: Duration, max: Duration) -> Duration {
         let confirmations = self.accuser_count.saturating_sub(1);
-        length(min, max, usize::from(confirmations), usize::from(self.confirmations_needed))
+        timeout(min, max, usize::from(confirmations), usize::from(self.confirmations_needed))
     }
 }
 
@@ -323,16 +330,17 @@ mod tests {
     /// log(3)/log(4) = 0.79248.
     #[test]
     fn a_suspicion_shrinks_with_the_logarithm_of_its_confirmations() {
-        let [least, most] = [10, 60].map(Duration::from_secs);
-        let after = |confirmations, enough| length(least, most, confirmations, enough);
+        let [min, max] = [10, 60].map(Duration::from_secs);
+        let after = |confirmations, enough| timeout(min, max, confirmations, enough);
         assert_eq!([after(0, 3), after(1, 3)], [60, 35].map(Duration::from_secs));
         assert!(after(2, 3).abs_diff(Duration::from_millis(20_376)) < Duration::from_millis(1));
-        assert_eq!([after(3, 3), after(7, 3), after(0, 0)], [least; 3]);
+        assert_eq!([after(3, 3), after(7, 3), after(0, 0)], [min; 3]);
+
         // memberlist's own test of its formula: K = 3, from 2 s to 30 s.
-        let [least, most] = [2, 30].map(Duration::from_secs);
+        let [min, max] = [2, 30].map(Duration::from_secs);
         let known = [30_000, 16_000, 7_810, 2_000, 2_000];
         for (confirmations, millis) in known.into_iter().enumerate() {
-            let found = length(least, most, confirmations, 3);
+            let found = timeout(min, max, confirmations, 3);
             assert!(found.abs_diff(Duration::from_millis(millis)) < Duration::from_millis(1), "{found:?}");
         }
     }
@@ -342,6 +350,7 @@ mod tests {
         let mut suspicions = Suspicions::default();
         suspicions.raise(at(0), NodeId(9), SUSPECT, timeouts(), Some(NodeId(1)));
         assert_eq!(suspicions.next(), Some(at(60)));
+
         assert!(!suspicions.confirm(at(1), NodeId(9), SUSPECT, NodeId(1)), "the first accuser");
         assert!(suspicions.confirm(at(1), NodeId(9), SUSPECT, NodeId(2)));
         assert!(!suspicions.confirm(at(1), NodeId(9), SUSPECT, NodeId(2)));
@@ -350,6 +359,7 @@ mod tests {
         assert!(suspicions.confirm(at(1), NodeId(9), SUSPECT, NodeId(4)));
         assert!(!suspicions.confirm(at(1), NodeId(9), SUSPECT, NodeId(5)), "three are enough");
         assert!(!suspicions.confirm(at(1), NodeId(8), SUSPECT, NodeId(5)), "nobody suspects this member");
+
         assert_eq!(suspicions.pop(at(9)), None);
         assert_eq!(suspicions.pop(at(10)), Some((NodeId(9), SUSPECT, at(0))));
         assert_eq!((suspicions.open.len(), suspicions.next()), (0, None));
@@ -364,14 +374,15 @@ mod tests {
         suspicions.raise(at(5), NodeId(9), again, timeouts(), Some(NodeId(1)));
         assert!(!suspicions.confirm(at(5), NodeId(9), SUSPECT, NodeId(2)), "the member refuted it");
         assert_eq!(suspicions.next(), Some(at(61)), "and not at 60 s");
+
         assert!(suspicions.confirm(at(6), NodeId(9), again, NodeId(2)));
         assert_eq!(suspicions.pop(at(40)), Some((NodeId(9), again, at(5))));
         assert_eq!(suspicions.pop(at(61)), Some((NodeId(8), SUSPECT, at(1))));
-        assert_eq!((suspicions.open.len(), suspicions.next(), suspicions.ends.capacity()), (0, None, 0));
+        assert_eq!((suspicions.open.len(), suspicions.next(), suspicions.deadlines.capacity()), (0, None, 0));
     }
 
     #[test]
-    fn time_asleep_does_not_count() {
+    fn local_pause_extends_suspicion_deadlines() {
         let mut suspicions = Suspicions::default();
         suspicions.raise(at(0), NodeId(9), SUSPECT, timeouts(), Some(NodeId(1)));
         suspicions.postpone(at(25), Duration::from_secs(20));
@@ -381,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_confirmation_ends_a_suspicion_now_and_not_in_the_past() {
+    fn late_confirmation_never_sets_a_past_deadline() {
         let mut suspicions = Suspicions::default();
         suspicions.raise(at(0), NodeId(9), SUSPECT, timeouts(), Some(NodeId(1)));
         assert!(suspicions.confirm(at(50), NodeId(9), SUSPECT, NodeId(2)));
@@ -389,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hastened_suspicion_lasts_only_as_long_as_in_swim() {
+    fn capped_suspicion_uses_the_swim_timeout() {
         let mut suspicions = Suspicions::default();
         suspicions.raise(at(0), NodeId(9), SUSPECT, timeouts(), Some(NodeId(1)));
         let refuted = MemberState::alive(2).with(Status::Suspect);
@@ -402,9 +413,9 @@ mod tests {
     }
 
     #[test]
-    fn with_too_few_members_to_confirm_it_a_suspicion_lasts_as_in_swim() {
-        let least = Duration::from_secs(10);
-        assert_eq!(Timeouts::until_confirmed(least, 6 * least, 4), Timeouts::fixed(least));
-        assert_eq!(Timeouts::until_confirmed(least, 6 * least, 5).max, Duration::from_secs(60));
+    fn small_cluster_uses_a_fixed_timeout() {
+        let min = Duration::from_secs(10);
+        assert_eq!(Timeouts::until_confirmed(min, 6 * min, 4), Timeouts::fixed(min));
+        assert_eq!(Timeouts::until_confirmed(min, 6 * min, 5).max, Duration::from_secs(60));
     }
 }

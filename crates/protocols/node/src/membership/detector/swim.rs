@@ -1,15 +1,16 @@
-//! SWIM's failure detector (Das, Gupta, Motivala, DSN 2002): pings, indirect pings, and suspicions that run out.
+//! The SWIM failure detector (Das, Gupta and Motivala, DSN 2002): direct probes, indirect probes and
+//! suspicion timeouts.
 
 use std::collections::BTreeSet;
 
 use rand::seq::SliceRandom;
-use rumormill_protocol::{Cause, Channel, NodeId, Output, Status, Time};
+use rumormill_protocol::{Channel, MessageCategory, NodeId, Output, Status, Time};
 
 use super::{PERIODS_PER_PROBE, health::nack_timeout, probe::AckTarget, suspicion::Timeouts};
 use crate::{
     config::Peers,
     membership::Membership,
-    node::{Context, NodePart, Stage},
+    node::{Context, Stage, Subsystem},
     wire::{Body, Update},
 };
 
@@ -23,70 +24,77 @@ impl Membership {
     pub(crate) fn begin_period(&mut self, cx: &Context) {
         self.next_period += cx.config.protocol_period;
         if self.next_period <= cx.now {
-            // A node that slept skips the periods that it missed.
+            // Skip any periods we missed while suspended.
             self.next_period = cx.now + cx.config.protocol_period;
         }
     }
 
-    /// Judges the last probe and starts the next one. Returns the member that it pings.
-    /// Poor health lengthens a probe, which then lasts for several periods, as in memberlist.
+    /// Evaluates the previous probe and starts the next, returning its target.
+    ///
+    /// As in memberlist, poor local health stretches a probe over several periods.
     pub(crate) fn probe(&mut self, cx: &mut Context) -> Option<NodeId> {
-        if cx.config.is_sticky() {
-            // No helper answers for a dead member. Without any answer, this node would take itself for isolated.
+        if cx.config.has_persistent_neighbors() {
+            // Helpers ignore requests to probe a dead member, and the silence would look like isolation.
             self.prober.cancel_if(|target| !cx.members.state(target).is_member());
         }
         if self.prober.is_waiting(cx.now) {
             return None;
         }
+
         if let Some(failed) = self.prober.finish() {
             if cx.config.lifeguard.probe {
                 self.health.worsen(1 + failed.missed_nacks());
             }
             self.suspect_locally(cx, failed.target);
         }
+
         let target = self.choose_probe_target(cx)?;
         let period = self.health.scale_timeout(cx.config.protocol_period);
         let mut timeout = self.health.scale_timeout(cx.config.probe_timeout);
         let mut repeat_at = None;
-        // Partners get the time that their acks usually take, and a second ping over the stream.
-        // Uniform peers get SWIM's single packet.
-        if cx.config.is_sticky() {
+        // Neighbors get an RTT-based timeout and a retry over the stream. Uniform peers get a single packet,
+        // as in SWIM.
+        if cx.config.has_persistent_neighbors() {
             timeout = timeout.max(cx.round_trip * 5 / 2).min(period);
             repeat_at = Some(cx.now + timeout / 2);
         }
-        // The deadline counts from the planned start of the period.
-        // Otherwise the next period would begin before the deadline if its wake-up is less late than this one.
+
+        // Measure from the period's scheduled start. Otherwise, wakeup jitter could make the next period
+        // begin just before the deadline.
         let fails_at = self.next_period + (period - cx.config.protocol_period);
         let seq = self.prober.start(cx.now, target, repeat_at, cx.now + timeout, fails_at);
-        self.ping(cx, target, Channel::Datagram, seq, Cause::Probe);
-        if !cx.config.is_sticky() {
+        self.ping(cx, target, Channel::Datagram, seq, MessageCategory::Probe);
+
+        if !cx.config.has_persistent_neighbors() {
             self.dial_ahead(cx);
         }
         cx.stall.record_probe();
         Some(target)
     }
 
-    /// Connects to the next member one period before its probe. A lost handshake packet is repeated
-    /// only after a second, so a probe that waits for a handshake would fail too often.
+    /// Dials the next target one period ahead. A lost handshake packet takes a second to be retransmitted, so
+    /// probes would fail too often if they had to wait for the handshake.
     fn dial_ahead(&self, cx: &mut Context) {
         if let Some(next) = self.probe_order.peek_target(cx.start.me, &cx.members)
             && !cx.links.is_up(next)
         {
-            cx.output(Output::Connect(next));
-            cx.output(Output::Disconnect(next));
+            cx.output(Output::Pin(next));
+            cx.output(Output::Unpin(next));
         }
     }
 
     fn choose_probe_target(&mut self, cx: &mut Context) -> Option<NodeId> {
-        if !cx.config.is_sticky() {
+        if !cx.config.has_persistent_neighbors() {
             return self.probe_order.next_target(
                 cx.start.me,
                 &cx.members,
-                &mut cx.random[NodePart::Membership],
+                &mut cx.random[Subsystem::Membership],
             );
         }
-        // A partner that others suspect comes first. This node has a connection with it and can check.
-        let suspected = cx.neighbors.iter().find(|peer| self.suspicions.claim_check(cx.start.me, *peer));
+
+        // Prioritize neighbors that others suspect, since we can check on them directly.
+        let suspected =
+            cx.neighbors.iter().find(|peer| self.suspicions.try_start_confirmation(cx.start.me, *peer));
         self.periods = self.periods.wrapping_add(1);
         let is_due = suspected.is_some()
             || self.periods.is_multiple_of(PERIODS_PER_PROBE)
@@ -94,22 +102,24 @@ impl Membership {
         if !is_due {
             return None;
         }
-        let heard_at = |peer| cx.links.contact(peer).map(|contact| contact.heard_at);
+
+        let heard_at = |peer| cx.links.liveness(peer).map(|contact| contact.heard_at);
         cx.neighbors.choose_probe_target(cx.now, &cx.members, suspected, heard_at)
     }
 
-    /// Contacts a dead member or an absent seed node now and then. If that node is up, it refutes its state and returns.
+    /// Occasionally contacts a dead member or absent seed node, which will refute and rejoin if it is up.
     pub(crate) fn ping_dead(&mut self, cx: &mut Context) {
         let period = cx.config.protocol_period;
         let members = cx.members.count();
-        let random = &mut cx.random[NodePart::Membership];
+        let random = &mut cx.random[Subsystem::Membership];
         let mut target = cx.reconnect.next_target(cx.now, period, members, random);
         if target.is_none() && cx.stage == Stage::Running {
             target = cx.reconnect.next_seed(cx.now, period, &cx.members, random);
         }
+
         if let Some(target) = target {
             let updates = self.take_piggyback(cx, target);
-            cx.send(target, Channel::Datagram, Cause::Reconnect, Body::Updates(updates));
+            cx.send(target, Channel::Datagram, MessageCategory::Reconnect, Body::Updates(updates));
             cx.stall.record_probe();
         }
     }
@@ -120,25 +130,25 @@ impl Membership {
         target: NodeId,
         channel: Channel,
         seq: u16,
-        cause: Cause,
+        category: MessageCategory,
     ) {
         let updates = self.take_piggyback(cx, target);
-        let again = channel == Channel::Stream;
+        let is_retry = channel == Channel::Stream;
         let checksum = cx.checksum(seq);
-        cx.send(target, channel, cause, Body::Ping { seq, again, checksum, updates });
+        cx.send(target, channel, category, Body::Ping { seq, is_retry, checksum, updates });
     }
 
-    /// Sends an ack: this node, or the member that it pinged for `to`, is alive.
+    /// Sends an ack, either our own or one relayed from an indirect probe's target.
     pub(crate) fn acknowledge(
         &mut self,
         cx: &mut Context,
         to: NodeId,
         channel: Channel,
-        cause: Cause,
+        category: MessageCategory,
         seq: u16,
     ) {
         let updates = self.take_piggyback(cx, to);
-        cx.send(to, channel, cause, Body::Ack { seq, updates });
+        cx.send(to, channel, category, Body::Ack { seq, updates });
     }
 
     pub(crate) fn handle_ack(&mut self, cx: &mut Context, from: NodeId, seq: u16) {
@@ -147,10 +157,10 @@ impl Membership {
                 cx.round_trip = round_trip;
                 self.health.improve();
             }
-            AckTarget::For { requester, seq } => {
-                self.acknowledge(cx, requester, Channel::Datagram, Cause::Indirect, seq);
+            AckTarget::Relayed { requester, seq } => {
+                self.acknowledge(cx, requester, Channel::Datagram, MessageCategory::Indirect, seq);
             }
-            AckTarget::Nobody => {}
+            AckTarget::Stale => {}
         }
     }
 
@@ -158,20 +168,20 @@ impl Membership {
         self.prober.record_nack(seq);
     }
 
-    /// A member has shown that it is alive. Acknowledges all pings that others requested.
+    /// Acks every pending indirect probe of a member that has proven to be alive.
     pub(in crate::membership) fn relay_ack(&mut self, cx: &mut Context, member: NodeId) {
         for (requester, seq) in self.prober.resolve_as_alive(member) {
-            self.acknowledge(cx, requester, Channel::Datagram, Cause::Indirect, seq);
+            self.acknowledge(cx, requester, Channel::Datagram, MessageCategory::Indirect, seq);
         }
     }
 
-    /// Pings a member for another node.
+    /// Probes `target` on behalf of `requester`.
     pub(crate) fn probe_for(&mut self, cx: &mut Context, requester: NodeId, seq: u16, target: NodeId) {
         if cx.members.state(target).is_member() {
             let nack_delay = nack_timeout(cx.config.protocol_period - cx.config.probe_timeout);
             let nack_at = cx.config.lifeguard.probe.then(|| cx.now + nack_delay);
             let relay_seq = self.prober.relay(requester, seq, target, nack_at);
-            self.ping(cx, target, Channel::Datagram, relay_seq, Cause::Indirect);
+            self.ping(cx, target, Channel::Datagram, relay_seq, MessageCategory::Indirect);
         }
     }
 
@@ -181,15 +191,16 @@ impl Membership {
         self.prober.next_deadline()
     }
 
-    /// Repeats a ping without an ack, asks helpers, and reports missing acks to those that this node helps.
+    /// Sends any ping retries, indirect probe requests and nacks that are due.
     pub(crate) fn continue_probes(&mut self, cx: &mut Context) {
-        // The stream repeats its packets until they arrive (memberlist's fallback over TCP).
+        // Retry over the reliable stream, like memberlist's TCP fallback.
         if let Some(probe) = self.prober.poll_ping_retry(cx.now)
             && cx.links.is_up(probe.target)
         {
-            self.ping(cx, probe.target, Channel::Stream, probe.seq, Cause::Probe);
+            self.ping(cx, probe.target, Channel::Stream, probe.seq, MessageCategory::Probe);
             cx.stall.record_probe();
         }
+
         if let Some(probe) = self.prober.poll_indirect_probe(cx.now) {
             let helpers = helpers(cx, probe.target);
             self.prober.set_helpers(helpers.len());
@@ -197,11 +208,12 @@ impl Membership {
             for helper in helpers {
                 let updates = self.take_piggyback(cx, helper);
                 let body = Body::PingRequest { seq: probe.seq, target: probe.target, updates };
-                cx.send(helper, Channel::Datagram, Cause::Indirect, body);
+                cx.send(helper, Channel::Datagram, MessageCategory::Indirect, body);
             }
         }
+
         while let Some((requester, seq)) = self.prober.poll_nack(cx.now) {
-            cx.send(requester, Channel::Datagram, Cause::Indirect, Body::Nack { seq });
+            cx.send(requester, Channel::Datagram, MessageCategory::Indirect, Body::Nack { seq });
         }
     }
 
@@ -210,23 +222,26 @@ impl Membership {
         self.suspicions.next()
     }
 
-    /// Declares members dead whose suspicions have run out.
+    /// Declares members dead once their suspicions time out.
     pub(crate) fn expire_suspicions(&mut self, cx: &mut Context) {
-        if cx.stall.is_blocked() && cx.config.neighbors_decide() {
-            // Refutations may wait among the blocked packets.
+        if cx.stall.is_blocked() && cx.config.only_neighbors_confirm() {
+            // A refutation may be stuck behind the blocked socket.
             return self.suspicions.postpone(cx.now, cx.config.protocol_period);
         }
+
         while let Some(member) = self.suspicions.peek(cx.now) {
             if self.send_last_ping(cx, member) {
                 continue;
             }
+
             let Some((member, suspected_as, since)) = self.suspicions.pop(cx.now) else { return };
             let state = cx.members.state(member);
             if !state.is_member() || state.with(Status::Suspect) != suspected_as {
                 continue;
             }
+
             if Self::last_heard_at(cx, member).is_some_and(|heard| heard > since) {
-                // The member lives and does not know the suspicion. A new timeout gives it time to refute.
+                // The member is alive but unaware of the suspicion, so give it another chance to refute.
                 self.notify_accused(cx, member, suspected_as);
                 self.suspicions.raise(cx.now, member, suspected_as, suspicion_timeouts(cx, member), None);
             } else {
@@ -236,7 +251,7 @@ impl Membership {
     }
 }
 
-/// The members that ping a suspect for this node. Those that have a connection with it come first.
+/// Picks members to probe `suspect` indirectly, preferring those already connected to it.
 fn helpers(cx: &mut Context, suspect: NodeId) -> Vec<NodeId> {
     let count = cx.config.indirect_probes;
     let near = match cx.config.peers {
@@ -244,21 +259,23 @@ fn helpers(cx: &mut Context, suspect: NodeId) -> Vec<NodeId> {
         Peers::Uniform => BTreeSet::new(),
     };
     let mut helpers: Vec<NodeId> = near.into_iter().filter(|helper| may_help(cx, suspect, *helper)).collect();
-    helpers.shuffle(&mut cx.random[NodePart::Membership]);
+    helpers.shuffle(&mut cx.random[Subsystem::Membership]);
+
     let others = match cx.config.peers {
         Peers::Sticky => {
             let mut neighbors: Vec<NodeId> = cx.neighbors.iter().collect();
-            neighbors.shuffle(&mut cx.random[NodePart::Membership]);
+            neighbors.shuffle(&mut cx.random[Subsystem::Membership]);
             neighbors
         }
         // One more than needed, because the suspect may be among them.
-        Peers::Uniform => cx.random_members(NodePart::Membership, count + 1),
+        Peers::Uniform => cx.random_members(Subsystem::Membership, count + 1),
     };
     for other in others {
         if may_help(cx, suspect, other) && !helpers.contains(&other) {
             helpers.push(other);
         }
     }
+
     helpers.truncate(count);
     helpers
 }
@@ -267,18 +284,20 @@ fn may_help(cx: &Context, suspect: NodeId, helper: NodeId) -> bool {
     helper != cx.start.me && helper != suspect && cx.members.status(helper) == Status::Alive
 }
 
-/// The length of a new suspicion of a member.
+/// Returns the timeouts for a new suspicion of `member`.
 pub(in crate::membership) fn suspicion_timeouts(cx: &Context, member: NodeId) -> Timeouts {
-    let min = cx.shortest_suspicion();
+    let min = cx.min_suspicion_timeout();
     if !cx.config.lifeguard.suspicion {
         return Timeouts::fixed(min);
     }
+
     let members = cx.members.count();
     let max = cx.config.suspicion_timeout(members).mul_f64(cx.config.suspicion_max_mult).max(min);
     let timeouts = Timeouts::until_confirmed(min, max, members);
-    // Among sticky peers, a member's partners confirm suspicions to each other. Other nodes receive no confirmations.
+
+    // With sticky peers, confirmations can only come from the member's other neighbors.
     if cx.neighbors.contains(member) {
-        return timeouts.with_at_most(cx.neighbors_of(member).len().saturating_sub(1));
+        return timeouts.with_max_confirmations(cx.neighbors_of(member).len().saturating_sub(1));
     }
     timeouts
 }

@@ -1,3 +1,5 @@
+//! Maintains the neighbor set: which peers to dial, and which one to probe next.
+
 use std::{collections::BTreeSet, time::Duration};
 
 use rand::RngExt;
@@ -10,67 +12,65 @@ use crate::{
     util::{PeerMap, earliest},
 };
 
-/// The time that a node waits for a partner to dial, before it dials itself.
+/// How long to wait for a neighbor to dial us before we dial it.
 const DIAL_GRACE: Duration = Duration::from_secs(10);
 
-/// The longest time without a probe for a new partner whose dial has failed.
-const SETTLE_MAX: Duration = Duration::from_secs(30);
-/// A dial that has not failed may still wait for a busy machine. The first probe then waits for the time that a member
-/// keeps its place on a ring, divided by this number. Otherwise dead partners would be replaced before any probe.
-const SETTLE_DIVISOR: u32 = 8;
+/// Maximum delay before probing a new neighbor that we failed to dial.
+const PROBE_GRACE_MAX: Duration = Duration::from_secs(30);
+/// A pending dial may just be waiting on a busy machine, so we delay the first probe by the ring epoch
+/// divided by this. With no bound, dead neighbors would rotate out before they were ever probed.
+const PROBE_GRACE_DIVISOR: u32 = 8;
 
-/// The longest time without any probes after a warm boot. Thousands of nodes that start together need the whole
-/// machine for their handshakes, and late acks would cause suspicions.
+/// Maximum time that probing is deferred after a warm boot. When thousands of nodes start at once, their
+/// handshakes saturate the machine, and late acks would cause false suspicions.
 const WARM_BOOT_HOLD_MAX: Duration = Duration::from_secs(60);
 
-/// The time from a connection with a node that is no partner to the next computation of the partners.
-/// That node may have seen a change first.
+/// Delay before recomputing neighbors when a non-neighbor connects, as it may have seen a change before us.
 const RECOMPUTE_AFTER_CONNECTION: Duration = Duration::from_secs(5);
 
-/// The time after a change among the neighbours at which the node computes its partners again.
-/// If many nodes join together, most are neighbours for a moment only.
+/// Delay before recomputing neighbors after a membership change. During a mass join, most nodes are only
+/// adjacent for a moment.
 const RECOMPUTE_AFTER_CHANGE: Duration = Duration::from_secs(1);
 
-/// The shortest time between two computations of the partners. While many nodes join, each computation finds other partners, and
+/// Minimum interval between such recomputations. During a mass join each one yields different neighbors, and
 /// handshakes are expensive.
 const RECOMPUTE_INTERVAL_MIN: Duration = Duration::from_secs(5);
 
-/// The partners of this node, and the order in which it probes them.
+/// This node's overlay neighbors and their probe order.
 #[derive(Debug)]
 pub(crate) struct Neighbors {
     rings: Rings,
     ring_neighbors: Vec<RingNeighbors>,
     wanted: PeerMap<Neighbor>,
-    /// The next time at which the node dials a partner.
+    /// The earliest `dial_at` in `wanted`.
     next_dial: Option<Time>,
-    /// Whether each partner was connected at some time.
+    /// Whether every neighbor has connected at least once.
     all_were_up: bool,
-    /// This node's next move on each ring.
+    /// When this node next moves on each ring.
     own_moves: Vec<Time>,
-    /// The time to compute the partners again.
     next_recompute: Option<Time>,
     last_recompute: Option<Time>,
-    /// The node probes nobody before this time, unless all partners are connected.
+    /// Probing is deferred until this time, or until all neighbors have connected.
     hold: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Neighbor {
     since: Time,
-    /// The time to dial, if no connection comes up before. `None` once the node has dialled.
+    /// When to dial if the neighbor hasn't connected by then. `None` once dialed or connected.
     dial_at: Option<Time>,
     was_up: bool,
-    /// The time after `since` from which probes need no connection.
-    settle: Duration,
+    /// How long after `since` we start probing even without a connection.
+    probe_grace: Duration,
     probed_at: Time,
-    /// A random number. It orders partners that were silent equally long.
-    turn: u16,
+    /// Random order for neighbors that have been silent equally long.
+    tiebreaker: u16,
 }
 
 /// The connections to open and to close.
 #[derive(Debug, Default)]
-pub(crate) struct Changes {
-    /// All new partners. This node dials only some of them.
+pub(crate) struct NeighborChanges {
+    /// All new neighbors. This node dials only some of them.
     pub(crate) added: Vec<NodeId>,
     pub(crate) connect: Vec<NodeId>,
     pub(crate) disconnect: Vec<NodeId>,
@@ -91,24 +91,24 @@ impl Neighbors {
         }
     }
 
-    /// Computes the partners from the rings.
+    /// Computes the neighbors from the rings.
     pub(crate) fn recompute(
         &mut self,
         me: NodeId,
         members: &Members,
-        pool: Option<&SharedCache>,
+        shared_cache: Option<&SharedCache>,
         now: Time,
         random: &mut Random,
-    ) -> Changes {
+    ) -> NeighborChanges {
         self.last_recompute = Some(now);
         let moved: Vec<bool> = self.own_moves.iter().map(|moves| *moves <= now).collect();
-        self.ring_neighbors = self.ring_neighbors(me, members, pool, now);
+        self.ring_neighbors = self.ring_neighbors(me, members, shared_cache, now);
         let successors: BTreeSet<NodeId> = self.ring_neighbors.iter().map(|found| found.successor).collect();
         let predecessors: BTreeSet<NodeId> =
             self.ring_neighbors.iter().map(|found| found.predecessor).collect();
         let wanted: BTreeSet<NodeId> = successors.union(&predecessors).copied().collect();
 
-        let mut changes = Changes::default();
+        let mut changes = NeighborChanges::default();
         self.wanted.retain(|peer| {
             let keep = wanted.contains(&peer);
             if !keep {
@@ -116,60 +116,67 @@ impl Neighbors {
             }
             keep
         });
+
         for &peer in &wanted {
             if self.wanted.contains(peer) {
                 continue;
             }
+
             let moved_here = self
                 .ring_neighbors
                 .iter()
                 .zip(&moved)
                 .any(|(found, moved)| *moved && (found.predecessor == peer || found.successor == peer));
-            // The predecessor dials. If each precedes the other on some ring, the lower number dials.
+            // The node that moved dials, and so does the predecessor. If each precedes the other on some
+            // ring, the lower ID dials.
             let dials_first =
                 moved_here || successors.contains(&peer) && (me < peer || !predecessors.contains(&peer));
             if dials_first {
                 changes.connect.push(peer);
             }
+
             changes.added.push(peer);
             let dial_at = (!dials_first).then_some(now + DIAL_GRACE);
             let neighbor = Neighbor {
                 since: now,
                 dial_at,
                 was_up: false,
-                settle: self.rings.stay() / SETTLE_DIVISOR,
+                probe_grace: self.rings.epoch() / PROBE_GRACE_DIVISOR,
                 probed_at: Time::ZERO,
-                turn: random.random(),
+                tiebreaker: random.random(),
             };
             self.wanted.insert(peer, neighbor);
         }
         self.mark_changed();
+
+        // Recompute as soon as we or one of our neighbors move.
         let rings = &self.rings;
         self.own_moves = (0..rings.count()).map(|ring| rings.next_move(me, ring, now)).collect();
         let next_moves = self.ring_neighbors.iter().enumerate().flat_map(|(ring, found)| {
             [me, found.predecessor, found.successor].map(|member| rings.next_move(member, ring, now))
         });
         self.next_recompute = next_moves.min();
+
         changes
     }
 
-    /// The neighbours of a member on every ring. The nodes of one process can look them up in the pool.
+    /// Returns a member's neighbors on every ring, using the shared index if available.
     fn ring_neighbors(
         &self,
         node: NodeId,
         members: &Members,
-        pool: Option<&SharedCache>,
+        shared_cache: Option<&SharedCache>,
         now: Time,
     ) -> Vec<RingNeighbors> {
-        match pool {
-            Some(pool) if members.roster_len() > 0 => {
-                pool.ring_index(&self.rings, members.roster_len(), now).ring_neighbors(node, members, now)
-            }
+        match shared_cache {
+            Some(shared_cache) if members.initial_count() > 0 => shared_cache
+                .ring_index(&self.rings, members.initial_count(), now)
+                .ring_neighbors(node, members, now),
             _ => self.rings.search(node, members.iter(), now),
         }
     }
 
-    /// Whether a peer is a neighbour of this node on one of the first `rings` rings.
+    /// Whether a peer is a neighbor of this node on one of the first `rings` rings.
     pub(crate) fn is_on_first_rings(&self, peer: NodeId, rings: usize) -> bool {
         self.ring_neighbors
             .iter()
@@ -177,14 +184,14 @@ impl Neighbors {
             .any(|found| found.predecessor == peer || found.successor == peer)
     }
 
-    /// Whether a member that is new or has moved is a neighbour of this node.
-    pub(crate) fn concerns(&self, newcomer: NodeId, me: NodeId, now: Time) -> bool {
+    /// Whether a member that joined or moved would become one of our neighbors.
+    pub(crate) fn would_include(&self, newcomer: NodeId, me: NodeId, now: Time) -> bool {
         !self.wanted.contains(newcomer)
             && (self.ring_neighbors.is_empty()
                 || self.rings.comes_between(newcomer, me, &self.ring_neighbors, now))
     }
 
-    /// A connection to `peer` came up. Returns whether this node must hold it.
+    /// Handles a new connection, returning whether the caller must request that it be kept open.
     pub(crate) fn handle_link_up(&mut self, peer: NodeId, now: Time) -> bool {
         match self.wanted.get_mut(peer) {
             Some(neighbor) => {
@@ -200,12 +207,13 @@ impl Neighbors {
         }
     }
 
-    /// Partners that did not dial this node in time. This node dials them.
+    /// Returns the neighbors that didn't dial us in time, for the caller to dial.
     pub(crate) fn take_overdue_dials(&mut self, now: Time) -> Vec<NodeId> {
         let mut overdue = Vec::new();
         if self.next_dial.is_none_or(|at| at > now) {
             return overdue;
         }
+
         for (peer, neighbor) in self.wanted.iter_mut() {
             if neighbor.dial_at.take_if(|at| *at <= now).is_some() {
                 overdue.push(peer);
@@ -215,7 +223,7 @@ impl Neighbors {
         overdue
     }
 
-    /// The neighbours changed, so the node computes its partners again soon.
+    /// Schedules a rate-limited recomputation after a membership change.
     pub(crate) fn recompute_soon(&mut self, now: Time) {
         let soon = now + RECOMPUTE_AFTER_CHANGE;
         self.schedule_recompute(
@@ -227,12 +235,11 @@ impl Neighbors {
         self.next_recompute = Some(self.next_recompute.map_or(at, |next| next.min(at)));
     }
 
-    /// Whether the node must compute its partners again.
     pub(crate) fn is_recompute_due(&self, now: Time) -> bool {
         self.next_recompute.is_some_and(|at| at <= now)
     }
 
-    /// The next time to dial, or to compute the partners again.
+    /// When the next dial or recomputation is due.
     pub(crate) fn next_deadline(&self) -> Option<Time> {
         earliest([self.next_dial, self.next_recompute])
     }
@@ -246,14 +253,15 @@ impl Neighbors {
         self.wanted.contains(peer)
     }
 
-    /// The partners, ascending.
+    /// The neighbors, in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.wanted.peers()
     }
 
-    /// Chooses the partner to probe: `first`, or else the one that was neither heard nor probed for the longest time.
-    /// A probe shows both ends that the other one lives, so a link needs only one.
-    /// `None` while the first connections come up.
+    /// Picks `first` if possible, or else the neighbor least recently heard from or probed. Incoming probes
+    /// count because they prove liveness to both ends.
+    ///
+    /// Returns `None` while the initial connections are being established.
     pub(crate) fn choose_probe_target(
         &mut self,
         now: Time,
@@ -265,39 +273,42 @@ impl Neighbors {
         if self.hold.is_some() {
             return None;
         }
+
         let ready = self.wanted.iter_mut().filter(|(peer, neighbor)| {
-            let is_settled = neighbor.was_up || now.since(neighbor.since) >= neighbor.settle;
-            is_settled && members.state(*peer).is_member()
+            let is_ready = neighbor.was_up || now.since(neighbor.since) >= neighbor.probe_grace;
+            is_ready && members.state(*peer).is_member()
         });
         let (peer, neighbor) = ready.min_by_key(|(peer, neighbor)| {
             let silent_since = neighbor.probed_at.max(heard_at(*peer).unwrap_or(Time::ZERO));
-            (Some(*peer) != first, silent_since, neighbor.turn)
+            (Some(*peer) != first, silent_since, neighbor.tiebreaker)
         })?;
+
         neighbor.probed_at = now;
         Some(peer)
     }
 
-    /// A dial failed. If the peer is a new partner and `is_unreachable`, the node probes it without waiting for a connection.
+    /// Brings a new neighbor's first probe forward after a failed dial, to right now if `is_unreachable`.
     pub(crate) fn record_failed_dial(&mut self, peer: NodeId, is_unreachable: bool) {
         if let Some(neighbor) = self.wanted.get_mut(peer) {
-            neighbor.settle = if is_unreachable { Duration::ZERO } else { neighbor.settle.min(SETTLE_MAX) };
+            neighbor.probe_grace =
+                if is_unreachable { Duration::ZERO } else { neighbor.probe_grace.min(PROBE_GRACE_MAX) };
         }
     }
 
-    /// The node probes nobody until all partners are connected, for at most [`WARM_BOOT_HOLD_MAX`].
-    pub(crate) fn hold(&mut self, now: Time) {
+    /// Defers probing until all neighbors are connected, for at most [`WARM_BOOT_HOLD_MAX`].
+    pub(crate) fn defer_probing(&mut self, now: Time) {
         self.hold = Some(now + WARM_BOOT_HOLD_MAX);
     }
 
-    /// The partners of any member.
+    /// The neighbors of any member.
     pub(crate) fn neighbors_of(
         &self,
         member: NodeId,
         members: &Members,
-        pool: Option<&SharedCache>,
+        shared_cache: Option<&SharedCache>,
         now: Time,
     ) -> BTreeSet<NodeId> {
-        let found = self.ring_neighbors(member, members, pool, now);
+        let found = self.ring_neighbors(member, members, shared_cache, now);
         found.into_iter().flat_map(|found| [found.predecessor, found.successor]).collect()
     }
 }

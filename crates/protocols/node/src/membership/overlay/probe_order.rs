@@ -1,14 +1,17 @@
+//! Selection of probe targets and gossip peers from the whole membership.
+
 use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{NodeId, Random};
 
 use crate::membership::Members;
 
-/// Numbers that a node draws to find one random member. They suffice if one number in four belongs to a member.
+/// Rejection sampling attempts per member, enough if at least a quarter of the IDs belong to live members.
 const TRIES: usize = 32;
 
-/// The order in which a node probes uniform peers: a new pseudo-random permutation in each round,
-/// so that nobody waits for more than two rounds (SWIM, DSN 2002, section 4.3).
-/// It is an affine permutation of the numbers, because a list would take 4 bytes per member.
+/// Round-robin probe order, reshuffled every round so that no member goes unprobed for more than two rounds
+/// (SWIM, DSN 2002, section 4.3).
+///
+/// Uses an affine permutation of the node IDs, because a shuffled list would cost 4 bytes per member.
 #[derive(Debug, Default)]
 pub(crate) struct ProbeOrder {
     /// The size of the member table. A change starts a new round.
@@ -26,12 +29,13 @@ impl ProbeOrder {
         members: &Members,
         random: &mut Random,
     ) -> Option<NodeId> {
-        let length = u64::from(members.numbers());
+        let length = u64::from(members.id_limit());
         // The rest of this round, and at most one more round.
         for _ in 0..2 * length {
             if self.length != length || self.visited == length {
                 self.begin(length, random);
             }
+
             let member = NodeId(u32::try_from(self.index).ok()?);
             self.index = (self.index + self.step) % length;
             self.visited += 1;
@@ -39,14 +43,16 @@ impl ProbeOrder {
                 return Some(member);
             }
         }
+
         None
     }
 
-    /// The member that the next call of [`Self::next_target`] will return, if it belongs to the present round.
+    /// Returns what [`Self::next_target`] will return next, unless that starts a new round.
     pub(crate) fn peek_target(&self, me: NodeId, members: &Members) -> Option<NodeId> {
-        if self.length != u64::from(members.numbers()) {
+        if self.length != u64::from(members.id_limit()) {
             return None;
         }
+
         let left = self.length - self.visited;
         let numbers = (0..left).map(|steps| (self.index + steps * self.step) % self.length);
         let mut ahead = numbers.filter_map(|number| u32::try_from(number).ok()).map(NodeId);
@@ -64,14 +70,14 @@ impl ProbeOrder {
     }
 }
 
-/// Up to `count` different members other than `me`, uniformly at random.
+/// Samples up to `count` distinct members other than `me`, uniformly at random.
 pub(crate) fn random_members(
     me: NodeId,
     members: &Members,
     count: usize,
     random: &mut Random,
 ) -> Vec<NodeId> {
-    let numbers = members.numbers();
+    let numbers = members.id_limit();
     let mut drawn = Vec::with_capacity(count);
     for _ in 0..TRIES * count {
         if drawn.len() == count || numbers == 0 {
@@ -82,13 +88,15 @@ pub(crate) fn random_members(
             drawn.push(member);
         }
     }
+
     if drawn.len() < count {
-        // Most numbers belong to nodes that died or left, or there are too few members.
+        // Fall back to a scan: most IDs belong to departed nodes, or the cluster is too small.
         let mut others: Vec<NodeId> =
             members.iter().filter(|member| *member != me && !drawn.contains(member)).collect();
         others.shuffle(random);
         drawn.extend(others.into_iter().take(count - drawn.len()));
     }
+
     drawn
 }
 
@@ -100,7 +108,7 @@ const fn gcd(a: u64, b: u64) -> u64 {
 mod tests {
     use std::collections::BTreeSet;
 
-    use rumormill_protocol::{Status, generator};
+    use rumormill_protocol::{Status, seeded_rng};
 
     use super::*;
     use crate::membership::MemberState;
@@ -120,41 +128,45 @@ mod tests {
             let dead = NodeId(count / 2);
             members.merge(dead, MemberState::alive(1).with(Status::Dead));
             let mut order = ProbeOrder::default();
-            let mut random = generator(u64::from(count));
+            let mut random = seeded_rng(u64::from(count));
             let me = NodeId(0);
             let others = count as usize - if dead == me { 1 } else { 2 };
+
             for _ in 0..5 {
                 let round: BTreeSet<NodeId> =
                     (0..others).filter_map(|_| order.next_target(me, &members, &mut random)).collect();
                 assert_eq!(round.len(), others, "of {count}");
-                assert!(!round.contains(&me) && !round.contains(&dead));
+                assert!(!round.contains(&me));
+                assert!(!round.contains(&dead));
             }
         }
     }
 
     #[test]
-    fn the_member_ahead_comes_next() {
+    fn peek_matches_next_target() {
         let mut members = members(97);
         let mut order = ProbeOrder::default();
-        let mut random = generator(5);
-        let mut foretold = 0;
+        let mut random = seeded_rng(5);
+        let mut predicted = 0;
         let me = NodeId(0);
         assert_eq!(order.peek_target(me, &members), None, "the first round has not begun");
+
         for stop in 0..1_000 {
             members.merge(NodeId(1 + stop % 90), MemberState::alive(1).with(Status::Dead));
             let ahead = order.peek_target(me, &members);
             let next = order.next_target(me, &members, &mut random);
             assert!(ahead.is_none() || ahead == next);
-            foretold += usize::from(ahead.is_some());
+            predicted += usize::from(ahead.is_some());
         }
-        // All but the first of each round. In the end a round has six members.
-        assert!(foretold > 800, "{foretold}");
+
+        // Only the first target of each round is unpredictable, and rounds shrink to six members.
+        assert!(predicted > 800, "{predicted}");
     }
 
     #[test]
-    fn a_single_member_visits_nobody() {
+    fn lone_member_has_no_targets() {
         let mut order = ProbeOrder::default();
-        let mut random = generator(1);
+        let mut random = seeded_rng(1);
         assert_eq!(order.next_target(NodeId(0), &members(0), &mut random), None);
         assert_eq!(order.next_target(NodeId(0), &members(1), &mut random), None);
         assert!(random_members(NodeId(0), &members(1), 3, &mut random).is_empty());
@@ -163,7 +175,7 @@ mod tests {
     #[test]
     fn random_members_are_found_among_many_that_left() {
         let mut members = members(10_000);
-        let mut random = generator(3);
+        let mut random = seeded_rng(3);
         for member in (4..10_000).map(NodeId) {
             members.merge(member, MemberState::alive(1).with(Status::Left));
         }
@@ -175,13 +187,14 @@ mod tests {
     #[test]
     fn random_members_are_uniform() {
         let members = members(11);
-        let mut random = generator(3);
+        let mut random = seeded_rng(3);
         let mut drawn = [0u32; 11];
         for _ in 0..10_000 {
             for member in random_members(NodeId(4), &members, 3, &mut random) {
                 drawn[member.index()] += 1;
             }
         }
+
         assert_eq!(drawn[4], 0);
         // 3,000 each. Six standard deviations are 275.
         let others = drawn.iter().enumerate().filter(|(number, _)| *number != 4);

@@ -1,3 +1,5 @@
+//! The ring overlay that determines each member's neighbors.
+
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{NodeId, Time};
@@ -6,30 +8,34 @@ use crate::util::mix2;
 
 /// A move opens two connections for the member, and one that closes the old gap.
 const CONNECTIONS_PER_MOVE: u128 = 3;
-/// The number of spans in the time that a member keeps its place on a ring. Each span has its own ring index.
-const SPANS_PER_STAY: u64 = 256;
+/// Number of time spans per epoch. Each span has its own ring index.
+const SPANS_PER_EPOCH: u64 = 256;
 
-/// The overlay: K pseudo-random rings over the members (the topology of Rapid, ATC 2018, section 4.1).
-/// The partners of a member are its successor and its predecessor on each ring. So partnership is mutual,
-/// all members have the same number of partners, and each node can compute the partners of any member.
+/// K pseudorandom rings over the members, as in Rapid (ATC 2018, section 4.1).
 ///
-/// Rotation: the place of a member on a ring depends on its epoch there. Each member changes its epochs
-/// at its own phase, one ring after the other. A move opens three connections: two for the member, and one
-/// that closes the old gap. So a member moves once in three times `rotate_every`,
-/// and every member dials one new partner per `rotate_every`.
+/// A member's neighbors are its predecessor and successor on each ring. This makes the overlay symmetric and
+/// regular, and lets any node compute any member's neighbors.
 ///
-/// Zones: on all rings but the first, the members of a zone are next to each other. So most partners of a node
-/// are in its own zone. The first ring mixes three quarters of all members, and connects the zones.
+/// # Rotation
+///
+/// A member's position on a ring changes with each epoch, and epochs are staggered across members and rings.
+/// A move opens three connections: two for the member and one to close the gap it leaves. Members therefore
+/// move once every 3 · `rotate_every`, so that each dials one new neighbor per `rotate_every` on average.
+///
+/// # Zones
+///
+/// All rings but the first group members by zone, so most of a node's neighbors are in its own zone. The
+/// first ring connects the zones by placing three quarters of the members at random.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Rings {
     rings: usize,
-    /// The zone of each member, if nodes prefer partners in their own.
+    /// The zone of each member, if nodes prefer neighbors in their own.
     zones: Option<Arc<[u8]>>,
-    /// The time that a member keeps its place on a ring, in nanoseconds.
-    stay_ns: u64,
+    /// How long a member keeps its position on a ring.
+    epoch_ns: u64,
 }
 
-/// A member's neighbours on one ring.
+/// A member's neighbors on one ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RingNeighbors {
     pub(crate) predecessor: NodeId,
@@ -39,34 +45,35 @@ pub(crate) struct RingNeighbors {
 impl Rings {
     pub(crate) fn new(neighbors: usize, rotate_every: Duration) -> Self {
         let rings = (neighbors / 2).max(1);
-        let stay = rotate_every.as_nanos().saturating_mul(CONNECTIONS_PER_MOVE * rings as u128);
-        Self { rings, zones: None, stay_ns: u64::try_from(stay).unwrap_or(u64::MAX).max(1) }
+        let epoch = rotate_every.as_nanos().saturating_mul(CONNECTIONS_PER_MOVE * rings as u128);
+        Self { rings, zones: None, epoch_ns: u64::try_from(epoch).unwrap_or(u64::MAX).max(1) }
     }
 
-    /// The same rings with the members of each zone side by side.
+    /// Groups the members by zone.
     pub(crate) fn in_zones(self, zones: Option<Arc<[u8]>>) -> Self {
         Self { zones, ..self }
     }
 
-    /// The neighbours of `node` on every ring among `members`. Empty if there is no other member.
+    /// The neighbors of `node` on every ring among `members`. Empty if there is no other member.
     pub(crate) fn search(
         &self,
         node: NodeId,
         members: impl Iterator<Item = NodeId>,
         now: Time,
     ) -> Vec<RingNeighbors> {
-        let mut searches: Vec<Search> =
-            (0..self.rings).map(|ring| Search::new(self.position(node, ring, now))).collect();
+        let mut searches: Vec<NeighborSearch> =
+            (0..self.rings).map(|ring| NeighborSearch::new(self.position(node, ring, now))).collect();
         for member in members.filter(|member| *member != node) {
             let phase = self.phase(member);
             for (ring, search) in searches.iter_mut().enumerate() {
-                search.consider(self.place_at_phase(member, phase, ring, now), member);
+                search.consider(self.position_at_phase(member, phase, ring, now), member);
             }
         }
-        searches.iter().filter_map(Search::ring_neighbors).collect()
+
+        searches.iter().filter_map(NeighborSearch::ring_neighbors).collect()
     }
 
-    /// Whether `newcomer` is nearer to `node` on some ring than the known neighbours.
+    /// Whether `newcomer` is nearer to `node` on some ring than the known neighbors.
     pub(crate) fn comes_between(
         &self,
         newcomer: NodeId,
@@ -85,13 +92,13 @@ impl Rings {
 
     /// The next time that `member` moves on `ring`.
     pub(crate) fn next_move(&self, member: NodeId, ring: usize, now: Time) -> Time {
-        let turned = self.shifted_time(self.phase(member), ring, now);
-        Time(now.nanos().saturating_add(self.stay_ns - turned % self.stay_ns))
+        let shifted = self.shifted_time(self.phase(member), ring, now);
+        Time(now.nanos().saturating_add(self.epoch_ns - shifted % self.epoch_ns))
     }
 
-    /// The time that a member keeps its place on a ring.
-    pub(crate) const fn stay(&self) -> Duration {
-        Duration::from_nanos(self.stay_ns)
+    /// How long a member keeps its position on a ring.
+    pub(crate) const fn epoch(&self) -> Duration {
+        Duration::from_nanos(self.epoch_ns)
     }
 
     pub(crate) const fn count(&self) -> usize {
@@ -104,26 +111,26 @@ impl Rings {
     }
 
     pub(crate) const fn span_ns(&self) -> u64 {
-        let span_ns = self.stay_ns / SPANS_PER_STAY;
+        let span_ns = self.epoch_ns / SPANS_PER_EPOCH;
         if span_ns == 0 { 1 } else { span_ns }
     }
 
     fn phase(&self, member: NodeId) -> u64 {
-        mix2(u64::from(member.0), 0) % self.stay_ns
+        mix2(u64::from(member.0), 0) % self.epoch_ns
     }
 
-    /// The present time, shifted for each member and ring. So the moves of a member on different rings are evenly spaced.
+    /// Offsets `now` per member and ring, so that a member's moves on different rings are evenly spaced.
     fn shifted_time(&self, phase: u64, ring: usize, now: Time) -> u64 {
-        let offset = (self.stay_ns / self.rings as u64).saturating_mul(ring as u64);
+        let offset = (self.epoch_ns / self.rings as u64).saturating_mul(ring as u64);
         now.nanos().saturating_add(phase).saturating_add(offset)
     }
 
     pub(crate) fn position(&self, member: NodeId, ring: usize, now: Time) -> u64 {
-        self.place_at_phase(member, self.phase(member), ring, now)
+        self.position_at_phase(member, self.phase(member), ring, now)
     }
 
-    fn place_at_phase(&self, member: NodeId, phase: u64, ring: usize, now: Time) -> u64 {
-        let epoch = self.shifted_time(phase, ring, now) / self.stay_ns;
+    fn position_at_phase(&self, member: NodeId, phase: u64, ring: usize, now: Time) -> u64 {
+        let epoch = self.shifted_time(phase, ring, now) / self.epoch_ns;
         let position = mix2(((ring as u64 + 1) << 56) | epoch, u64::from(member.0));
         match &self.zones {
             Some(zones) if ring > 0 || position.is_multiple_of(4) => {
@@ -135,14 +142,14 @@ impl Rings {
     }
 }
 
-/// The search for the two places nearest to `own_position`, in both directions around the ring.
-pub(crate) struct Search {
+/// Finds the member closest to `own_position` in each direction around a ring.
+pub(crate) struct NeighborSearch {
     own_position: u64,
     nearest: Option<(u64, NodeId)>,
     farthest: Option<(u64, NodeId)>,
 }
 
-impl Search {
+impl NeighborSearch {
     pub(crate) const fn new(mine: u64) -> Self {
         Self { own_position: mine, nearest: None, farthest: None }
     }
@@ -173,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn partnership_is_mutual_and_every_ring_is_one_cycle() {
+    fn overlay_is_symmetric_and_every_ring_is_one_cycle() {
         let rings = Rings::new(8, Duration::from_secs(180));
         for now in [0, 77, 1_000_000].map(|seconds| Time(seconds * 1_000_000_000)) {
             let all: Vec<_> = members(200).map(|me| rings.search(me, members(200), now)).collect();
@@ -191,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn partners_are_in_the_own_zone_and_each_zone_is_connected_with_each() {
+    fn most_links_are_zone_local_and_all_zones_are_connected() {
         let zones: Arc<[u8]> = (0..300u32).map(|member| (member % 3) as u8).collect();
         let rings = Rings::new(8, Duration::from_secs(180)).in_zones(Some(Arc::clone(&zones)));
         for now in [0, 77, 1_000_000].map(|seconds| Time(seconds * 1_000_000_000)) {
@@ -200,6 +207,7 @@ mod tests {
             });
             let zones_of = |link: [NodeId; 2]| link.map(|member| zones[member.index()]);
             let across: Vec<_> = found.map(zones_of).filter(|[left, right]| left != right).collect();
+
             // Two thirds of the links of 225 members on the first ring, and three links of each further ring.
             assert!((120..200).contains(&across.len()), "{}", across.len());
             assert_eq!(across.into_iter().collect::<BTreeSet<_>>().len(), 6, "in both directions");
@@ -207,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn each_node_dials_one_new_partner_per_rotation_time() {
+    fn each_node_dials_one_new_neighbor_per_rotation_time() {
         let rotate = Duration::from_secs(180);
         let rings = Rings::new(8, rotate);
         let edges = |now| -> BTreeSet<(NodeId, NodeId)> {
@@ -220,6 +228,7 @@ mod tests {
                 })
                 .collect()
         };
+
         // The steps are small, so that no edge appears and disappears between two of them.
         let mut fresh = 0;
         let mut before = edges(Time::ZERO);
@@ -228,12 +237,13 @@ mod tests {
             fresh += after.difference(&before).count();
             before = after;
         }
+
         let per_node_and_rotation = fresh as f64 / 120.0 / (1080.0 / 180.0);
         assert!((0.9..1.1).contains(&per_node_and_rotation), "{per_node_and_rotation}");
     }
 
     #[test]
-    fn a_new_member_concerns_exactly_its_new_neighbours() {
+    fn join_affects_only_the_new_neighbors() {
         let rings = Rings::new(8, Duration::from_secs(180));
         let now = Time(5);
         let newcomer = NodeId(99);
@@ -245,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_moves_before_the_next_move() {
+    fn ring_positions_are_stable_until_next_move() {
         let rings = Rings::new(4, Duration::from_secs(10));
         for member in members(20) {
             for ring in 0..rings.count() {

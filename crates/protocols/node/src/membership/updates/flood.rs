@@ -1,3 +1,5 @@
+//! Rate limiting for membership floods.
+
 use std::time::Duration;
 
 use rand::RngExt;
@@ -5,17 +7,17 @@ use rumormill_protocol::{Random, Status, Time};
 
 use crate::{membership::MemberState, util::TokenBucket};
 
-/// Limits the long-term rate of floods. The capacity lasts for the suspicions and the deaths of one mass crash.
+/// Long-term rate limit, with enough capacity for the `Suspect` and `Dead` updates of one mass failure.
 const SUSTAINED: Limit = Limit { capacity: 20.0, cost: 0.7 };
-/// Spaces the floods of a burst, so that each of them carries several updates.
+/// Paces floods within a burst so that each carries several updates.
 const PEAK: Limit = Limit { capacity: 0.45, cost: 0.15 };
 /// The cost of a flood without urgent updates, in protocol periods.
 const ROUTINE_COST: f64 = 1.0;
 
-/// The number of rings that carry the floods of single failures. The first ring connects the zones.
-/// With the second one, the number of hops grows only with the logarithm of the cluster's size.
+/// Number of rings used to flood isolated failures. The first connects the zones, and the second makes the
+/// hop count logarithmic in the cluster size.
 const NARROW_RINGS: usize = 2;
-/// A mass failure has more suspects than this number, or more than one among [`MEMBERS_PER_SUSPECT`] members.
+/// We assume a mass failure above this many suspects, or above one per [`MEMBERS_PER_SUSPECT`] members.
 const FEW_SUSPECTS: usize = 16;
 const MEMBERS_PER_SUSPECT: usize = 50;
 
@@ -27,37 +29,37 @@ struct Limit {
     cost: f64,
 }
 
-/// Decides when a node sends its updates to its partners, and on how many rings.
+/// Decides when to flood updates to neighbors, and on how many rings.
 ///
-/// A single update crosses the cluster immediately. Two token buckets limit the floods,
-/// so many updates together cost no more messages than a few. Probes and acks carry updates without a token.
+/// A lone update is forwarded immediately, while two token buckets make a burst of updates share a few
+/// messages. Updates sent along with probes and acks aren't rate limited.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Flood {
     sustained: TokenBucket,
     peak: TokenBucket,
     /// The most urgent update since the last flood.
     waiting: Option<Urgency>,
-    /// Whether a refutation, a join or a goodbye waits.
+    /// Whether a refutation, join or leave is pending.
     needs_all_rings: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Urgency {
-    /// A member joins or leaves. The flood leaves half of the tokens for urgent ones.
+    /// A join or leave. Can't use the half of the tokens that is reserved for urgent updates.
     Routine,
-    /// A suspicion, a death or a refutation. A restart refutes the death of the earlier generation.
+    /// A `Suspect` or `Dead` update, or a refutation. Restarts count as refutations.
     Urgent,
 }
 
 impl Flood {
-    /// An update with this state waits for the partners.
+    /// Records that an update with this state was queued.
     pub(crate) fn add(&mut self, state: MemberState) {
-        self.needs_all_rings |= !state.is_refutable();
+        self.needs_all_rings |= !state.is_suspect_or_dead();
         let is_routine = state == MemberState::first_of_generation(0) || state.status() == Status::Left;
         self.waiting = self.waiting.max(Some(if is_routine { Urgency::Routine } else { Urgency::Urgent }));
     }
 
-    /// The time of the next flood. It can be in the past.
+    /// When the next flood is due, possibly in the past.
     pub(crate) fn deadline(&self, period: Duration) -> Option<Time> {
         let ready_at = |bucket: TokenBucket, limit: Limit| {
             bucket.ready_at(period.mul_f64(limit.capacity), period.mul_f64(limit.cost))
@@ -70,16 +72,17 @@ impl Flood {
         })
     }
 
-    /// The number of rings for the next flood. `None` means all.
-    /// A mass failure needs all, because it leaves gaps in the rings, and updates wait for a token at each hop.
+    /// Returns how many rings the next flood should use, or `None` for all. A mass failure needs them all,
+    /// because it leaves gaps in the rings and updates wait for a token at every hop.
     pub(crate) fn rings(&self, suspects: usize, members: usize) -> Option<usize> {
         let is_mass_failure = suspects > FEW_SUSPECTS.min(members / MEMBERS_PER_SUSPECT);
         if self.needs_all_rings || is_mass_failure { None } else { Some(NARROW_RINGS) }
     }
 
-    /// Spends the tokens for a flood that leaves now. The cost varies at random.
-    /// All nodes see the same updates, so their buckets would otherwise regain tokens at the same moments.
-    /// An update would then wait for a whole token at each hop.
+    /// Spends the tokens for a flood.
+    ///
+    /// The cost is jittered. All nodes see the same updates, so their buckets would otherwise refill in
+    /// lockstep and an update would wait a full token interval at every hop.
     pub(crate) fn start(&mut self, now: Time, period: Duration, random: &mut Random) {
         self.needs_all_rings = false;
         let is_urgent = self.waiting.take() == Some(Urgency::Urgent);
@@ -91,7 +94,7 @@ impl Flood {
         }
     }
 
-    /// All partners have received the updates in other messages.
+    /// Cancels the pending flood, because its updates went out with other messages.
     pub(crate) const fn cancel(&mut self) {
         self.waiting = None;
         self.needs_all_rings = false;
@@ -105,12 +108,13 @@ mod tests {
     const PERIOD: Duration = Duration::from_secs(1);
 
     #[test]
-    fn joins_leave_tokens_for_a_suspicion() {
+    fn join_floods_do_not_starve_suspicions() {
         let now = Time::ZERO + 100 * PERIOD;
         let joined = MemberState::first_of_generation(0);
         let mut flood = Flood::default();
-        let mut random = rumormill_protocol::generator(1);
+        let mut random = rumormill_protocol::seeded_rng(1);
         let is_due = |flood: &Flood, now| flood.deadline(PERIOD).is_some_and(|at| at <= now);
+
         flood.add(joined);
         assert!(is_due(&flood, now));
         while is_due(&flood, now) {
@@ -118,6 +122,7 @@ mod tests {
             assert_eq!(flood.deadline(PERIOD), None);
             flood.add(joined);
         }
+
         flood.add(joined.with(Status::Suspect));
         assert!(is_due(&flood, now + PERIOD / 4));
     }

@@ -1,22 +1,24 @@
+//! The membership update queue for sticky peers (long-lived overlay neighbors).
+
 use rumormill_protocol::NodeId;
 
 use crate::{membership::MemberState, node::LinkSet, wire::Update};
 
-/// Waiting updates. If there are more, the latest one is dropped.
+/// Queue capacity. When the queue is full, a new update evicts the most recently queued one.
 const MAX_WAITING: usize = 4096;
 
-/// Membership updates for partners. Each one goes over each connection once, but not back to its source.
+/// Updates to be sent once on every connection other than the one they arrived on.
 ///
-/// The fields of an update are in separate vectors, so that a search reads little memory.
+/// Stored as parallel vectors to keep searches cache-friendly.
 #[derive(Debug, Default)]
 pub(crate) struct LinkQueue {
-    /// The oldest first.
+    /// Oldest first.
     waiting: Vec<Waiting>,
-    /// The number of each waiting update.
+    /// Sequence number of each update in `waiting`.
     numbers: Vec<u32>,
     /// The connections over which each waiting update was sent or received.
     sent: Vec<LinkSet>,
-    /// The waiting updates by member, ascending.
+    /// The waiting updates by member, in ascending order.
     by_member: Vec<Latest>,
     next_number: u32,
 }
@@ -36,7 +38,7 @@ struct Latest {
 }
 
 impl LinkQueue {
-    /// Adds an update. It replaces an older one of the same member. `source` is the connection that it came over.
+    /// Queues an update that arrived on `source`, replacing any older one for the same member.
     pub(crate) fn push(&mut self, update: Update, source: LinkSet) {
         let Update { member, state, accuser, .. } = update;
         if !self.remove(member)
@@ -47,6 +49,7 @@ impl LinkQueue {
             self.sent.pop();
             self.forget_members(&mut [dropped.member]);
         }
+
         if self.waiting.is_empty() {
             self.next_number = 0;
         }
@@ -56,6 +59,7 @@ impl LinkQueue {
             Ok(index) => self.by_member[index] = latest,
             Err(index) => self.by_member.insert(index, latest),
         }
+
         self.waiting.push(Waiting { member, state, accuser });
         self.numbers.push(latest.number);
         self.sent.push(source);
@@ -72,7 +76,7 @@ impl LinkQueue {
         slot.is_some()
     }
 
-    /// Drops the update of a member, which was wrong.
+    /// Retracts the queued update for `member`.
     pub(crate) fn withdraw(&mut self, member: NodeId) {
         if self.remove(member) {
             self.forget_members(&mut [member]);
@@ -96,7 +100,7 @@ impl LinkQueue {
         self.waiting.is_empty()
     }
 
-    /// The same update came again over these connections, so it must not go back over them.
+    /// Records that a duplicate arrived on `links`, which therefore don't need the update.
     pub(crate) fn record_duplicate(&mut self, member: NodeId, state: MemberState, links: LinkSet) {
         let Some(latest) = self.index(member).ok().map(|index| self.by_member[index]) else { return };
         if links != 0
@@ -107,10 +111,10 @@ impl LinkQueue {
         }
     }
 
-    /// Takes at most `updates_max` updates that this connection lacks, the oldest first.
+    /// Returns up to `updates_max` updates not yet sent on `link`, oldest first, and marks them as sent.
     pub(crate) fn take_for(&mut self, link: LinkSet, updates_max: usize) -> Vec<Update> {
-        let lacking = self.sent.iter().filter(|sent| **sent & link == 0).count();
-        let mut taken = Vec::with_capacity(lacking.min(updates_max));
+        let unsent = self.sent.iter().filter(|sent| **sent & link == 0).count();
+        let mut taken = Vec::with_capacity(unsent.min(updates_max));
         let waiting = self.sent.iter_mut().zip(&self.waiting);
         for (sent, waiting) in waiting.filter(|(sent, _)| **sent & link == 0).take(updates_max) {
             *sent |= link;
@@ -119,11 +123,12 @@ impl LinkQueue {
         taken
     }
 
-    /// Drops the updates that went over all of these connections. Does nothing if there are no connections.
-    pub(crate) fn settle(&mut self, links: LinkSet) {
+    /// Drops the updates that have been sent on all of `links`, unless that set is empty.
+    pub(crate) fn drop_sent(&mut self, links: LinkSet) {
         if links == 0 || !self.sent.iter().any(|sent| links & !sent == 0) {
             return;
         }
+
         let mut kept = 0;
         let mut dropped = Vec::new();
         for slot in 0..self.waiting.len() {
@@ -136,18 +141,20 @@ impl LinkQueue {
                 kept += 1;
             }
         }
+
         if kept == 0 {
-            // An idle node uses no memory for updates.
+            // Release the allocations.
             *self = Self::default();
             return;
         }
+
         self.waiting.truncate(kept);
         self.numbers.truncate(kept);
         self.sent.truncate(kept);
         self.forget_members(&mut dropped);
     }
 
-    /// A connection ended. The next connection with the same bit receives all updates again.
+    /// Clears a closed connection's bit, so that the next connection to use it receives every update.
     pub(crate) fn forget(&mut self, link: LinkSet) {
         for sent in &mut self.sent {
             *sent &= !link;
@@ -171,13 +178,15 @@ mod tests {
         queue.record_duplicate(NodeId(2), MemberState::alive(9), 0b10);
         assert_eq!(queue.take_for(0b10, 1), [update(1, 1)], "the oldest first");
         assert_eq!(queue.take_for(0b10, 9), [update(2, 1)]);
-        queue.settle(0b11);
-        assert_eq!(queue.waiting.len(), 1, "an update that all have is dropped");
+
+        queue.drop_sent(0b11);
+        assert_eq!(queue.waiting.len(), 1, "fully sent updates are dropped");
         queue.record_duplicate(NodeId(2), MemberState::alive(1), 0b01);
         assert_eq!(queue.take_for(0b01, 9), []);
+
         queue.forget(0b10);
         assert_eq!(queue.take_for(0b10, 9), [update(2, 1)], "a new connection has not received it");
-        queue.settle(0b01);
+        queue.drop_sent(0b01);
         assert!(queue.is_empty());
     }
 

@@ -1,20 +1,24 @@
+//! The membership update queue for peers that are picked uniformly at random.
+
 use std::collections::{BTreeMap, VecDeque};
 
 use rumormill_protocol::NodeId;
 
 use crate::{membership::MemberState, wire::Update};
 
-/// Waiting updates. If there are more, those that were sent most often are dropped.
+/// Queue capacity. When the queue is full, the most transmitted updates are evicted first.
 const MAX_WAITING: usize = 4096;
 
-/// Membership updates that are piggybacked on messages to uniform peers (SWIM, DSN 2002, section 4.1).
-/// The node does not track their receivers. So it sends each update a limited number of times, the least sent first.
+/// Updates to piggyback on outgoing messages (SWIM, DSN 2002, section 4.1).
+///
+/// Recipients aren't tracked. Instead, each update is transmitted a limited number of times, with priority
+/// given to the least transmitted.
 #[derive(Debug, Default)]
 pub(crate) struct Piggyback {
-    /// Updates by the number of times that they were sent. New updates follow all others that were never sent.
-    /// An update that moves to the next level precedes all others there.
+    /// Updates bucketed by transmit count. New ones join the back of level 0, and transmitted ones move to
+    /// the front of the next level.
     levels: Vec<VecDeque<Waiting>>,
-    /// The number of the valid update of each member. The levels still contain updates that newer ones replaced.
+    /// Sequence number of each member's current update. Superseded ones are removed from `levels` lazily.
     latest: BTreeMap<NodeId, u32>,
     next_number: u32,
 }
@@ -25,17 +29,18 @@ struct Waiting {
     number: u32,
     state: MemberState,
     accuser: Option<NodeId>,
-    /// The sender of the update. It does not receive it back.
+    /// The peer we received the update from, which doesn't need it back.
     from: Option<NodeId>,
 }
 
 impl Piggyback {
-    /// Adds an update. It replaces an older one of the same member.
+    /// Queues an update, replacing any older one for the same member.
     pub(crate) fn push(&mut self, update: Update, from: Option<NodeId>) {
         let Update { member, state, accuser, .. } = update;
         if self.latest.len() >= MAX_WAITING && !self.latest.contains_key(&member) {
             self.drop_last();
         }
+
         let number = self.next_number;
         self.next_number = number.wrapping_add(1);
         self.latest.insert(member, number);
@@ -43,6 +48,8 @@ impl Piggyback {
             self.levels.push(VecDeque::new());
         }
         self.levels[0].push_back(Waiting { member, number, state, accuser, from });
+
+        // Don't let superseded updates accumulate without bound.
         if self.levels.iter().map(VecDeque::len).sum::<usize>() > 2 * MAX_WAITING {
             let latest = &self.latest;
             for level in &mut self.levels {
@@ -51,7 +58,7 @@ impl Piggyback {
         }
     }
 
-    /// Drops the update of a member, which was wrong.
+    /// Retracts the queued update for `member`.
     pub(crate) fn withdraw(&mut self, member: NodeId) {
         self.latest.remove(&member);
         if self.latest.is_empty() {
@@ -63,44 +70,49 @@ impl Piggyback {
         self.latest.is_empty()
     }
 
-    /// Takes at most `updates_max` updates for one message to `to`. An update is dropped after `limit` messages.
+    /// Returns up to `updates_max` updates for a message to `to`, retiring each after `limit` transmissions.
     pub(crate) fn take_for(&mut self, to: NodeId, updates_max: usize, limit: usize) -> Vec<Update> {
         if self.is_empty() {
             return Vec::new();
         }
+
         let mut taken = Vec::with_capacity(updates_max.min(self.latest.len()));
-        // The updates that this message takes from the previous level. They move up to the present one.
-        let mut risen = Vec::new();
+        // Updates taken from the previous level, to be moved into the current one.
+        let mut promoted = Vec::new();
         for level in 0.. {
             if level == self.levels.len() {
-                if risen.is_empty() {
+                if promoted.is_empty() {
                     break;
                 }
                 self.levels.push(VecDeque::new());
             }
-            let rising = self.take_from(level, to, updates_max, &mut taken);
+
+            let removed = self.take_from(level, to, updates_max, &mut taken);
             let waiting = &mut self.levels[level];
-            for update in risen.into_iter().rev() {
+            for update in promoted.into_iter().rev() {
                 waiting.push_front(update);
             }
-            risen = rising;
-            if risen.is_empty() && taken.len() == updates_max {
+            promoted = removed;
+            if promoted.is_empty() && taken.len() == updates_max {
                 break;
             }
         }
+
+        // Retire the updates that reached the transmit limit.
         for waiting in self.levels.split_off(self.levels.len().min(limit)).into_iter().flatten() {
             if waiting.is_valid(&self.latest) {
                 self.latest.remove(&waiting.member);
             }
         }
         if self.latest.is_empty() {
-            // An idle node uses no memory for updates.
+            // Release the allocations.
             *self = Self::default();
         }
+
         taken
     }
 
-    /// Takes updates from one level until there are enough. Returns those that it took.
+    /// Fills `taken` from one level, and returns the entries it removed.
     fn take_from(
         &mut self,
         level: usize,
@@ -108,7 +120,7 @@ impl Piggyback {
         updates_max: usize,
         taken: &mut Vec<Update>,
     ) -> Vec<Waiting> {
-        let mut rising = Vec::new();
+        let mut removed = Vec::new();
         let mut skipped = Vec::new();
         let level = &mut self.levels[level];
         while taken.len() < updates_max
@@ -122,15 +134,16 @@ impl Piggyback {
                 continue;
             }
             taken.push(Update { accuser: waiting.accuser, ..Update::new(waiting.member, waiting.state) });
-            rising.push(waiting);
+            removed.push(waiting);
         }
+
         for waiting in skipped.into_iter().rev() {
             level.push_front(waiting);
         }
-        rising
+        removed
     }
 
-    /// Drops an update that was sent most often.
+    /// Evicts one of the most transmitted updates.
     fn drop_last(&mut self) {
         for level in self.levels.iter_mut().rev() {
             while let Some(waiting) = level.pop_back() {
@@ -161,12 +174,13 @@ mod tests {
     }
 
     #[test]
-    fn each_update_is_sent_as_often_as_the_limit_says_and_new_ones_go_first() {
+    fn new_updates_go_first_and_retire_at_the_limit() {
         let mut updates = Piggyback::default();
         updates.push(update(1, 2), None);
         assert_eq!(updates.take_for(NodeId(9), 1, 3).len(), 1);
         updates.push(update(2, 2), None);
         assert_eq!(updates.take_for(NodeId(9), 1, 3), [update(2, 2)]);
+
         let mut sent = 2;
         while !updates.is_empty() {
             sent += updates.take_for(NodeId(9), 10, 3).len();
@@ -194,7 +208,7 @@ mod tests {
         }
     }
 
-    /// A simple model of [`Piggyback`]. It sorts a list by the number of times that each update was sent, in a stable order.
+    /// Reference model of [`Piggyback`]: a list, stably sorted by transmit count.
     #[derive(Default)]
     struct Sorted(Vec<(Update, Option<NodeId>, usize)>);
 
@@ -213,6 +227,7 @@ mod tests {
                 *sent += 1;
                 taken.push(*update);
             }
+
             self.0.retain(|(.., sent)| *sent < limit);
             taken
         }
@@ -220,8 +235,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_order_is_that_of_a_stable_sort(
-            steps in proptest::collection::vec((any::<bool>(), 0u32..12, 0u32..4, 0usize..5, 1usize..6), 1..200),
+        fn queue_order_matches_stable_sort(
+            steps in proptest::collection::vec(
+                (any::<bool>(), 0u32..12, 0u32..4, 0usize..5, 1usize..6),
+                1..200,
+            ),
         ) {
             let mut updates = Piggyback::default();
             let mut sorted = Sorted::default();

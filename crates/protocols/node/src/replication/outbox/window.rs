@@ -1,57 +1,59 @@
+//! A delay-based flow control window.
+
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::Time;
 
-/// The time that writes may wait in queues on their way to a peer (the target of LEDBAT, RFC 6817). A probe waits at most about
-/// as long behind them.
+/// Target queueing delay, as in LEDBAT (RFC 6817). This roughly bounds how long writes can delay a probe.
 const QUEUE_DELAY: Duration = Duration::from_millis(100);
 
 const INITIAL_BYTES: usize = 32 * 1024;
-/// The smallest window. Each link also gets this much more than its rate needs, so links that share an uplink get equal rates.
+/// Minimum window. Also added to every computed window, so links that share an uplink converge on equal
+/// rates.
 const BASE_BYTES: usize = 4 * 1024;
-/// A smaller window causes no long queue.
+/// Windows below this size can't cause significant queueing.
 const SMALL_BYTES: usize = 3 * BASE_BYTES;
-/// The greatest window. It is far below the backlog at which a connection is closed.
+/// Maximum window, well below the backlog at which a connection is closed.
 const MAX_BYTES: usize = 4 << 20;
 
-/// If a delay outlasts the small windows of all links for this time, the path has become slower.
-/// The delay then does not count as a queue.
+/// If a delay persists this long while all our windows are small, we attribute it to a path change rather
+/// than to queueing.
 const SLOWER_PATH_AFTER: Duration = Duration::from_secs(10);
 
-/// The number of receipts for one window.
+/// Flow acks per window.
 const FLOW_ACKS: usize = 4;
-/// The greatest factor from the bytes in flight to the next window size.
+/// Maximum ratio of the next window size to the bytes in flight.
 const GROWTH_FACTOR_MAX: f64 = 2.0;
 
-/// Limits the bytes that are on their way to a peer, so that they do not fill the queue of a link.
+/// Limits the bytes in flight to a peer in order to keep network queues short.
 ///
-/// The congestion control of QUIC reacts only when a queue overflows. Probes would then wait for a second,
-/// and live nodes would be suspected. So the sender asks for receipts, and sets the window from their delay,
-/// as FAST TCP does (Jin, Wei, Low, INFOCOM 2004).
+/// QUIC's loss-based congestion control only reacts when a queue overflows. By then probes are delayed by a
+/// second, and live nodes get suspected. Instead, we request acknowledgments (*flow acks*) and size the
+/// window from their delay, like FAST TCP (Jin, Wei and Low, INFOCOM 2004).
 #[derive(Debug)]
 pub(super) struct Window {
     size_bytes: usize,
-    /// The bytes that pass the slowest link of the path in the time between two receipts.
+    /// Bytes that the bottleneck link transmits between two flow acks.
     message_bytes: usize,
-    /// Bytes that no receipt has confirmed.
-    unconfirmed_bytes: usize,
-    /// The part of them that was sent after the last request.
+    /// Bytes sent but not yet acknowledged.
+    unacked_bytes: usize,
+    /// Bytes sent since the last flow ack request.
     unrequested_bytes: usize,
-    /// The open requests for receipts, the oldest first.
+    /// Outstanding flow ack requests, oldest first.
     requests: VecDeque<Request>,
     round_trip_min: Duration,
-    /// The smallest difference between the peer's clock at an arrival and this node's clock at the request.
+    /// Minimum one-way delay, including the unknown offset between our clock and the peer's.
     one_way_min_us: Option<u32>,
-    /// The time since which the window has been nearly as small as possible.
+    /// When the window fell below [`SMALL_BYTES`] with no link busy.
     small_since: Option<Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Request {
     sent_at: Time,
-    /// The bytes that the receipt confirms.
+    /// Bytes that the flow ack will cover.
     bytes: usize,
-    /// All unconfirmed bytes at the time of the request.
+    /// Total unacknowledged bytes when the request was sent.
     in_flight_bytes: usize,
 }
 
@@ -60,7 +62,7 @@ impl Default for Window {
         Self {
             size_bytes: INITIAL_BYTES,
             message_bytes: INITIAL_BYTES / FLOW_ACKS,
-            unconfirmed_bytes: 0,
+            unacked_bytes: 0,
             unrequested_bytes: 0,
             requests: VecDeque::new(),
             round_trip_min: Duration::MAX,
@@ -71,22 +73,22 @@ impl Default for Window {
 }
 
 impl Window {
-    /// Whether another message may leave. It can be longer than the rest of the window.
+    /// Whether another message may be sent. It is allowed to overshoot the window.
     pub(super) const fn is_open(&self) -> bool {
-        self.unconfirmed_bytes < self.size_bytes
+        self.unacked_bytes < self.size_bytes
     }
 
-    /// Whether this link can be the cause of a queue at the sender's uplink.
+    /// Whether this link has enough in flight to cause queueing on our uplink.
     pub(super) const fn is_busy(&self) -> bool {
-        self.unconfirmed_bytes >= SMALL_BYTES
+        self.unacked_bytes >= SMALL_BYTES
     }
 
-    /// The length of a message behind which probes do not wait too long.
+    /// The largest message size that won't unduly delay probes.
     pub(super) const fn message_bytes(&self) -> usize {
         self.message_bytes
     }
 
-    /// The time by which the next receipt is later than the fastest one. The first one is late from its request on.
+    /// How overdue the next flow ack is relative to the minimum RTT, which is taken as zero until measured.
     pub(super) fn lateness(&self, now: Time) -> Duration {
         let expected = if self.one_way_min_us.is_some() { self.round_trip_min } else { Duration::ZERO };
         self.requests
@@ -94,43 +96,47 @@ impl Window {
             .map_or(Duration::ZERO, |request| now.since(request.sent_at).saturating_sub(expected))
     }
 
-    /// The bytes between two requests for a receipt.
+    /// Bytes to send between flow ack requests.
     pub(super) const fn flow_ack_bytes(&self) -> usize {
         self.size_bytes / FLOW_ACKS
     }
 
     pub(super) const fn record_sent(&mut self, bytes: usize) {
-        self.unconfirmed_bytes += bytes;
+        self.unacked_bytes += bytes;
         self.unrequested_bytes += bytes;
     }
 
-    /// Returns whether the sender must ask for a receipt now, and records the request.
+    /// Returns whether a flow ack request is due, and if so records it as sent.
     pub(super) fn poll_request(&mut self, now: Time) -> bool {
-        // The first request leaves before any values, so it measures the path without their queue.
+        // The first request precedes any values, so it measures the unloaded path.
         let is_first = self.one_way_min_us.is_none() && self.requests.is_empty();
         if self.unrequested_bytes < self.flow_ack_bytes() && !is_first {
             return false;
         }
         let bytes = std::mem::take(&mut self.unrequested_bytes);
-        self.requests.push_back(Request { sent_at: now, bytes, in_flight_bytes: self.unconfirmed_bytes });
+        self.requests.push_back(Request { sent_at: now, bytes, in_flight_bytes: self.unacked_bytes });
         true
     }
 
-    /// The receipt for the oldest request arrived. `arrived_at_us` is on the peer's clock.
-    /// `is_sender_busy` tells whether any link of this node [`is_busy`](Self::is_busy).
+    /// Handles the flow ack for the oldest request.
+    ///
+    /// `arrived_at_us` is on the peer's clock, and `is_sender_busy` is whether any of our links
+    /// [`is_busy`](Self::is_busy).
     pub(super) fn handle_flow_ack(&mut self, now: Time, arrived_at_us: u32, is_sender_busy: bool) {
         let Some(request) = self.requests.pop_front() else { return };
-        self.unconfirmed_bytes -= request.bytes;
+        self.unacked_bytes -= request.bytes;
         let round_trip = now.since(request.sent_at).max(Duration::from_nanos(1));
         let one_way_us = arrived_at_us.wrapping_sub(clock_us(request.sent_at));
         self.round_trip_min = self.round_trip_min.min(round_trip);
-        // Only the way to the peer counts. Otherwise a link to a busy peer would get no share
-        // of this node's uplink. The round trip limits the error of a clock that runs fast.
+
+        // Count only the forward delay, or a link to a busy peer would be starved of our uplink. Capping it
+        // by the RTT increase bounds the error from clock drift.
         let queued = self.queue_delay(one_way_us).min(round_trip - self.round_trip_min);
         let forward = self.round_trip_min + queued;
         let growth = (self.round_trip_min + QUEUE_DELAY).div_duration_f64(forward).min(GROWTH_FACTOR_MAX);
         let needed = BASE_BYTES + (request.in_flight_bytes as f64 * growth) as usize;
-        // A sender with few writes does not use its window. That is no reason to shrink it.
+
+        // Don't shrink the window just because we're application limited.
         let size = if queued <= QUEUE_DELAY { needed.max(self.size_bytes) } else { needed };
         self.size_bytes = size.min(MAX_BYTES);
         if request.in_flight_bytes > 0 {
@@ -138,6 +144,8 @@ impl Window {
             self.message_bytes =
                 (passing_bytes as usize).clamp(BASE_BYTES, FLOW_ACKS * self.size_bytes) / FLOW_ACKS;
         }
+
+        // Reset the baseline if the delay persists when we can't be causing it.
         if self.size_bytes >= SMALL_BYTES || is_sender_busy {
             self.small_since = None;
         } else if now.since(*self.small_since.get_or_insert(now)) >= SLOWER_PATH_AFTER {
@@ -147,7 +155,7 @@ impl Window {
         }
     }
 
-    /// The time by which a request was slower than the fastest one. The offset between both clocks cancels out.
+    /// Returns the one-way delay in excess of the minimum, which cancels out the clock offset.
     fn queue_delay(&mut self, one_way_us: u32) -> Duration {
         let min_us = self.one_way_min_us.get_or_insert(one_way_us);
         if (one_way_us.wrapping_sub(*min_us) as i32).is_negative() {
@@ -157,7 +165,7 @@ impl Window {
     }
 }
 
-/// A time as receipts name it.
+/// Converts to the wrapping microsecond timestamp used in flow acks.
 pub(super) const fn clock_us(time: Time) -> u32 {
     (time.nanos() / 1_000) as u32
 }
@@ -166,18 +174,18 @@ pub(super) const fn clock_us(time: Time) -> u32 {
 mod tests {
     use super::*;
 
-    /// Sends as much as the window allows over a link for 30 s.
-    /// Returns the share of its rate that is used, and the last wait in its queue.
+    /// Sends as fast as the window allows for 30 s. Returns the link utilization and final queueing delay.
     fn saturate(bytes_per_second: f64, round_trip: Duration) -> (f64, Duration) {
         let mut window = Window::default();
-        let mut receipts = VecDeque::new();
+        let mut acks = VecDeque::new();
         let mut now = Time::ZERO;
         let mut free_at = now;
         let mut busy = Duration::ZERO;
+
         while now < Time::ZERO + Duration::from_secs(30) {
             loop {
                 if window.poll_request(now) {
-                    receipts.push_back(free_at.max(now) + round_trip);
+                    acks.push_back(free_at.max(now) + round_trip);
                 }
                 if !window.is_open() {
                     break;
@@ -187,9 +195,11 @@ mod tests {
                 free_at = free_at.max(now) + sending;
                 busy += sending;
             }
-            now = receipts.pop_front().expect("a closed window waits for a receipt");
+
+            now = acks.pop_front().expect("a closed window has an outstanding ack");
             window.handle_flow_ack(now, clock_us(now).wrapping_sub(123_456_789), window.is_busy());
         }
+
         (busy.div_duration_f64(free_at.since(Time::ZERO)), free_at.since(now))
     }
 

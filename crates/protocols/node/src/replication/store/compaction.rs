@@ -1,58 +1,58 @@
-//! How nodes forget deletes.
+//! Tombstone compaction.
 //!
-//! A delete is a write without a value. It must stay, because a node with earlier writes has to learn of it.
-//! After a number of deletes, the writer writes a *sweep*: a list of its keys that have a value.
-//! A node that applies the sweep drops the earlier deletes and writes of all other keys. The sweep itself stays
-//! until the next one, like any other write. So no node needs a clock,
-//! and a node that returns after years receives the sweep.
+//! A delete leaves a tombstone, so that nodes holding the old value learn of it. Once enough have
+//! accumulated, the writer writes a *compaction marker* listing its live keys, and nodes that apply it drop
+//! earlier entries for all other keys. The marker is replicated like any other write and stays until the next
+//! one replaces it. This needs no clocks, and works however long a node has been offline.
 //!
-//! A sweep drops no writes of shared keys, because the writes that they superseded are in other logs.
-//! A restarted writer cannot be sure that it knows all its keys.
-//! So it writes a sweep only if its earlier keys have expired.
+//! Shared keys are never compacted, because the writes they superseded are in other logs. A restarted writer
+//! can't be sure that it knows all its keys, so it only compacts if its earlier keys have expired.
 
 use rumormill_protocol::{Entry, MAX_VALUE_BYTES, Value, is_shared};
 
 use crate::util::mix_bytes;
 
-/// Deletes in a log, except those of shared keys. After one more, the writer writes a sweep.
+/// A writer compacts its log once it has more tombstones than this, not counting shared keys.
 pub(crate) const MAX_DELETES: usize = 64;
 
-/// The key of all sweeps. No other write has it.
+/// The key reserved for compaction markers.
 pub(crate) const KEY: &str = "";
 
 /// A short hash of a key.
-type KeyName = [u8; 4];
+type KeyHash = [u8; 4];
 
 pub(crate) fn is_compaction(entry: &Entry) -> bool {
     entry.key.is_empty()
 }
 
-/// Whether a log has too many deletes.
+/// Whether a log has too many tombstones.
 pub(crate) fn is_due<'a>(log: impl Iterator<Item = &'a Entry>) -> bool {
-    log.filter(|entry| entry.tag.deletes() && !is_shared(&entry.key)).count() > MAX_DELETES
+    log.filter(|entry| entry.metadata.deletes() && !is_shared(&entry.key)).count() > MAX_DELETES
 }
 
-/// The value of a sweep of this log: the names of the keys that stay, ascending.
-/// Returns `None` if this is too long for a value.
-/// The deletes then stay, and only the number of keys limits the log.
+/// Builds a marker's value: the sorted hashes of the live keys in `log`.
+///
+/// Returns `None` if that exceeds the value size limit. The tombstones then remain, bounded only by the
+/// per-writer key limit.
 pub(crate) fn value(log: &[Entry]) -> Option<Value> {
-    let stays =
-        log.iter().filter(|entry| !entry.tag.deletes() && !is_shared(&entry.key) && !is_compaction(entry));
-    let mut names: Vec<KeyName> = stays.map(|entry| name(&entry.key)).collect();
-    names.sort_unstable();
-    let value = names.as_flattened();
+    let live = log
+        .iter()
+        .filter(|entry| !entry.metadata.deletes() && !is_shared(&entry.key) && !is_compaction(entry));
+    let mut hashes: Vec<KeyHash> = live.map(|entry| key_hash(&entry.key)).collect();
+    hashes.sort_unstable();
+    let value = hashes.as_flattened();
     (value.len() <= MAX_VALUE_BYTES).then(|| value.into())
 }
 
-/// Whether a write stays after a sweep of its writer.
+/// Whether `entry` survives a compaction marker from the same writer.
 pub(crate) fn keeps(compaction: &Entry, entry: &Entry) -> bool {
     if entry.dot.counter >= compaction.dot.counter || is_shared(&entry.key) {
         return true;
     }
-    let (names, _) = compaction.value.as_chunks();
-    names.binary_search(&name(&entry.key)).is_ok()
+    let (hashes, _) = compaction.value.as_chunks();
+    hashes.binary_search(&key_hash(&entry.key)).is_ok()
 }
 
-fn name(key: &str) -> KeyName {
+fn key_hash(key: &str) -> KeyHash {
     ((mix_bytes(key.as_bytes()) >> 32) as u32).to_le_bytes()
 }

@@ -1,7 +1,7 @@
-//! The writes after a long log, which is their *base*.
-//! A journal only grows, so all versions of the log share it, and a write copies nothing.
+//! An append-only journal of writes on top of a long, immutable *base* log.
 //!
-//! A *position* counts the entries of the base, and then the writes of the journal.
+//! Every version of the log shares the same journal, so a write doesn't have to copy anything. A *position*
+//! is an index into the base followed by the journal.
 
 use std::{
     collections::BTreeMap,
@@ -14,21 +14,20 @@ use std::{
 
 use rumormill_protocol::{Entry, Key};
 
-/// A write, with the position of the one that it has replaced. The first node with the write fills it.
+/// A write and the position of the one it superseded. Filled by the first node to apply the write.
 type Slot = OnceLock<(Entry, Option<usize>)>;
 
 #[derive(Debug)]
 pub(super) struct Journal {
     slots: Box<[Slot]>,
-    /// For each position, that of the next write to its key, or `usize::MAX`.
+    /// For each position, the position of the next write to the same key, or `usize::MAX`.
     successors: Box<[AtomicUsize]>,
     /// The last position of each key.
     positions: Mutex<BTreeMap<Key, usize>>,
 }
 
 impl Journal {
-    /// The number of writes that fit behind a base.
-    /// It is a share of the base, so the copy into a new base adds a constant cost to each write.
+    /// Capacity is proportional to the base, so rebuilding the base costs amortized constant time per write.
     pub(super) const fn capacity(base: &[Entry]) -> usize {
         base.len().next_power_of_two() / 2
     }
@@ -42,7 +41,8 @@ impl Journal {
         }
     }
 
-    /// Puts a write behind the first `writes` ones. Returns false if the journal is full, or has another write there.
+    /// Stores `write` in slot `writes`. Returns `false` if the journal is full or has a different write
+    /// there.
     pub(super) fn append(&self, base: &[Entry], writes: usize, write: &Entry) -> bool {
         let Some(slot) = self.slots.get(writes) else { return false };
         let (held, _) = slot.get_or_init(|| {
@@ -57,11 +57,12 @@ impl Journal {
             }
             (write.clone(), replaced)
         });
+
         are_equal((held, write))
     }
 }
 
-/// One version of a writer's log. Reading it copies nothing.
+/// A zero-copy view of one version of a writer's log.
 #[derive(Clone, Copy)]
 pub(crate) struct LogView<'a> {
     base: &'a [Entry],
@@ -75,33 +76,33 @@ impl<'a> LogView<'a> {
         Self { base, slots: &[], successors: &[] }
     }
 
-    /// A base after the first writes of its journal.
+    /// Views `base` with the first `writes` journal entries applied.
     pub(super) fn with_journal(base: &'a [Entry], journal: &'a Journal, writes: usize) -> Self {
         Self { base, slots: &journal.slots[..writes], successors: &journal.successors }
     }
 
-    /// The number of positions. Replaced writes count.
+    /// Number of positions, including superseded writes.
     pub(super) const fn end(self) -> usize {
         self.base.len() + self.slots.len()
     }
 
-    /// The writes, ascending.
+    /// Iterates over the current writes in counter order.
     pub(crate) fn iter(self) -> impl DoubleEndedIterator<Item = &'a Entry> {
         self.within(0..self.end())
     }
 
-    /// The writes before this counter, and the others.
+    /// Splits the current writes into those below `counter` and the rest.
     pub(crate) fn split_at(self, counter: u64) -> [impl DoubleEndedIterator<Item = &'a Entry>; 2] {
         let position = self.position(counter);
         [self.within(0..position), self.within(position..self.end())]
     }
 
-    /// The write with this counter, unless a later one has replaced it.
+    /// Returns the write with this counter, unless it has been superseded.
     pub(crate) fn get(self, counter: u64) -> Option<&'a Entry> {
         self.current(self.position(counter)).filter(|entry| entry.dot.counter == counter)
     }
 
-    /// The write that the last one of the journal has replaced.
+    /// Returns the write that the last journal entry superseded.
     pub(super) fn last_replaced(self) -> Option<&'a Entry> {
         self.at(self.slots.last()?.get()?.1?)
     }
@@ -131,8 +132,8 @@ impl<'a> LogView<'a> {
     }
 }
 
-/// Compares two writes. Most values are the same in memory, and `==` would still read them.
+/// Compares two writes, with a fast path for the common case where they share their allocations.
 pub(crate) fn are_equal((left, right): (&Entry, &Entry)) -> bool {
     let shares_memory = Arc::ptr_eq(&left.key, &right.key) && Arc::ptr_eq(&left.value, &right.value);
-    if shares_memory { left.dot == right.dot && left.tag == right.tag } else { left == right }
+    if shares_memory { left.dot == right.dot && left.metadata == right.metadata } else { left == right }
 }

@@ -1,67 +1,70 @@
-//! Chooses how the simulator finds the compressed lengths of the pages of one transfer of full state.
+//! Estimates the compressed size of a full-state transfer in simulations.
 //!
-//! A page with few changed logs is equal at many nodes. The simulator compresses it once, and needs no estimate.
-//! The other pages differ from node to node, so the simulator compresses at most one of them in each
-//! transfer: the sample. The expected sum of the estimates is the sum of the true lengths, whatever the values are.
+//! A page with few changed logs is identical on many nodes, so the simulator compresses it once and caches
+//! the exact size. The other pages differ from node to node, so it compresses at most one sample per transfer
+//! and extrapolates. The estimated total is unbiased, whatever the values contain.
 
 use rand::RngExt;
-use rumormill_protocol::{Dot, generator};
+use rumormill_protocol::{Dot, seeded_rng};
 
 use super::{Snapshot, StatePage};
 
-/// A page with more changed logs has too many variants in a cluster to compress each of them.
+/// With more changed logs than this, a page has too many variants across the cluster to compress them all.
 pub(super) const FEW_CHANGED_LOGS: usize = 4;
 
-/// The writes of a page.
+/// The range of writes in a page.
 pub(super) struct PageRange {
     pub(super) from: Dot,
-    /// The write after the last one.
+    /// Exclusive.
     pub(super) to: Dot,
-    /// The greatest length on the wire without the names of the writers.
+    /// Maximum encoded size, excluding writer IDs.
     pub(super) bytes_max: usize,
     pub(super) needs_estimate: bool,
-    /// The length of the changed logs plus that of the logs they replaced. `None` if the warm boot has no page with this range.
+    /// Combined size of the changed logs and those they replaced, or `None` if this isn't a warm boot page.
     pub(super) changed_bytes: Option<usize>,
 }
 
 impl PageRange {
-    pub(super) const fn is_boot_page(&self) -> bool {
+    pub(super) const fn is_warm_boot_page(&self) -> bool {
         self.changed_bytes.is_some()
     }
 }
 
 /// The source of a page's compression ratio.
 pub(crate) enum PageEstimate {
-    /// The page has the ratio of this sample.
+    /// Use this sample's ratio.
     Sample(StatePage),
-    /// The page has the ratio that it had in the warm boot.
+    /// Use the page's ratio at warm boot.
     Boot,
-    /// The page's ratio has changed since the warm boot as that of `sample` has. The change is divided by
-    /// the `probability` that a transfer has a sample, so it also counts for the transfers without one.
+    /// Adjust the page's warm boot ratio by the change seen in `sample`. The change is divided by the
+    /// sampling `probability` to account for transfers that have no sample.
     CorrectedBoot { sample: StatePage, probability: f64 },
 }
 
 impl PageEstimate {
-    /// Draws the estimate for all `ranges` that need one. The less of them has changed, the fewer transfers have a sample.
-    pub(super) fn draw(state: &Snapshot, ranges: &[PageRange], seed: u64) -> Option<Self> {
+    /// Picks the estimate for the `ranges` that need one, sampling in proportion to how much has changed.
+    pub(super) fn choose(state: &Snapshot, ranges: &[PageRange], seed: u64) -> Option<Self> {
         let mut estimated = ranges.iter().filter(|range| range.needs_estimate);
         let bytes: usize = estimated.clone().map(|range| range.bytes_max).sum();
         if bytes == 0 {
             return None;
         }
+
         let changed_bytes: Option<usize> = estimated.clone().map(|range| range.changed_bytes).sum();
         let probability = changed_bytes.map_or(1.0, |changed| changed as f64 / bytes as f64);
-        let mut random = generator(seed);
+        let mut random = seeded_rng(seed);
         if random.random::<f64>() >= probability {
             return Some(Self::Boot);
         }
-        // A longer page is drawn more often, because it adds more to the sum.
+
+        // Weight pages by size, since larger ones contribute more to the total.
         let drawn_byte = random.random_range(0..bytes as u64);
         let mut end = 0;
         let drawn = estimated.find(|range| {
             end += range.bytes_max as u64;
             drawn_byte < end
         })?;
+
         let sample = StatePage::new(state, drawn, None);
         Some(if probability < 1.0 {
             Self::CorrectedBoot { sample, probability }

@@ -1,45 +1,46 @@
+//! Copy-on-write snapshots of the store.
+
 use std::{borrow::Cow, sync::Arc};
 
-use rumormill_protocol::{Dot, Entry, NodeId, StoredContent};
+use rumormill_protocol::{Dot, Entry, NodeId, StoredState};
 
-use super::{BootState, WriterLog, journal::LogView};
+use super::{WarmBootState, WriterLog, journal::LogView};
 
-/// The state of a node at one moment: the logs of the warm boot, and those that changed since.
-/// A copy shares both, so its cost does not depend on their size.
+/// A node's state at one instant: the warm boot's logs, overlaid with those changed since. Cloning is O(1).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Snapshot {
-    boot: Option<Arc<BootState>>,
-    /// Ascending by writer. An empty log hides an expired one of the warm boot.
+    boot: Option<Arc<WarmBootState>>,
+    /// Sorted by writer. An empty log masks a warm boot log that has expired.
     changed: Arc<Vec<(NodeId, Arc<WriterLog>)>>,
 }
 
 impl Snapshot {
-    pub(crate) fn from_boot(boot: Arc<BootState>) -> Self {
+    pub(crate) fn from_boot(boot: Arc<WarmBootState>) -> Self {
         Self { boot: Some(boot), changed: Arc::default() }
     }
 
-    pub(crate) fn boot(&self) -> Option<&Arc<BootState>> {
+    pub(crate) fn boot(&self) -> Option<&Arc<WarmBootState>> {
         self.boot.as_ref()
     }
 
     /// Whether both began with the same warm boot.
-    pub(crate) fn has_boot_of(&self, other: &Self) -> bool {
+    pub(crate) fn shares_warm_boot_with(&self, other: &Self) -> bool {
         match (&self.boot, &other.boot) {
             (Some(first), Some(second)) => Arc::ptr_eq(&first.warm, &second.warm),
             _ => false,
         }
     }
 
-    /// The writes of a writer that no later write has replaced, ascending.
+    /// Returns a writer's current writes in counter order.
     pub(crate) fn log(&self, writer: NodeId) -> &[Entry] {
         match self.index(writer) {
             Ok(index) => &self.changed[index].1,
-            Err(_) => self.boot_log(writer),
+            Err(_) => self.warm_boot_log(writer),
         }
     }
 
     /// The log that a writer had in the warm boot.
-    pub(super) fn boot_log(&self, writer: NodeId) -> &[Entry] {
+    pub(super) fn warm_boot_log(&self, writer: NodeId) -> &[Entry] {
         self.boot.as_ref().map_or(&[], |boot| boot.warm.log(writer))
     }
 
@@ -48,14 +49,14 @@ impl Snapshot {
         self.index(writer).ok().map(|index| &self.changed[index].1)
     }
 
-    /// A write, unless a later one has replaced it.
+    /// Returns a write, unless it has been superseded.
     pub(crate) fn entry(&self, dot: Dot) -> Option<&Entry> {
         self.view(dot.writer).get(dot.counter)
     }
 
-    /// The same writes as [`log`](Self::log), which can cost a copy.
+    /// Like [`log`](Self::log), but never copies.
     pub(crate) fn view(&self, writer: NodeId) -> LogView<'_> {
-        self.changed_log(writer).map_or_else(|| LogView::new(self.boot_log(writer)), |log| log.view())
+        self.changed_log(writer).map_or_else(|| LogView::new(self.warm_boot_log(writer)), |log| log.view())
     }
 
     /// The counter of a writer's last write.
@@ -66,17 +67,17 @@ impl Snapshot {
         }
     }
 
-    /// All writers with any writes, ascending, and the counters of their last writes.
+    /// Returns the version vector, sorted by writer.
     pub(crate) fn versions(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
         let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.digest().versions());
         overlay(boot.iter().copied(), self.changed.iter().map(|(writer, log)| (*writer, log.version())))
             .filter(|(_, version)| *version > 0)
     }
 
-    /// Replaces the log of a writer. Earlier copies of this state keep the old one.
+    /// Replaces a writer's log without affecting existing clones.
     pub(crate) fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
         let lookup = self.index(writer);
-        let is_gone = log.is_empty() && self.boot_log(writer).is_empty();
+        let is_gone = log.is_empty() && self.warm_boot_log(writer).is_empty();
         let changed = Arc::make_mut(&mut self.changed);
         match lookup {
             Ok(index) if is_gone => drop(changed.remove(index)),
@@ -85,14 +86,14 @@ impl Snapshot {
         }
     }
 
-    /// The logs that changed since the warm boot, of the writers from `first` to before `end`.
+    /// Returns the logs of writers in `first..end` that have changed since the warm boot.
     pub(crate) fn changed_logs(&self, first: NodeId, end: NodeId) -> &[(NodeId, Arc<WriterLog>)] {
         let later = &self.changed[self.changed.partition_point(|(writer, _)| *writer < first)..];
         &later[..later.partition_point(|(writer, _)| *writer < end)]
     }
 
-    /// Those [changed logs](Self::changed_logs) that aren't the same in memory as `other`'s. Nodes of one process
-    /// share most of them.
+    /// Returns the [changed logs](Self::changed_logs) that don't share an allocation with `other`'s. Nodes in
+    /// the same process share most of theirs.
     pub(crate) fn unshared_logs<'a>(
         &'a self,
         other: &Self,
@@ -113,7 +114,7 @@ impl Snapshot {
         })
     }
 
-    /// All writers with any writes from `first` to before `end`, ascending, and their logs.
+    /// Returns the nonempty logs of writers in `first..end`, in order.
     pub(crate) fn logs(&self, first: NodeId, end: NodeId) -> impl Iterator<Item = (NodeId, &[Entry])> + '_ {
         let changed = self.changed_logs(first, end).iter().map(|(writer, log)| (*writer, &log[..]));
         let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.warm.logs(first, end));
@@ -121,10 +122,10 @@ impl Snapshot {
         overlay(boot_logs.map(|log| (log[0].dot.writer, log)), changed).filter(|(_, log)| !log.is_empty())
     }
 
-    /// All logs, for the comparison with other nodes.
-    pub(crate) fn content(&self) -> StoredContent<'_> {
+    /// Exposes all logs so that the harness can compare replicas.
+    pub(crate) fn stored_state(&self) -> StoredState<'_> {
         let logs = self.changed.iter().map(|(writer, log)| (*writer, Cow::Borrowed(&log[..]))).collect();
-        StoredContent { boot: self.boot.as_ref().map(|boot| &boot.warm), logs }
+        StoredState { boot: self.boot.as_ref().map(|boot| &boot.warm), logs }
     }
 
     fn index(&self, writer: NodeId) -> Result<usize, usize> {
@@ -132,7 +133,7 @@ impl Snapshot {
     }
 }
 
-/// Merges two sequences that ascend by writer. A writer that is in both has its value of `changed`.
+/// Merges two sequences sorted by writer, preferring `changed` where both have an entry.
 fn overlay<T>(
     boot: impl Iterator<Item = (NodeId, T)>,
     changed: impl Iterator<Item = (NodeId, T)>,

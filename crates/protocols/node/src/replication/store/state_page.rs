@@ -1,35 +1,35 @@
-//! The whole state in pages, one for each message.
+//! Splits the full state into message-sized pages.
 //!
-//! The state of a warm boot is divided once, between writers. Changed logs stay in the page of their writer.
-//! A page that became too long is divided again.
+//! The warm boot state is paginated once, at writer boundaries. Changed logs stay in their original page,
+//! which is subdivided if it grows too large.
 
 use std::{
     fmt,
     sync::{Arc, OnceLock},
 };
 
-use rumormill_protocol::{Dot, Entry, NodeId, Sizes, WarmBoot};
+use rumormill_protocol::{Dot, Entry, MessageSizes, NodeId, WarmBoot};
 
 use super::{
     Snapshot, WriterLog,
     page_estimate::{FEW_CHANGED_LOGS, PageEstimate, PageRange},
-    writer_log::{fingerprint, mentioned_bytes, run_bytes, run_bytes_max},
+    writer_log::{content_hash, context_id_bytes, writes_bytes, writes_bytes_max},
 };
 use crate::{
     util::{limits::CHUNK_BYTES, mix2},
-    wire::{FULL_NAME_BYTES, Names, name_bytes},
+    wire::{FULL_ID_BYTES, IdEncoding, member_id_bytes},
 };
 
-/// The greatest length of a page before it is divided again. It is far below the longest message.
+/// Size above which a page is subdivided. Well below the message size limit.
 const PAGE_BYTES_MAX: usize = 2 * CHUNK_BYTES;
 
 /// A state with fewer pages is cheap enough to simulate page by page.
 const BUNDLED_PAGES_MIN: usize = 8;
 
-/// A part of the whole state.
+/// One message's worth of a node's full state.
 ///
-/// The sender's page is a range of its state at that time, which it shares instead of copying it.
-/// A page that was read from bytes contains its writes.
+/// On the sending side, a page refers to a range of a state snapshot without copying it. A decoded page owns
+/// its writes.
 #[derive(Clone)]
 pub struct StatePage(Source);
 
@@ -37,11 +37,11 @@ pub struct StatePage(Source);
 enum Source {
     Shared {
         state: Snapshot,
-        /// The first write of the range.
+        /// Inclusive.
         from: Dot,
-        /// The write after the last one.
+        /// Exclusive.
         to: Dot,
-        /// About the greatest length on the wire, without the names of the writers.
+        /// Approximate maximum encoded size, excluding writer IDs.
         bytes_max: usize,
         estimate: Option<Arc<PageEstimate>>,
     },
@@ -49,26 +49,28 @@ enum Source {
 }
 
 impl Snapshot {
-    /// The whole state in pages. The cost depends on the number of pages and changed logs, not on the number of writes.
+    /// Paginates the state, in time proportional to the number of pages and changed logs.
     ///
-    /// `estimate_seed` chooses the [`PageEstimate`], and should differ between transfers. It does not change the bytes of a page.
+    /// `estimate_seed` selects the [`PageEstimate`] and should vary between transfers. It doesn't affect the
+    /// pages' contents.
     pub(crate) fn pages(&self, estimate_seed: u64) -> Vec<StatePage> {
         self.pages_of(&self.page_ranges(), estimate_seed)
     }
 
-    /// Like [`pages`](Self::pages), but each message stands for about `bundle_bytes` of them, and has the sum of
-    /// their lengths. With one message per page, the cost of a simulated round would grow with the square of the cluster size.
+    /// Like [`pages`](Self::pages), but groups about `bundle_bytes` of pages into one simulated message with
+    /// their combined size. Otherwise, the cost of simulating a round would be quadratic in the cluster size.
     pub(crate) fn bundles(&self, estimate_seed: u64, bundle_bytes: usize) -> Vec<StatePage> {
         let mut ranges = self.page_ranges();
         let count = bundle_bytes.div_ceil(CHUNK_BYTES);
-        if count < 2 || ranges.len() < BUNDLED_PAGES_MIN || !ranges.iter().all(PageRange::is_boot_page) {
+        if count < 2 || ranges.len() < BUNDLED_PAGES_MIN || !ranges.iter().all(PageRange::is_warm_boot_page) {
             return self.pages_of(&ranges, estimate_seed);
         }
 
         for range in &mut ranges {
             range.needs_estimate = true;
         }
-        let estimate = PageEstimate::draw(self, &ranges, estimate_seed).map(Arc::new);
+        let estimate = PageEstimate::choose(self, &ranges, estimate_seed).map(Arc::new);
+
         let bundles = ranges.chunks(count).map(|pages| {
             let bytes_max = pages.iter().map(|page| page.bytes_max).sum();
             StatePage::new(
@@ -81,7 +83,7 @@ impl Snapshot {
     }
 
     fn pages_of(&self, ranges: &[PageRange], estimate_seed: u64) -> Vec<StatePage> {
-        let estimate = PageEstimate::draw(self, ranges, estimate_seed).map(Arc::new);
+        let estimate = PageEstimate::choose(self, ranges, estimate_seed).map(Arc::new);
         let pages = ranges.iter().map(|range| {
             let estimate = if range.needs_estimate { estimate.clone() } else { None };
             StatePage::new(self, range, estimate)
@@ -90,8 +92,9 @@ impl Snapshot {
     }
 
     fn page_ranges(&self) -> Vec<PageRange> {
-        let alone = [BootPage::without_boot()];
+        let alone = [WarmBootPage::without_boot()];
         let boot = self.boot().map_or(&alone[..], |boot| boot.pages());
+
         let mut ranges = Vec::with_capacity(boot.len());
         let mut later = self.changed_logs(NodeId(0), NodeId(u32::MAX));
         for page in boot {
@@ -105,6 +108,7 @@ impl Snapshot {
             let bytes_max = page.bytes_max + grown - shrunk;
             let from = start_of(page.first);
             let to = start_of(page.end);
+
             match bytes_max {
                 0 => {}
                 1..=PAGE_BYTES_MAX => ranges.push(PageRange {
@@ -128,7 +132,7 @@ impl Snapshot {
                 from = entry.dot;
                 bytes = 0;
             }
-            bytes += run_bytes_max(std::slice::from_ref(entry));
+            bytes += writes_bytes_max(std::slice::from_ref(entry));
         }
         ranges.push(self.divided_range(from, to, bytes));
     }
@@ -156,20 +160,22 @@ impl StatePage {
         })
     }
 
-    /// About the greatest length on the wire.
+    /// Approximate maximum encoded size.
     pub(crate) fn bytes_max(&self) -> usize {
         match &self.0 {
             Source::Shared { bytes_max, .. } => *bytes_max,
-            Source::Read(entries) => run_bytes_max(entries),
+            Source::Read(entries) => writes_bytes_max(entries),
         }
     }
 
-    /// Cuts a page after `first_bytes`, if it is twice as long and no bundle. Both parts have exact lengths in a simulation.
+    /// Splits off the first `first_bytes`, if the page is at least twice that size and isn't a bundle. The
+    /// simulator sizes both parts exactly.
     pub(crate) fn split(self, first_bytes: usize) -> (Self, Option<Self>) {
         let Source::Shared { ref state, from, to, bytes_max, .. } = self.0 else { return (self, None) };
         let part = |from, to, bytes_max| {
             Self(Source::Shared { state: state.clone(), from, to, bytes_max, estimate: None })
         };
+
         if bytes_max >= 2 * first_bytes && self.boot_pages().is_none_or(|pages| pages.len() == 1) {
             let mut bytes = 0;
             for entry in self.entries() {
@@ -179,23 +185,27 @@ impl StatePage {
                         Some(part(entry.dot, to, bytes_max.saturating_sub(bytes))),
                     );
                 }
-                bytes += run_bytes_max(std::slice::from_ref(entry));
+                bytes += writes_bytes_max(std::slice::from_ref(entry));
             }
         }
+
         (self, None)
     }
 
-    /// All writes, ascending by writer and counter. A page from the network has the order that its sender chose.
+    /// Iterates over the writes by writer and counter, or in wire order for a decoded page.
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
-        self.runs().flatten()
+        self.by_writer().flatten()
     }
 
-    /// All writes, in one run for each writer.
-    pub(crate) fn runs(&self) -> Box<dyn Iterator<Item = &[Entry]> + '_> {
+    /// Iterates over the writes, grouped by writer.
+    pub(crate) fn by_writer(&self) -> Box<dyn Iterator<Item = &[Entry]> + '_> {
         match &self.0 {
             Source::Shared { state, from, to, .. } => {
                 let logs = state.logs(from.writer, end_of(*to));
-                Box::new(logs.map(|(_, log)| clipped(log, *from, *to)).filter(|run| !run.is_empty()))
+                Box::new(
+                    logs.map(|(_, log)| clipped(log, *from, *to))
+                        .filter(|writer_entries| !writer_entries.is_empty()),
+                )
             }
             Source::Read(entries) => {
                 Box::new(entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer))
@@ -203,40 +213,43 @@ impl StatePage {
         }
     }
 
-    /// Whether the page and a state began with the same warm boot. Then all new writes are in the changed logs.
-    pub(crate) fn began_as(&self, state: &Snapshot) -> bool {
-        matches!(&self.0, Source::Shared { state: theirs, .. } if theirs.has_boot_of(state))
+    /// Whether the page and `state` share a warm boot, in which case only changed logs can have new writes.
+    pub(crate) fn shares_warm_boot_with(&self, state: &Snapshot) -> bool {
+        matches!(&self.0, Source::Shared { state: theirs, .. } if theirs.shares_warm_boot_with(state))
     }
 
-    /// The logs that changed since the warm boot and that the `receiver` doesn't hold, each with its entries in this message.
+    /// Returns the changed logs that `receiver` doesn't share, each with the slice that falls in this page.
     pub(crate) fn unshared_logs(&self, receiver: &Snapshot) -> Vec<(&Arc<WriterLog>, &[Entry])> {
         let Source::Shared { state, from, to, .. } = &self.0 else { return Vec::new() };
         let logs = state.unshared_logs(receiver, from.writer, end_of(*to));
         logs.map(|(_, log)| (log, clipped(log, *from, *to))).collect()
     }
 
-    /// The length on the wire. The cost depends on the number of changed logs.
-    pub(crate) fn bytes(&self, names: Names) -> usize {
-        self.bytes_from_changes(names).unwrap_or_else(|| self.bytes_one_by_one(names))
+    /// Returns the encoded size, usually in time proportional to the number of changed logs.
+    pub(crate) fn bytes(&self, id_encoding: IdEncoding) -> usize {
+        self.bytes_from_changes(id_encoding).unwrap_or_else(|| self.bytes_one_by_one(id_encoding))
     }
 
-    fn bytes_from_changes(&self, names: Names) -> Option<usize> {
+    fn bytes_from_changes(&self, id_encoding: IdEncoding) -> Option<usize> {
         let Source::Shared { state, from, to, .. } = &self.0 else { return None };
         let boot = state.boot()?;
         let pages = self.boot_pages()?;
         let has_contexts = pages.iter().any(|page| page.bytes != page.bytes_max);
 
-        let mut bytes =
-            pages.iter().map(|page| Some(page.bytes + page.name_bytes(names)?)).sum::<Option<usize>>()?;
+        let mut bytes = pages
+            .iter()
+            .map(|page| Some(page.bytes + page.member_id_bytes(id_encoding)?))
+            .sum::<Option<usize>>()?;
         for (writer, new) in state.changed_logs(from.writer, to.writer) {
-            bytes += new.mentioned_bytes(names) + new.bytes();
+            bytes += new.context_id_bytes(id_encoding) + new.bytes();
 
-            // Usually both logs name only their writer, and the old one needn't be read.
+            // Usually neither log mentions other members, so we can avoid reading the old one.
             let old_bytes = boot.log_bytes_max(*writer);
             if has_contexts || old_bytes == 0 || new.is_empty() {
-                let old = state.boot_log(*writer);
-                bytes += writer_bytes(names, new);
-                bytes -= writer_bytes(names, old) + mentioned_bytes(names, old) + run_bytes(old);
+                let old = state.warm_boot_log(*writer);
+                bytes += writer_bytes(id_encoding, new);
+                bytes -=
+                    writer_bytes(id_encoding, old) + context_id_bytes(id_encoding, old) + writes_bytes(old);
             } else {
                 bytes -= old_bytes;
             }
@@ -244,15 +257,17 @@ impl StatePage {
         Some(bytes)
     }
 
-    fn bytes_one_by_one(&self, names: Names) -> usize {
-        let bytes = self
-            .runs()
-            .map(|run| name_bytes(names, run[0].dot.writer) + mentioned_bytes(names, run) + run_bytes(run));
+    fn bytes_one_by_one(&self, id_encoding: IdEncoding) -> usize {
+        let bytes = self.by_writer().map(|writer_entries| {
+            member_id_bytes(id_encoding, writer_entries[0].dot.writer)
+                + context_id_bytes(id_encoding, writer_entries)
+                + writes_bytes(writer_entries)
+        });
         bytes.sum()
     }
 
-    /// The pages of the warm boot that have the same range: several for a bundle, and `None` if a page was divided again.
-    fn boot_pages(&self) -> Option<&[BootPage]> {
+    /// Returns the warm boot pages covering the same range (several for a bundle), or `None` if subdivided.
+    fn boot_pages(&self) -> Option<&[WarmBootPage]> {
         let Source::Shared { state, from, to, .. } = &self.0 else { return None };
         let all = state.boot()?.pages();
         let pages = &all[all.binary_search_by_key(from, |page| start_of(page.first)).ok()?..];
@@ -260,8 +275,12 @@ impl StatePage {
         (start_of(pages[last].end) == *to).then(|| &pages[..=last])
     }
 
-    /// The lengths of the same range in the warm boot. `measure` compresses one page.
-    pub(crate) fn sizes_at_boot(&self, names: Names, measure: impl Fn(&Self) -> Sizes) -> Sizes {
+    /// Returns this range's sizes at warm boot, using `measure` to compress each page.
+    pub(crate) fn sizes_at_warm_boot(
+        &self,
+        id_encoding: IdEncoding,
+        measure: impl Fn(&Self) -> MessageSizes,
+    ) -> MessageSizes {
         let Source::Shared { state, from, to, .. } = &self.0 else { return measure(self) };
         let at_boot = |from, to| {
             let state = state.boot().cloned().map(Snapshot::from_boot).unwrap_or_default();
@@ -269,10 +288,10 @@ impl StatePage {
         };
         let Some(pages) = self.boot_pages() else { return at_boot(*from, *to) };
 
-        let mut sum = Sizes { payload: 0, compressed: 0 };
+        let mut sum = MessageSizes { payload: 0, compressed: 0 };
         for page in pages {
             let compress = || at_boot(start_of(page.first), start_of(page.end));
-            let sizes = if names == Names::Roster(page.roster) {
+            let sizes = if id_encoding == IdEncoding::Indexed(page.initial_count) {
                 *page.sizes.get_or_init(compress)
             } else {
                 compress()
@@ -283,7 +302,7 @@ impl StatePage {
         sum
     }
 
-    /// The estimate for the compressed length. Returns `None` if the page needs none.
+    /// Returns how to estimate the compressed size, or `None` if it should be computed exactly.
     pub(crate) fn estimate(&self) -> Option<&PageEstimate> {
         match &self.0 {
             Source::Shared { estimate, .. } => estimate.as_deref(),
@@ -291,65 +310,68 @@ impl StatePage {
         }
     }
 
-    /// A hash that determines all writes of the page. The cost depends on the number of changed logs.
-    /// Returns `None` for a page from the network.
-    pub(crate) fn fingerprint(&self) -> Option<u64> {
+    /// Hashes the contents in time proportional to the number of changed logs. `None` for a decoded page.
+    pub(crate) fn content_hash(&self) -> Option<u64> {
         let Source::Shared { state, from, to, .. } = &self.0 else { return None };
         let boot = state.boot().map_or(0, |boot| {
             let pages = boot.pages();
-            pages[pages.partition_point(|page| page.first <= from.writer) - 1].fingerprint(&boot.warm)
+            pages[pages.partition_point(|page| page.first <= from.writer) - 1].content_hash(&boot.warm)
         });
         let changed = state.changed_logs(from.writer, end_of(*to)).iter();
         let changed = changed
-            .map(|(writer, log)| mix2(u64::from(writer.0), log.fingerprint()))
+            .map(|(writer, log)| mix2(u64::from(writer.0), log.content_hash()))
             .fold(0, u64::wrapping_add);
+
         let parts = [u64::from(from.writer.0), from.counter, u64::from(to.writer.0), to.counter, changed];
         Some(parts.into_iter().fold(boot, mix2))
     }
 }
 
-/// A page of a warm boot, with its lengths on the wire.
+/// A page of the warm boot state, with its encoded sizes.
 #[derive(Debug)]
-pub(crate) struct BootPage {
+pub(crate) struct WarmBootPage {
     first: NodeId,
     end: NodeId,
-    /// The length without any names of members.
+    /// Size excluding all member IDs.
     bytes: usize,
-    /// The greatest possible length, with the names in causal contexts but without those of the writers.
+    /// Maximum size, including the IDs in causal contexts but not writer IDs.
     bytes_max: usize,
-    /// The length of all names in full.
-    full_names: usize,
-    /// The length of all names if members of the roster have short ones.
-    short_names: usize,
-    roster: u32,
-    /// Whether the page names a member outside the roster.
+    /// Total size of the member IDs under [`IdEncoding::FullId`].
+    full_id_bytes: usize,
+    /// Total size of the member IDs under [`IdEncoding::Indexed`].
+    indexed_id_bytes: usize,
+    initial_count: u32,
+    /// Whether the page mentions a member outside the initial member list.
     has_outsiders: bool,
-    fingerprint: OnceLock<u64>,
-    /// The lengths with the names of the roster.
-    sizes: OnceLock<Sizes>,
+    content_hash: OnceLock<u64>,
+    /// Cached message sizes under [`IdEncoding::Indexed`].
+    sizes: OnceLock<MessageSizes>,
 }
 
-impl BootPage {
-    /// Divides a warm boot between writers. The range of the last page includes all further writers.
+impl WarmBootPage {
+    /// Paginates a warm boot at writer boundaries. The last page extends to all higher writer IDs.
     pub(crate) fn all(warm: &WarmBoot) -> Vec<Self> {
-        let roster = u32::try_from(warm.roster.len()).unwrap_or(u32::MAX);
-        let mut pages = vec![Self { roster, ..Self::without_boot() }];
+        let initial_count = u32::try_from(warm.members.len()).unwrap_or(u32::MAX);
+        let mut pages = vec![Self { initial_count, ..Self::without_boot() }];
         for log in warm.entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
             let writer = log[0].dot.writer;
             let last = pages.last_mut().expect("the list begins with one page");
             if last.bytes_max >= CHUNK_BYTES {
                 last.end = writer;
-                pages.push(Self { first: writer, roster, ..Self::without_boot() });
+                pages.push(Self { first: writer, initial_count, ..Self::without_boot() });
             }
+
             let last = pages.last_mut().expect("the list begins with one page");
-            last.bytes += run_bytes(log);
-            last.bytes_max += run_bytes_max(log);
-            last.full_names += FULL_NAME_BYTES + mentioned_bytes(Names::Full, log);
-            let short = Names::Roster(roster);
-            last.short_names += name_bytes(short, writer) + mentioned_bytes(short, log);
-            let mut mentioned = log.iter().flat_map(|entry| entry.tag.context());
-            last.has_outsiders |= writer.0 >= roster || mentioned.any(|dot| dot.writer.0 >= roster);
+            last.bytes += writes_bytes(log);
+            last.bytes_max += writes_bytes_max(log);
+            last.full_id_bytes += FULL_ID_BYTES + context_id_bytes(IdEncoding::FullId, log);
+            let short = IdEncoding::Indexed(initial_count);
+            last.indexed_id_bytes += member_id_bytes(short, writer) + context_id_bytes(short, log);
+            let mut mentioned = log.iter().flat_map(|entry| entry.metadata.context());
+            last.has_outsiders |=
+                writer.0 >= initial_count || mentioned.any(|dot| dot.writer.0 >= initial_count);
         }
+
         pages
     }
 
@@ -360,30 +382,34 @@ impl BootPage {
             end: NodeId(u32::MAX),
             bytes: 0,
             bytes_max: 0,
-            full_names: 0,
-            short_names: 0,
-            roster: 0,
+            full_id_bytes: 0,
+            indexed_id_bytes: 0,
+            initial_count: 0,
             has_outsiders: false,
-            fingerprint: OnceLock::new(),
+            content_hash: OnceLock::new(),
             sizes: OnceLock::new(),
         }
     }
 
-    fn fingerprint(&self, warm: &WarmBoot) -> u64 {
-        *self.fingerprint.get_or_init(|| fingerprint(warm.logs(self.first, self.end)))
+    fn content_hash(&self, warm: &WarmBoot) -> u64 {
+        *self.content_hash.get_or_init(|| content_hash(warm.logs(self.first, self.end)))
     }
 
-    /// The length of all names, if it is known.
-    fn name_bytes(&self, names: Names) -> Option<usize> {
-        match names {
-            Names::Full => Some(self.full_names),
-            Names::Roster(_) => self.has_short_names(names).then_some(self.short_names),
+    /// Total size of the member IDs, if precomputed for this encoding.
+    fn member_id_bytes(&self, id_encoding: IdEncoding) -> Option<usize> {
+        match id_encoding {
+            IdEncoding::FullId => Some(self.full_id_bytes),
+            IdEncoding::Indexed(_) => self.has_indexed_ids(id_encoding).then_some(self.indexed_id_bytes),
         }
     }
 
-    /// Whether these names are those of the roster for all members in the page.
-    fn has_short_names(&self, names: Names) -> bool {
-        matches!(names, Names::Roster(length) if length == self.roster || length > self.roster && !self.has_outsiders)
+    /// Whether `id_encoding` encodes every member in this page the same way as the initial member list does.
+    fn has_indexed_ids(&self, id_encoding: IdEncoding) -> bool {
+        matches!(
+            id_encoding,
+            IdEncoding::Indexed(length)
+                if length == self.initial_count || length > self.initial_count && !self.has_outsiders
+        )
     }
 }
 
@@ -406,23 +432,23 @@ impl fmt::Debug for StatePage {
     }
 }
 
-/// The length of the writer's name before a log. An empty log needs none.
-fn writer_bytes(names: Names, log: &[Entry]) -> usize {
-    log.first().map_or(0, |entry| name_bytes(names, entry.dot.writer))
+/// Size of the writer ID that precedes a log, which is omitted for an empty one.
+fn writer_bytes(id_encoding: IdEncoding, log: &[Entry]) -> usize {
+    log.first().map_or(0, |entry| member_id_bytes(id_encoding, entry.dot.writer))
 }
 
 const fn start_of(writer: NodeId) -> Dot {
     Dot { writer, counter: 0 }
 }
 
-/// The writer after the last that has writes before `to`.
+/// Converts an exclusive bound on dots to an exclusive bound on writers.
 const fn end_of(to: Dot) -> NodeId {
     NodeId(to.writer.0 + (to.counter > 0) as u32)
 }
 
-/// The part of a log in a range that covers its writer.
+/// Returns the part of `log` within `from..to`, which must overlap its writer.
 fn clipped(log: &[Entry], from: Dot, to: Dot) -> &[Entry] {
-    // Most pages begin and end between writers.
+    // Most pages start and end at writer boundaries.
     if from.counter == 0 && to.counter == 0 {
         return log;
     }

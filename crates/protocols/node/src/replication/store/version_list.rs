@@ -1,5 +1,6 @@
-//! The versions in a digest. They refer to the state of the sender in memory, without a copy.
-//! The length is known without encoding the list.
+//! The version vector in a digest.
+//!
+//! It shares the sender's state instead of copying it, and can usually be sized without being encoded.
 
 use std::{
     collections::BTreeMap,
@@ -12,20 +13,20 @@ use rumormill_protocol::{NodeId, WarmBoot, varint_len};
 use super::Snapshot;
 use crate::{
     util::{limits::COUNTER_BITS, mix2},
-    wire::{Names, writer_numbers},
+    wire::{IdEncoding, encode_writer_ranges},
 };
 
-/// Random states whose mean compressed length estimates that of similar states.
+/// Number of random states averaged to estimate a compressed size.
 const DRAWS: u64 = 8;
 
-/// A digest with at most this number of writers is compressed so fast that it needs no estimate.
+/// Digests with up to this many writers are cheap enough to compress exactly.
 const EXACT_WRITERS_MAX: usize = 1_024;
 
-/// A digest gets no estimate if more than one in this number of writers has changed.
-/// Reading the changes then takes about as long as zstd.
+/// Digests are also compressed exactly if more than one in this many writers has changed, because scanning
+/// the changes would take about as long as zstd.
 const EXACT_FROM_ONE_IN: usize = 4;
 
-/// Versions by writer, ascending. A list from the network has the order that its sender chose.
+/// A version vector, sorted by writer. A decoded list keeps its wire order.
 #[derive(Clone)]
 pub struct VersionList(Source);
 
@@ -42,7 +43,7 @@ impl VersionList {
         Self(Source::Shared(state))
     }
 
-    /// Writers and their versions.
+    /// Iterates over `(writer, version)` pairs.
     pub fn iter(&self) -> Box<dyn Iterator<Item = (NodeId, u64)> + '_> {
         match &self.0 {
             Source::Shared(state) => Box::new(state.versions()),
@@ -50,9 +51,9 @@ impl VersionList {
         }
     }
 
-    /// The state of the sender, if it and `other` began with the same warm boot.
-    pub(crate) fn began_as(&self, other: &Snapshot) -> Option<&Snapshot> {
-        self.shared().filter(|state| state.has_boot_of(other))
+    /// Returns the sender's state if it shares a warm boot with `other`.
+    pub(crate) fn state_if_same_warm_boot(&self, other: &Snapshot) -> Option<&Snapshot> {
+        self.shared().filter(|state| state.shares_warm_boot_with(other))
     }
 
     const fn shared(&self) -> Option<&Snapshot> {
@@ -62,22 +63,23 @@ impl VersionList {
         }
     }
 
-    /// The length of the list on the wire, computed from the changes. Returns `None` if the changes do not determine it.
-    pub(crate) fn bytes(&self, names: Names) -> Option<usize> {
-        let (start, changes) = self.changes(names)?;
+    /// Returns the encoded size, if it can be derived from the changes since the warm boot.
+    pub(crate) fn bytes(&self, id_encoding: IdEncoding) -> Option<usize> {
+        let (start, changes) = self.changes(id_encoding)?;
         let grown: usize = changes.iter().map(|change| varint_len(change.now)).sum();
         let shrunk: usize = changes.iter().map(|change| varint_len(change.before)).sum();
         Some(start.bytes + grown - shrunk)
     }
 
-    /// The approximate compressed length of the message. It is the mean over some random states with the same [`Activity`].
-    /// Returns `None` if the list is short, much changed or very regular, or if a writer has restarted.
+    /// Estimates the compressed message size by averaging over random states with the same [`Activity`].
+    ///
+    /// Returns `None` if the list is short, heavily changed or very regular, or if a writer has restarted.
     pub(crate) fn compressed_bytes(
         &self,
-        names: Names,
+        id_encoding: IdEncoding,
         compressed_length: impl Fn(Self) -> usize,
     ) -> Option<usize> {
-        let (start, changes) = self.changes(names)?;
+        let (start, changes) = self.changes(id_encoding)?;
         if start.versions.len() <= EXACT_WRITERS_MAX
             || changes.len() > start.versions.len() / EXACT_FROM_ONE_IN
         {
@@ -86,16 +88,19 @@ impl VersionList {
         if changes.iter().any(|change| change.now >> COUNTER_BITS > change.before >> COUNTER_BITS) {
             return None;
         }
-        let more: u64 = changes.iter().map(|change| change.now - change.before).sum();
+
+        let writes: u64 = changes.iter().map(|change| change.now - change.before).sum();
         let activity = Activity {
             writers: rounded(changes.len() as u64),
-            writes: rounded(more),
+            writes: rounded(writes),
             has_idle_writers: changes.iter().any(|change| change.before == start.lowest_version),
         };
-        // The warm boot then does not show which nodes write, and they may follow a pattern that random writers lack.
-        if activity.has_idle_writers && changes.len() > start.unequal_neighbors {
+        // Here the warm boot doesn't reveal which nodes write, and they may form a pattern that compresses
+        // differently from a random selection.
+        if activity.has_idle_writers && changes.len() > start.version_transitions {
             return None;
         }
+
         let mut known = start.compressed_bytes.lock().unwrap_or_else(PoisonError::into_inner);
         Some(*known.entry(activity).or_insert_with(|| {
             let similar = (0..DRAWS).map(|draw| start.with_changes(activity, draw));
@@ -103,14 +108,15 @@ impl VersionList {
         }))
     }
 
-    /// The versions of the warm boot, and the changes since. Returns `None` if these do not determine the list on the wire.
-    fn changes(&self, names: Names) -> Option<(&BootVersions, Vec<VersionChange>)> {
+    /// Returns the warm boot's versions and the changes since, if those fully determine the encoding.
+    fn changes(&self, id_encoding: IdEncoding) -> Option<(&WarmBootVersions, Vec<VersionChange>)> {
         let state = self.shared()?;
         let boot = state.boot()?;
         let start = boot.digest();
-        if names != Names::Roster(start.roster) || !start.in_roster {
+        if id_encoding != IdEncoding::Indexed(start.initial_count) || !start.are_initial_members {
             return None;
         }
+
         let logs = state.changed_logs(NodeId(0), NodeId(u32::MAX));
         let mut changes = Vec::with_capacity(logs.len());
         for (writer, log) in logs {
@@ -123,17 +129,17 @@ impl VersionList {
             }
             changes.push(change);
         }
+
         Some((start, changes))
     }
 }
 
-/// The writes since the warm boot. The numbers are rounded to one part in 64, so many states have the same activity.
+/// Write activity since the warm boot, rounded to within 1/64 so that it works as a cache key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Activity {
     writers: u64,
     writes: u64,
-    /// Whether any of the writers had the lowest version in the warm boot.
-    /// If only some nodes write, all others have this version.
+    /// Whether any of the writers had the lowest version at warm boot, which is that of idle nodes.
     has_idle_writers: bool,
 }
 
@@ -164,59 +170,62 @@ impl fmt::Debug for VersionList {
 
 /// The versions of a warm boot.
 #[derive(Debug)]
-pub(crate) struct BootVersions {
+pub(crate) struct WarmBootVersions {
     versions: Vec<(NodeId, u64)>,
-    /// The same by writer number. Unlike the entries of the warm boot, this table fits in the CPU cache.
+    /// Versions indexed by writer. Unlike the warm boot's entries, this fits in the CPU cache.
     by_writer: Vec<u64>,
     lowest_version: u64,
     /// The number of writers whose version differs from that of the previous writer.
-    unequal_neighbors: usize,
-    roster: u32,
-    /// Whether all writers belong to the roster.
-    in_roster: bool,
-    /// The length of the list on the wire, if each writer is named by its number in the roster.
+    version_transitions: usize,
+    initial_count: u32,
+    /// Whether all writers belong to the initial member list.
+    are_initial_members: bool,
+    /// Encoded size when writers are identified by index.
     bytes: usize,
-    /// A cache of the compressed lengths of lists. It has at most some thousand entries.
+    /// Cached estimates, of which there are at most a few thousand.
     compressed_bytes: Mutex<BTreeMap<Activity, usize>>,
 }
 
-impl BootVersions {
+impl WarmBootVersions {
     pub(crate) fn from_warm_boot(warm: &WarmBoot) -> Self {
         let logs = warm.entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer);
         let versions: Vec<_> =
             logs.map(|log| log[log.len() - 1].dot).map(|dot| (dot.writer, dot.counter)).collect();
-        let roster = u32::try_from(warm.roster.len()).unwrap_or(u32::MAX);
-        let numbers = writer_numbers(0, &versions).chain(versions.iter().map(|(_, version)| *version));
+
+        let initial_count = u32::try_from(warm.members.len()).unwrap_or(u32::MAX);
+        let numbers = encode_writer_ranges(0, &versions).chain(versions.iter().map(|(_, version)| *version));
         let bytes = varint_len(versions.len() as u64) + numbers.map(varint_len).sum::<usize>();
         let lowest_version = versions.iter().map(|(_, version)| *version).min().unwrap_or(0);
-        let unequal_neighbors = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
+        let version_transitions = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
+
         Self {
-            by_writer: (0..roster).map(|writer| warm.version(NodeId(writer))).collect(),
-            unequal_neighbors,
-            in_roster: versions.last().is_none_or(|(writer, _)| writer.0 < roster),
+            by_writer: (0..initial_count).map(|writer| warm.version(NodeId(writer))).collect(),
+            version_transitions,
+            are_initial_members: versions.last().is_none_or(|(writer, _)| writer.0 < initial_count),
             versions,
             lowest_version,
-            roster,
+            initial_count,
             bytes,
             compressed_bytes: Mutex::default(),
         }
     }
 
-    /// Ascending by writer.
+    /// Sorted by writer.
     pub(crate) fn versions(&self) -> &[(NodeId, u64)] {
         &self.versions
     }
 
-    /// The versions after the writes of random writers.
+    /// Returns the versions after applying `activity` to randomly chosen writers.
     fn with_changes(&self, activity: Activity, draw: u64) -> Vec<(NodeId, u64)> {
         let Activity { writers, writes, has_idle_writers } = activity;
         let mut drawn: Vec<usize> = (0..self.versions.len()).collect();
         drawn.retain(|at| has_idle_writers || self.versions[*at].1 > self.lowest_version);
         drawn.sort_unstable_by_key(|at| mix2(draw, *at as u64));
         drawn.truncate(writers as usize);
+
         let mut versions = self.versions.clone();
         for write in 0..writes {
-            // Each of them writes once, and then some write again.
+            // Every chosen writer writes once, and the remaining writes are distributed at random.
             let writer_index = if write < writers { write } else { mix2(draw, write) % writers.max(1) };
             if let Some(at) = drawn.get(writer_index as usize) {
                 versions[*at].1 += 1;
@@ -226,7 +235,7 @@ impl BootVersions {
     }
 }
 
-/// A number rounded down to its first seven bits.
+/// Rounds down to seven significant bits.
 const fn rounded(number: u64) -> u64 {
     let spare = (u64::BITS - number.leading_zeros()).saturating_sub(7);
     number >> spare << spare
@@ -237,21 +246,21 @@ mod tests {
     use std::sync::Arc;
 
     use rand::RngExt;
-    use rumormill_protocol::{Contact, Dot, Entry, Tag, Wire, generator};
+    use rumormill_protocol::{Contact, Dot, Entry, Wire, WriteMetadata, seeded_rng};
 
     use super::*;
     use crate::{
         config::Compression,
-        replication::store::{BootState, NodeStore},
+        replication::store::{NodeStore, WarmBootState},
         wire::{Body, Digest, Message},
     };
 
     #[test]
     fn the_length_of_a_digest_is_known_without_encoding_it() {
         let address = ([127, 0, 0, 1], 1).into();
-        let roster = (0..2_000).map(|number| Contact { id: NodeId(number), address }).collect();
+        let contacts = (0..2_000).map(|number| Contact { id: NodeId(number), address }).collect();
         let entry = |writer, counter| Entry {
-            tag: Tag::default(),
+            metadata: WriteMetadata::default(),
             dot: Dot { writer: NodeId(writer), counter },
             key: Arc::from(format!("k{}", counter % 8)),
             value: Arc::from([1]),
@@ -259,16 +268,18 @@ mod tests {
         let entries =
             (0..2_000).flat_map(|writer| (1..=8).map(move |counter| entry(writer, counter))).collect();
         let mut store = NodeStore::default();
-        store.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, entries)))));
-        let mut random = generator(5);
+        store.load(Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(contacts, entries)))));
+
+        let mut random = seeded_rng(5);
         let mut all_estimated = 0;
         let mut all_written = 0;
         for writes in 0..6_000 {
-            let names = Names::Roster(2_000);
+            let id_encoding = IdEncoding::Indexed(2_000);
             let compression = Compression::Zstd;
             let versions = VersionList::all_of(store.state().clone());
             let body = Body::Digest(Digest { first: 0, end: u32::MAX, versions });
-            let message = Message { names, compression, body };
+            let message = Message { id_encoding, compression, body };
+
             if writes % 37 == 0 {
                 let estimated = message.sizes();
                 let written = message.encode(&mut Vec::new());
@@ -278,10 +289,12 @@ mod tests {
                 all_estimated += estimated.compressed;
                 all_written += written.compressed;
             }
+
             let writer = random.random_range(0..2_000);
             let next = store.version(NodeId(writer)) + 1;
             assert_eq!(store.apply(&[entry(writer, next)]), [true]);
         }
+
         assert!(all_estimated.abs_diff(all_written) <= all_written / 50, "{all_estimated} {all_written}");
     }
 }

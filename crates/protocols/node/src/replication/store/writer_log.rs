@@ -1,3 +1,5 @@
+//! Immutable per-writer logs and their encoded sizes.
+
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
@@ -10,38 +12,37 @@ use rumormill_protocol::{Entry, Key, varint_len};
 use super::journal::{Journal, LogView};
 use crate::{
     util::writes_hash,
-    wire::{FULL_NAME_BYTES, Names, key_field, name_bytes},
+    wire::{FULL_ID_BYTES, IdEncoding, key_header, member_id_bytes},
 };
 
-/// The writes of one writer that no later write has replaced, ascending. A log never changes, so all nodes can share it.
+/// One writer's latest write to each key, in counter order. Immutable, so that nodes can share it.
 #[derive(Debug)]
 pub(crate) struct WriterLog {
     storage: Storage,
     len: usize,
     version: u64,
-    /// The result of [`run_bytes`].
+    /// The result of [`writes_bytes`].
     bytes: usize,
-    /// The number of members in the contexts of its writes.
+    /// Total number of dots in the writes' causal contexts.
     mentions: usize,
     /// The result of [`writes_hash`].
     hash: u64,
-    fingerprint: OnceLock<u64>,
-    /// This log after one more write, if a node of this process holds that.
-    /// The next node with the same write then copies nothing.
+    content_hash: OnceLock<u64>,
+    /// The log that another node in this process got by applying one more write, for others to reuse.
     next: Mutex<Weak<Self>>,
 }
 
 #[derive(Debug)]
 enum Storage {
-    /// The writes in one piece, and the journal of later versions.
+    /// Contiguous entries, and the journal shared by later versions.
     Base { entries: Box<[Entry]>, journal: OnceLock<Arc<Journal>> },
-    /// A base after the first `writes` of its journal. `joined` has them in one piece, once somebody has needed that.
+    /// `base` plus the first `writes` journal entries. `joined` is a lazily built contiguous copy.
     Appended { base: Arc<WriterLog>, journal: Arc<Journal>, writes: usize, joined: OnceLock<Box<[Entry]>> },
 }
 
 impl WriterLog {
     pub(crate) fn new(entries: Vec<Entry>) -> Self {
-        let bytes = run_bytes(&entries);
+        let bytes = writes_bytes(&entries);
         let mentions = mentions(&entries);
         Self {
             bytes,
@@ -50,12 +51,13 @@ impl WriterLog {
             version: entries.last().map_or(0, |entry| entry.dot.counter),
             len: entries.len(),
             storage: Storage::Base { entries: entries.into(), journal: OnceLock::new() },
-            fingerprint: OnceLock::new(),
+            content_hash: OnceLock::new(),
             next: Mutex::default(),
         }
     }
 
-    /// This log after a later write that is no sweep. `None` if the write needs a copy of the log.
+    /// Appends a newer write via the journal, or returns `None` if the log has to be copied instead. The
+    /// write must not be a compaction marker.
     pub(crate) fn appended(self: &Arc<Self>, write: &Entry) -> Option<Self> {
         let (base, journal, writes) = match &self.storage {
             Storage::Base { entries, journal } => {
@@ -63,18 +65,21 @@ impl WriterLog {
             }
             Storage::Appended { base, journal, writes, .. } => (base, journal, *writes),
         };
-        // All nodes make a new base at the same counters. So a node that has skipped a write shares its log again.
+
+        // All nodes rebuild the base at the same counters, so one that skipped a write can resume sharing.
         if write.dot.counter.is_multiple_of(Journal::capacity(base) as u64)
             || !journal.append(base, writes, write)
         {
             return None;
         }
+
         let added = std::slice::from_ref(write);
         let removed = LogView::with_journal(base, journal, writes + 1)
             .last_replaced()
             .map_or(&[][..], std::slice::from_ref);
         let len = self.len + 1 - removed.len();
         let count_bytes = varint_len(len as u64) - varint_len(self.len as u64);
+
         Some(Self {
             storage: Storage::Appended {
                 base: Arc::clone(base),
@@ -87,12 +92,12 @@ impl WriterLog {
             bytes: self.bytes + count_bytes + entry_bytes(write) - removed.first().map_or(0, entry_bytes),
             mentions: self.mentions + mentions(added) - mentions(removed),
             hash: self.hash.wrapping_add(writes_hash(added)).wrapping_sub(writes_hash(removed)),
-            fingerprint: OnceLock::new(),
+            content_hash: OnceLock::new(),
             next: Mutex::default(),
         })
     }
 
-    /// Whether this log is `earlier` with the next write of their common journal.
+    /// Whether this log extends `earlier` by exactly one entry of the same journal.
     pub(crate) fn follows(&self, earlier: Option<&Arc<Self>>) -> bool {
         let Some(Storage::Appended { journal: theirs, writes: before, .. }) = earlier.map(|log| &log.storage)
         else {
@@ -121,33 +126,33 @@ impl WriterLog {
         self.view().iter().next_back()
     }
 
-    /// This log after `write`, if it is known.
+    /// Returns the cached result of applying `write`, if any.
     pub(crate) fn after(&self, write: &Entry) -> Option<Arc<Self>> {
         let next = self.next.lock().unwrap_or_else(PoisonError::into_inner).upgrade()?;
         (next.last() == Some(write)).then_some(next)
     }
 
-    /// Remembers the log that one more write makes of this one.
+    /// Caches this log's successor for [`after`](Self::after).
     pub(crate) fn set_next(&self, next: &Arc<Self>) {
         *self.next.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(next);
     }
 
-    /// The length on the wire without member names.
+    /// Encoded size, excluding member IDs.
     pub(crate) const fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// The greatest length on the wire without the writer's name.
+    /// Maximum encoded size, excluding the writer's ID.
     pub(crate) const fn bytes_max(&self) -> usize {
-        self.bytes + self.mentions * FULL_NAME_BYTES
+        self.bytes + self.mentions * FULL_ID_BYTES
     }
 
-    /// The length on the wire of the member names in the causal contexts of the entries.
-    pub(crate) fn mentioned_bytes(&self, names: Names) -> usize {
-        if self.mentions == 0 { 0 } else { mentioned_bytes(names, self) }
+    /// Encoded size of the member IDs in causal contexts.
+    pub(crate) fn context_id_bytes(&self, id_encoding: IdEncoding) -> usize {
+        if self.mentions == 0 { 0 } else { context_id_bytes(id_encoding, self) }
     }
 
-    /// The share of this log in the hash of a state.
+    /// This log's contribution to the state hash.
     pub(crate) const fn state_hash(&self) -> u64 {
         self.hash
     }
@@ -158,21 +163,21 @@ impl WriterLog {
     }
 
     /// A hash of all writes.
-    pub(crate) fn fingerprint(&self) -> u64 {
-        *self.fingerprint.get_or_init(|| fingerprint(self))
+    pub(crate) fn content_hash(&self) -> u64 {
+        *self.content_hash.get_or_init(|| content_hash(self))
     }
 }
 
-/// A log to which writes are added. Each one replaces the earlier write of its key.
+/// A mutable log, used to apply a batch of writes.
 pub(crate) struct LogBuilder {
-    /// A replaced write leaves a gap.
+    /// Superseded writes leave a `None`.
     entries: Vec<Option<Entry>>,
     gaps: usize,
-    /// The positions by key, if enough writes are added that this saves time.
+    /// Only built for batches of at least [`INDEXED_FROM`] writes.
     index_by_key: Option<BTreeMap<Key, usize>>,
 }
 
-/// With this number of new writes, an index by key saves time.
+/// Batch size from which indexing by key pays off.
 const INDEXED_FROM: usize = 32;
 
 impl LogBuilder {
@@ -193,7 +198,7 @@ impl LogBuilder {
         self.entries.len() - self.gaps
     }
 
-    /// Drops the write of a key. Returns whether there was one.
+    /// Removes the existing write to `key`, returning whether there was one.
     pub(crate) fn replace(&mut self, key: &Key) -> bool {
         let index = match &mut self.index_by_key {
             Some(index_by_key) => index_by_key.remove(key),
@@ -202,6 +207,7 @@ impl LogBuilder {
             }
         };
         let Some(index) = index else { return false };
+
         self.entries[index] = None;
         self.gaps += 1;
         true
@@ -214,7 +220,7 @@ impl LogBuilder {
         self.entries.push(Some(entry));
     }
 
-    /// Changes the whole log.
+    /// Edits the log as a plain vector.
     pub(crate) fn change(&mut self, change: impl FnOnce(&mut Vec<Entry>)) {
         let mut log = std::mem::take(&mut self.entries).into_iter().flatten().collect();
         change(&mut log);
@@ -226,7 +232,7 @@ impl LogBuilder {
     }
 }
 
-/// The first use copies a log with a journal. The path of a single write uses [`WriterLog::view`] instead.
+/// The first dereference of a journaled log copies it, so hot paths should use [`WriterLog::view`].
 impl Deref for WriterLog {
     type Target = [Entry];
 
@@ -238,43 +244,48 @@ impl Deref for WriterLog {
     }
 }
 
-/// A hash of writes with their keys and values. It is only a key for caches, because it can differ between builds.
-pub(crate) fn fingerprint(entries: &[Entry]) -> u64 {
+/// Hashes writes including their keys and values. Not stable across builds, so only use it as a cache key.
+pub(crate) fn content_hash(entries: &[Entry]) -> u64 {
     let mut hasher = DefaultHasher::new();
-    for Entry { dot, key, value, tag } in entries {
-        (dot, key, value, tag.deletes(), tag.context()).hash(&mut hasher);
+    for Entry { dot, key, value, metadata } in entries {
+        (dot, key, value, metadata.deletes(), metadata.context()).hash(&mut hasher);
     }
     hasher.finish()
 }
 
-fn mentions(run: &[Entry]) -> usize {
-    run.iter().map(|entry| entry.tag.context().len()).sum()
+fn mentions(writer_entries: &[Entry]) -> usize {
+    writer_entries.iter().map(|entry| entry.metadata.context().len()).sum()
 }
 
-/// The length of the member names in the contexts of a run.
-pub(crate) fn mentioned_bytes(names: Names, run: &[Entry]) -> usize {
-    run.iter().flat_map(|entry| entry.tag.context()).map(|dot| name_bytes(names, dot.writer)).sum()
+/// Encoded size of the member IDs in the writes' causal contexts.
+pub(crate) fn context_id_bytes(id_encoding: IdEncoding, writer_entries: &[Entry]) -> usize {
+    writer_entries
+        .iter()
+        .flat_map(|entry| entry.metadata.context())
+        .map(|dot| member_id_bytes(id_encoding, dot.writer))
+        .sum()
 }
 
-/// The greatest length of a run on the wire without the writer's name.
-pub(crate) fn run_bytes_max(run: &[Entry]) -> usize {
-    run_bytes(run) + mentions(run) * FULL_NAME_BYTES
+/// Maximum encoded size of one writer's writes, excluding the writer's ID.
+pub(crate) fn writes_bytes_max(writer_entries: &[Entry]) -> usize {
+    writes_bytes(writer_entries) + mentions(writer_entries) * FULL_ID_BYTES
 }
 
-/// The length of a run of one writer's writes on the wire without member names.
-pub(crate) fn run_bytes(run: &[Entry]) -> usize {
-    match run.len() {
+/// Encoded size of a sequence of writes by one writer, excluding member IDs.
+pub(crate) fn writes_bytes(writer_entries: &[Entry]) -> usize {
+    match writer_entries.len() {
         0 => 0,
-        length => varint_len(length as u64) + run.iter().map(entry_bytes).sum::<usize>(),
+        length => varint_len(length as u64) + writer_entries.iter().map(entry_bytes).sum::<usize>(),
     }
 }
 
 fn entry_bytes(entry: &Entry) -> usize {
     let key = entry.key.len();
     let value = entry.value.len();
-    let context = entry.tag.context();
-    let mut bytes = varint_len(entry.dot.counter) + varint_len(key_field(entry)) + key;
-    if !entry.tag.deletes() {
+    let context = entry.metadata.context();
+
+    let mut bytes = varint_len(entry.dot.counter) + varint_len(key_header(entry)) + key;
+    if !entry.metadata.deletes() {
         bytes += varint_len(value as u64) + value;
     }
     if !context.is_empty() {

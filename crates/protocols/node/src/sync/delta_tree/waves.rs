@@ -1,21 +1,23 @@
-//! Builds and repairs the tree: sends waves, and tells peers which links are eager.
+//! Builds and repairs the broadcast tree with wave, graft and prune messages.
+//!
+//! See [`tree`](super::tree) for how a wave assigns parents.
 
 use std::time::Duration;
 
 use rand::seq::SliceRandom;
-use rumormill_protocol::{Cause, Channel, NodeId, Time};
+use rumormill_protocol::{Channel, MessageCategory, NodeId, Time};
 
 use super::{DeltaTree, LinkRole, tree::ROOT_CANDIDATES, tree_crossing_time};
 use crate::{
-    node::{Context, NodePart, Stage},
+    node::{Context, Stage, Subsystem},
     replication::{Replica, Strategy},
     wire::{Body, Wave},
 };
 
-/// The shortest time for which the links of the previous tree stay eager after a new wave. Writes under way arrive over them.
+/// Minimum time that the previous tree's links stay eager after a wave, to drain in-flight writes.
 const SETTLE_TIME_MIN: Duration = Duration::from_millis(250);
 
-/// A node that has no offer after this time takes a parent without room. The time covers the queues of a busy cluster.
+/// How long to wait for a child slot before picking a parent that is full. Allows for queueing under load.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl DeltaTree {
@@ -24,6 +26,7 @@ impl DeltaTree {
         if cx.stage != Stage::Running {
             return;
         }
+
         let me = cx.start.me;
         let writes = replica.log_end();
         let is_due = self.tree.poll_wave_due(cx.now, writes, 0, false) && {
@@ -31,13 +34,14 @@ impl DeltaTree {
             let rank = cx.members.iter().take(ROOT_CANDIDATES).position(|member| member == me);
             rank.is_some_and(|rank| self.tree.poll_wave_due(cx.now, writes, rank, is_congested))
         };
+
         if is_due || self.tree.needs_wave(cx.now) {
-            self.tree.begin(cx.now, settle_time(cx), writes, me);
-            self.pass_wave_on(cx, None);
+            self.tree.start_wave(cx.now, settle_time(cx), writes, me);
+            self.forward_wave(cx, None);
         }
     }
 
-    /// A wave arrived. The first peer with room for this node becomes its parent.
+    /// Handles a wave. The first peer to offer us a child slot becomes our parent.
     pub(super) fn handle_wave(
         &mut self,
         replica: &mut Replica,
@@ -48,46 +52,50 @@ impl DeltaTree {
         if !cx.links.is_up(from) {
             return;
         }
+
         let has_declined = self.tree.receive(cx.now, OFFER_TIMEOUT + tree_crossing_time(cx), from, theirs);
-        if self.role(from) != LinkRole::Lazy && self.tree.has_entered(from) && !self.tree.contains(from) {
-            // The link has carried the writes of the previous tree for this peer until now.
+        if self.role(from) != LinkRole::Lazy && self.tree.has_joined_wave(from) && !self.tree.contains(from) {
+            // The peer was still relying on this link from the previous tree, but now has a new parent.
             self.tree.settle_again(cx.now + settle_time(cx));
         }
+
+        // Offer the freed slot to another neighbor.
         if has_declined {
             for peer in shuffled_neighbors(cx) {
-                if let Some(offer) = self.wave_for(cx, peer).filter(|wave| wave.offers) {
-                    cx.send(peer, Channel::Stream, Cause::Announce, Body::Wave(offer));
+                if let Some(offer) = self.wave_for(cx, peer).filter(|wave| wave.offers_child_slot) {
+                    cx.send(peer, Channel::Stream, MessageCategory::Announce, Body::Wave(offer));
                 }
             }
         }
+
         self.advance_tree(replica, cx);
         self.find_parent(replica, cx);
     }
 
-    /// Enters the tree of a new wave. Later, when earlier writes have arrived, all links outside this tree become lazy.
+    /// Joins a new wave's tree or, once in-flight writes have drained, retires the old one.
     pub(super) fn advance_tree(&mut self, replica: &mut Replica, cx: &mut Context) {
         if let Some(parent) = self.tree.poll_parent(cx.now, settle_time(cx), replica.log_end()) {
             self.graft(replica, cx, parent);
-            self.pass_wave_on(cx, Some(parent));
+            self.forward_wave(cx, Some(parent));
         } else if self.tree.poll_settled(cx.now) {
             self.settle(replica, cx);
         }
     }
 
-    /// Makes the links outside the tree lazy. A partner that still waits for an offer keeps its link.
+    /// Makes non-tree links lazy, except to neighbors that are still waiting for a parent.
     fn settle(&mut self, replica: &mut Replica, cx: &mut Context) {
         for peer in cx.links.peers().collect::<Vec<_>>() {
             if self.tree.contains(peer) {
                 self.set_role(peer, LinkRole::Eager);
-            } else if self.tree.has_entered(peer) || !cx.neighbors.contains(peer) {
+            } else if self.tree.has_joined_wave(peer) || !cx.neighbors.contains(peer) {
                 self.set_role(peer, LinkRole::Lazy);
                 replica.announce_backlog(cx, peer);
             }
         }
     }
 
-    /// Sends the wave to all connected partners except the parent. Some random ones get an offer.
-    fn pass_wave_on(&mut self, cx: &mut Context, parent: Option<NodeId>) {
+    /// Forwards the wave to all connected neighbors but the parent, offering child slots to a random few.
+    fn forward_wave(&mut self, cx: &mut Context, parent: Option<NodeId>) {
         for peer in shuffled_neighbors(cx) {
             if Some(peer) != parent {
                 self.send_wave(cx, peer);
@@ -97,23 +105,23 @@ impl DeltaTree {
 
     fn send_wave(&mut self, cx: &mut Context, to: NodeId) {
         if let Some(wave) = self.wave_for(cx, to) {
-            cx.send(to, Channel::Stream, Cause::Announce, Body::Wave(wave));
+            cx.send(to, Channel::Stream, MessageCategory::Announce, Body::Wave(wave));
         }
     }
 
-    /// The latest wave for a peer. If it has an offer, this node keeps room for the peer from now on.
+    /// Builds the wave to send to `peer`, reserving a child slot for it if possible.
     fn wave_for(&mut self, cx: &Context, peer: NodeId) -> Option<Wave> {
         let wave = self.tree.wave()?;
-        Some(Wave { offers: self.tree.try_offer(peer, cx.config.children), ..wave })
+        Some(Wave { offers_child_slot: self.tree.try_offer(peer, cx.config.children), ..wave })
     }
 
-    /// A connection came up. It is lazy if there is a tree, and both ends tell each other their distances.
+    /// Handles a new connection. If a tree exists, the link starts out lazy and both ends exchange distances.
     pub(super) fn join_tree(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         self.leave_tree(replica, cx, peer);
         self.send_wave(cx, peer);
     }
 
-    /// Makes a link lazy and removes it from the tree. If the peer was this node's parent, the node chooses another one.
+    /// Makes a link lazy and removes it from the tree, choosing a new parent if necessary.
     pub(super) fn leave_tree(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         if !cx.links.is_up(peer) {
             self.tree.forget(peer);
@@ -126,7 +134,8 @@ impl DeltaTree {
         }
     }
 
-    /// A peer is dead or has left. If it was the parent of this node, another peer replaces it while the connection is still up.
+    /// Replaces our parent if it is `peer`, which failed or left, without waiting for the connection to
+    /// close.
     pub(super) fn replace_parent(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         if !self.tree.lose_parent(peer) {
             return;
@@ -140,11 +149,11 @@ impl DeltaTree {
     /// Makes a link lazy, and asks the peer to do the same.
     pub(super) fn prune(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         self.set_role(peer, LinkRole::Lazy);
-        cx.send(peer, Channel::Stream, Cause::Announce, Body::Prune);
+        cx.send(peer, Channel::Stream, MessageCategory::Announce, Body::Prune);
         replica.announce_backlog(cx, peer);
     }
 
-    /// If this node has no parent, it chooses one among its partners.
+    /// Grafts onto a neighbor if we have no parent.
     fn find_parent(&mut self, replica: &mut Replica, cx: &mut Context) {
         if !self.tree.is_orphan() {
             return;
@@ -160,10 +169,10 @@ impl DeltaTree {
     /// Asks a peer to send its future writes immediately, instead of announcing them.
     fn graft(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         self.make_eager(replica, cx, peer);
-        cx.send(peer, Channel::Stream, Cause::Announce, Body::Graft);
+        cx.send(peer, Channel::Stream, MessageCategory::Announce, Body::Graft);
     }
 
-    /// This node becomes the parent of a peer.
+    /// Accepts `from` as a child.
     pub(super) fn handle_graft(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId) {
         self.make_eager(replica, cx, from);
         self.tree.adopt(cx.start.me, from);
@@ -171,14 +180,19 @@ impl DeltaTree {
         self.flush(replica, cx);
     }
 
-    /// Makes a link eager. The peer has probably received the older unsent writes over other links, so this node only
-    /// announces them. After a wave it announces all unsent writes, because the previous tree still carries them.
+    /// Makes a link eager.
+    ///
+    /// Older unsent writes are only announced, since the peer probably got them elsewhere. Right after a wave
+    /// that goes for all unsent writes, because the previous tree is still delivering them.
     fn make_eager(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
-        if self.role(peer) == LinkRole::Lazy && !replica.is_lost(cx, peer) {
+        if self.role(peer) == LinkRole::Lazy && !replica.is_cursor_evicted(cx, peer) {
             let mut end = replica.log_end();
             if !self.tree.is_settling() {
-                let passing = (2 * tree_crossing_time(cx)).max(SETTLE_TIME_MIN);
-                end = self.recent.begin(Time(cx.now.nanos().saturating_sub(passing.as_nanos() as u64)), end);
+                let in_flight = (2 * tree_crossing_time(cx)).max(SETTLE_TIME_MIN);
+                end = self.recent.first_position_since(
+                    Time(cx.now.nanos().saturating_sub(in_flight.as_nanos() as u64)),
+                    end,
+                );
             }
             replica.announce_up_to(cx, peer, end);
         }
@@ -188,12 +202,12 @@ impl DeltaTree {
 
 fn shuffled_neighbors(cx: &mut Context) -> Vec<NodeId> {
     let mut neighbors = cx.connected_neighbors();
-    neighbors.shuffle(&mut cx.random[NodePart::Replication]);
+    neighbors.shuffle(&mut cx.random[Subsystem::Replication]);
     neighbors
 }
 
-/// The time from a wave until the links outside its tree become lazy.
-/// Children answer within one round trip. Writes under way arrive in the second one.
+/// Delay from a wave until non-tree links become lazy: one RTT for children to graft, and another for
+/// in-flight writes to arrive.
 pub(super) fn settle_time(cx: &Context) -> Duration {
     (2 * cx.round_trip).max(SETTLE_TIME_MIN)
 }

@@ -5,14 +5,15 @@ use std::cell::RefCell;
 use rumormill_protocol::{DecodeError, put_varint};
 use zstd::bulk::{Compressor, Decompressor};
 
-/// zstd's fastest ordinary level. Most of a large message are values that do not compress.
+/// zstd's fastest standard level, since large messages mostly consist of incompressible values.
 const LEVEL: i32 = 1;
 
 thread_local! {
-    // Creating a context takes longer than compressing a message, and one for each node would take too much memory.
+    // Contexts are too slow to create per message, and too large to keep per node.
     static COMPRESSOR: RefCell<Option<Compressor<'static>>> = const { RefCell::new(None) };
     static DECOMPRESSOR: RefCell<Option<Decompressor<'static>>> = const { RefCell::new(None) };
-    static LAST_BATCH: RefCell<LastBatch> = const { RefCell::new(LastBatch { plain: Vec::new(), shorter: None }) };
+    static LAST_BATCH: RefCell<LastBatch> =
+        const { RefCell::new(LastBatch { plain: Vec::new(), shorter: None }) };
 }
 
 /// The last batch of writes that this thread has compressed.
@@ -21,8 +22,8 @@ struct LastBatch {
     shorter: Option<Vec<u8>>,
 }
 
-/// Like [`compressed`] with the length of `plain` as the limit. A node often sends the same batch to all its children, and then
-/// compresses it once.
+/// Like [`compressed`] with `plain.len()` as the limit, but caches the last result because a node often sends
+/// the same batch to all its children.
 pub(super) fn compressed_batch(plain: &[u8]) -> Option<Vec<u8>> {
     LAST_BATCH.with_borrow_mut(|last| {
         if last.plain != plain {
@@ -33,7 +34,7 @@ pub(super) fn compressed_batch(plain: &[u8]) -> Option<Vec<u8>> {
     })
 }
 
-/// The length of `plain` as a varint, then its zstd frame. `None` if both together are not shorter than `below`.
+/// Returns `plain`'s length as a varint followed by its zstd frame, if that takes fewer than `below` bytes.
 pub(super) fn compressed(plain: &[u8], below: usize) -> Option<Vec<u8>> {
     COMPRESSOR.with_borrow_mut(|slot| {
         if slot.is_none() {
@@ -41,6 +42,7 @@ pub(super) fn compressed(plain: &[u8], below: usize) -> Option<Vec<u8>> {
         }
         let compressor = slot.as_mut()?;
         let frame = compressor.compress(plain).ok()?;
+
         let mut out = Vec::with_capacity(frame.len() + 4);
         put_varint(&mut out, plain.len() as u64);
         out.extend_from_slice(&frame);

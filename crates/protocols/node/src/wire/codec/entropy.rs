@@ -1,43 +1,43 @@
-//! Finds messages that zstd cannot shorten, without trying it.
+//! A cheap heuristic for skipping zstd on incompressible messages.
 //!
-//! The answer depends only on the message. So simulated and real nodes send the same bytes.
+//! It depends only on the message, so simulated and real nodes send identical bytes.
 
 use rumormill_protocol::{Entry, mix};
 
-/// The bytes that a zstd frame and its length add.
+/// Overhead of a zstd frame and its length prefix.
 const FRAME_BYTES: usize = 12;
 
 /// zstd keeps a block uncompressed unless it saves one part in 64 (`ZSTD_minGain`).
 const MIN_GAIN_PARTS: usize = 64;
 
-/// Fewer bytes of values do not show whether they are random.
+/// Minimum number of value bytes needed to test for randomness.
 const VALUE_BYTES_MIN: usize = 64;
 
-/// The greatest number of bytes of the values that are examined.
+/// Maximum number of value bytes sampled.
 const SAMPLES: usize = 256;
 
-/// Random samples may have this many standard deviations more equal pairs than their mean.
+/// Standard deviations above the expected collision count that still pass as random.
 const DEVIATIONS_MAX: usize = 4;
 
-/// Whether a body of `body_bytes` with these writes consists almost only of random values.
-/// A few equal random values are not recognised.
+/// Whether a body of `body_bytes` containing `entries` is almost entirely random data. May miss a few repeats
+/// of the same random value.
 pub(super) fn is_incompressible(entries: &[Entry], body_bytes: usize) -> bool {
     let value_bytes: usize = entries.iter().map(|entry| entry.value.len()).sum();
-    // zstd saves up to half of the names, counters and keys between random values.
+    // zstd saves up to half of the IDs, counters and keys between random values.
     let gain_max = body_bytes.saturating_sub(value_bytes) / 2;
     value_bytes >= VALUE_BYTES_MIN
         && gain_max <= FRAME_BYTES + body_bytes / MIN_GAIN_PARTS
         && looks_random(entries, value_bytes)
 }
 
-/// Whether samples of the values have as few pairs of equal bytes as random bytes have.
-/// Text and common fields of records add such pairs.
+/// Whether sampled bytes collide about as rarely as random ones. Text and structured records collide more.
 fn looks_random(entries: &[Entry], value_bytes: usize) -> bool {
     let samples = value_bytes.min(SAMPLES);
     let mut counts = [0u16; 256];
     let mut equal_pairs = 0;
     let mut sample = 0;
     let mut start = 0;
+
     for Entry { value, .. } in entries {
         while sample < samples
             && let Some(&byte) = value.get(position(sample, value_bytes) - start)
@@ -48,12 +48,13 @@ fn looks_random(entries: &[Entry], value_bytes: usize) -> bool {
         }
         start += value.len();
     }
-    // One pair of random bytes in 256 is equal. The variance is about as large as the mean.
+
+    // Two random bytes collide with probability 1/256, and the count's variance is close to its mean.
     let mean = samples * (samples - 1) / 2 / 256;
     equal_pairs <= mean + DEVIATIONS_MAX * mean.isqrt()
 }
 
-/// The position of a sample in all values. Equal distances could hit the same field of each record.
+/// Returns a sample's offset in the concatenated values, jittered to avoid aliasing with fixed-size records.
 const fn position(sample: usize, value_bytes: usize) -> usize {
     if value_bytes <= SAMPLES {
         return sample;
@@ -66,33 +67,40 @@ const fn position(sample: usize, value_bytes: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use rand::Rng;
-    use rumormill_protocol::{Dot, NodeId, Tag, generator};
+    use rumormill_protocol::{Dot, NodeId, WriteMetadata, seeded_rng};
 
     use super::{
         super::{compression::compressed, write::Writer},
         *,
     };
-    use crate::wire::{Body, Names};
+    use crate::wire::{Body, IdEncoding};
 
-    /// Writes of different nodes and their encoded body. `shape` turns each random byte into one of the value.
+    /// Returns writes by `count` nodes and their encoding. Values are random bytes mapped through `shape`.
     fn batch(count: u32, value_bytes: usize, shape: fn(u8) -> u8) -> (Vec<Entry>, Vec<u8>) {
-        let mut random = generator(u64::from(count));
+        let mut random = seeded_rng(u64::from(count));
         let entries: Vec<Entry> = (0..count)
             .map(|writer| {
                 let mut value = vec![0; value_bytes];
                 random.fill_bytes(&mut value);
                 let dot = Dot { writer: NodeId(writer), counter: 900 + random.next_u64() % 200 };
                 let key = format!("k{}", random.next_u32() % 41).into();
-                Entry { dot, key, value: value.into_iter().map(shape).collect(), tag: Tag::default() }
+                Entry {
+                    dot,
+                    key,
+                    value: value.into_iter().map(shape).collect(),
+                    metadata: WriteMetadata::default(),
+                }
             })
             .collect();
+
         let mut body = Vec::new();
-        Writer { out: &mut body, names: Names::Roster(100) }.put_body(&Body::Rumors(entries.clone()));
+        Writer { out: &mut body, id_encoding: IdEncoding::Indexed(100) }
+            .put_body(&Body::Rumors(entries.clone()));
         (entries, body)
     }
 
     #[test]
-    fn zstd_would_not_shorten_a_body_that_is_skipped() {
+    fn zstd_cannot_shrink_bodies_classified_incompressible() {
         for value_bytes in [64, 128, 300, 1_000] {
             for count in 1..60 {
                 let (entries, body) = batch(count, value_bytes, |byte| byte);
@@ -104,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn text_is_never_skipped() {
+    fn text_is_never_classified_incompressible() {
         let shapes: [fn(u8) -> u8; 3] = [|byte| b'a' + byte % 26, |byte| b'0' + byte % 10, |_| 0];
         for shape in shapes {
             for count in 1..20 {

@@ -1,19 +1,19 @@
-//! Compares the estimated lengths of messages with those of their encoding, for many kinds of values.
+//! Checks estimated message sizes against the actual encoding, for many kinds of values.
 
 use std::sync::Arc;
 
 use rand::{Rng, RngExt};
-use rumormill_protocol::{Contact, Dot, Entry, NodeId, Random, Tag, WarmBoot, Wire, generator};
+use rumormill_protocol::{Contact, Dot, Entry, NodeId, Random, WarmBoot, Wire, WriteMetadata, seeded_rng};
 
 use super::{compression::compressed, write::Writer};
 use crate::{
     StatePage, VersionList,
     config::Compression,
-    replication::store::{BootState, NodeStore},
-    wire::{Body, Digest, Message, Names},
+    replication::store::{NodeStore, WarmBootState},
+    wire::{Body, Digest, IdEncoding, Message},
 };
 
-/// Makes one value.
+/// A value generator.
 type Values = fn(&mut Random) -> Vec<u8>;
 
 const KINDS: [(&str, Values); 7] = [
@@ -21,7 +21,7 @@ const KINDS: [(&str, Values); 7] = [
     ("json", json),
     ("hashes", hash),
     ("padded", |random| format!("{:x<200}", random.random_range(0..100)).into_bytes()),
-    ("repeated", |random| bytes(&mut generator(random.random_range(0..20)), 128)),
+    ("repeated", |random| bytes(&mut seeded_rng(random.random_range(0..20)), 128)),
     ("records", record),
     ("mixed", mixed),
 ];
@@ -62,20 +62,20 @@ fn mixed(random: &mut Random) -> Vec<u8> {
 
 fn entry(writer: u32, counter: u64, key: u64, value: Vec<u8>) -> Entry {
     let dot = Dot { writer: NodeId(writer), counter };
-    Entry { dot, key: format!("k{key}").into(), value: value.into(), tag: Tag::default() }
+    Entry { dot, key: format!("k{key}").into(), value: value.into(), metadata: WriteMetadata::default() }
 }
 
 fn booted(writers: u32, entries: Vec<Entry>) -> NodeStore {
     let address = ([127, 0, 0, 1], 1).into();
-    let roster = (0..writers).map(|number| Contact { id: NodeId(number), address }).collect();
+    let contacts = (0..writers).map(|number| Contact { id: NodeId(number), address }).collect();
     let mut store = NodeStore::default();
-    store.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, entries)))));
+    store.load(Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(contacts, entries)))));
     store
 }
 
 fn state(writers: u32, keys: u64, values: Values, random: &mut Random) -> NodeStore {
-    let places = (0..writers).flat_map(|writer| (0..keys).map(move |key| (writer, key)));
-    booted(writers, places.map(|(writer, key)| entry(writer, key + 1, key, values(random))).collect())
+    let slots = (0..writers).flat_map(|writer| (0..keys).map(move |key| (writer, key)));
+    booted(writers, slots.map(|(writer, key)| entry(writer, key + 1, key, values(random))).collect())
 }
 
 /// Writes or deletes a random key of a random writer.
@@ -90,7 +90,7 @@ fn change(store: &mut NodeStore, writers: u32, keys: u64, values: Values, random
     written.expect("a new write");
 }
 
-/// The compressed lengths of many messages.
+/// Total compressed size of a set of messages.
 #[derive(Debug, Default)]
 struct Sums {
     estimated: usize,
@@ -98,8 +98,8 @@ struct Sums {
 }
 
 impl Sums {
-    fn add(&mut self, names: Names, body: Body) {
-        let message = Message { names, compression: Compression::Zstd, body };
+    fn add(&mut self, id_encoding: IdEncoding, body: Body) {
+        let message = Message { id_encoding, compression: Compression::Zstd, body };
         let estimated = message.sizes();
         let encoded = message.encode(&mut Vec::new());
         assert_eq!(estimated.payload, encoded.payload);
@@ -114,31 +114,32 @@ impl Sums {
 }
 
 /// The relative error of the estimates for `transfers` transfers of one state by different senders.
-fn error_percent_of_transfers(store: &NodeStore, names: Names, transfers: u64) -> f64 {
+fn error_percent_of_transfers(store: &NodeStore, id_encoding: IdEncoding, transfers: u64) -> f64 {
     let mut sums = Sums::default();
     for page in store.state().pages(0) {
-        let message = Message { names, compression: Compression::Zstd, body: Body::FullState(page) };
+        let message = Message { id_encoding, compression: Compression::Zstd, body: Body::FullState(page) };
         sums.encoded += transfers as usize * message.encode(&mut Vec::new()).compressed;
     }
+
     for page in (0..transfers).flat_map(|seed| store.state().pages(seed)) {
-        let message = Message { names, compression: Compression::Zstd, body: Body::FullState(page) };
+        let message = Message { id_encoding, compression: Compression::Zstd, body: Body::FullState(page) };
         sums.estimated += message.sizes().compressed;
     }
     sums.error_percent()
 }
 
 #[test]
-fn the_estimates_of_a_state_add_up_to_its_compressed_length_after_few_and_many_writes() {
+fn state_estimates_are_unbiased_after_few_and_many_writes() {
     for (kind, values) in KINDS {
-        // The values of the warm boot are of the same kind as the written ones, or of another.
+        // Boot with values of the same kind as the later writes, and of a different kind.
         for boot_values in [values, hash] {
-            let random = &mut generator(1);
+            let random = &mut seeded_rng(1);
             let mut store = state(300, 8, boot_values, random);
             for writes in [40, 100, 2_000] {
                 for _ in 0..writes {
                     change(&mut store, 310, 9, values, random);
                 }
-                let error_percent = error_percent_of_transfers(&store, Names::Roster(300), 2_000);
+                let error_percent = error_percent_of_transfers(&store, IdEncoding::Indexed(300), 2_000);
                 assert!(error_percent.abs() <= 2.0, "{kind}, {writes} more writes: {error_percent}%");
             }
         }
@@ -149,12 +150,13 @@ fn the_estimates_of_a_state_add_up_to_its_compressed_length_after_few_and_many_w
 fn bundles_have_the_writes_and_the_length_of_their_pages() {
     const TRANSFERS: u64 = 20_000;
     let message = |page| Message {
-        names: Names::Roster(2_000),
+        id_encoding: IdEncoding::Indexed(2_000),
         compression: Compression::Zstd,
         body: Body::FullState(page),
     };
+
     for (kind, values) in KINDS {
-        let random = &mut generator(4);
+        let random = &mut seeded_rng(4);
         let mut store = state(2_000, 8, json, random);
         for _ in 0..400 {
             change(&mut store, 2_010, 9, values, random);
@@ -175,31 +177,32 @@ fn bundles_have_the_writes_and_the_length_of_their_pages() {
 }
 
 #[test]
-fn the_estimates_of_a_constant_state_with_unlike_pages_add_up_to_its_compressed_length() {
-    let random = &mut generator(2);
+fn state_estimates_are_unbiased_with_dissimilar_pages() {
+    let random = &mut seeded_rng(2);
     let mut store = NodeStore::default();
     for writer in 0..140 {
         let value = if writer < 70 { bytes(random, 1_000) } else { vec![b'x'; 1_000] };
         store.apply(&[entry(writer, 1, 0, value)]);
     }
-    let error_percent = error_percent_of_transfers(&store, Names::Full, 20_000);
+    let error_percent = error_percent_of_transfers(&store, IdEncoding::FullId, 20_000);
     assert!(error_percent.abs() <= 3.0, "{error_percent}%");
 }
 
-/// All states here have the same writers and counters, and share the cache of one thread.
+/// These states all have the same dots, so this also checks that the thread's size cache tells them apart.
 #[test]
 fn the_length_of_a_state_with_few_changed_logs_is_exact() {
     for (writers, keys) in [(100, 8), (3, 1_024)] {
         for (kind, values) in KINDS {
-            let random = &mut generator(3);
+            let random = &mut seeded_rng(3);
             let mut store = state(writers, keys, values, random);
             for transfer in 0..10 {
-                for names in [Names::Roster(writers), Names::Roster(2), Names::Full] {
+                for id_encoding in [IdEncoding::Indexed(writers), IdEncoding::Indexed(2), IdEncoding::FullId]
+                {
                     let mut sums = Sums::default();
                     for page in store.state().pages(transfer) {
-                        sums.add(names, Body::FullState(page));
+                        sums.add(id_encoding, Body::FullState(page));
                     }
-                    assert_eq!(sums.estimated, sums.encoded, "{kind}, {keys} keys, {names:?}");
+                    assert_eq!(sums.estimated, sums.encoded, "{kind}, {keys} keys, {id_encoding:?}");
                 }
                 change(&mut store, 4, keys, values, random);
             }
@@ -208,32 +211,34 @@ fn the_length_of_a_state_with_few_changed_logs_is_exact() {
 }
 
 #[test]
-fn the_estimates_of_single_writes_add_up_to_their_compressed_length() {
+fn single_write_estimates_are_unbiased() {
     let bodies: [fn(Entry) -> Body; 3] = [
         |entry| Body::Delta { complete: false, entries: vec![entry] },
         |entry| Body::Rumors(vec![entry]),
-        |entry| Body::Run { after: entry.dot.counter - 1, entries: vec![entry] },
+        |entry| Body::SparseWrites { after: entry.dot.counter - 1, entries: vec![entry] },
     ];
-    let random = &mut generator(4);
+
+    let random = &mut seeded_rng(4);
     for value_bytes in [60, 100, 128, 160, 200, 300, 1_000] {
         for body in bodies {
-            for names in [Names::Roster(1_000), Names::Full] {
+            for id_encoding in [IdEncoding::Indexed(1_000), IdEncoding::FullId] {
                 let mut sums = Sums::default();
                 for _ in 0..200 {
                     let value = (0..10).flat_map(|_| json(random)).take(value_bytes).collect();
                     let write =
                         entry(random.random_range(0..1_000), random.random_range(1..50_000), 3, value);
-                    sums.add(names, body(write));
+                    sums.add(id_encoding, body(write));
                 }
-                assert!(sums.error_percent().abs() <= 1.0, "{value_bytes} B, {names:?}: {sums:?}");
+                assert!(sums.error_percent().abs() <= 1.0, "{value_bytes} B, {id_encoding:?}: {sums:?}");
             }
         }
     }
 }
 
-/// Digests of `nodes` during `writes`. Each `step`-th node writes, and made `past_writes` on average before the boot.
+/// Samples digests over the course of `writes`. Every `step`th node is a writer, with an average of
+/// `past_writes` before the boot.
 fn digests(nodes: u32, step: u32, past_writes: u32, writes: u32) -> Sums {
-    let random = &mut generator(5);
+    let random = &mut seeded_rng(5);
     let writers = nodes / step;
     let mut versions = vec![8; nodes as usize];
     for _ in 0..writers * past_writes {
@@ -241,23 +246,24 @@ fn digests(nodes: u32, step: u32, past_writes: u32, writes: u32) -> Sums {
     }
     let entries = (0..).zip(versions).map(|(writer, version)| entry(writer, version, 0, Vec::new()));
     let mut store = booted(nodes, entries.collect());
+
     let mut sums = Sums::default();
     for write in 0..writes {
         let writer = NodeId(random.random_range(0..writers) * step);
         store.write(writer, 0, "k0".into(), [].into()).expect("a new write");
         if write % (writes / 40) == 0 {
             let versions = VersionList::all_of(store.state().clone());
-            sums.add(Names::Roster(nodes), Body::Digest(Digest { first: 0, end: u32::MAX, versions }));
+            sums.add(IdEncoding::Indexed(nodes), Body::Digest(Digest { first: 0, end: u32::MAX, versions }));
         }
     }
     sums
 }
 
 #[test]
-fn the_estimates_of_digests_add_up_to_their_compressed_length() {
+fn digest_estimates_are_unbiased() {
     for (step, past_writes) in [(10, 0), (1, 1), (1, 18), (1, 430), (10, 180), (100, 1_800)] {
         let sums = digests(2_000, step, past_writes, 600);
-        assert!(sums.error_percent().abs() <= 2.0, "each {step}. node, {past_writes} writes: {sums:?}");
+        assert!(sums.error_percent().abs() <= 2.0, "1 writer in {step}, {past_writes} writes: {sums:?}");
     }
 }
 
@@ -272,7 +278,8 @@ fn batches_of_text_and_of_binary_records_are_compressed() {
         }),
         ("records", record),
     ];
-    let random = &mut generator(6);
+
+    let random = &mut seeded_rng(6);
     for (kind, values) in kinds {
         let mut sent_bytes = 0;
         let mut shortest_bytes = 0;
@@ -280,12 +287,14 @@ fn batches_of_text_and_of_binary_records_are_compressed() {
             let body =
                 Body::Rumors((1..=count).map(|counter| entry(1, counter, 0, values(random))).collect());
             let mut plain = Vec::new();
-            Writer { out: &mut plain, names: Names::Full }.put_body(&body);
+            Writer { out: &mut plain, id_encoding: IdEncoding::FullId }.put_body(&body);
             shortest_bytes +=
                 1 + compressed(&plain, plain.len()).map_or(plain.len(), |shorter| shorter.len());
-            let message = Message { names: Names::Full, compression: Compression::Zstd, body };
+
+            let message = Message { id_encoding: IdEncoding::FullId, compression: Compression::Zstd, body };
             sent_bytes += message.encode(&mut Vec::new()).compressed;
         }
+
         assert!(sent_bytes <= shortest_bytes + shortest_bytes / 300, "{kind}: {sent_bytes} {shortest_bytes}");
     }
 }

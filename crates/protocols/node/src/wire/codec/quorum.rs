@@ -1,10 +1,10 @@
-//! The encoding of the messages of elections and consensus.
+//! Encoding of election and consensus messages.
 
 use std::sync::Arc;
 
 use rumormill_protocol::{DecodeError, MAX_PROPOSAL_BYTES, Reader, Sink, Value};
 
-use super::{read::name, write::Writer};
+use super::{read::member_id, write::Writer};
 use crate::quorum::{
     Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes,
 };
@@ -17,10 +17,11 @@ const DECIDED: u64 = 4;
 
 impl<S: Sink> Writer<'_, S> {
     pub(super) fn put_election(&mut self, election: &ElectionMessage) {
-        let Candidacy { term, epoch, by } = election.candidacy;
-        self.put_name(by);
+        let Candidacy { term, epoch, candidate } = election.candidacy;
+        self.put_member_id(candidate);
         self.put_number(term);
         self.put_number(epoch);
+
         // The lowest bit of the next number is 0 for a wave and 1 for an echo.
         match election.content {
             ElectionBody::Wave { electorate } => self.put_number(u64::from(electorate) << 1),
@@ -34,6 +35,7 @@ impl<S: Sink> Writer<'_, S> {
     pub(super) fn put_proposal(&mut self, proposal: &Proposal) {
         self.put_number(proposal.slot);
         self.put_ballot(proposal.ballot);
+
         match &proposal.content {
             ProposalBody::Prepare { electorate, generations } => {
                 self.put_number(PREPARE);
@@ -43,7 +45,7 @@ impl<S: Sink> Writer<'_, S> {
             ProposalBody::Accept { generations, value } => {
                 self.put_number(ACCEPT);
                 self.put_number(u64::from(*generations));
-                self.put_text(value);
+                self.put_bytes(value);
             }
             ProposalBody::Echo { accept, tally } => {
                 self.put_number(if *accept { ACCEPTED } else { PREPARED });
@@ -51,25 +53,25 @@ impl<S: Sink> Writer<'_, S> {
                 self.put_number(tally.number);
                 if let Some((ballot, value)) = &tally.accepted {
                     self.put_ballot(*ballot);
-                    self.put_text(value);
+                    self.put_bytes(value);
                 }
             }
             ProposalBody::Decided(value) => {
                 self.put_number(DECIDED);
-                self.put_text(value);
+                self.put_bytes(value);
             }
         }
     }
 
     fn put_ballot(&mut self, ballot: Ballot) {
         self.put_number(ballot.number);
-        self.put_name(ballot.by);
+        self.put_member_id(ballot.proposer);
     }
 }
 
 pub(super) fn election(reader: &mut Reader<'_>) -> Result<ElectionMessage, DecodeError> {
-    let by = name(reader)?;
-    let candidacy = Candidacy { term: reader.varint()?, epoch: reader.varint()?, by };
+    let candidate = member_id(reader)?;
+    let candidacy = Candidacy { term: reader.varint()?, epoch: reader.varint()?, candidate };
     let number = reader.varint()?;
     let count = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
     let content = match number & 1 {
@@ -82,6 +84,7 @@ pub(super) fn election(reader: &mut Reader<'_>) -> Result<ElectionMessage, Decod
 pub(super) fn proposal(reader: &mut Reader<'_>) -> Result<Proposal, DecodeError> {
     let slot = reader.varint()?;
     let ballot = ballot(reader)?;
+
     let content = match reader.varint()? {
         PREPARE => {
             ProposalBody::Prepare { electorate: reader.varint_u32()?, generations: reader.varint_u32()? }
@@ -99,11 +102,12 @@ pub(super) fn proposal(reader: &mut Reader<'_>) -> Result<Proposal, DecodeError>
         DECIDED => ProposalBody::Decided(value(reader)?),
         other => return Err(DecodeError::Tag(u8::try_from(other).unwrap_or(u8::MAX))),
     };
+
     Ok(Proposal { slot, ballot, content })
 }
 
 fn ballot(reader: &mut Reader<'_>) -> Result<Ballot, DecodeError> {
-    Ok(Ballot { number: reader.varint()?, by: name(reader)? })
+    Ok(Ballot { number: reader.varint()?, proposer: member_id(reader)? })
 }
 
 fn value(reader: &mut Reader<'_>) -> Result<Value, DecodeError> {
@@ -118,11 +122,11 @@ mod tests {
     use super::*;
     use crate::{
         config::Compression,
-        wire::{Body, Message, Names},
+        wire::{Body, IdEncoding, Message},
     };
 
     fn ballots() -> impl Strategy<Value = Ballot> {
-        (any::<u64>(), 0u32..300).prop_map(|(number, by)| Ballot { number, by: NodeId(by) })
+        (any::<u64>(), 0u32..300).prop_map(|(number, id)| Ballot { number, proposer: NodeId(id) })
     }
 
     fn values() -> impl Strategy<Value = Value> {
@@ -130,15 +134,13 @@ mod tests {
     }
 
     fn bodies() -> impl Strategy<Value = Body> {
-        let candidacy = (any::<u64>(), any::<u64>(), 0u32..300).prop_map(|(term, epoch, by)| Candidacy {
-            term,
-            epoch,
-            by: NodeId(by),
-        });
-        let election_said = prop_oneof![
+        let candidacy = (any::<u64>(), any::<u64>(), 0u32..300)
+            .prop_map(|(term, epoch, candidate)| Candidacy { term, epoch, candidate: NodeId(candidate) });
+        let election_body = prop_oneof![
             any::<u32>().prop_map(|electorate| ElectionBody::Wave { electorate }),
             any::<(u32, u64)>().prop_map(|(count, term)| ElectionBody::Echo(Votes { count, term })),
         ];
+
         let tally = (any::<(bool, u32, u64)>(), proptest::option::of((ballots(), values())));
         let content = prop_oneof![
             any::<(u32, u32)>()
@@ -151,8 +153,9 @@ mod tests {
             }),
             values().prop_map(ProposalBody::Decided),
         ];
+
         prop_oneof![
-            (candidacy, election_said)
+            (candidacy, election_body)
                 .prop_map(|(candidacy, content)| Body::Election(ElectionMessage { candidacy, content })),
             (any::<u64>(), ballots(), content).prop_map(|(slot, ballot, content)| Body::Proposal(Proposal {
                 slot,
@@ -164,9 +167,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_said_reads_back_and_takes_what_it_is_said_to_take(body in bodies(), roster in 0u32..400) {
-            let names = if roster == 0 { Names::Full } else { Names::Roster(roster) };
-            let message = Message { names, compression: Compression::Zstd, body };
+        fn messages_round_trip_with_the_predicted_size(body in bodies(), initial_count in 0u32..400) {
+            let id_encoding =
+                if initial_count == 0 { IdEncoding::FullId } else { IdEncoding::Indexed(initial_count) };
+            let message = Message { id_encoding, compression: Compression::Zstd, body };
             let mut bytes = Vec::new();
             prop_assert_eq!(message.sizes(), message.encode(&mut bytes));
             prop_assert_eq!(Message::decode(&bytes).map(|read| read.body), Ok(message.body));
@@ -174,22 +178,23 @@ mod tests {
     }
 
     #[test]
-    fn a_wave_takes_eight_bytes_in_the_first_hours_of_a_reign() {
+    fn lease_renewal_takes_eight_bytes() {
         // One wave per second for 4.5 hours, in a cluster of 10,000 nodes.
-        let candidacy = Candidacy { term: 100, epoch: 16_383, by: NodeId(9_999) };
+        let candidacy = Candidacy { term: 100, epoch: 16_383, candidate: NodeId(9_999) };
         let body =
             Body::Election(ElectionMessage { candidacy, content: ElectionBody::Wave { electorate: 8_000 } });
-        let message = Message { names: Names::Roster(10_000), compression: Compression::None, body };
+        let message =
+            Message { id_encoding: IdEncoding::Indexed(10_000), compression: Compression::None, body };
         assert_eq!(message.sizes().payload, 8);
     }
 
     #[test]
-    fn a_value_over_its_limit_is_refused() {
+    fn oversized_value_is_rejected() {
         let value = Arc::from(vec![0; MAX_PROPOSAL_BYTES + 1]);
         let content = ProposalBody::Decided(value);
         let body = Body::Proposal(Proposal { slot: 1, ballot: Ballot::default(), content });
         let mut bytes = Vec::new();
-        Message { names: Names::Full, compression: Compression::None, body }.encode(&mut bytes);
+        Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body }.encode(&mut bytes);
         assert_eq!(Message::decode(&bytes), Err(DecodeError::TooLong));
     }
 }

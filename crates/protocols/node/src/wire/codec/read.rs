@@ -1,50 +1,60 @@
+//! Message decoding. All input is untrusted.
+
 use std::sync::Arc;
 
 use rumormill_protocol::{
-    DecodeError, Dot, Entry, MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId, Reader, Status, Tag,
+    DecodeError, Dot, Entry, MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId, Reader, Status, WriteMetadata,
 };
 
 use super::{kind, quorum};
 use crate::{
     membership::MemberState,
     replication::store::MAX_CONTEXT,
-    util::limits::{DIGEST_WRITERS, MEMBERS_PER_MESSAGE},
+    util::limits::{MAX_DIGEST_ENTRIES, MEMBERS_PER_MESSAGE},
     wire::{
         Body, Digest, Hello, StateChecksum, Update, Wave,
-        names::{DELETES, HAS_CONTEXT, KEY_LENGTH_BITS},
+        id_encoding::{HAS_CONTEXT, IS_TOMBSTONE, KEY_LENGTH_BITS},
     },
 };
 
-/// Limit for the number of writes in one message. Real nodes send far fewer, because their messages have a limited length.
+/// Maximum number of writes in a message. Legitimate senders hit their size limit long before this.
 const ENTRIES_PER_MESSAGE: usize = 1 << 16;
 
-/// Reads the body of a message of this kind.
+/// Decodes a message body of the given kind.
 pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError> {
     let body = match kind {
         kind::PING => {
             let number = reader.varint_u32()?;
             let seq = u16::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
             let checksum = checksum(&mut reader)?;
-            Body::Ping { seq, again: number & 1 == 1, checksum, updates: updates(&mut reader)? }
+            Body::Ping { seq, is_retry: number & 1 == 1, checksum, updates: updates(&mut reader)? }
         }
         kind::ACK => Body::Ack { seq: seq(&mut reader)?, updates: updates(&mut reader)? },
         kind::PING_REQUEST => Body::PingRequest {
             seq: seq(&mut reader)?,
-            target: name(&mut reader)?,
+            target: member_id(&mut reader)?,
             updates: updates(&mut reader)?,
         },
         kind::NACK => Body::Nack { seq: seq(&mut reader)? },
         kind::UPDATES => Body::Updates(updates(&mut reader)?),
         kind::HELLO => {
-            let roster = u64::from_le_bytes(reader.array()?);
-            let members = u64::from_le_bytes(reader.array()?);
-            let state = u64::from_le_bytes(reader.array()?);
+            let initial_members_hash = u64::from_le_bytes(reader.array()?);
+            let members_hash = u64::from_le_bytes(reader.array()?);
+            let state_hash = u64::from_le_bytes(reader.array()?);
             let number = reader.varint()?;
             let generation = u32::try_from(number >> 2).map_err(|_| DecodeError::Range)?;
-            let decided = if reader.remaining() > 0 { u64::from_le_bytes(reader.array()?) } else { 0 };
-            let answer = number & 1 == 1;
+            let decisions_hash = if reader.remaining() > 0 { u64::from_le_bytes(reader.array()?) } else { 0 };
+            let is_reply = number & 1 == 1;
             let joining = number & 2 == 2;
-            Body::Hello(Hello { answer, joining, roster, members, state, generation, decided })
+            Body::Hello(Hello {
+                is_reply,
+                joining,
+                initial_members_hash,
+                members_hash,
+                state_hash,
+                generation,
+                decisions_hash,
+            })
         }
         kind::MEMBERS => {
             let number = reader.varint()?;
@@ -64,20 +74,22 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::GRAFT => Body::Graft,
         kind::PRUNE => Body::Prune,
         kind::WAVE => Body::Wave(wave(&mut reader)?),
-        kind::NAMES => {
-            let known = u64::from_le_bytes(reader.array()?);
+        kind::MEMBER_INDEX => {
+            let member_set_hash = u64::from_le_bytes(reader.array()?);
             let number = reader.varint()?;
-            let ranked = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
-            Body::Names { known, ranked, answer: number & 1 == 1 }
+            let indexed_count = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
+            Body::MemberIndex { member_set_hash, indexed_count, is_reply: number & 1 == 1 }
         }
-        kind::PAST_WRITES_HASH => Body::PastWritesHash { hash: u64::from_le_bytes(reader.array()?) },
-        kind::INVENTORY => Body::Inventory { answer: reader.varint()? & 1 == 1, dots: dots(&mut reader)? },
+        kind::ENDED_GENERATIONS_HASH => {
+            Body::EndedGenerationsHash { hash: u64::from_le_bytes(reader.array()?) }
+        }
+        kind::INVENTORY => Body::Inventory { is_reply: reader.varint()? & 1 == 1, dots: dots(&mut reader)? },
         kind::VERSIONS => Body::Versions(digest(&mut reader)?),
-        kind::RUN => Body::Run { after: reader.varint()?, entries: entries(&mut reader)? },
+        kind::SPARSE_WRITES => Body::SparseWrites { after: reader.varint()?, entries: entries(&mut reader)? },
         kind::FLOW_ACK_REQUEST => Body::FlowAckRequest,
         kind::FLOW_ACK => Body::FlowAck { arrived_at_us: u32::from_le_bytes(reader.array()?) },
-        kind::EXCHANGE => Body::Exchange,
-        kind::CHANGES => Body::Changes(
+        kind::SYNC_REQUEST => Body::SyncRequest,
+        kind::CHANGED_VERSIONS => Body::ChangedVersions(
             versions(&mut reader, 0)?.into_iter().map(|(writer, counter)| Dot { writer, counter }).collect(),
         ),
         kind::ELECTION => Body::Election(quorum::election(&mut reader)?),
@@ -86,16 +98,17 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::IWANT => Body::IWant { eager: reader.varint()? & 1 == 1, after: after(&mut reader)? },
         other => return Err(DecodeError::Tag(other)),
     };
+
     reader.finish()?;
     Ok(body)
 }
 
 fn wave(reader: &mut Reader<'_>) -> Result<Wave, DecodeError> {
     let epoch = reader.varint()?;
-    let root = name(reader)?;
+    let root = member_id(reader)?;
     let number = reader.varint()?;
     let distance = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
-    Ok(Wave { epoch, root, distance, offers: number & 1 == 1 })
+    Ok(Wave { epoch, root, distance, offers_child_slot: number & 1 == 1 })
 }
 
 fn seq(reader: &mut Reader<'_>) -> Result<u16, DecodeError> {
@@ -108,7 +121,7 @@ fn checksum(reader: &mut Reader<'_>) -> Result<StateChecksum, DecodeError> {
     Ok(StateChecksum { members: u16::from_le_bytes(members), state: u16::from_le_bytes(state) })
 }
 
-pub(super) fn name(reader: &mut Reader<'_>) -> Result<NodeId, DecodeError> {
+pub(super) fn member_id(reader: &mut Reader<'_>) -> Result<NodeId, DecodeError> {
     match reader.varint_u32()? {
         0 => reader.identity(),
         index => Ok(NodeId(index - 1)),
@@ -118,13 +131,14 @@ pub(super) fn name(reader: &mut Reader<'_>) -> Result<NodeId, DecodeError> {
 fn updates(reader: &mut Reader<'_>) -> Result<Vec<Update>, DecodeError> {
     let mut updates = Vec::new();
     while reader.remaining() > 0 {
-        let member = name(reader)?;
+        let member = member_id(reader)?;
         let bits = reader.varint()?;
         let state = MemberState::from_wire(u32::try_from(bits >> 2).map_err(|_| DecodeError::Range)?);
         if state.status() == Status::Unknown {
             return Err(DecodeError::Range);
         }
-        let accuser = if bits & 2 == 2 { Some(name(reader)?) } else { None };
+
+        let accuser = if bits & 2 == 2 { Some(member_id(reader)?) } else { None };
         let address = if bits & 1 == 1 { Some(reader.address()?) } else { None };
         let age_ms = if state.status() == Status::Left { reader.varint_u32()? } else { 0 };
         at_most(MEMBERS_PER_MESSAGE, updates.len() + 1)?;
@@ -140,8 +154,11 @@ fn digest(reader: &mut Reader<'_>) -> Result<Digest, DecodeError> {
 }
 
 fn versions(reader: &mut Reader<'_>, first: u32) -> Result<Vec<(NodeId, u64)>, DecodeError> {
-    let by_index = at_most(DIGEST_WRITERS as usize, reader.count(1)?)?;
+    let by_index = at_most(MAX_DIGEST_ENTRIES as usize, reader.count(1)?)?;
     let mut versions = Vec::with_capacity(by_index);
+
+    // Indexed writers come first, run-length encoded (see `encode_writer_ranges`), followed by their
+    // versions.
     let mut next = first;
     while versions.len() < by_index {
         let number = reader.varint_u32()?;
@@ -154,8 +171,10 @@ fn versions(reader: &mut Reader<'_>, first: u32) -> Result<Vec<(NodeId, u64)>, D
     for (_, version) in &mut versions {
         *version = reader.varint()?;
     }
+
+    // Any other writers follow with their full identities.
     while reader.remaining() > 0 {
-        at_most(DIGEST_WRITERS as usize, versions.len() + 1)?;
+        at_most(MAX_DIGEST_ENTRIES as usize, versions.len() + 1)?;
         versions.push((reader.identity()?, reader.varint()?));
     }
     Ok(versions)
@@ -164,7 +183,7 @@ fn versions(reader: &mut Reader<'_>, first: u32) -> Result<Vec<(NodeId, u64)>, D
 fn dots(reader: &mut Reader<'_>) -> Result<Vec<Dot>, DecodeError> {
     let mut dots = Vec::new();
     while reader.remaining() > 0 {
-        let writer = name(reader)?;
+        let writer = member_id(reader)?;
         let mut counter = 0u64;
         for _ in 0..reader.count(1)? {
             at_most(ENTRIES_PER_MESSAGE, dots.len() + 1)?;
@@ -175,12 +194,12 @@ fn dots(reader: &mut Reader<'_>) -> Result<Vec<Dot>, DecodeError> {
     Ok(dots)
 }
 
-/// The writers must ascend. Otherwise the node would send the writes of a repeated writer several times.
+/// Decodes an IWANT's versions. Writers must be strictly ascending, or repeats would amplify the response.
 fn after(reader: &mut Reader<'_>) -> Result<Vec<(NodeId, u64)>, DecodeError> {
     let mut after: Vec<(NodeId, u64)> = Vec::new();
     while reader.remaining() > 0 {
-        at_most(DIGEST_WRITERS as usize, after.len() + 1)?;
-        let writer = name(reader)?;
+        at_most(MAX_DIGEST_ENTRIES as usize, after.len() + 1)?;
+        let writer = member_id(reader)?;
         if after.last().is_some_and(|(before, _)| *before >= writer) {
             return Err(DecodeError::Range);
         }
@@ -191,21 +210,21 @@ fn after(reader: &mut Reader<'_>) -> Result<Vec<(NodeId, u64)>, DecodeError> {
 
 fn entries(reader: &mut Reader<'_>) -> Result<Vec<Entry>, DecodeError> {
     let mut entries = Vec::new();
-    let mut named = 0;
+    let mut context_dots = 0;
     while reader.remaining() > 0 {
-        let writer = name(reader)?;
+        let writer = member_id(reader)?;
         for _ in 0..reader.count(3)? {
             at_most(ENTRIES_PER_MESSAGE, entries.len() + 1)?;
             let entry = entry(reader, writer)?;
-            named += entry.tag.context().len();
-            at_most(ENTRIES_PER_MESSAGE, named)?;
+            context_dots += entry.metadata.context().len();
+            at_most(ENTRIES_PER_MESSAGE, context_dots)?;
             entries.push(entry);
         }
     }
     Ok(entries)
 }
 
-/// Limits the number of items in a message. Otherwise a short forged message could take much memory or time.
+/// Enforces an item limit, so that a small malicious message can't consume much memory or CPU time.
 const fn at_most(limit: usize, count: usize) -> Result<usize, DecodeError> {
     if count > limit { Err(DecodeError::TooLong) } else { Ok(count) }
 }
@@ -214,19 +233,21 @@ fn entry(reader: &mut Reader<'_>, writer: NodeId) -> Result<Entry, DecodeError> 
     let counter = reader.varint()?;
     let field = reader.varint()?;
     let length = field & ((1 << KEY_LENGTH_BITS) - 1);
-    let marks = field >> KEY_LENGTH_BITS;
-    if length > MAX_KEY_BYTES as u64 || marks > (DELETES | HAS_CONTEXT) {
+    let flags = field >> KEY_LENGTH_BITS;
+    if length > MAX_KEY_BYTES as u64 || flags > (IS_TOMBSTONE | HAS_CONTEXT) {
         return Err(DecodeError::TooLong);
     }
+
     let key = std::str::from_utf8(reader.take(length as usize)?).map_err(|_| DecodeError::Text)?;
-    let deletes = marks & DELETES > 0;
+    let deletes = flags & IS_TOMBSTONE > 0;
     let value = if deletes { &[] } else { reader.bytes(MAX_VALUE_BYTES)? };
-    let context = if marks & HAS_CONTEXT > 0 { context(reader)? } else { Vec::new() };
+    let context = if flags & HAS_CONTEXT > 0 { context(reader)? } else { Vec::new() };
+
     Ok(Entry {
         dot: Dot { writer, counter },
         key: Arc::from(key),
         value: Arc::from(value),
-        tag: Tag::new(deletes, context),
+        metadata: WriteMetadata::new(deletes, context),
     })
 }
 
@@ -237,5 +258,5 @@ fn context(reader: &mut Reader<'_>) -> Result<Vec<Dot>, DecodeError> {
         1..=MAX_CONTEXT => {}
         _ => return Err(DecodeError::TooLong),
     }
-    (0..count).map(|_| Ok(Dot { writer: name(reader)?, counter: reader.varint()? })).collect()
+    (0..count).map(|_| Ok(Dot { writer: member_id(reader)?, counter: reader.varint()? })).collect()
 }

@@ -1,19 +1,18 @@
-//! The length of a message on the wire. The simulator needs it for each message, but not the bytes.
+//! Computes message sizes for the simulator, which doesn't need the bytes themselves.
 //!
-//! `payload` is always exact. `compressed` is exact too for most messages, which are compressed to find it.
-//! That would take too long for three kinds, which a large cluster sends most often and with similar content.
-//! Their compressed length is an estimate:
+//! `payload` is always exact, and so is `compressed` for most messages. Three kinds are too frequent in large
+//! clusters to compress every time, so their compressed size is estimated:
 //!
-//! - A message with one write saves the same number of bytes as that write alone. The error is about a byte.
-//! - A state page with many changed logs, or a bundle of pages, has the compression ratio of a sample or of the warm boot
-//!   ([`PageEstimate`]). The errors cancel out in a sum.
-//! - The length of a large digest with few changes is the mean of similar states. The error is at most a fifth for each message.
+//! - A message with a single write reuses that write's cached savings, which is accurate to about a byte.
+//! - A bundle, or a state page with many changed logs, uses the compression ratio of a sample or of the warm
+//!   boot (see [`PageEstimate`]). The errors cancel out in aggregate.
+//! - A large digest with few changes uses the mean of similar states, which is within 20% per message.
 //!
-//! The result depends only on the message. The caches save time, and never change a length.
+//! Sizes depend only on the message, never on what is cached.
 
 use std::cell::RefCell;
 
-use rumormill_protocol::{Dot, Entry, Sizes, Wire, length, varint_len};
+use rumormill_protocol::{Dot, Entry, MessageSizes, Wire, length, varint_len};
 
 use super::{COMPRESS_FROM_BYTES, write::Writer};
 use crate::{
@@ -21,20 +20,20 @@ use crate::{
     config::Compression,
     replication::store::PageEstimate,
     util::mix2,
-    wire::{Body, Digest, Message, Names},
+    wire::{Body, Digest, IdEncoding, Message},
 };
 
-/// Writes whose compressed lengths a thread remembers.
+/// Capacity of the per-thread cache of single-write savings.
 const CACHED_WRITES: usize = 256;
 
-/// Slots for the pages whose lengths a thread remembers.
+/// Number of slots in the per-thread page size cache.
 const PAGE_SLOTS: usize = 1 << 14;
 
-/// The hashes and the lengths of the last pages that have led to one slot.
-type PageSlot = [Option<(u64, Sizes)>; 4];
+/// The keys and sizes of the last four pages that hashed to a slot.
+type PageSlot = [Option<(u64, MessageSizes)>; 4];
 
 thread_local! {
-    /// The lengths of pages, by a hash of their writes and names.
+    /// Page sizes, keyed by a hash of the contents and ID encoding.
     static PAGES: RefCell<Vec<PageSlot>> = const { RefCell::new(Vec::new()) };
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
     static SAVED: RefCell<Vec<Option<SavedBytes>>> = const { RefCell::new(Vec::new()) };
@@ -43,141 +42,145 @@ thread_local! {
 /// The number of bytes that compression saves for a write.
 struct SavedBytes {
     entry: Entry,
-    names: Names,
+    id_encoding: IdEncoding,
     bytes: usize,
 }
 
-pub(super) fn sizes(message: &Message) -> Sizes {
+pub(super) fn sizes(message: &Message) -> MessageSizes {
     if let Body::FullState(page) = &message.body
         && message.compression == Compression::Zstd
         && page.estimate().is_none()
     {
-        return page_sizes(page, message.names);
+        return page_sizes(page, message.id_encoding);
     }
+
     let payload = 1 + body_bytes(message);
     let compressed = match message.compression {
         Compression::Zstd if payload > COMPRESS_FROM_BYTES => compressed_bytes(message, payload),
         _ => payload,
     };
-    Sizes { payload, compressed }
+    MessageSizes { payload, compressed }
 }
 
 fn body_bytes(message: &Message) -> usize {
     if let Body::FullState(part) = &message.body {
-        return part.bytes(message.names);
+        return part.bytes(message.id_encoding);
     }
     if let Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) =
         &message.body
-        && let Some(bytes) = versions.bytes(message.names)
+        && let Some(bytes) = versions.bytes(message.id_encoding)
     {
         return varint_len(u64::from(*first)) + varint_len(u64::from(*end)) + bytes;
     }
-    length(|out| Writer { out, names: message.names }.put_body(&message.body))
+    length(|out| Writer { out, id_encoding: message.id_encoding }.put_body(&message.body))
 }
 
 fn compressed_bytes(message: &Message, payload: usize) -> usize {
     match &message.body {
-        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. }
+        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. }
             if entries.len() == 1 =>
         {
-            payload - saved_bytes(&entries[0], message.names).min(payload - 1)
+            payload - saved_bytes(&entries[0], message.id_encoding).min(payload - 1)
         }
         Body::FullState(page) => {
-            let bytes = payload as f64 * estimated_ratio(page, message.names);
+            let bytes = payload as f64 * estimated_ratio(page, message.id_encoding);
             (bytes.round() as usize).clamp(1, payload)
         }
         Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) => {
-            let about = versions.compressed_bytes(message.names, |versions| {
+            let estimate = versions.compressed_bytes(message.id_encoding, |versions| {
                 let body = Body::Digest(Digest { first: *first, end: *end, versions });
                 measure_by_encoding(&Message { body, ..*message }).compressed
             });
-            about.map_or_else(|| measure_by_encoding(message).compressed, |bytes| bytes.clamp(1, payload))
+            estimate.map_or_else(|| measure_by_encoding(message).compressed, |bytes| bytes.clamp(1, payload))
         }
         _ => measure_by_encoding(message).compressed,
     }
 }
 
-/// The lengths of a message, found by encoding it.
-fn measure_by_encoding(message: &Message) -> Sizes {
+fn measure_by_encoding(message: &Message) -> MessageSizes {
     SCRATCH.with_borrow_mut(|scratch| {
         scratch.clear();
         message.encode(scratch)
     })
 }
 
-fn estimated_ratio(page: &StatePage, names: Names) -> f64 {
+fn estimated_ratio(page: &StatePage, id_encoding: IdEncoding) -> f64 {
     match page.estimate() {
-        None => ratio(page, names),
-        Some(PageEstimate::Sample(sample)) => ratio(sample, names),
-        Some(PageEstimate::Boot) => boot_ratio(page, names),
+        None => ratio(page, id_encoding),
+        Some(PageEstimate::Sample(sample)) => ratio(sample, id_encoding),
+        Some(PageEstimate::Boot) => boot_ratio(page, id_encoding),
         Some(PageEstimate::CorrectedBoot { sample, probability }) => {
-            let change = ratio(sample, names) - boot_ratio(sample, names);
-            boot_ratio(page, names) + change / probability
+            let change = ratio(sample, id_encoding) - boot_ratio(sample, id_encoding);
+            boot_ratio(page, id_encoding) + change / probability
         }
     }
 }
 
-/// The compressed length of a page, divided by its length.
-fn ratio(page: &StatePage, names: Names) -> f64 {
-    let sizes = page_sizes(page, names);
+/// Returns a page's compressed size as a fraction of its uncompressed size.
+fn ratio(page: &StatePage, id_encoding: IdEncoding) -> f64 {
+    let sizes = page_sizes(page, id_encoding);
     sizes.compressed as f64 / sizes.payload as f64
 }
 
-fn boot_ratio(page: &StatePage, names: Names) -> f64 {
-    let sizes = page.sizes_at_boot(names, |page| page_sizes(page, names));
+fn boot_ratio(page: &StatePage, id_encoding: IdEncoding) -> f64 {
+    let sizes = page.sizes_at_warm_boot(id_encoding, |page| page_sizes(page, id_encoding));
     sizes.compressed as f64 / sizes.payload as f64
 }
 
-/// The exact lengths of a page with zstd.
-fn page_sizes(page: &StatePage, names: Names) -> Sizes {
-    let Some(fingerprint) = page.fingerprint() else { return encode_page(page, names) };
-    let key = match names {
-        Names::Full => fingerprint,
-        Names::Roster(length) => mix2(fingerprint, u64::from(length)),
+/// Returns a page's exact sizes with zstd.
+fn page_sizes(page: &StatePage, id_encoding: IdEncoding) -> MessageSizes {
+    let Some(content_hash) = page.content_hash() else { return encode_page(page, id_encoding) };
+    let key = match id_encoding {
+        IdEncoding::FullId => content_hash,
+        IdEncoding::Indexed(length) => mix2(content_hash, u64::from(length)),
     };
+
     PAGES.with_borrow_mut(|known| {
         known.resize(PAGE_SLOTS, PageSlot::default());
         let slot = &mut known[key as usize % PAGE_SLOTS];
         if let Some(&(_, sizes)) = slot.iter().flatten().find(|(other, _)| *other == key) {
             return sizes;
         }
-        let sizes = encode_page(page, names);
+
+        let sizes = encode_page(page, id_encoding);
         slot.rotate_right(1);
         slot[0] = Some((key, sizes));
         sizes
     })
 }
 
-fn encode_page(page: &StatePage, names: Names) -> Sizes {
+fn encode_page(page: &StatePage, id_encoding: IdEncoding) -> MessageSizes {
     measure_by_encoding(&Message {
-        names,
+        id_encoding,
         compression: Compression::Zstd,
         body: Body::FullState(page.clone()),
     })
 }
 
-fn saved_bytes(entry: &Entry, names: Names) -> usize {
+fn saved_bytes(entry: &Entry, id_encoding: IdEncoding) -> usize {
     let Dot { writer, counter } = entry.dot;
-    // All rosters with the writer give it the same name.
-    let is_short = matches!(names, Names::Roster(length) if writer.0 < length);
-    let names = if is_short { Names::Roster(u32::MAX) } else { Names::Full };
+    // The writer's encoding doesn't depend on the number of initial members, so normalize it for a better hit
+    // rate.
+    let is_short = matches!(id_encoding, IdEncoding::Indexed(length) if writer.0 < length);
+    let id_encoding = if is_short { IdEncoding::Indexed(u32::MAX) } else { IdEncoding::FullId };
+
     let slot = (mix2(u64::from(writer.0), counter) ^ u64::from(is_short)) as usize % CACHED_WRITES;
-    SAVED.with_borrow_mut(|remembered| {
-        remembered.resize_with(CACHED_WRITES, || None);
-        match &remembered[slot] {
-            Some(known) if known.entry == *entry && known.names == names => known.bytes,
+    SAVED.with_borrow_mut(|cache| {
+        cache.resize_with(CACHED_WRITES, || None);
+        match &cache[slot] {
+            Some(known) if known.entry == *entry && known.id_encoding == id_encoding => known.bytes,
             _ => {
-                let bytes = saved_bytes_alone(entry, names);
-                remembered[slot] = Some(SavedBytes { entry: entry.clone(), names, bytes });
+                let bytes = saved_bytes_alone(entry, id_encoding);
+                cache[slot] = Some(SavedBytes { entry: entry.clone(), id_encoding, bytes });
                 bytes
             }
         }
     })
 }
 
-fn saved_bytes_alone(entry: &Entry, names: Names) -> usize {
+fn saved_bytes_alone(entry: &Entry, id_encoding: IdEncoding) -> usize {
     let body = Body::Delta { complete: true, entries: vec![entry.clone()] };
-    let sizes = measure_by_encoding(&Message { names, compression: Compression::Zstd, body });
+    let sizes = measure_by_encoding(&Message { id_encoding, compression: Compression::Zstd, body });
     sizes.payload - sizes.compressed
 }
 
@@ -186,7 +189,7 @@ mod tests {
     use std::sync::Arc;
 
     use proptest::prelude::*;
-    use rumormill_protocol::{NodeId, Status, Tag};
+    use rumormill_protocol::{NodeId, Status, WriteMetadata};
 
     use super::*;
     use crate::{
@@ -209,11 +212,11 @@ mod tests {
         proptest::collection::vec(update, 0..60)
     }
 
-    fn tags() -> impl Strategy<Value = Tag> {
+    fn tags() -> impl Strategy<Value = WriteMetadata> {
         let dot =
             (0u32..300, any::<u64>()).prop_map(|(writer, counter)| Dot { writer: NodeId(writer), counter });
         (any::<bool>(), proptest::collection::vec(dot, 0..5))
-            .prop_map(|(deletes, context)| Tag::new(deletes, context))
+            .prop_map(|(deletes, context)| WriteMetadata::new(deletes, context))
     }
 
     fn entries() -> impl Strategy<Value = Vec<Entry>> {
@@ -222,11 +225,11 @@ mod tests {
             (any::<u8>(), 0usize..300).prop_map(|(byte, length)| vec![byte; length]),
         ];
         let entry = (0u32..300, any::<u64>(), "[a-z]{0,12}", value, tags()).prop_map(
-            |(writer, counter, key, value, tag)| Entry {
+            |(writer, counter, key, value, metadata)| Entry {
                 dot: Dot { writer: NodeId(writer), counter },
                 key: Arc::from(key),
-                value: if tag.deletes() { Arc::from([]) } else { Arc::from(value) },
-                tag,
+                value: if metadata.deletes() { Arc::from([]) } else { Arc::from(value) },
+                metadata,
             },
         );
         proptest::collection::vec(entry, 0..20)
@@ -235,17 +238,23 @@ mod tests {
     fn bodies() -> impl Strategy<Value = Body> {
         let checksum = any::<(u16, u16)>().prop_map(|(members, state)| StateChecksum { members, state });
         let decided = any::<u64>();
-        let meet = (any::<[u64; 3]>(), any::<[bool; 2]>(), any::<u32>(), decided).prop_map(
-            |([roster, members, state], [answer, joining], generation, decided)| Hello {
-                answer,
-                joining,
-                roster,
-                members,
-                state,
+        let hello = (any::<[u64; 3]>(), any::<[bool; 2]>(), any::<u32>(), decided).prop_map(
+            |(
+                [initial_members_hash, members_hash, state_hash],
+                [is_reply, joining],
                 generation,
-                decided,
+                decisions_hash,
+            )| Hello {
+                is_reply,
+                joining,
+                initial_members_hash,
+                members_hash,
+                state_hash,
+                generation,
+                decisions_hash,
             },
         );
+
         let digest =
             proptest::collection::btree_map(0u32..300, any::<u64>(), 0..100).prop_map(|versions| Digest {
                 first: 0,
@@ -263,9 +272,11 @@ mod tests {
                 Body::IWant { eager: false, after }
             });
         let states = proptest::collection::vec((1u32..1000).prop_map(MemberState::alive), 0..100);
+
         prop_oneof![
-            (any::<u16>(), any::<bool>(), checksum.clone(), updates())
-                .prop_map(|(seq, again, checksum, updates)| Body::Ping { seq, again, checksum, updates }),
+            (any::<u16>(), any::<bool>(), checksum.clone(), updates()).prop_map(
+                |(seq, is_retry, checksum, updates)| Body::Ping { seq, is_retry, checksum, updates }
+            ),
             (any::<u16>(), updates()).prop_map(|(seq, updates)| Body::Ack { seq, updates }),
             (any::<u16>(), 0u32..300, updates()).prop_map(|(seq, target, updates)| Body::PingRequest {
                 seq,
@@ -273,7 +284,7 @@ mod tests {
                 updates
             }),
             updates().prop_map(Body::Updates),
-            meet.prop_map(Body::Hello),
+            hello.prop_map(Body::Hello),
             (any::<u32>(), states, updates()).prop_map(|(first, dense, updates)| Body::Members {
                 more: first % 2 == 1,
                 first,
@@ -290,20 +301,23 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_lengths_are_those_of_the_encoded_message(
+        fn computed_sizes_match_encoding(
             body in bodies(),
-            roster in 0u32..400,
+            initial_count in 0u32..400,
             zstd in any::<bool>(),
         ) {
-            let names = if roster == 0 { Names::Full } else { Names::Roster(roster) };
+            let id_encoding =
+                if initial_count == 0 { IdEncoding::FullId } else { IdEncoding::Indexed(initial_count) };
             let compression = if zstd { Compression::Zstd } else { Compression::None };
             let single = matches!(&body, Body::Delta { entries, .. } if entries.len() == 1);
-            let message = Message { names, compression, body };
+            let message = Message { id_encoding, compression, body };
+
             let estimated = message.sizes();
             let written = message.encode(&mut Vec::new());
             prop_assert_eq!(estimated.payload, written.payload);
             if single {
-                prop_assert!(estimated.compressed.abs_diff(written.compressed) <= 30, "{estimated:?} {written:?}");
+                let error = estimated.compressed.abs_diff(written.compressed);
+                prop_assert!(error <= 30, "{estimated:?} {written:?}");
             } else {
                 prop_assert_eq!(estimated.compressed, written.compressed);
             }
@@ -316,10 +330,11 @@ mod tests {
             counter in 1u64..1000,
         ) {
             let dot = Dot { writer: NodeId(writer), counter };
-            let entry = Entry { dot, key: Arc::from("k3"), value: value.into(), tag: Tag::default() };
-            for names in [Names::Full, Names::Roster(100_000)] {
+            let entry =
+                Entry { dot, key: Arc::from("k3"), value: value.into(), metadata: WriteMetadata::default() };
+            for id_encoding in [IdEncoding::FullId, IdEncoding::Indexed(100_000)] {
                 let body = Body::Delta { complete: true, entries: vec![entry.clone()] };
-                let message = Message { names, compression: Compression::Zstd, body };
+                let message = Message { id_encoding, compression: Compression::Zstd, body };
                 prop_assert_eq!(message.sizes(), message.encode(&mut Vec::new()));
             }
         }

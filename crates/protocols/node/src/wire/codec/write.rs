@@ -1,17 +1,21 @@
+//! Message encoding.
+
 use rumormill_protocol::{Dot, Entry, NodeId, Sink, Status, put_address, put_bytes, put_varint};
 
-use crate::wire::{Body, Digest, Names, StateChecksum, Update, names::key_field, writer_numbers};
+use crate::wire::{
+    Body, Digest, IdEncoding, StateChecksum, Update, encode_writer_ranges, id_encoding::key_header,
+};
 
 pub(super) struct Writer<'a, S> {
     pub(super) out: &'a mut S,
-    pub(super) names: Names,
+    pub(super) id_encoding: IdEncoding,
 }
 
 impl<S: Sink> Writer<'_, S> {
     pub(super) fn put_body(&mut self, body: &Body) {
         match body {
-            Body::Ping { seq, again, checksum, updates } => {
-                self.put_number((u64::from(*seq) << 1) | u64::from(*again));
+            Body::Ping { seq, is_retry, checksum, updates } => {
+                self.put_number((u64::from(*seq) << 1) | u64::from(*is_retry));
                 self.put_checksum(*checksum);
                 self.put_updates(updates);
             }
@@ -21,19 +25,19 @@ impl<S: Sink> Writer<'_, S> {
             }
             Body::PingRequest { seq, target, updates } => {
                 self.put_number(u64::from(*seq));
-                self.put_name(*target);
+                self.put_member_id(*target);
                 self.put_updates(updates);
             }
             Body::Nack { seq } => self.put_number(u64::from(*seq)),
             Body::Updates(updates) => self.put_updates(updates),
             Body::Hello(hello) => {
-                for hash in [hello.roster, hello.members, hello.state] {
+                for hash in [hello.initial_members_hash, hello.members_hash, hello.state_hash] {
                     self.out.put(&hash.to_le_bytes());
                 }
-                let flags = (u64::from(hello.joining) << 1) | u64::from(hello.answer);
+                let flags = (u64::from(hello.joining) << 1) | u64::from(hello.is_reply);
                 self.put_number((u64::from(hello.generation) << 2) | flags);
-                if hello.decided != 0 {
-                    self.out.put(&hello.decided.to_le_bytes());
+                if hello.decisions_hash != 0 {
+                    self.out.put(&hello.decisions_hash.to_le_bytes());
                 }
             }
             Body::Members { first, more, dense, updates } => {
@@ -44,9 +48,9 @@ impl<S: Sink> Writer<'_, S> {
                 }
                 self.put_updates(updates);
             }
-            Body::Names { known, ranked, answer } => {
-                self.out.put(&known.to_le_bytes());
-                self.put_number((u64::from(*ranked) << 1) | u64::from(*answer));
+            Body::MemberIndex { member_set_hash, indexed_count, is_reply } => {
+                self.out.put(&member_set_hash.to_le_bytes());
+                self.put_number((u64::from(*indexed_count) << 1) | u64::from(*is_reply));
             }
             Body::Digest(digest) | Body::Versions(digest) => self.put_digest(digest),
             Body::Delta { complete, entries } => {
@@ -54,35 +58,35 @@ impl<S: Sink> Writer<'_, S> {
                 self.put_entries(entries);
             }
             Body::Rumors(entries) => self.put_entries(entries),
-            Body::Run { after, entries } => {
+            Body::SparseWrites { after, entries } => {
                 self.put_number(*after);
                 self.put_entries(entries);
             }
             Body::IHave(dots) => self.put_dot_runs(dots),
-            Body::Changes(dots) => {
+            Body::ChangedVersions(dots) => {
                 self.put_versions(0, &dots.iter().map(|dot| (dot.writer, dot.counter)).collect::<Vec<_>>());
             }
-            Body::PastWritesHash { hash } => self.out.put(&hash.to_le_bytes()),
-            Body::Inventory { answer, dots } => {
-                self.put_number(u64::from(*answer));
+            Body::EndedGenerationsHash { hash } => self.out.put(&hash.to_le_bytes()),
+            Body::Inventory { is_reply, dots } => {
+                self.put_number(u64::from(*is_reply));
                 self.put_dot_runs(dots);
             }
             Body::IWant { eager, after } => {
                 self.put_number(u64::from(*eager));
                 for (writer, version) in after {
-                    self.put_name(*writer);
+                    self.put_member_id(*writer);
                     self.put_number(*version);
                 }
             }
-            Body::DigestRequest | Body::Graft | Body::Prune | Body::FlowAckRequest | Body::Exchange => {}
+            Body::DigestRequest | Body::Graft | Body::Prune | Body::FlowAckRequest | Body::SyncRequest => {}
             Body::FlowAck { arrived_at_us } => self.out.put(&arrived_at_us.to_le_bytes()),
             Body::Wave(wave) => {
                 self.put_number(wave.epoch);
-                self.put_name(wave.root);
-                self.put_number((u64::from(wave.distance) << 1) | u64::from(wave.offers));
+                self.put_member_id(wave.root);
+                self.put_number((u64::from(wave.distance) << 1) | u64::from(wave.offers_child_slot));
             }
             Body::FullState(page) => {
-                for run in page.runs() {
+                for run in page.by_writer() {
                     self.put_run(run);
                 }
             }
@@ -108,10 +112,10 @@ impl<S: Sink> Writer<'_, S> {
         put_varint(self.out, number);
     }
 
-    /// The number of a roster member plus one, or 0 and the 16-byte identity.
-    pub(super) fn put_name(&mut self, member: NodeId) {
-        match self.names {
-            Names::Roster(length) if member.0 < length => self.put_number(u64::from(member.0) + 1),
+    /// Encodes a member as its index plus one, or as 0 followed by its 16-byte identity.
+    pub(super) fn put_member_id(&mut self, member: NodeId) {
+        match self.id_encoding {
+            IdEncoding::Indexed(length) if member.0 < length => self.put_number(u64::from(member.0) + 1),
             _ => {
                 self.out.put(&[0]);
                 self.out.put(&member.to_wire());
@@ -122,11 +126,12 @@ impl<S: Sink> Writer<'_, S> {
     /// Encodes the updates, which fill the rest of the message.
     fn put_updates(&mut self, updates: &[Update]) {
         for update in updates {
-            self.put_name(update.member);
+            self.put_member_id(update.member);
             let flags = (u64::from(update.accuser.is_some()) << 1) | u64::from(update.address.is_some());
             self.put_number((u64::from(update.state.to_wire()) << 2) | flags);
+
             if let Some(accuser) = update.accuser {
-                self.put_name(accuser);
+                self.put_member_id(accuser);
             }
             if let Some(address) = update.address {
                 put_address(self.out, address);
@@ -137,8 +142,8 @@ impl<S: Sink> Writer<'_, S> {
         }
     }
 
-    /// Writes the version of each writer, ascending by writer. Members of the common roster come first:
-    /// all their numbers, and then all their versions. Other writers follow with their whole identities.
+    /// Encodes a digest. Initial members come first, as all of their indexes followed by all of their
+    /// versions. Any other writers follow with their full identities.
     fn put_digest(&mut self, digest: &Digest) {
         self.put_number(u64::from(digest.first));
         self.put_number(u64::from(digest.end));
@@ -146,33 +151,35 @@ impl<S: Sink> Writer<'_, S> {
     }
 
     fn put_versions(&mut self, first: u32, versions: &[(NodeId, u64)]) {
-        let by_index = match self.names {
-            Names::Roster(length) => versions.partition_point(|(writer, _)| writer.0 < length),
-            Names::Full => 0,
+        let by_index = match self.id_encoding {
+            IdEncoding::Indexed(length) => versions.partition_point(|(writer, _)| writer.0 < length),
+            IdEncoding::FullId => 0,
         };
+
         self.put_number(by_index as u64);
-        for number in writer_numbers(first, &versions[..by_index]) {
+        for number in encode_writer_ranges(first, &versions[..by_index]) {
             self.put_number(number);
         }
         for &(_, version) in &versions[..by_index] {
             self.put_number(version);
         }
+
         for &(writer, version) in &versions[by_index..] {
             self.out.put(&writer.to_wire());
             self.put_number(version);
         }
     }
 
-    /// Encodes the writes, which fill the rest of the message. Consecutive writes of one writer make a run with one name.
+    /// Encodes writes into the rest of the message. Consecutive writes by the same writer share one ID.
     fn put_entries(&mut self, entries: &[Entry]) {
         for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
             self.put_run(run);
         }
     }
 
-    /// Ascending writes of one writer. Each counter is encoded as the difference to the previous one.
+    /// Encodes one writer's dots, with delta-encoded counters.
     fn put_dots(&mut self, run: &[Dot]) {
-        self.put_name(run[0].writer);
+        self.put_member_id(run[0].writer);
         self.put_number(run.len() as u64);
         let mut before = 0;
         for dot in run {
@@ -182,22 +189,22 @@ impl<S: Sink> Writer<'_, S> {
     }
 
     fn put_run(&mut self, run: &[Entry]) {
-        self.put_name(run[0].dot.writer);
+        self.put_member_id(run[0].dot.writer);
         self.put_writes(run);
     }
 
-    /// A run without the name of its writer.
+    /// Encodes a sequence of writes without the writer's ID.
     pub(super) fn put_writes(&mut self, run: &[Entry]) {
         self.put_number(run.len() as u64);
         for entry in run {
             self.put_number(entry.dot.counter);
-            self.put_number(key_field(entry));
+            self.put_number(key_header(entry));
             self.out.put(entry.key.as_bytes());
-            if !entry.tag.deletes() {
-                self.put_text(&entry.value);
+            if !entry.metadata.deletes() {
+                self.put_bytes(&entry.value);
             }
-            if !entry.tag.context().is_empty() {
-                self.put_context(entry.tag.context());
+            if !entry.metadata.context().is_empty() {
+                self.put_context(entry.metadata.context());
             }
         }
     }
@@ -205,12 +212,12 @@ impl<S: Sink> Writer<'_, S> {
     fn put_context(&mut self, context: &[Dot]) {
         self.put_number(context.len() as u64);
         for dot in context {
-            self.put_name(dot.writer);
+            self.put_member_id(dot.writer);
             self.put_number(dot.counter);
         }
     }
 
-    pub(super) fn put_text(&mut self, bytes: &[u8]) {
+    pub(super) fn put_bytes(&mut self, bytes: &[u8]) {
         put_bytes(self.out, bytes);
     }
 }

@@ -1,4 +1,4 @@
-//! A small cluster in virtual time. The network delays each message by 5 ms and loses the given share of datagrams.
+//! A small simulated cluster in virtual time, with 5 ms latency and configurable datagram loss.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,24 +7,24 @@ use std::{
 };
 
 use rand::RngExt;
-use rumormill_node::{Body, Compression, Config, Message, Names, Node, Peers, SyncStrategy};
+use rumormill_node::{Body, Compression, Config, IdEncoding, Message, Node, Peers, SyncStrategy};
 use rumormill_protocol::{
-    Cause, Channel, Command, Contact, Dot, Entry, Event, LinkEvent, NodeId, Output, Protocol, Purpose,
-    Random, Start, Tag, Time, WarmBoot, Wire, generator, mix, stream,
+    Channel, Command, ConnectionEvent, Contact, Dot, Entry, Event, MessageCategory, NodeId, Output, Protocol,
+    Random, RandomStream, StartParams, Time, WarmBoot, Wire, WriteMetadata, derive_seed, mix, seeded_rng,
 };
 
 const DELAY: Duration = Duration::from_millis(5);
-/// The time until a dial without an answer fails.
+/// How long an unanswered dial takes to fail.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// An item under way.
-enum Parcel {
-    /// As bytes, or as a value if the world does not encode messages.
+/// An in-flight message or connection event.
+enum Delivery {
+    /// The encoded bytes, or the message itself if encoding is skipped.
     Message(NodeId, Result<Vec<u8>, Message>),
-    Link(NodeId, LinkEvent),
+    Link(NodeId, ConnectionEvent),
 }
 
-/// Whether the blocked node sent it, the other end, and the message.
+/// A message held at a blocked node: whether it is outgoing, the peer, and the message.
 type Waiting = (bool, NodeId, Result<Vec<u8>, Message>);
 
 pub(crate) struct World {
@@ -32,34 +32,34 @@ pub(crate) struct World {
     pub(crate) nodes: Vec<Option<Node>>,
     pub(crate) now: Time,
     pub(crate) events: Vec<(Time, NodeId, Event)>,
-    pub(crate) meets: usize,
-    /// Writes that were sent with their values.
+    pub(crate) hellos: usize,
+    /// Number of values sent, excluding full-state transfers.
     pub(crate) values: usize,
-    /// The number of encoded messages and their bytes before compression, by cause.
-    pub(crate) bytes: BTreeMap<Cause, (usize, usize)>,
+    /// The number of encoded messages and their bytes before compression, by category.
+    pub(crate) bytes: BTreeMap<MessageCategory, (usize, usize)>,
     /// The probability that a datagram is lost.
     pub(crate) loss: f64,
-    /// Whether messages are passed on without encoding.
-    pub(crate) typed: bool,
+    /// Whether messages are delivered without being encoded.
+    pub(crate) skip_encoding: bool,
     config: Config,
     links: BTreeSet<(NodeId, NodeId)>,
-    /// The connections that each node holds.
+    /// Connections that each node has asked to keep open.
     pins: BTreeSet<(NodeId, NodeId)>,
-    /// Directions in which nothing arrives.
-    cut: BTreeSet<(NodeId, NodeId)>,
-    /// Stream data that waits for a closed direction.
+    /// `(from, to)` pairs that can't communicate.
+    partitioned: BTreeSet<(NodeId, NodeId)>,
+    /// Stream data held until the partition heals.
     held: Vec<(NodeId, NodeId, Result<Vec<u8>, Message>)>,
-    /// Blocked nodes, and their waiting messages.
+    /// Blocked nodes and their held messages.
     blocked: BTreeMap<NodeId, Vec<Waiting>>,
-    in_flight: BTreeMap<(Time, u64), (NodeId, Parcel)>,
+    in_flight: BTreeMap<(Time, u64), (NodeId, Delivery)>,
     sent: u64,
     random: Random,
-    /// A hash of all outputs in their order, byte by byte.
+    /// Running hash of every output.
     pub(crate) trace: u64,
 }
 
 impl World {
-    pub(crate) fn silent(count: u32, config: &Config) -> Self {
+    pub(crate) fn idle(count: u32, config: &Config) -> Self {
         Self::seeded(1, count, config)
     }
 
@@ -69,22 +69,23 @@ impl World {
             nodes: Vec::new(),
             now: Time::ZERO,
             events: Vec::new(),
-            meets: 0,
+            hellos: 0,
             values: 0,
             loss: 0.0,
-            typed: false,
+            skip_encoding: false,
             config: config.clone(),
             links: BTreeSet::new(),
             pins: BTreeSet::new(),
-            cut: BTreeSet::new(),
+            partitioned: BTreeSet::new(),
             bytes: BTreeMap::new(),
             held: Vec::new(),
             blocked: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             sent: 0,
-            random: generator(99),
+            random: seeded_rng(99),
             trace: 0,
         };
+
         world.nodes = (0..count).map(|number| Some(world.node(NodeId(number), 0))).collect();
         world
     }
@@ -93,27 +94,27 @@ impl World {
         Self::warm_with_seed(1, count, config)
     }
 
-    /// With another seed, all nodes draw other random numbers.
+    /// Like [`warm`](Self::warm), with a custom random seed.
     pub(crate) fn warm_with_seed(seed: u64, count: u32, config: &Config) -> Self {
         let mut world = Self::seeded(seed, count, config);
         let entries =
             (0..count).flat_map(|writer| (1..=3).map(move |counter| entry(writer, counter))).collect();
         let warm = Arc::new(WarmBoot::new((0..count).map(contact).collect(), entries));
         for number in 0..count {
-            world.command(NodeId(number), Command::Warm(Arc::clone(&warm)));
+            world.command(NodeId(number), Command::WarmBoot(Arc::clone(&warm)));
         }
         world
     }
 
-    /// Adds a node. It is silent until it joins.
-    pub(crate) fn enter(&mut self, number: u32) {
+    /// Adds a node, which stays idle until told to join.
+    pub(crate) fn add_node(&mut self, number: u32) {
         let node = self.node(NodeId(number), 0);
         self.nodes.push(Some(node));
     }
 
     fn node(&self, me: NodeId, generation: u32) -> Node {
-        let seed = stream(self.seed, Purpose::Protocol, Some(me)) ^ u64::from(generation);
-        let start = Start { me, address: contact(me.0).address, generation, seed };
+        let seed = derive_seed(self.seed, RandomStream::Protocol, Some(me)) ^ u64::from(generation);
+        let start = StartParams { me, address: contact(me.0).address, generation, seed };
         Node::new(&Arc::new(self.config.clone()), &start, self.now)
     }
 
@@ -125,7 +126,7 @@ impl World {
         self.drain(node);
     }
 
-    /// Ends a node. Others notice only its silence.
+    /// Stops a node without notifying its peers.
     pub(crate) fn crash(&mut self, victim: NodeId) {
         self.nodes[victim.index()] = None;
         self.links.retain(|(left, right)| *left != victim && *right != victim);
@@ -135,52 +136,53 @@ impl World {
     /// Restarts a crashed node, which joins through `seed`. Its old connections end immediately.
     pub(crate) fn restart(&mut self, node: NodeId, generation: u32, seed: NodeId) {
         for peer in (0..self.nodes.len() as u32).map(NodeId) {
-            self.tell(peer, node, LinkEvent::Down);
+            self.notify_link(peer, node, ConnectionEvent::Down);
         }
         self.nodes[node.index()] = Some(self.node(node, generation));
         self.command(node, Command::Join { seeds: vec![contact(seed.0)] });
     }
 
-    /// Cuts the direction from each of `from` to each of `to`.
-    pub(crate) fn cut(&mut self, from: &[NodeId], to: &[NodeId]) {
+    /// Blocks traffic from every node in `from` to every node in `to`, in that direction only.
+    pub(crate) fn partition(&mut self, from: &[NodeId], to: &[NodeId]) {
         for &left in from {
-            self.cut.extend(to.iter().map(|&right| (left, right)));
+            self.partitioned.extend(to.iter().map(|&right| (left, right)));
         }
     }
 
-    /// Opens all directions. Waiting stream data arrives.
+    /// Removes all partitions and delivers the held stream data.
     pub(crate) fn heal(&mut self) {
-        self.cut.clear();
+        self.partitioned.clear();
         for (from, to, body) in std::mem::take(&mut self.held) {
             if self.links.contains(&(from.min(to), from.max(to))) {
-                self.post(to, DELAY, Parcel::Message(from, body));
+                self.post(to, DELAY, Delivery::Message(from, body));
             }
         }
     }
 
-    /// From now on all messages from and to the node wait.
+    /// Holds all messages to and from `node`.
     pub(crate) fn block(&mut self, node: NodeId) {
         self.blocked.insert(node, Vec::new());
         let now = self.now;
-        self.nodes[node.index()].as_mut().expect("it lives").handle_blocked(now, true);
+        self.nodes[node.index()].as_mut().expect("the node is running").handle_blocked(now, true);
     }
 
-    /// The waiting messages continue.
+    /// Releases the messages held by [`block`](Self::block).
     pub(crate) fn unblock(&mut self, node: NodeId) {
-        let waited = self.blocked.remove(&node).expect("it was blocked");
+        let waited = self.blocked.remove(&node).expect("the node was blocked");
         for (_, to, body) in waited.iter().filter(|(sent, ..)| *sent).cloned() {
-            self.post(to, DELAY, Parcel::Message(node, body));
+            self.post(to, DELAY, Delivery::Message(node, body));
         }
+
         let now = self.now;
-        self.nodes[node.index()].as_mut().expect("it lives").handle_blocked(now, false);
+        self.nodes[node.index()].as_mut().expect("the node is running").handle_blocked(now, false);
         self.drain(node);
+
         for (_, from, body) in waited.into_iter().filter(|(sent, ..)| !sent) {
-            self.deliver(node, Parcel::Message(from, body));
+            self.deliver(node, Delivery::Message(from, body));
             self.drain(node);
         }
     }
 
-    /// The numbers of all nodes.
     pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> {
         (0..self.nodes.len() as u32).map(NodeId)
     }
@@ -189,116 +191,122 @@ impl World {
         self.nodes.iter().flatten()
     }
 
-    /// A connection ends, as after a long silence. Both ends notice.
+    /// Closes a connection and notifies both ends, like an idle timeout.
     pub(crate) fn disconnect(&mut self, left: NodeId, right: NodeId) {
         if self.links.remove(&(left.min(right), left.max(right))) {
-            self.tell(left, right, LinkEvent::Down);
-            self.tell(right, left, LinkEvent::Down);
+            self.notify_link(left, right, ConnectionEvent::Down);
+            self.notify_link(right, left, ConnectionEvent::Down);
         }
     }
 
-    /// Delivers a message that `from` has not sent.
+    /// Injects a message that appears to come from `from`.
     pub(crate) fn forge(&mut self, from: NodeId, to: NodeId, body: Body) {
-        let message = Message { names: Names::Full, compression: Compression::None, body };
-        self.post(to, DELAY, Parcel::Message(from, Err(message)));
+        let message = Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body };
+        self.post(to, DELAY, Delivery::Message(from, Err(message)));
     }
 
-    /// Reports a connection event to one end, whatever the real state is.
-    pub(crate) fn tell(&mut self, node: NodeId, peer: NodeId, link: LinkEvent) {
-        self.post(node, DELAY, Parcel::Link(peer, link));
+    /// Reports a connection event to one end, regardless of the connection's real state.
+    pub(crate) fn notify_link(&mut self, node: NodeId, peer: NodeId, link: ConnectionEvent) {
+        self.post(node, DELAY, Delivery::Link(peer, link));
     }
 
-    fn post(&mut self, to: NodeId, after: Duration, parcel: Parcel) {
+    fn post(&mut self, to: NodeId, after: Duration, delivery: Delivery) {
         self.sent += 1;
-        self.in_flight.insert((self.now + after, self.sent), (to, parcel));
+        self.in_flight.insert((self.now + after, self.sent), (to, delivery));
     }
 
     pub(crate) fn drain(&mut self, from: NodeId) {
         while let Some(output) = self.nodes[from.index()].as_mut().and_then(Node::poll_output) {
-            self.note(from, &output);
+            self.record(from, &output);
             match output {
-                Output::Connect(to) => {
+                Output::Pin(to) => {
                     self.pins.insert((from, to));
                     self.connect(from, to);
                 }
-                Output::Disconnect(to) | Output::Release(to) => {
+                Output::Unpin(to) | Output::Close(to) => {
                     self.pins.remove(&(from, to));
                     let link = (from.min(to), from.max(to));
                     if !self.pins.contains(&(to, from)) && self.links.remove(&link) {
-                        self.tell(from, to, LinkEvent::Down);
-                        self.tell(to, from, LinkEvent::Down);
+                        self.notify_link(from, to, ConnectionEvent::Down);
+                        self.notify_link(to, from, ConnectionEvent::Down);
                     }
                 }
                 Output::Send { to, channel, message, .. } => {
                     if self.connect(from, to) {
-                        self.carry(from, to, channel, message);
+                        self.transmit(from, to, channel, message);
                     }
                 }
                 Output::Event(event) => self.events.push((self.now, from, event)),
-                Output::Introduce { .. } => {}
+                Output::SetAddress { .. } => {}
             }
         }
     }
 
-    fn note(&mut self, from: NodeId, output: &Output<Message>) {
+    fn record(&mut self, from: NodeId, output: &Output<Message>) {
         let mut bytes = match output {
-            Output::Send { to, channel, cause, message } => {
-                let mut bytes = format!("{to} {channel:?} {cause:?}").into_bytes();
+            Output::Send { to, channel, category, message } => {
+                let mut bytes = format!("{to} {channel:?} {category:?}").into_bytes();
                 let written = message.encode(&mut bytes);
                 assert_eq!(message.sizes().payload, written.payload);
-                let (messages, payload) = self.bytes.entry(*cause).or_default();
+                let (messages, payload) = self.bytes.entry(*category).or_default();
                 *messages += 1;
                 *payload += written.payload;
                 bytes
             }
             other => format!("{other:?}").into_bytes(),
         };
+
         bytes.extend_from_slice(&from.0.to_le_bytes());
         bytes.extend_from_slice(&self.now.nanos().to_le_bytes());
         self.trace = bytes.into_iter().fold(self.trace, |trace, byte| mix(trace ^ u64::from(byte)));
     }
 
-    /// Returns whether there is a connection, and opens one if necessary. Both ends then receive Up.
+    /// Opens a connection if necessary and possible, and returns whether there is one.
     fn connect(&mut self, from: NodeId, to: NodeId) -> bool {
         let link = (from.min(to), from.max(to));
         if self.links.contains(&link) {
             return true;
         }
+
         if self.nodes[to.index()].is_none()
-            || self.cut.contains(&(from, to))
-            || self.cut.contains(&(to, from))
+            || self.partitioned.contains(&(from, to))
+            || self.partitioned.contains(&(to, from))
         {
-            self.post(from, DIAL_TIMEOUT, Parcel::Link(to, LinkEvent::DialFailed));
+            self.post(from, DIAL_TIMEOUT, Delivery::Link(to, ConnectionEvent::DialFailed));
             return false;
         }
+
         self.links.insert(link);
-        self.tell(from, to, LinkEvent::Up);
-        self.tell(to, from, LinkEvent::Up);
+        self.notify_link(from, to, ConnectionEvent::Up);
+        self.notify_link(to, from, ConnectionEvent::Up);
         true
     }
 
-    fn carry(&mut self, from: NodeId, to: NodeId, channel: Channel, message: Message) {
-        self.meets += usize::from(matches!(message.body, Body::Hello(_)));
-        if let Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } = &message.body
+    fn transmit(&mut self, from: NodeId, to: NodeId, channel: Channel, message: Message) {
+        self.hellos += usize::from(matches!(message.body, Body::Hello(_)));
+        if let Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. } =
+            &message.body
         {
             self.values += entries.len();
         }
-        let body = if self.typed {
+
+        let body = if self.skip_encoding {
             Err(message)
         } else {
             let mut bytes = Vec::new();
             message.encode(&mut bytes);
             Ok(bytes)
         };
+
         if let Some(waiting) = self.blocked.get_mut(&from) {
             waiting.push((true, to, body));
             return;
         }
         match channel {
-            Channel::Stream if self.cut.contains(&(from, to)) => self.held.push((from, to, body)),
-            Channel::Datagram if self.cut.contains(&(from, to)) => {}
+            Channel::Stream if self.partitioned.contains(&(from, to)) => self.held.push((from, to, body)),
+            Channel::Datagram if self.partitioned.contains(&(from, to)) => {}
             Channel::Datagram if self.loss > 0.0 && self.random.random_bool(self.loss) => {}
-            _ => self.post(to, DELAY, Parcel::Message(from, body)),
+            _ => self.post(to, DELAY, Delivery::Message(from, body)),
         }
     }
 
@@ -309,13 +317,14 @@ impl World {
                 .zip(&self.nodes)
                 .filter_map(|(number, node)| Some((node.as_ref()?.poll_timeout()?, NodeId(number))))
                 .min();
-            let parcel = self.in_flight.keys().next().copied();
-            let timer_first = match (timer, parcel) {
+            let delivery = self.in_flight.keys().next().copied();
+            let timer_first = match (timer, delivery) {
                 (Some((at, _)), Some((arrives, _))) => at < arrives,
                 (timer, _) => timer.is_some(),
             };
-            let next = if timer_first { timer.map(|(at, _)| at) } else { parcel.map(|(at, _)| at) };
+            let next = if timer_first { timer.map(|(at, _)| at) } else { delivery.map(|(at, _)| at) };
             let Some(next) = next.filter(|at| *at <= end) else { break };
+
             self.now = self.now.max(next);
             let now = self.now;
             let woken = if timer_first {
@@ -325,33 +334,36 @@ impl World {
                 }
                 woken
             } else {
-                let (_, (to, parcel)) = self.in_flight.pop_first().expect("a parcel came first");
-                self.deliver(to, parcel);
+                let (_, (to, delivery)) = self.in_flight.pop_first().expect("a delivery came first");
+                self.deliver(to, delivery);
                 to
             };
             self.drain(woken);
         }
+
         self.now = end;
     }
 
-    fn deliver(&mut self, to: NodeId, parcel: Parcel) {
+    fn deliver(&mut self, to: NodeId, delivery: Delivery) {
         let now = self.now;
         let Some(node) = &mut self.nodes[to.index()] else { return };
-        match parcel {
-            Parcel::Link(peer, link) => {
-                node.handle_link(now, peer, link);
-                // A node that holds the connection dials again.
-                if link != LinkEvent::Up && self.pins.contains(&(to, peer)) {
+        match delivery {
+            Delivery::Link(peer, link) => {
+                node.handle_connection_event(now, peer, link);
+                // Pinned connections are redialed.
+                if link != ConnectionEvent::Up && self.pins.contains(&(to, peer)) {
                     self.connect(to, peer);
                 }
             }
-            Parcel::Message(from, body) => {
+            Delivery::Message(from, body) => {
                 if let Some(waiting) = self.blocked.get_mut(&to) {
                     waiting.push((false, from, body));
                     return;
                 }
-                let message = body
-                    .map_or_else(|message| message, |bytes| Message::decode(&bytes).expect("it was encoded"));
+                let message = body.map_or_else(
+                    |message| message,
+                    |bytes| Message::decode(&bytes).expect("an encoded message decodes"),
+                );
                 node.handle_message(now, from, message);
             }
         }
@@ -369,7 +381,7 @@ pub(crate) fn entry(writer: u32, counter: u64) -> Entry {
         dot: Dot { writer: NodeId(writer), counter },
         key,
         value: Arc::from([writer as u8; 100]),
-        tag: Tag::default(),
+        metadata: WriteMetadata::default(),
     }
 }
 

@@ -1,11 +1,11 @@
-//! The comparison of keys and values, as users see it.
+//! End-of-run checks for diverged nodes and lost keys.
 
 use std::fs;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{command, output, run, simulate, summary, variant, words};
+use crate::support::{command, normalized_stdout, output, run, simulate, summary, variant};
 
 /// Node 4 misses a write, and the writer crashes. Nodes of `all-to-all` do not forward writes.
 const MISSED_WRITE: &str = r#"
@@ -22,39 +22,40 @@ fn intact() -> Value {
 
 #[test]
 fn diverged_nodes_are_shown_and_summed_over_runs() {
-    let home = TempDir::new().expect("a directory");
+    let dir = TempDir::new().expect("a directory");
     for runs in [1, 2] {
-        let text =
-            simulate(home.path(), MISSED_WRITE, &format!("--protocol all-to-all --repetitions {runs}"));
+        let text = simulate(dir.path(), MISSED_WRITE, &format!("--protocol all-to-all --repetitions {runs}"));
         assert!(text.contains(&format!("diverged nodes {runs} ")), "{text}");
     }
 }
 
 #[test]
-fn only_checked_and_equal_content_passes_a_threshold() {
-    let home = TempDir::new().expect("a directory");
-    fs::write(home.path().join("scenario.toml"), MISSED_WRITE).expect("writable");
-    let arguments = "run scenario.toml --on sim --overwrite --out out --threshold diverged<=0 --threshold lost-keys<=0 --protocol";
+fn only_checked_and_equal_state_passes_a_threshold() {
+    let dir = TempDir::new().expect("a directory");
+    fs::write(dir.path().join("scenario.toml"), MISSED_WRITE).expect("writable");
+    let arguments = "run scenario.toml --on sim --overwrite --out out --threshold diverged<=0 --threshold \
+        lost-keys<=0 --protocol";
     for protocol in ["rumormill", "central", "cassandra"] {
-        words(&mut command(home.path(), &format!("{arguments} {protocol}")), 0);
+        normalized_stdout(&mut command(dir.path(), &format!("{arguments} {protocol}")), 0);
     }
+
     for (protocol, diverged) in [("all-to-all", Some(1.0)), ("foca", None)] {
-        words(&mut command(home.path(), &format!("{arguments} {protocol}")), 1);
-        let check = &summary(&home.path().join("out"))["thresholds"][0]["checks"][0];
+        normalized_stdout(&mut command(dir.path(), &format!("{arguments} {protocol}")), 1);
+        let check = &summary(&dir.path().join("out"))["thresholds"][0]["checks"][0];
         assert_eq!((&check["passed"], check["value"].as_f64()), (&json!(false), diverged), "{protocol}");
     }
 }
 
 #[test]
 fn deleted_keys_are_not_lost() {
-    let home = TempDir::new().expect("a directory");
+    let dir = TempDir::new().expect("a directory");
     let scenario = "cluster.nodes = 5\nworkload = {writes_per_second = 20, delete_fraction = 0.5}";
-    assert_eq!(run(home.path(), scenario, &[])["content"], intact());
+    assert_eq!(run(dir.path(), scenario, &[])["content"], intact());
 }
 
 #[test]
-fn restarted_nodes_end_with_the_same_content_in_each_protocol() {
-    let home = TempDir::new().expect("a directory");
+fn restarted_nodes_end_with_the_same_state_in_each_protocol() {
+    let dir = TempDir::new().expect("a directory");
     for faults in [
         // The first node is the coordinator of `central`.
         "{at = '5s', kind = 'restart', for = '5s', nodes = [0]}",
@@ -63,28 +64,29 @@ fn restarted_nodes_end_with_the_same_content_in_each_protocol() {
     ] {
         let scenario = format!("cluster.nodes = 6\nworkload.writes_per_second = 3\nfault = [{faults}]");
         for protocol in ["rumormill", "all-to-all", "central", "cassandra"] {
-            let variant = run(home.path(), &scenario, &["--protocol", protocol]);
+            let variant = run(dir.path(), &scenario, &["--protocol", protocol]);
             assert_eq!(variant["content"], intact(), "{protocol}: {faults}");
         }
     }
 }
 
 #[test]
-fn writes_on_their_way_raise_no_alarm() {
-    let home = TempDir::new().expect("a directory");
-    let scenario = "cluster.nodes = 5\nworkload.writes_per_second = 50\nnetwork.latency = '200ms'\nphases.cool_down = '0s'";
+fn writes_in_flight_are_not_reported_as_divergence() {
+    let dir = TempDir::new().expect("a directory");
+    let scenario = "cluster.nodes = 5\nworkload.writes_per_second = 50\nnetwork.latency = \
+        '200ms'\nphases.cool_down = '0s'";
     let expected = json!({"diverged": null, "lost_keys": null, "not_checked": "writes-missing"});
-    assert_eq!(run(home.path(), scenario, &[])["content"], expected);
+    assert_eq!(run(dir.path(), scenario, &[])["content"], expected);
 }
 
 #[test]
-fn real_nodes_show_their_content_in_one_process_and_in_several() {
-    let home = TempDir::new().expect("a directory");
+fn consistency_check_works_in_single_and_multi_process_runs() {
+    let dir = TempDir::new().expect("a directory");
     for backend in ["--clock stepped", "--on local --processes 2"] {
         let options = "--nodes 4 --seconds 1 --set workload.writes_per_second=10 --set phases.warm_up=500ms";
-        let ended = output(home.path(), &format!("run {backend} {options} --overwrite --out out"));
+        let ended = output(dir.path(), &format!("run {backend} {options} --overwrite --out out"));
         assert!(matches!(ended.status.code(), Some(0 | 3)), "{ended:?}");
-        assert_eq!(variant(&home.path().join("out"))["content"], intact(), "{backend}");
-        fs::remove_dir_all(home.path().join("out")).expect("removable");
+        assert_eq!(variant(&dir.path().join("out"))["content"], intact(), "{backend}");
+        fs::remove_dir_all(dir.path().join("out")).expect("removable");
     }
 }

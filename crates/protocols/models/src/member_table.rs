@@ -1,23 +1,24 @@
+//! A member list that shares its warm-boot entries between nodes.
+
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{NodeId, Status, WarmBoot};
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of members. Nodes with higher numbers are ignored.
+/// Maximum number of members. Nodes with higher IDs are ignored.
 pub(crate) const MAX_MEMBERS: usize = 1 << 20;
 
-/// A node's knowledge about a member.
+/// What a node knows about a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RosterEntry {
-    /// The generation: how often the node was started before.
+pub struct MemberEntry {
+    /// Number of times the member has restarted.
     pub(crate) generation: u32,
-    /// The status. It is never `Unknown`.
+    /// Never `Unknown`.
     pub(crate) status: Status,
-    /// The member's address.
     pub(crate) address: SocketAddr,
 }
 
-impl RosterEntry {
+impl MemberEntry {
     pub(crate) const fn with(self, status: Status) -> Self {
         Self { status, ..self }
     }
@@ -28,42 +29,41 @@ impl RosterEntry {
     }
 }
 
-/// All members that a node has ever known. At a warm boot, all members are alive in their first generation. Only
-/// later changes need memory.
+/// Every member that a node has ever known, stored as changes on top of the shared initial list.
 #[derive(Debug, Default)]
-pub(crate) struct Roster {
+pub(crate) struct MemberTable {
     base: Option<Arc<WarmBoot>>,
-    changed: BTreeMap<NodeId, RosterEntry>,
+    changed: BTreeMap<NodeId, MemberEntry>,
     known_count: usize,
     alive_count: usize,
 }
 
-impl Roster {
+impl MemberTable {
     /// Loads the members of a warm boot.
     pub(crate) fn load(&mut self, warm: &Arc<WarmBoot>) {
-        self.known_count = warm.roster.len();
-        self.alive_count = warm.roster.len();
+        self.known_count = warm.members.len();
+        self.alive_count = warm.members.len();
         self.base = Some(Arc::clone(warm));
     }
 
-    pub(crate) fn member(&self, id: NodeId) -> Option<RosterEntry> {
+    pub(crate) fn member(&self, id: NodeId) -> Option<MemberEntry> {
         if let Some(member) = self.changed.get(&id) {
             return Some(*member);
         }
-        let contact = self.base.as_ref()?.roster.get(id.index())?;
-        Some(RosterEntry { generation: 0, status: Status::Alive, address: contact.address })
+        let contact = self.base.as_ref()?.members.get(id.index())?;
+        Some(MemberEntry { generation: 0, status: Status::Alive, address: contact.address })
     }
 
     /// Whether this member was part of the warm boot.
-    pub(crate) fn has_booted(&self, id: NodeId) -> bool {
-        self.base.as_ref().is_some_and(|warm| id.index() < warm.roster.len())
+    pub(crate) fn is_initial_member(&self, id: NodeId) -> bool {
+        self.base.as_ref().is_some_and(|warm| id.index() < warm.members.len())
     }
 
-    /// Sets the knowledge about a member.
-    pub(crate) fn set(&mut self, id: NodeId, member: RosterEntry) {
+    pub(crate) fn set(&mut self, id: NodeId, member: MemberEntry) {
         if id.index() >= MAX_MEMBERS {
             return;
         }
+
         let before = self.member(id);
         if before.is_none() {
             self.known_count += 1;
@@ -74,12 +74,13 @@ impl Roster {
         if before.is_some_and(|before| before.is_up()) {
             self.alive_count -= 1;
         }
+
         self.changed.insert(id, member);
     }
 
-    /// All members in the order of their numbers.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (NodeId, RosterEntry)> + '_ {
-        let booted = self.base.as_ref().map_or(0, |warm| warm.roster.len() as u32);
+    /// Iterates over all members in ID order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (NodeId, MemberEntry)> + '_ {
+        let booted = self.base.as_ref().map_or(0, |warm| warm.members.len() as u32);
         let base = (0..booted).map(NodeId).filter_map(|id| Some((id, self.member(id)?)));
         base.chain(self.changed.range(NodeId(booted)..).map(|(&id, &member)| (id, member)))
     }
@@ -102,18 +103,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_replace_the_data_of_the_boot() {
+    fn changes_override_initial_members() {
         let address = |id: u32| SocketAddr::from(([127, 0, 0, 1], id as u16 + 1));
-        let roster = (0..4).map(|id| Contact { id: NodeId(id), address: address(id) }).collect();
-        let mut table = Roster::default();
-        table.load(&Arc::new(WarmBoot::new(roster, Vec::new())));
-        let dead = RosterEntry { generation: 0, status: Status::Dead, address: address(2) };
-        let late = RosterEntry { generation: 3, status: Status::Alive, address: address(9) };
+        let member_table = (0..4).map(|id| Contact { id: NodeId(id), address: address(id) }).collect();
+        let mut table = MemberTable::default();
+        table.load(&Arc::new(WarmBoot::new(member_table, Vec::new())));
+
+        let dead = MemberEntry { generation: 0, status: Status::Dead, address: address(2) };
+        let late = MemberEntry { generation: 3, status: Status::Alive, address: address(9) };
         table.set(NodeId(2), dead);
         table.set(NodeId(9), late);
         assert_eq!((table.known_count(), table.alive_count()), (5, 4));
         assert_eq!(table.iter().map(|(id, _)| id.0).collect::<Vec<_>>(), [0, 1, 2, 3, 9]);
         assert_eq!((table.member(NodeId(2)), table.member(NodeId(9))), (Some(dead), Some(late)));
+
         table.set(NodeId(MAX_MEMBERS as u32), late);
         assert_eq!((table.member(NodeId(MAX_MEMBERS as u32)), table.known_count()), (None, 5));
     }

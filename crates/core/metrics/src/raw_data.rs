@@ -1,15 +1,20 @@
-use crate::{Environment, EpidemicRun, Histograms, NodeTraffic, RunResult, Span, StatusChanges, Verdict};
+//! A run's result together with the data that exporters need.
+
+use crate::{
+    Environment, EpidemicRun, Histograms, NodeTraffic, RunResult, SeriesInterval, StatusChanges, Verdict,
+};
 
 /// The recorded data of one variant that exporters need. It comes from a run or from its files.
 #[derive(Clone, Debug, Default)]
-pub struct Record {
+pub struct RawData {
     /// The distributions behind the summaries. Empty if their files are missing.
     pub histograms: Histograms,
     /// The time series.
-    pub spans: Vec<Span>,
-    /// The opinions of nodes about each other. `None` if the record comes from files, because no other file needs it.
+    pub time_series: Vec<SeriesInterval>,
+    /// Membership status changes. `None` if the raw data was loaded from disk, since no other export depends
+    /// on them.
     pub status_changes: Option<StatusChanges>,
-    /// The traffic of each node. Empty if the record comes from files.
+    /// The traffic of each node. Empty if the raw data comes from files.
     pub nodes: Vec<NodeTraffic>,
 }
 
@@ -17,7 +22,7 @@ pub struct Record {
 #[derive(Clone, Debug)]
 pub enum Measurement {
     /// A cluster's result, which has one variant, and the data behind it.
-    Cluster(Box<RunResult>, Record),
+    Cluster(Box<RunResult>, RawData),
     /// An epidemic's result.
     Epidemic(Box<EpidemicRun>),
 }
@@ -47,7 +52,7 @@ impl Measurement {
         }
     }
 
-    /// The machine and the program.
+    /// The machine and build that produced the result.
     pub fn environment(&self) -> &Environment {
         match self {
             Self::Cluster(run, _) => &run.environment,
@@ -63,7 +68,7 @@ impl Measurement {
         }
     }
 
-    /// The scenario file that repeats this run alone.
+    /// The scenario file that reproduces just this run.
     pub fn scenario_toml(&self) -> &str {
         match self {
             Self::Cluster(run, _) => run.scenario_toml.as_deref().unwrap_or_default(),
@@ -71,12 +76,12 @@ impl Measurement {
         }
     }
 
-    /// The text of `result.json`.
+    /// Serializes the result as `result.json`.
     pub fn json(&self) -> String {
         let text = match self {
             Self::Cluster(run, _) => serde_json::to_string_pretty(run),
             Self::Epidemic(run) => serde_json::to_string_pretty(run),
         };
-        text.expect("a result is plain data") + "\n"
+        text.expect("serialization cannot fail") + "\n"
     }
 }

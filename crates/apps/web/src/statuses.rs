@@ -1,26 +1,28 @@
+//! Aggregates the nodes' membership views into per-member counts.
+
 use std::collections::BTreeSet;
 
 use rumormill_protocol::{NodeId, NodeSet};
 
 /// For each member, counts the nodes that suspect it, and the nodes that have declared it dead.
 #[derive(Default)]
-pub(crate) struct OpinionCounts {
-    suspected: OpinionTally,
-    dead: OpinionTally,
+pub(crate) struct StatusCounts {
+    suspected: StatusTally,
+    dead: StatusTally,
     /// Members whose counts changed.
     changed: BTreeSet<NodeId>,
 }
 
-/// One opinion of all nodes.
+/// Tracks one status across all views.
 #[derive(Default)]
-struct OpinionTally {
-    /// By node: the members of which it has this opinion.
+struct StatusTally {
+    /// For each node, the members that it sees in this status.
     members: Vec<NodeSet>,
-    /// By member: the number of nodes with this opinion.
+    /// For each member, how many nodes see it in this status.
     counts: Vec<u32>,
 }
 
-impl OpinionCounts {
+impl StatusCounts {
     pub(crate) fn record_suspicion(&mut self, node: NodeId, member: NodeId) {
         self.change(node, member, true, false);
     }
@@ -39,7 +41,7 @@ impl OpinionCounts {
         self.changed.insert(member);
     }
 
-    /// A stopped node has no opinions.
+    /// Removes a stopped node's view from the counts.
     pub(crate) fn forget(&mut self, node: NodeId) {
         for member in 0..self.suspected.counts.len() as u32 {
             if self.suspected.contains(node, NodeId(member)) || self.dead.contains(node, NodeId(member)) {
@@ -48,8 +50,7 @@ impl OpinionCounts {
         }
     }
 
-    /// The members whose counts changed since the last call. For each, the number of nodes that suspect it, and of those that
-    /// believe that it is dead.
+    /// Returns `(member, suspected_by, declared_dead_by)` for each member updated since the last call.
     pub(crate) fn take_changed(&mut self) -> Vec<(NodeId, u32, u32)> {
         let mut changed = Vec::new();
         for member in std::mem::take(&mut self.changed) {
@@ -59,7 +60,7 @@ impl OpinionCounts {
     }
 }
 
-impl OpinionTally {
+impl StatusTally {
     fn contains(&self, node: NodeId, member: NodeId) -> bool {
         self.members.get(node.index()).is_some_and(|members| members.contains(member))
     }
@@ -75,6 +76,7 @@ impl OpinionTally {
         if self.contains(node, member) == holds {
             return;
         }
+
         if self.members.len() <= node.index() {
             self.members.resize(node.index() + 1, NodeSet::default());
         }
@@ -93,18 +95,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn opinions_of_stopped_nodes_do_not_count() {
+    fn views_of_stopped_nodes_do_not_count() {
         let [one, two, three] = [1, 2, 3].map(NodeId);
-        let mut opinions = OpinionCounts::default();
-        opinions.record_suspicion(one, three);
-        opinions.record_suspicion(two, three);
-        assert_eq!(opinions.take_changed(), [(three, 2, 0)]);
-        opinions.record_declared_dead(one, three);
-        opinions.record_declared_dead(one, three);
-        assert_eq!(opinions.take_changed(), [(three, 1, 1)]);
-        opinions.forget(one);
-        assert_eq!(opinions.take_changed(), [(three, 1, 0)]);
-        opinions.record_alive(two, three);
-        assert_eq!(opinions.take_changed(), [(three, 0, 0)]);
+        let mut statuses = StatusCounts::default();
+        statuses.record_suspicion(one, three);
+        statuses.record_suspicion(two, three);
+        assert_eq!(statuses.take_changed(), [(three, 2, 0)]);
+        statuses.record_declared_dead(one, three);
+        statuses.record_declared_dead(one, three);
+        assert_eq!(statuses.take_changed(), [(three, 1, 1)]);
+        statuses.forget(one);
+        assert_eq!(statuses.take_changed(), [(three, 1, 0)]);
+        statuses.record_alive(two, three);
+        assert_eq!(statuses.take_changed(), [(three, 0, 0)]);
     }
 }

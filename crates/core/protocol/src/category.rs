@@ -1,45 +1,47 @@
-/// The purpose of a message. The traffic counters count bytes by cause.
+//! Message categories for bandwidth accounting.
+
+/// Why a message was sent. Results break traffic down by category in their `by_cause_*` fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
-pub enum Cause {
+pub enum MessageCategory {
     /// A direct liveness probe.
     Probe,
-    /// The answer to a probe.
+    /// A probe acknowledgment.
     Ack,
-    /// A request to probe another node, and the resulting probe and answer (indirect probe).
+    /// An indirect probe (SWIM's ping-req), including the relayed probe and ack.
     Indirect,
-    /// Membership updates that did not fit into a probe or an answer.
+    /// Membership updates that could not be piggybacked on a probe or ack.
     Updates,
     /// The first exchange on a new connection.
     Hello,
-    /// The membership table, sent if two nodes find a difference on a new connection.
+    /// The membership table, sent when the `Hello` exchange reveals a mismatch.
     Members,
-    /// State versions, sent if two nodes find a difference on a new connection.
+    /// A summary of state versions, which lets the peer work out what is missing.
     Digest,
-    /// State that the receiver lacks.
+    /// State that the receiver is missing.
     Delta,
-    /// A list of available writes without their values, and the following requests.
+    /// A lazy push, which advertises writes without their values, and the requests it triggers.
     Announce,
     /// A request for missing state.
     Pull,
-    /// The complete state, whatever the receiver already has.
+    /// The full state, regardless of what the receiver already has.
     FullState,
-    /// An attempt to reach a dead member, because it may only have been cut off.
+    /// An attempt to reach a member that was declared dead, in case it was only partitioned.
     Reconnect,
-    /// A leave message.
+    /// A graceful leave.
     Leave,
-    /// Heartbeat counters of members.
+    /// Heartbeat counters.
     Heartbeat,
-    /// Messages for the election of a leader.
+    /// Leader election traffic.
     Election,
-    /// Messages for consensus on a value.
+    /// Consensus traffic.
     Consensus,
     /// All other messages.
     Other,
 }
 
-impl Cause {
-    /// Every cause, in the order of its index.
+impl MessageCategory {
+    /// All categories, ordered by [`index`](Self::index).
     pub const ALL: [Self; 17] = [
         Self::Probe,
         Self::Ack,
@@ -60,12 +62,12 @@ impl Cause {
         Self::Other,
     ];
 
-    /// The position in [`Cause::ALL`].
+    /// The position in [`MessageCategory::ALL`].
     pub const fn index(self) -> usize {
         self as usize
     }
 
-    /// The name in results.
+    /// The name used in results.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Probe => "probe",
@@ -94,9 +96,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_index_of_a_cause_is_its_position_in_the_list() {
-        for (index, cause) in Cause::ALL.into_iter().enumerate() {
-            assert_eq!(cause.index(), index);
+    fn index_matches_position_in_all() {
+        for (index, category) in MessageCategory::ALL.into_iter().enumerate() {
+            assert_eq!(category.index(), index);
         }
     }
 }

@@ -1,22 +1,22 @@
-//! Compares `docs/design/wire.md` with the code.
+//! Checks that the wire format specification in `docs/design/wire.md` matches the code.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use rumormill_protocol::{DecodeError, Dot, Entry, NodeId, Status, Tag, Wire};
+use rumormill_protocol::{DecodeError, Dot, Entry, NodeId, Status, Wire, WriteMetadata};
 
 use crate::{
     config::Compression,
     membership::MemberState,
     quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes},
-    wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update, Wave},
+    wire::{Body, Digest, Hello, IdEncoding, Message, StateChecksum, Update, Wave},
 };
 
-const PAGE: &str = include_str!("../../../../../../docs/design/wire.md");
+const SPEC: &str = include_str!("../../../../../../docs/design/wire.md");
 const CODE: &str = include_str!("../codec.rs");
 
-/// Names and numbers of the page's table of kinds.
-fn in_page() -> BTreeMap<u8, &'static str> {
-    let table = PAGE.split("| kind | name |").nth(1).expect("the table of kinds");
+/// Parses the specification's table of message kinds.
+fn in_spec() -> BTreeMap<u8, &'static str> {
+    let table = SPEC.split("| kind | name |").nth(1).expect("the table of kinds");
     let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
     rows.map(|row| {
         let mut cells = row.split('|').map(str::trim).skip(1);
@@ -26,7 +26,7 @@ fn in_page() -> BTreeMap<u8, &'static str> {
     .collect()
 }
 
-/// Names and numbers of the constants in `mod.rs`.
+/// Parses the message kind constants in `codec.rs`.
 fn in_code() -> BTreeMap<u8, &'static str> {
     let constants = CODE.lines().filter_map(|line| line.trim().strip_prefix("pub(super) const "));
     let kinds = constants.filter_map(|rest| rest.strip_suffix(';')?.split_once(": u8 = "));
@@ -34,20 +34,21 @@ fn in_code() -> BTreeMap<u8, &'static str> {
 }
 
 #[test]
-fn the_page_has_the_kinds_of_the_code_and_a_section_for_each() {
-    assert_eq!(in_page(), in_code());
-    for (number, name) in in_page() {
-        assert!(PAGE.contains(&format!("\n### {number} {name}\n")), "a section on {name}");
+fn spec_documents_every_message_kind() {
+    assert_eq!(in_spec(), in_code());
+    for (number, name) in in_spec() {
+        assert!(SPEC.contains(&format!("\n### {number} {name}\n")), "a section on {name}");
     }
+
     for number in 0..32 {
         let rejected = Message::decode(&[1 << 6 | number << 1]) == Err(DecodeError::Tag(number));
-        assert_eq!(rejected, !in_page().contains_key(&number), "kind {number}");
+        assert_eq!(rejected, !in_spec().contains_key(&number), "kind {number}");
     }
 }
 
-/// The examples in the section of a kind.
+/// Returns the example encodings for one message kind.
 fn examples(number: u8) -> Vec<Vec<u8>> {
-    let section = PAGE.split(&format!("\n### {number} ")).nth(1).expect("a section");
+    let section = SPEC.split(&format!("\n### {number} ")).nth(1).expect("a section");
     let lines =
         section.lines().take_while(|line| !line.starts_with('#')).filter(|line| line.starts_with('`'));
     lines.map(|line| bytes(line.split('`').nth(1).expect("an example"))).collect()
@@ -59,19 +60,20 @@ fn bytes(hexadecimal: &str) -> Vec<u8> {
 }
 
 #[test]
-fn the_examples_are_what_is_written() {
+fn spec_examples_match_the_encoder() {
     let checksum = StateChecksum { members: 0x1234, state: 0xff00 };
     let entry = |counter| Entry {
         dot: Dot { writer: NodeId(1), counter },
         key: Arc::from("key"),
         value: Arc::from(*b"one"),
-        tag: Tag::default(),
+        metadata: WriteMetadata::default(),
     };
     let alive = MemberState::alive(1);
     let versions = vec![(NodeId(2), 8), (NodeId(40), 1)];
     let dot = |counter| Dot { writer: NodeId(1), counter };
+
     let bodies = [
-        Body::Ping { seq: 7, again: true, checksum, updates: Vec::new() },
+        Body::Ping { seq: 7, is_retry: true, checksum, updates: Vec::new() },
         Body::Ack { seq: 7, updates: Vec::new() },
         Body::PingRequest { seq: 1, target: NodeId(2), updates: Vec::new() },
         Body::Updates(vec![Update::new(NodeId(3), alive)]),
@@ -82,13 +84,13 @@ fn the_examples_are_what_is_written() {
             ..Update::new(NodeId(3), alive.with(Status::Suspect))
         }]),
         Body::Hello(Hello {
-            answer: true,
+            is_reply: true,
             joining: false,
-            roster: 1,
-            members: 2,
-            state: 3,
+            initial_members_hash: 1,
+            members_hash: 2,
+            state_hash: 3,
             generation: 9,
-            decided: 300,
+            decisions_hash: 300,
         }),
         Body::Members {
             first: 5,
@@ -103,7 +105,7 @@ fn the_examples_are_what_is_written() {
         Body::Rumors(vec![entry(9)]),
         Body::Rumors(vec![Entry {
             value: Arc::from([]),
-            tag: Tag::new(true, vec![Dot { writer: NodeId(2), counter: 4 }]),
+            metadata: WriteMetadata::new(true, vec![Dot { writer: NodeId(2), counter: 4 }]),
             ..entry(9)
         }]),
         Body::Nack { seq: 1 },
@@ -112,48 +114,51 @@ fn the_examples_are_what_is_written() {
         Body::Graft,
         Body::Prune,
         Body::Election(ElectionMessage {
-            candidacy: Candidacy { term: 3, epoch: 7, by: NodeId(2) },
+            candidacy: Candidacy { term: 3, epoch: 7, candidate: NodeId(2) },
             content: ElectionBody::Wave { electorate: 100 },
         }),
         Body::Election(ElectionMessage {
-            candidacy: Candidacy { term: 3, epoch: 7, by: NodeId(2) },
+            candidacy: Candidacy { term: 3, epoch: 7, candidate: NodeId(2) },
             content: ElectionBody::Echo(Votes { count: 60, term: 3 }),
         }),
         Body::Proposal(Proposal {
             slot: 5,
-            ballot: Ballot { number: 2, by: NodeId(1) },
+            ballot: Ballot { number: 2, proposer: NodeId(1) },
             content: ProposalBody::Accept { generations: 0, value: Arc::from(*b"one") },
         }),
         Body::Proposal(Proposal {
             slot: 5,
-            ballot: Ballot { number: 2, by: NodeId(1) },
+            ballot: Ballot { number: 2, proposer: NodeId(1) },
             content: ProposalBody::Echo {
                 accept: false,
                 tally: Promises {
                     count: 60,
                     number: 2,
-                    accepted: Some((Ballot { number: 1, by: NodeId(2) }, Arc::from(*b"one"))),
+                    accepted: Some((Ballot { number: 1, proposer: NodeId(2) }, Arc::from(*b"one"))),
                 },
             },
         }),
-        Body::Wave(Wave { epoch: 7, root: NodeId(1), distance: 3, offers: true }),
-        Body::Names { known: 300, ranked: 9, answer: true },
+        Body::Wave(Wave { epoch: 7, root: NodeId(1), distance: 3, offers_child_slot: true }),
+        Body::MemberIndex { member_set_hash: 300, indexed_count: 9, is_reply: true },
         Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
-        Body::Run { after: 6, entries: vec![entry(9)] },
+        Body::SparseWrites { after: 6, entries: vec![entry(9)] },
         Body::FlowAckRequest,
-        Body::Exchange,
-        Body::Changes([3, 4, 5, 9].map(|writer| Dot { writer: NodeId(writer), counter: 8 }).to_vec()),
+        Body::SyncRequest,
+        Body::ChangedVersions([3, 4, 5, 9].map(|writer| Dot { writer: NodeId(writer), counter: 8 }).to_vec()),
         Body::FlowAck { arrived_at_us: 300 },
-        Body::PastWritesHash { hash: 300 },
-        Body::Inventory { answer: false, dots: vec![entry(9).dot, entry(10).dot] },
+        Body::EndedGenerationsHash { hash: 300 },
+        Body::Inventory { is_reply: false, dots: vec![entry(9).dot, entry(10).dot] },
     ];
+
     let mut written: BTreeMap<u8, Vec<Vec<u8>>> = BTreeMap::new();
     for body in bodies {
         let mut bytes = Vec::new();
-        Message { names: Names::Roster(100), compression: Compression::None, body }.encode(&mut bytes);
+        Message { id_encoding: IdEncoding::Indexed(100), compression: Compression::None, body }
+            .encode(&mut bytes);
         written.entry(bytes[0] >> 1 & 0x1f).or_default().push(bytes);
     }
-    for number in in_page().into_keys() {
+
+    for number in in_spec().into_keys() {
         assert_eq!(
             written.get(&number),
             Some(&examples(number)),

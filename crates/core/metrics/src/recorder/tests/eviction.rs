@@ -1,13 +1,16 @@
+//! Tests that evicting finished writes bounds memory without changing any metric.
+
 use rand::RngExt;
-use rumormill_protocol::generator;
+use rumormill_protocol::seeded_rng;
 
 use super::*;
 
-/// Nodes 0 and 1 write for 10 s. Writes need up to 2 s, and some are overwritten on their way.
-/// Node 2 is paused for a second, and node 3 crashes. With `folds`, the recorder folds after each event.
-fn random_run(seed: u64, is_ordered: bool, folds: bool) -> Recorder {
-    let mut random = generator(seed);
+/// Nodes 0 and 1 write for 10 s. Writes need up to 2 s, and some are overwritten in flight. Node 2 is paused
+/// for a second, and node 3 crashes. With `should_evict`, the recorder evicts after each event.
+fn random_run(seed: u64, is_ordered: bool, should_evict: bool) -> Recorder {
+    let mut random = seeded_rng(seed);
     let mut recorder = cluster(4, 0, vec![planned(FaultKind::Pause, &[2]), planned(FaultKind::Crash, &[3])]);
+
     let mut events = Vec::new();
     let mut arrived = [[0; 4]; 2];
     for (counter, at) in (1..).zip((0..10_000).step_by(100)) {
@@ -28,17 +31,18 @@ fn random_run(seed: u64, is_ordered: bool, folds: bool) -> Recorder {
         }
     }
     events.sort_by_key(|&(at, ..)| at);
+
     for second in 0..11 {
         match second {
-            3 => recorder.begin(0, ms(3_000)),
-            4 => recorder.end(0, ms(4_000)),
-            7 => recorder.begin(1, ms(7_000)),
+            3 => recorder.begin_fault(0, ms(3_000)),
+            4 => recorder.end_fault(0, ms(4_000)),
+            7 => recorder.begin_fault(1, ms(7_000)),
             _ => {}
         }
         for &event in events.iter().filter(|(at, ..)| at / 1_000 == second) {
             feed(&mut recorder, &[event]);
-            if folds {
-                recorder.fold(ms(event.0));
+            if should_evict {
+                recorder.evict_finished_writes(ms(event.0));
             }
         }
     }
@@ -46,18 +50,19 @@ fn random_run(seed: u64, is_ordered: bool, folds: bool) -> Recorder {
 }
 
 #[test]
-fn folding_changes_no_metric() {
+fn evicting_finished_writes_does_not_change_metrics() {
     for seed in 0..5 {
         for is_ordered in [true, false] {
             let mut whole = random_run(seed, is_ordered, false);
-            let mut folded = random_run(seed, is_ordered, true);
-            assert!(folded.truth.writes.count_open() < 50 && whole.truth.writes.count_open() == 200);
+            let mut evicted = random_run(seed, is_ordered, true);
+            assert!(evicted.truth.writes.count_open() < 50);
+            assert_eq!(whole.truth.writes.count_open(), 200);
             // This node has lost most writes of node 0.
-            for recorder in [&mut whole, &mut folded] {
+            for recorder in [&mut whole, &mut evicted] {
                 inspect(recorder, 1, [Status::Alive; 3], 20);
             }
-            assert_eq!(folded.writers(), whole.writers());
-            assert_eq!(result(&folded), result(&whole), "{seed} {is_ordered}");
+            assert_eq!(evicted.writers(), whole.writers());
+            assert_eq!(result(&evicted), result(&whole), "{seed} {is_ordered}");
         }
     }
 }
@@ -77,6 +82,7 @@ fn a_long_run_has_few_open_writes_even_if_nodes_miss_some() {
         }
         assert!(recorder.truth.writes.count_open() < 2_500);
     }
+
     let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.undelivered_writes), (20_000, 10_000));
     assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (40_000, 30_000));

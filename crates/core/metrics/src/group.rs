@@ -1,14 +1,14 @@
-//! The families of metrics, and the parts of them that a variant can lack.
+//! Groups of related metrics.
 
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-/// A family of metrics. Most have a block with their name in `result.json`.
+/// A group of related metrics. Most have a section of the same name in `result.json`.
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Serialize, Deserialize)]
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
-pub enum Family {
-    /// The state and the writes that the nodes had.
+pub enum MetricGroup {
+    /// State size and write load.
     Workload,
     /// Sent bytes and packets.
     Bandwidth,
@@ -22,9 +22,9 @@ pub enum Family {
     Throughput,
     /// Stale reads.
     Staleness,
-    /// Messages that wait for gossip.
+    /// Gossip queue depths.
     Queues,
-    /// The detection of failures, and false alarms.
+    /// Failure detection and false positives.
     Detection,
     /// The faults of the scenario.
     Faults,
@@ -33,7 +33,9 @@ pub enum Family {
     /// The member lists at the end.
     Membership,
     /// The keys and values at the end.
-    Content,
+    #[display("content")]
+    #[serde(rename = "content")]
+    Consistency,
     /// The election of a leader.
     Election,
     /// Agreement on proposed values.
@@ -42,20 +44,20 @@ pub enum Family {
     Conflicts,
     /// A rumor in the epidemic model.
     Epidemic,
-    /// The start of the cluster.
+    /// Cluster startup metrics.
     Boot,
     /// How late nodes woke up for their timers.
     Scheduler,
-    /// Costs of the machine, such as CPU time. They have no block of their own.
+    /// Resource usage, such as CPU time. These fields are at the top level of a variant.
     Machine,
 }
 
-/// A part of a variant that its nodes do not report. Files contain its path.
+/// Metrics that a variant's nodes don't report. Serialized as a field path in `result.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Gap {
-    /// All metrics of a family.
-    Family(Family),
+pub enum UnsupportedMetric {
+    /// All metrics of a group.
+    Group(MetricGroup),
     /// The field with this path, with all its statistics.
     Field(String),
 }

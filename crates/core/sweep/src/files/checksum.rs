@@ -1,4 +1,5 @@
-//! The file that marks a run as finished. Its two lines are hashes of the run's inputs and of its files.
+//! The checksum file (`.seal`), which marks a run as finished so that `--resume` can reuse it. Its two lines
+//! are the hash of the run's inputs (its fingerprint) and the hash of its output files.
 
 use std::{io, path::Path};
 
@@ -7,10 +8,10 @@ use rumormill_report::{HTML, run_file_names};
 
 use super::{confined, result::RESULT};
 
-pub(crate) const SEAL: &str = ".seal";
+pub(crate) const CHECKSUM_FILE: &str = ".seal";
 
-/// The content of the seal for the files that are now in a run's directory.
-pub(crate) fn text(directory: &Path, variant: &str, fingerprint: Hash) -> io::Result<String> {
+/// Computes the contents of the checksum file from the files now in a run's directory.
+pub(crate) fn compute(directory: &Path, variant: &str, fingerprint: Hash) -> io::Result<String> {
     let mut files = Hasher::new();
     // `rumormill report` can add the HTML report later.
     for name in
@@ -23,7 +24,7 @@ pub(crate) fn text(directory: &Path, variant: &str, fingerprint: Hash) -> io::Re
 
 /// The fingerprint of the run in a directory, if it has finished and its files are intact.
 pub(crate) fn verify(directory: &Path, variant: &str) -> Option<Hash> {
-    let saved = String::from_utf8(confined::read_if_present(directory, SEAL).ok()??).ok()?;
+    let saved = String::from_utf8(confined::read_if_present(directory, CHECKSUM_FILE).ok()??).ok()?;
     let fingerprint = Hash::from_hex(saved.lines().next()?).ok()?;
-    (text(directory, variant, fingerprint).ok()? == saved).then_some(fingerprint)
+    (compute(directory, variant, fingerprint).ok()? == saved).then_some(fingerprint)
 }

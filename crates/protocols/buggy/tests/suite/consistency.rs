@@ -1,17 +1,17 @@
-//! The comparison of keys and values finds the planted bugs, and raises no false alarm.
+//! The consistency check finds the planted bugs, with no false positives.
 
 use rumormill_buggy::Bug;
-use rumormill_harness::{Registry, Silent};
-use rumormill_metrics::{ContentResult, NotChecked, VariantResult};
+use rumormill_harness::{NoProgress, Registry};
+use rumormill_metrics::{ConsistencyResult, NotChecked, VariantResult};
 
 const RESTART: &str = r#"fault=[{at = "5s", kind = "restart", for = "5s", nodes = [3]}]"#;
 
-/// Simulates 6 nodes with 5 keys each for 30 s. Node 3 makes the only write, after 20 s. Returns the results of three seeds.
+/// Simulates 6 nodes with 5 keys each for 30 s, with three seeds. Node 3 issues the only write at 20 s.
 fn runs(bug: Bug, settings: &[&str]) -> [VariantResult; 3] {
     [1, 2, 3].map(|seed| {
         let registry = Registry::new([rumormill_buggy::all()]);
         let mut builder = registry.builder();
-        let usual = [
+        let baseline = [
             "protocol=heartbeats",
             "cluster.nodes=6",
             "cluster.keys_per_node=5",
@@ -22,25 +22,26 @@ fn runs(bug: Bug, settings: &[&str]) -> [VariantResult; 3] {
             &format!("node.bug={bug}"),
             &format!("seed={seed}"),
         ];
-        for setting in usual.iter().chain(settings) {
+        for setting in baseline.iter().chain(settings) {
             builder.set(setting).expect("a valid setting");
         }
+
         let scenario = builder.finish().expect("a valid scenario");
-        let experiment = rumormill_sim::simulated(scenario, &registry).expect("it can run");
-        experiment.measure(0, &registry, &mut Silent).expect("it runs").0.variants.remove(0)
+        let experiment = rumormill_sim::build_experiment(scenario, &registry).expect("a supported scenario");
+        experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds").0.variants.remove(0)
     })
 }
 
-fn contents(bug: Bug, settings: &[&str]) -> [ContentResult; 3] {
+fn consistency(bug: Bug, settings: &[&str]) -> [ConsistencyResult; 3] {
     runs(bug, settings).map(|run| run.content)
 }
 
-const fn found(diverged: u64, lost_keys: u64) -> [ContentResult; 3] {
-    [ContentResult { diverged: Some(diverged), lost_keys: Some(lost_keys), not_checked: None }; 3]
+const fn found(diverged: u64, lost_keys: u64) -> [ConsistencyResult; 3] {
+    [ConsistencyResult { diverged: Some(diverged), lost_keys: Some(lost_keys), not_checked: None }; 3]
 }
 
-const fn not_checked(reason: NotChecked) -> [ContentResult; 3] {
-    [ContentResult { diverged: None, lost_keys: None, not_checked: Some(reason) }; 3]
+const fn not_checked(reason: NotChecked) -> [ConsistencyResult; 3] {
+    [ConsistencyResult { diverged: None, lost_keys: None, not_checked: Some(reason) }; 3]
 }
 
 #[test]
@@ -49,23 +50,23 @@ fn a_wrong_value_is_found_although_all_versions_are_equal() {
     let partition = r#"{at = "19s", kind = "partition", for = "2s", nodes = [2]}"#;
     for crash in ["", r#"{at = "28s", kind = "crash", nodes = [3]}"#] {
         let faults = format!("fault=[{partition}, {crash}]");
-        assert_eq!(contents(Bug::None, &[&faults]), found(0, 0));
+        assert_eq!(consistency(Bug::None, &[&faults]), found(0, 0));
         let runs = runs(Bug::KeepsOldValue, &[&faults]);
         assert!(runs.iter().all(|run| run.convergence.undelivered_writes == 0));
         assert_eq!(runs.map(|run| run.content), found(1, 0));
     }
 }
 
-/// Five nodes lack the last write, and the writer differs from them.
+/// Five nodes are missing the last write, and the writer differs from them.
 #[test]
 fn nodes_that_ignore_a_restarted_writer_have_diverged_although_they_agree() {
-    assert_eq!(contents(Bug::None, &[RESTART]), found(0, 0));
-    assert_eq!(contents(Bug::IgnoresRestartedWriter, &[RESTART]), found(6, 0));
+    assert_eq!(consistency(Bug::None, &[RESTART]), found(0, 0));
+    assert_eq!(consistency(Bug::IgnoresRestartedWriter, &[RESTART]), found(6, 0));
 }
 
 #[test]
-fn a_missing_write_counts_only_after_a_minute() {
-    let after = |cool_down| contents(Bug::IgnoresRestartedWriter, &[RESTART, cool_down]);
+fn missing_write_is_reported_only_after_a_minute() {
+    let after = |cool_down| consistency(Bug::IgnoresRestartedWriter, &[RESTART, cool_down]);
     assert_eq!(after("phases.cool_down=49s"), not_checked(NotChecked::WritesMissing));
     assert_eq!(after("phases.cool_down=51s"), found(6, 0));
 }
@@ -73,27 +74,27 @@ fn a_missing_write_counts_only_after_a_minute() {
 #[test]
 fn keys_that_all_nodes_erase_are_lost() {
     for boot in ["cluster.boot=warm", "cluster.boot=join"] {
-        assert_eq!(contents(Bug::ErasesEarlierKeys, &[RESTART, boot]), found(0, 4));
+        assert_eq!(consistency(Bug::ErasesEarlierKeys, &[RESTART, boot]), found(0, 4));
     }
     let more_keys = r#"write=[{at = "1s", node = 3, count = 8}, {at = "20s", node = 3}]"#;
-    assert_eq!(contents(Bug::ErasesEarlierKeys, &[RESTART, more_keys]), found(0, 7));
+    assert_eq!(consistency(Bug::ErasesEarlierKeys, &[RESTART, more_keys]), found(0, 7));
 }
 
 #[test]
-fn keys_whose_holders_have_all_crashed_are_not_lost() {
+fn keys_stored_only_on_crashed_nodes_are_not_reported_lost() {
     // Only nodes 3 and 4 get the three new keys.
     let faults = concat!(
         r#"fault=[{at = "0s", kind = "partition", for = "8s", nodes = [3, 4]}, "#,
         r#"{at = "5s", kind = "restart", for = "5s", nodes = [3, 4]}]"#
     );
     let more_keys = r#"write=[{at = "1s", node = 3, count = 8}, {at = "20s", node = 3}]"#;
-    assert_eq!(contents(Bug::None, &[faults, more_keys]), found(0, 0));
+    assert_eq!(consistency(Bug::None, &[faults, more_keys]), found(0, 0));
 }
 
 #[test]
-fn nothing_is_checked_while_a_partition_or_pause_lasts() {
+fn nothing_is_checked_during_a_partition_or_pause() {
     for kind in ["partition", "pause"] {
         let fault = format!(r#"fault=[{{at = "5s", kind = "{kind}", for = "1h", nodes = [2]}}]"#);
-        assert_eq!(contents(Bug::None, &[&fault]), not_checked(NotChecked::FaultActive));
+        assert_eq!(consistency(Bug::None, &[&fault]), not_checked(NotChecked::FaultActive));
     }
 }

@@ -1,0 +1,297 @@
+//! Hashes each node's *state* (its stored keys and values) for the final consistency check.
+//!
+//! Each backend thread reads its nodes with one [`StateReader`], and the reports are then merged.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    num::Wrapping,
+    sync::Arc,
+};
+
+use rumormill_protocol::{Entry, Key, NodeId, View, WarmBoot, is_shared, mix};
+use serde::{Deserialize, Serialize};
+
+/// A request for the state of all live nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateQuery {
+    /// Each node's status, indexed by node ID.
+    pub writers: Vec<WriterStatus>,
+}
+
+/// How a node takes part in the consistency check, as a replica and as a writer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriterStatus {
+    /// Whether the node is up. Nodes that are down are skipped.
+    pub is_up: bool,
+    /// Whether this writer's keys may have expired by design, which excludes them from all hashes.
+    pub may_be_dropped: bool,
+    /// The counter of this writer's last write, if every node is required to have it.
+    pub last_write: Option<u64>,
+}
+
+/// The response to a [`StateQuery`] from some subset of the nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateReport {
+    /// One entry per node that exposes its state, in no particular order.
+    pub nodes: Vec<StateHashes>,
+    /// For each writer, the keys that at least one of these nodes has a value for.
+    pub keys: BTreeMap<NodeId, BTreeSet<Key>>,
+}
+
+/// Platform-independent hashes of one node's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateHashes {
+    /// A hash of all keys and values.
+    pub values_hash: u64,
+    /// A hash of the stored dots and the version vector. It differs between nodes while a write is
+    /// undelivered.
+    pub writes_hash: u64,
+    /// Whether the node is missing any writer's [`WriterStatus::last_write`].
+    pub is_missing_last_write: bool,
+}
+
+/// Builds a [`StateReport`], one node at a time.
+///
+/// Each write is hashed only once, however many nodes store it, and all readers share the warm boot's hashes.
+#[derive(Debug, Default)]
+pub struct StateReader {
+    nodes: Vec<HashSums>,
+    /// Writes that aren't part of a warm boot, indexed by writer.
+    writes: Vec<HashedWrites>,
+    boots: Vec<HashedBoot>,
+}
+
+/// Hashes are summed across writers, so that one writer's warm boot log can be subtracted and replaced.
+#[derive(Clone, Copy, Debug, Default)]
+struct HashSums {
+    values_hash: Wrapping<u64>,
+    writes_hash: Wrapping<u64>,
+    /// How many writers' last writes are present.
+    last_writes: Wrapping<usize>,
+}
+
+/// A cache of one writer's hashed writes, sorted by counter. If replicas diverged, a counter can appear with
+/// several values.
+#[derive(Debug, Default)]
+struct HashedWrites {
+    all: Vec<(Entry, u64)>,
+    /// The index after the last hit. We try it first because most nodes have the same writes in the same
+    /// order.
+    next: usize,
+}
+
+#[derive(Debug)]
+struct HashedBoot {
+    boot: Arc<WarmBoot>,
+    total: HashSums,
+    by_writer: Vec<HashSums>,
+    /// The number of nodes that began with this boot.
+    nodes: usize,
+    /// For each writer, how many of those nodes override its log.
+    replaced: Vec<usize>,
+}
+
+impl StateReader {
+    /// Adds a node, provided it is up and exposes its state. Every call must pass the same `query`.
+    pub fn read(&mut self, query: &StateQuery, node: NodeId, view: &dyn View) {
+        if !query.writers.get(node.index()).is_some_and(|status| status.is_up) {
+            return;
+        }
+        let Some(state) = view.stored_state() else { return };
+
+        self.writes.resize_with(query.writers.len(), HashedWrites::default);
+        let mut total = HashSums::default();
+        if let Some(boot) = state.boot {
+            total = self.hashed_boot(query, boot).add_node(state.logs.iter().map(|(writer, _)| *writer));
+        }
+
+        for (writer, log) in &state.logs {
+            let Some(&status) = query.writers.get(writer.index()) else { continue };
+            let writes = &mut self.writes[writer.index()];
+            total.add(HashSums::from_log(*writer, status, view.version(*writer), log, || {
+                values_hash(log, |entry| writes.hash(entry))
+            }));
+        }
+
+        self.nodes.push(total);
+    }
+
+    /// Returns the report for all nodes read so far.
+    pub fn finish(self, query: &StateQuery) -> StateReport {
+        let mut report = StateReport::default();
+        let compared = query.writers.iter().filter(|status| !status.may_be_dropped);
+        let last_writes = compared.filter(|status| status.last_write.is_some()).count();
+
+        for sums in &self.nodes {
+            report.nodes.push(StateHashes {
+                values_hash: sums.values_hash.0,
+                writes_hash: sums.writes_hash.0,
+                is_missing_last_write: sums.last_writes.0 < last_writes,
+            });
+        }
+
+        let later = self.writes.iter().flat_map(|writes| &writes.all).map(|(entry, _)| entry);
+        for entry in later.chain(self.boots.iter().flat_map(HashedBoot::held_entries)) {
+            if !entry.metadata.deletes() {
+                report.keys.entry(entry.dot.writer).or_default().insert(entry.key.clone());
+            }
+        }
+
+        report
+    }
+
+    fn hashed_boot(&mut self, query: &StateQuery, boot: &Arc<WarmBoot>) -> &mut HashedBoot {
+        let known = self.boots.iter().position(|known| Arc::ptr_eq(&known.boot, boot));
+        let index = known.unwrap_or(self.boots.len());
+        if known.is_none() {
+            self.boots.push(HashedBoot::new(query, boot));
+        }
+        &mut self.boots[index]
+    }
+}
+
+/// Merges reports that cover disjoint sets of nodes.
+impl FromIterator<Self> for StateReport {
+    fn from_iter<I: IntoIterator<Item = Self>>(parts: I) -> Self {
+        let mut all = Self::default();
+        for part in parts {
+            all.nodes.extend(part.nodes);
+            for (writer, mut keys) in part.keys {
+                all.keys.entry(writer).or_default().append(&mut keys);
+            }
+        }
+        all
+    }
+}
+
+impl HashSums {
+    fn from_log(
+        writer: NodeId,
+        status: WriterStatus,
+        version: u64,
+        log: &[Entry],
+        values_hash: impl FnOnce() -> u64,
+    ) -> Self {
+        let mut sums = Self::default();
+        if status.may_be_dropped {
+            return sums;
+        }
+
+        let salt = mix(u64::from(writer.0) + 1);
+        if version > 0 {
+            sums.writes_hash += mix(!salt ^ version);
+        }
+
+        // A matching version doesn't prove that the write is stored. A higher one is accepted, because it
+        // comes from a protocol-internal write that may have superseded it.
+        if status
+            .last_write
+            .is_some_and(|last| version > last || log.iter().any(|entry| entry.dot.counter == last))
+        {
+            sums.last_writes += 1;
+        }
+
+        sums.values_hash += values_hash();
+        for entry in log.iter().filter(|entry| is_compared(entry)) {
+            sums.writes_hash += mix(salt ^ entry.dot.counter);
+        }
+        sums
+    }
+
+    fn add(&mut self, other: Self) {
+        self.values_hash += other.values_hash;
+        self.writes_hash += other.writes_hash;
+        self.last_writes += other.last_writes;
+    }
+
+    fn subtract(&mut self, other: Self) {
+        self.values_hash -= other.values_hash;
+        self.writes_hash -= other.writes_hash;
+        self.last_writes -= other.last_writes;
+    }
+}
+
+impl HashedWrites {
+    fn hash(&mut self, entry: &Entry) -> u64 {
+        if !self.all.get(self.next).is_some_and(|(known, _)| is_same_write(known, entry)) {
+            self.next = self.find_or_insert(entry);
+        }
+        let (_, hash) = self.all[self.next];
+        self.next += 1;
+        hash
+    }
+
+    fn find_or_insert(&mut self, entry: &Entry) -> usize {
+        let first = self.all.partition_point(|(known, _)| known.dot < entry.dot);
+        let mut candidates = self.all[first..].iter().take_while(|(known, _)| known.dot == entry.dot);
+        if let Some(offset) = candidates.position(|(known, _)| is_same_write(known, entry)) {
+            return first + offset;
+        }
+
+        self.all.insert(first, (entry.clone(), entry_hash(entry)));
+        first
+    }
+}
+
+impl HashedBoot {
+    fn new(query: &StateQuery, boot: &Arc<WarmBoot>) -> Self {
+        let mut total = HashSums::default();
+        let mut by_writer = Vec::new();
+        for (writer, &status) in (0..).map(NodeId).zip(&query.writers) {
+            let sums = HashSums::from_log(writer, status, boot.version(writer), boot.log(writer), || {
+                boot.log_hash(writer, |log| values_hash(log, entry_hash))
+            });
+            total.add(sums);
+            by_writer.push(sums);
+        }
+
+        Self { boot: Arc::clone(boot), total, by_writer, nodes: 0, replaced: vec![0; query.writers.len()] }
+    }
+
+    /// Adds a node that overrides the logs of the `replaced` writers, and returns the sums for all others.
+    fn add_node(&mut self, replaced: impl Iterator<Item = NodeId>) -> HashSums {
+        self.nodes += 1;
+        let mut rest = self.total;
+        for writer in replaced.filter(|writer| writer.index() < self.by_writer.len()) {
+            rest.subtract(self.by_writer[writer.index()]);
+            self.replaced[writer.index()] += 1;
+        }
+        rest
+    }
+
+    /// The entries of the logs that at least one node has not replaced.
+    fn held_entries(&self) -> impl Iterator<Item = &Entry> {
+        let writers = (0..).map(NodeId).zip(&self.replaced);
+        writers.filter(|(_, replaced)| **replaced < self.nodes).flat_map(|(writer, _)| self.boot.log(writer))
+    }
+}
+
+/// A deleted key is equivalent to one that was never written. Tombstones of shared keys do count, because
+/// they shadow other writers' values.
+fn is_compared(entry: &Entry) -> bool {
+    !entry.key.is_empty() && (!entry.metadata.deletes() || is_shared(&entry.key))
+}
+
+/// Compares pointers first, to avoid reading values that share an allocation.
+fn is_same_write(first: &Entry, second: &Entry) -> bool {
+    first.dot == second.dot
+        && first.metadata.deletes() == second.metadata.deletes()
+        && (Arc::ptr_eq(&first.key, &second.key) || first.key == second.key)
+        && (Arc::ptr_eq(&first.value, &second.value) || first.value == second.value)
+}
+
+fn values_hash(log: &[Entry], hash: impl FnMut(&Entry) -> u64) -> u64 {
+    log.iter().filter(|entry| is_compared(entry)).map(hash).fold(0, u64::wrapping_add)
+}
+
+fn entry_hash(entry: &Entry) -> u64 {
+    let seed = mix(2 * u64::from(entry.dot.writer.0) + u64::from(entry.metadata.deletes()));
+    bytes_hash(bytes_hash(seed, entry.key.as_bytes()), &entry.value)
+}
+
+fn bytes_hash(seed: u64, bytes: &[u8]) -> u64 {
+    let (words, rest) = bytes.as_chunks();
+    let words = words.iter().map(|word| u64::from_le_bytes(*word));
+    let all = words.chain(rest.iter().copied().map(u64::from));
+    all.fold(mix(seed ^ bytes.len() as u64), |hash, word| mix(hash ^ word))
+}

@@ -1,0 +1,57 @@
+//! Negotiates compact indexes for members outside a shared initial member list.
+//!
+//! Two nodes that know the same set of members can refer to each by its rank in that set. One end offers the
+//! hash of its set, and the other accepts if its own hash matches. Offers are piggybacked on other traffic.
+
+use rumormill_protocol::{Channel, MessageCategory, NodeId};
+
+use crate::{
+    node::{Node, Stage},
+    wire::Body,
+};
+
+impl Node {
+    /// Offers a peer compact indexes, if some members have none on this connection.
+    pub(super) fn offer_member_index(&mut self, peer: NodeId) {
+        let cx = &mut self.cx;
+        if cx.links.indexed_members(peer) < cx.members.indexed_count()
+            && cx.stage == Stage::Running
+            && cx.links.has_exchanged_hello(peer)
+        {
+            let member_set_hash = cx.members.member_set_hash();
+            let indexed_count = cx.members.indexed_count();
+            cx.send(
+                peer,
+                Channel::Stream,
+                MessageCategory::Hello,
+                Body::MemberIndex { member_set_hash, indexed_count, is_reply: false },
+            );
+        }
+    }
+
+    /// Handles a peer's offer, or its acceptance of ours.
+    pub(super) fn handle_member_index(
+        &mut self,
+        from: NodeId,
+        member_set_hash: u64,
+        their_indexed_count: u32,
+        is_reply: bool,
+    ) {
+        let cx = &mut self.cx;
+        if member_set_hash != cx.members.member_set_hash() {
+            return;
+        }
+
+        cx.members.raise_indexed_count(their_indexed_count);
+        let indexed_count = cx.members.indexed_count();
+        if !is_reply {
+            cx.send(
+                from,
+                Channel::Stream,
+                MessageCategory::Hello,
+                Body::MemberIndex { member_set_hash, indexed_count, is_reply: true },
+            );
+        }
+        cx.links.set_named(from, indexed_count);
+    }
+}
