@@ -32,7 +32,7 @@ UNCHANGED = [
 # The settings of `--sync full` that regress, and the metric that must show it.
 REGRESSIONS = {
     "node.sync_interval=830ms": "bandwidth.wire_bytes_per_node_per_second.mean",
-    "node.sync_interval=1500ms": "convergence.t100_us.mean",
+    "node.sync_interval=1500ms": "convergence.reach_all_us.mean",
 }
 
 

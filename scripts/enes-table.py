@@ -80,8 +80,8 @@ def wire(bandwidth):
     return bandwidth["wire_bytes_per_node_per_second"]["mean"]
 
 
-def overhead(bandwidth, cause):
-    return wire(bandwidth) / bandwidth["by_cause_bytes_per_node_per_second"][cause]
+def overhead(bandwidth, category):
+    return wire(bandwidth) / bandwidth["by_category_bytes_per_node_per_second"][category]
 
 
 def flooded_copies(links):

@@ -13,12 +13,14 @@ def claims_of_variant(name: str, variant: dict) -> list[tuple[bool, str]]:
     """Returns a (passed, description) pair for each check of one variant."""
     bandwidth, membership = variant["bandwidth"], variant["membership"]
     wire = bandwidth["layers_bytes_per_node_per_second"]["wire"]
-    causes = sum(bandwidth["by_cause_bytes_per_node_per_second"].values())
+    causes = sum(bandwidth["by_category_bytes_per_node_per_second"].values())
     kernel, ours = bandwidth["kernel_wire_bytes"], bandwidth["submitted_wire_bytes"]
     samples = bandwidth["sent_bytes_per_second"]
-    live_pairs = membership["alive_pairs"] + membership["suspect_pairs"] + membership["false_positive_pairs"]
+    live_pairs = (
+        membership["alive_entries"] + membership["suspect_entries"] + membership["false_positive_entries"]
+    )
     return [
-        (abs(causes - wire) <= 1e-6 * wire, f"{name}: the bytes by cause add up to the wire bytes"),
+        (abs(causes - wire) <= 1e-6 * wire, f"{name}: the bytes by category add up to the wire bytes"),
         (
             abs(samples["count"] * samples["mean"] / bandwidth["reported_wire_bytes"] - 1) <= 0.01,
             f"{name}: the bandwidth samples add up to the run's total",
@@ -31,7 +33,7 @@ def claims_of_variant(name: str, variant: dict) -> list[tuple[bool, str]]:
             f"{name}: the kernel's byte count ({kernel}) matches ours ({ours}), or is missing for a reason",
         ),
         (
-            live_pairs > 0 and membership["unknown_pairs"] == 0,
+            live_pairs > 0 and membership["unknown_entries"] == 0,
             f"{name}: at the end every node knows all others",
         ),
     ]

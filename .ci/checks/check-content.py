@@ -148,8 +148,8 @@ def check(seed):
         # still converge.
         if done.returncode not in (0, 3):
             return f"exit code {done.returncode}: {done.stderr.strip()[-300:]}"
-        content = results.variants(f"{home}/result")[0]["content"]
-    return None if content["diverged"] == content["lost_keys"] == 0 else str(content)
+        consistency = results.variants(f"{home}/result")[0]["consistency"]
+    return None if consistency["diverged"] == consistency["lost_keys"] == 0 else str(consistency)
 
 
 if __name__ == "__main__":

@@ -244,16 +244,16 @@ def partition(args):
     if len(reasons) == 1:
         expect(detection["false_positives"] >= 2 * side, f"not every node was declared dead: {detection}")
         expect(
-            membership["false_positive_pairs"] == 2 * side * side,
+            membership["false_positive_entries"] == 2 * side * side,
             f"some nodes do not consider the other side dead: {membership}",
         )
         expect(
-            membership["alive_pairs"] == 2 * side * side,
+            membership["alive_entries"] == 2 * side * side,
             f"some nodes do not consider their own side alive: {membership}",
         )
     # If only one side declares the other one dead, there are at most side² such pairs.
     expect(
-        membership["false_positive_pairs"] > side * side,
+        membership["false_positive_entries"] > side * side,
         f"only one side declared the other one dead: {membership}",
     )
     expect(
@@ -348,7 +348,9 @@ def clock(args):
 
     reached = variant["convergence"]["by_zone"].items()
     fastest_us = {
-        f"{start} to {end}": times["min"] for end, zone in reached for start, times in zone["from"].items()
+        f"{start} to {end}": times["min"]
+        for end, zone in reached
+        for start, times in zone["by_writer_zone"].items()
     }
     print(f"times are accurate to {uncertainty_us} us; the fastest writes between hosts in us: {fastest_us}")
     expect(len(fastest_us) == HOSTS**2, "some hosts did not get writes from all others")
@@ -485,9 +487,9 @@ def distance(args):
     )
 
     times_us = {
-        "delivery": variant["convergence"]["pairs_us"]["p90"],
+        "delivery": variant["convergence"]["delivery_latency_us"]["p90"],
         "discovery": variant["boot"]["discovery_us"]["max"],
-        "action delay": fleet["agents"][1]["actions_late_us"]["p90"],
+        "action delay": fleet["agents"][1]["action_delay_us"]["p90"],
         "clock uncertainty": fleet["time_uncertainty_us"],
     }
     print(f"times in us: {times_us}")
@@ -520,7 +522,7 @@ def outage(args):
 
     variant = run.measured()
     stall_us = max(agent["stall_us_max"] for agent in variant["fleet"]["agents"])
-    late_us = variant["fleet"]["actions_late_us_max"]
+    late_us = variant["fleet"]["action_delay_us_max"]
     expect(late_us < stall_us + OUTAGE_SECONDS * 1e6 / 2, f"an action was {late_us} us late")
     expect(
         abs(variant["convergence"]["writes"] - 400) <= 1,
@@ -588,7 +590,7 @@ def slow_host(args):
         f"the reasons are {reasons}",
     )
 
-    late_us = [agent["actions_late_us"]["max"] for agent in variant["fleet"]["agents"]]
+    late_us = [agent["action_delay_us"]["max"] for agent in variant["fleet"]["agents"]]
     print(f"maximum action delay per host in us: {late_us}")
     expect(max(late_us[0], *late_us[2:]) < late_us[1] / 3, "the other hosts were late too")
 

@@ -36,7 +36,7 @@ NODES, REPETITIONS = 50, 20
 # The tables of a file that are not about a single run.
 SWEEP_TABLES = {"paper", "matrix", "repetitions"}
 # The metrics that a fingerprint covers, with their paths in result.json. CPU time and memory depend on the
-# machine.
+# machine. Reordering the entries changes the fingerprints.
 PATHS = {
     "control-messages": "bandwidth.control_messages_per_write",
     "write-copies": "bandwidth.copies_per_write",
@@ -49,20 +49,20 @@ PATHS = {
     "bandwidth": "bandwidth.wire_bytes_per_node_per_second.mean",
     "bandwidth-node-p99": "bandwidth.wire_bytes_per_node_per_second.p99",
     "write-amplification": "bandwidth.wire_bytes_per_write_byte",
-    "diverged": "content.diverged",
-    "lost-keys": "content.lost_keys",
-    "hops": "convergence.last_hops",
-    "delivery-mean": "convergence.pairs_us.mean",
-    "delivery": "convergence.pairs_us.p50",
-    "delivery-p99": "convergence.pairs_us.p99",
+    "diverged": "consistency.diverged",
+    "lost-keys": "consistency.lost_keys",
+    "hops": "convergence.hops_to_last_node",
+    "delivery-mean": "convergence.delivery_latency_us.mean",
+    "delivery": "convergence.delivery_latency_us.p50",
+    "delivery-p99": "convergence.delivery_latency_us.p99",
     "reliability": "convergence.reliability",
-    "convergence-max": "convergence.t100_us.max",
-    "convergence": "convergence.t100_us.p50",
-    "convergence-p99": "convergence.t100_us.p99",
-    "convergence-50": "convergence.t50_us.p50",
-    "convergence-95": "convergence.t95_us.p50",
-    "convergence-95-p99": "convergence.t95_us.p99",
-    "convergence-99": "convergence.t99_us.p50",
+    "convergence-max": "convergence.reach_all_us.max",
+    "convergence": "convergence.reach_all_us.p50",
+    "convergence-p99": "convergence.reach_all_us.p99",
+    "convergence-50": "convergence.reach_50_us.p50",
+    "convergence-95": "convergence.reach_95_us.p50",
+    "convergence-95-p99": "convergence.reach_95_us.p99",
+    "convergence-99": "convergence.reach_99_us.p50",
     "undelivered": "convergence.undelivered_writes",
     "unissued-writes": "convergence.unissued_writes",
     "writes": "convergence.writes",
@@ -74,10 +74,10 @@ PATHS = {
     "false-suspicions": "detection.false_suspicions",
     "first-dead": "detection.first_dead_us.p50",
     "first-suspect": "detection.first_suspect_us.p50",
-    "detection-per-observer": "detection.pairs_us.p50",
-    "detection-per-observer-p99": "detection.pairs_us.p99",
+    "detection-per-observer": "detection.detection_latency_us.p50",
+    "detection-per-observer-p99": "detection.detection_latency_us.p99",
     "undetected": "detection.undetected",
-    "complete": "epidemic.complete",
+    "complete": "epidemic.fully_informed_fraction",
     "copies": "epidemic.copies_per_node",
     "residue": "epidemic.residue",
     "rounds": "epidemic.rounds_to_100.mean",
@@ -160,7 +160,7 @@ def small_runs():
 def saved_metrics(name):
     """The paths of the saved result's metrics. Their order is part of the fingerprint."""
     run = json.loads((SAVED / "papers" / name / "summary.json").read_text())["runs"][0]
-    return sorted(PATHS[key] for key in run["metrics"].keys() & PATHS.keys())
+    return [path for key, path in PATHS.items() if key in run["metrics"]]
 
 
 def metric(variant, path):

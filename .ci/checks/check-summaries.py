@@ -74,14 +74,14 @@ NOT_REPLAYABLE = {"drift", "not-converged", "short-warm-up", "handshake-overhead
 # Each metric's path in result.json, its factor to the base unit, and its table heading.
 METRICS = {
     "bandwidth": ("bandwidth.wire_bytes_per_node_per_second.mean", 1, "bandwidth per node"),
-    "convergence": ("convergence.t100_us.p50", 1e-6, "convergence p50"),
-    "convergence-p99": ("convergence.t100_us.p99", 1e-6, "convergence p99"),
+    "convergence": ("convergence.reach_all_us.p50", 1e-6, "convergence p50"),
+    "convergence-p99": ("convergence.reach_all_us.p99", 1e-6, "convergence p99"),
     "detection": ("detection.all_dead_us.p50", 1e-6, "detection p50"),
     "undelivered": ("convergence.undelivered_writes", 1, "undelivered writes"),
     "false-positives": ("detection.false_positives", 1, "false positives"),
     "undetected": ("detection.undetected", 1, "undetected crashes"),
-    "lost-keys": ("content.lost_keys", 1, "lost keys"),
-    "diverged": ("content.diverged", 1, "diverged nodes"),
+    "lost-keys": ("consistency.lost_keys", 1, "lost keys"),
+    "diverged": ("consistency.diverged", 1, "diverged nodes"),
 }
 ERROR_COUNTS = ["undelivered", "false-positives", "undetected", "lost-keys", "diverged"]
 UNITS = {"": 1, "×": 1, "%": 0.01, "µs": 1e-6, "ms": 1e-3, "s": 1, "B/s": 1, "kB/s": 1e3, "MB/s": 1e6}
@@ -193,10 +193,11 @@ def check(arguments):
         }
 
     codes = sorted(set().union(*(row.codes for row in rows)))
-    # Different messages can share a code, so a code may be listed more than once.
+    # A code is listed once per severity, possibly with the same message.
     listed = sorted(warning["code"] for warning in summary["warnings"])
     same("JSON warnings", sorted(set(listed)), codes)
-    same("distinct messages", len({warning["text"] for warning in summary["warnings"]}), len(listed))
+    distinct = {(warning["code"], warning["invalidates"]) for warning in summary["warnings"]}
+    same("distinct warnings", len(distinct), len(listed))
     same("exit code", done.returncode, EXIT_CODES[summary["status"]])
     same("overlong lines", [line for line in done.stdout.splitlines() if len(line) > COLUMNS], [])
     for name, view in views.items():
@@ -306,14 +307,14 @@ def check_load(out):
         ]
         runs = [replay(out, row, step) for step in steps]
         codes = (warning_codes(runs) - NOT_REPLAYABLE) | (set(row["warnings"]) & NOT_REPLAYABLE)
-        if any(step["lost_writes"] for step in steps):
+        if any(step["undelivered_writes"] for step in steps):
             codes.add("not-converged")
         same("a row's JSON warnings", set(row["warnings"]), codes)
         same("CSV warnings", set(line["warnings"].split()), codes)
         same("CSV sustained", number(line["sustained"]), sustained)
         same("a row's status", {row["status"], line["status"]}, {"PASS" if sustained else "FAIL"})
         expect(
-            not (row["has_headline"] and (row["errors"]["undelivered"] or "sync-behind" in codes)),
+            not (row["is_comparable"] and (row["errors"]["undelivered"] or "sync-behind" in codes)),
             "a row that lost data or fell behind has a headline",
         )
 
@@ -329,7 +330,7 @@ def check_load(out):
             cells["convergence p99"] = None
         for key, count in row["errors"].items():
             cells[METRICS[key.replace("_", "-")][2]] = count or None
-        same("undelivered", row["errors"]["undelivered"], sum(step["lost_writes"] for step in steps))
+        same("undelivered", row["errors"]["undelivered"], sum(step["undelivered_writes"] for step in steps))
         rows.append(Row(codes, cells))
     same(
         "status", load["status"], max((row["status"] for row in load["variants"]), key=list(EXIT_CODES).index)
@@ -340,7 +341,7 @@ def check_load(out):
 def replay(out, row, step):
     """Replays a load step. The measurements include its warm-up and cool-down, so the numbers differ."""
     point = "".join(f"-{key.rpartition('.')[2]}_{value}" for key, value in row["point"].items())
-    name = f"{row['name']}{point}-boot-{step['boot']}"
+    name = f"{row['name']}{point}-boot-{step['boot_number']}"
     rumormill(["run", out / f"{name}.toml"], out.parent / name)
     return results.variants(out.parent / name)[0]
 
@@ -363,7 +364,7 @@ def values_of(name, runs):
         for parent in parents:
             section = section[parent]
         # These percentiles include the events that hadn't finished when the run ended.
-        section = section.get("at_least") or section
+        section = section.get("lower_bounds") or section
         if section.get("count") != 0 and section.get(key) is not None:
             values.append(section[key] * factor)
     return values
@@ -385,7 +386,9 @@ def status(runs, arguments):
 
 def is_comparable(runs):
     losses = [count for name in ("undelivered", "lost-keys", "diverged") for count in values_of(name, runs)]
-    losses += [run["convergence"].get(key) for run in runs for key in ("rejected_writes", "disappeared")]
+    losses += [
+        run["convergence"].get(key) for run in runs for key in ("rejected_writes", "deliveries_lost_later")
+    ]
     return all(map(is_valid, runs)) and not any(losses) and "sync-behind" not in warning_codes(runs)
 
 

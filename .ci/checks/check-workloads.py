@@ -135,7 +135,9 @@ def check_state(variant, load, seconds, seed):
     # Each node sends the state of all nodes in ten exchanges per second, so the copies of other nodes are
     # recent.
     sent = (
-        reference["bandwidth"]["by_cause_bytes_per_node_per_second"]["full-state"] / reference["nodes"] / 10
+        reference["bandwidth"]["by_category_bytes_per_node_per_second"]["full-state"]
+        / reference["nodes"]
+        / 10
     )
     keys = 1 + int(option(load, "cluster.keys_per_node") or 8) + int(option(load, "workload.hot_keys") or 0)
     if sent * (1 - STATE_TOLERANCE) - keys * KEY_BYTES <= stated <= sent * (1 + STATE_TOLERANCE):
@@ -193,7 +195,7 @@ def option(options, key):
 
 def bandwidth(variant):
     """Excludes handshakes, whose variance doesn't show across seeds: neighbors rotate at fixed times."""
-    handshakes = variant["bandwidth"]["by_cause_bytes_per_node_per_second"].get("quic-handshake", 0)
+    handshakes = variant["bandwidth"]["by_category_bytes_per_node_per_second"].get("quic-handshake", 0)
     return variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"] - handshakes
 
 

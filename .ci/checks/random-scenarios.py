@@ -20,7 +20,8 @@ The invariants are:
 - there are no false positives among healthy nodes if the protocol period is at least three round trips. Under
   packet loss, this also takes indirect probes and Lifeguard's suspicion;
 - every scheduled write was issued, rejected, or reported as unissued;
-- no metric is negative, the bytes by cause add up to the wire bytes, and each layer contains the one before;
+- no metric is negative, the bytes by category add up to the wire bytes, and each layer contains the one
+  before;
 - result.json, the summary, `--threshold` and `explain` agree on false positives, undetected crashes and
   undelivered writes;
 - two threads give the same result as one (checked for every fourth seed);
@@ -352,13 +353,13 @@ def negative(name, value):
 def byte_violations(variant):
     found = negative("variant", variant)[:3]
     bandwidth = variant["bandwidth"]
-    by_cause = sum(bandwidth["by_cause_bytes_per_node_per_second"].values())
+    by_category = sum(bandwidth["by_category_bytes_per_node_per_second"].values())
     wire = bandwidth["layers_bytes_per_node_per_second"]["wire"]
     layers = [bandwidth["layers_bytes_per_node_per_second"][layer] for layer in ("payload", "quic", "wire")]
     if layers != sorted(layers):
         found.append(f"the bytes by layer are {layers}")
-    if abs(by_cause - wire) > 1e-6 * wire:
-        found.append(f"the bytes by cause add up to {by_cause}, but the wire bytes are {wire}")
+    if abs(by_category - wire) > 1e-6 * wire:
+        found.append(f"the bytes by category add up to {by_category}, but the wire bytes are {wire}")
     return found
 
 
@@ -369,7 +370,7 @@ def violations(scenario, variant):
 
     counts = {
         f"membership.{key}": variant["membership"][key]
-        for key in ("unknown_pairs", "phantom_pairs", "stale_generation_pairs")
+        for key in ("unknown_entries", "undetected_dead_entries", "stale_generation_entries")
     }
     counts["undetected"] = variant["detection"]["undetected"]
     # A departed node's writes can expire before a partition of several minutes heals.
@@ -377,7 +378,7 @@ def violations(scenario, variant):
         fault.get("for", "").endswith("m") for fault in scenario["fault"]
     ):
         counts["undelivered_writes"] = variant["convergence"]["undelivered_writes"]
-    counts |= {key: variant["content"][key] for key in ("diverged", "lost_keys")}
+    counts |= {key: variant["consistency"][key] for key in ("diverged", "lost_keys")}
 
     node = scenario["node"]
     confirms = node.get("lifeguard", "all") in ("all", "suspicion") and node.get("indirect_probes") != 0

@@ -21,14 +21,15 @@ from hdrh.histogram import HdrHistogram
 from hdrh.log import HistogramLogReader
 
 BANDWIDTH = "bandwidth.sent_bytes_per_second"
-METRICS = [BANDWIDTH] + [f"convergence.{key}_us" for key in ("pairs", "t50", "t90", "t95", "t99", "t100")]
-METRICS += [f"detection.{key}_us" for key in ("first_suspect", "first_dead", "all_dead", "pairs")]
+METRICS = [BANDWIDTH, "convergence.delivery_latency_us"]
+METRICS += [f"convergence.reach_{key}_us" for key in (50, 90, 95, 99, "all")]
+METRICS += [f"detection.{key}_us" for key in ("first_suspect", "first_dead", "all_dead", "detection_latency")]
 METRICS += ["scheduler_lag_us"]
 PLOTTED = {
     "bandwidth": BANDWIDTH,
-    "convergence": "convergence.t100_us",
-    "delivery": "convergence.pairs_us",
-    "detection": "detection.pairs_us",
+    "convergence": "convergence.reach_all_us",
+    "delivery": "convergence.delivery_latency_us",
+    "detection": "detection.detection_latency_us",
     "lag": "scheduler_lag_us",
 }
 PERCENTILES = {"p50": 50, "p90": 90, "p99": 99, "p999": 99.9, "max": 100}

@@ -46,7 +46,7 @@ class Node {
     nodes.delete(this.me);
   }
 
-  /** Sends bytes over UDP. Results split the traffic by cause: probe, ack, updates, delta, heartbeat, other and more. */
+  /** Sends bytes over UDP. Results split the traffic by category: probe, ack, updates, delta, heartbeat, other and more. */
   send(to, data, cause = "other") {
     this.say("packet", to, cause, Buffer.from(data).toString("base64"));
   }

@@ -74,7 +74,7 @@ def summary(scenario, entries):
 
     codes = sorted({code for row in rows for code in row["warnings"]})
     warnings = [
-        {"code": code, "invalidates": False, "text": "", "varies": False, "rows": []} for code in codes
+        {"code": code, "invalidates": False, "text": "", "text_varies": False, "rows": []} for code in codes
     ]
     thresholds = [
         {
@@ -86,7 +86,7 @@ def summary(scenario, entries):
         if name in scenarios.ALL[scenario]
     ]
     return {
-        "schema_version": 1,
+        "schema_version": 2,
         "scenario": scenario,
         "thresholds": thresholds,
         "warnings": warnings,

@@ -49,7 +49,7 @@ fn run(scenario: Scenario, backend: Arc<dyn Backend>) -> impl FnMut() {
     let variant = Variant::new(scenario, factory, backend).with_threads(1);
     move || {
         let result = variant.measure(&mut NoProgress).expect("the scenario can run").variant;
-        assert!(result.convergence.pairs_us.count > 0, "writes arrive");
+        assert!(result.convergence.delivery_latency_us.count > 0, "writes arrive");
         assert_eq!(result.convergence.undelivered_writes, 0, "all nodes get all writes");
     }
 }

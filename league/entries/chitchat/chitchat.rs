@@ -36,7 +36,11 @@ fn main() {
 async fn member(node: NodeHandle) {
     let defaults = FailureDetectorConfig::default();
     let address = rumormill::address(node.id);
-    let me = ChitchatId::new(format!("n{}", node.id), first_start_ms(node.id) + u64::from(node.generation), address);
+    let me = ChitchatId::new(
+        format!("n{}", node.id),
+        first_start_ms(node.id) + u64::from(node.generation),
+        address,
+    );
     // The library has no default. This is the value of Quickwit.
     let gossip_interval = rumormill::duration("gossip_interval", Duration::from_secs(1));
     let config = ChitchatConfig {
@@ -99,7 +103,8 @@ async fn member(node: NodeHandle) {
             command = node.command() => match command {
                 UserCommand::Put { count, key, value } => {
                     // chitchat carries only text.
-                    let text = String::from_utf8(value).unwrap_or_else(|binary| BASE64_STANDARD.encode(binary.as_bytes()));
+                    let text = String::from_utf8(value)
+                        .unwrap_or_else(|binary| BASE64_STANDARD.encode(binary.as_bytes()));
                     let mut chitchat = chitchat.lock().await;
                     let state = chitchat.self_node_state();
                     state.set(key, text);
@@ -114,7 +119,8 @@ async fn member(node: NodeHandle) {
     }
 }
 
-/// Real nodes use their start time as generation. These times lie within a minute. Equal ones would compress too well.
+/// Real nodes use their start time as generation. These times lie within a minute. Equal ones would
+/// compress too well.
 fn first_start_ms(node: usize) -> u64 {
     const DECEMBER_2025_MS: u64 = 1_766_448_000_000;
     const PRIME: u64 = 7_919;
@@ -126,7 +132,8 @@ fn member_of(id: &ChitchatId) -> (usize, u32) {
     (node, (id.generation_id - first_start_ms(node)) as u32)
 }
 
-/// Each write increases the version of its writer. A restarted writer begins again, so each generation has its own counts.
+/// Each write increases the version of its writer. A restarted writer begins again, so each generation
+/// has its own counts.
 fn count_of(writer: &ChitchatId, version: u64) -> u64 {
     (u64::from(member_of(writer).1) << 32) + version
 }
@@ -150,7 +157,8 @@ fn follow(node: &NodeHandle, chitchat: &Chitchat, writer: &ChitchatId, version: 
     (*version + 1..=before).for_each(|version| node.lost(id, count_of(writer, version)));
 }
 
-/// chitchat does not export its encoding, but its `ChannelTransport` encodes and decodes each message, and reports the length.
+/// chitchat does not export its encoding, but its `ChannelTransport` encodes and decodes each message, and
+/// reports the length.
 /// So a datagram of rumormill has this length, and begins with the number of a message in `SENT`.
 struct Network(NodeHandle);
 

@@ -274,7 +274,7 @@ fn warnings(tests: Sides<&LoadResult>) -> Vec<Warning> {
                 .find(|known| known.code == warning.code && known.invalidates == warning.invalidates)
             {
                 Some(known) => {
-                    known.varies |= warning.varies || known.text != warning.text;
+                    known.text_varies |= warning.text_varies || known.text != warning.text;
                     known.rows.extend(rows);
                 }
                 None => merged.push(Warning { rows: rows.collect(), ..warning.clone() }),

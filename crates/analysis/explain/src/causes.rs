@@ -158,7 +158,7 @@ const fn describe_kind(kind: AnomalyKind) -> &'static str {
 
 /// Describes what happens instead of the anomaly once a cause is removed.
 fn describe_counterfactual(anomaly: &Anomaly, scope: FalsePositiveScope) -> String {
-    let Anomaly { kind, node, first, nodes, write, .. } = anomaly;
+    let Anomaly { kind, node, first_observer: first, nodes, write, .. } = anomaly;
     let write = write.unwrap_or_default();
 
     match kind {

@@ -93,7 +93,7 @@ impl<'a> Incident<'a> {
     /// Whether a run shows positive evidence that the anomaly was prevented. Its mere absence from the result
     /// isn't enough.
     pub(crate) fn is_prevented(&self, recording: &RecordedRun, metrics: &VariantResult) -> bool {
-        let Anomaly { kind, node, first, nodes, .. } = *self.anomaly;
+        let Anomaly { kind, node, first_observer: first, nodes, .. } = *self.anomaly;
         let node = NodeId(node);
         let first = NodeId(first);
         let has = |kind, node: Option<NodeId>| {
@@ -165,7 +165,7 @@ impl<'a> Incident<'a> {
 
         // Random writes differ between seeds, so compare with that run's slowest write.
         if kind == AnomalyKind::SlowestWrite && !self.is_fixed_write {
-            let slowest = Duration::from_micros(metrics.convergence.pairs_us.max);
+            let slowest = Duration::from_micros(metrics.convergence.delivery_latency_us.max);
             let is_as_long = !is_less_than_half(Some(slowest), self.reached.latency);
             return SimilarIncident { has_same_anomaly_kind: is_as_long, is_similar: is_as_long };
         }
@@ -184,7 +184,7 @@ impl<'a> Incident<'a> {
 
     /// Whether a result has the same kind of anomaly, at nodes affected by the same faults.
     fn has_similar(&self, metrics: &VariantResult) -> bool {
-        let &Anomaly { kind, node, first, .. } = self.anomaly;
+        let &Anomaly { kind, node, first_observer: first, .. } = self.anomaly;
         // Targets only matter with several faults, each of which can have its own consequences.
         let faults = if self.recording.faults.len() > 1 { &self.recording.faults[..] } else { &[] };
         let is_like = |left: u32, right: u32| {
@@ -194,7 +194,8 @@ impl<'a> Incident<'a> {
         };
 
         metrics.anomalies.iter().any(|other| {
-            let mut pairs = [(other.node, other.first), (other.first, other.node)].into_iter();
+            let mut pairs =
+                [(other.node, other.first_observer), (other.first_observer, other.node)].into_iter();
             // The roles may be swapped in another run, with either node declaring the other dead first.
             let are_alike = pairs.any(|(left, right)| is_like(left, node) && is_like(right, first));
             is_same_kind(kind, other.kind) && are_alike && (!self.is_fixed_write || other.at_us == self.at_us)

@@ -68,7 +68,7 @@ pub fn explain(
     let (headline, nodes) = match subject {
         Subject::Node(node) => (format!("Timeline of {node}"), vec![node.0]),
         Subject::Write(number) => (format!("Path of write {number}"), Vec::new()),
-        Subject::Anomaly(anomaly) => (anomaly.to_string(), vec![anomaly.node, anomaly.first]),
+        Subject::Anomaly(anomaly) => (anomaly.to_string(), vec![anomaly.node, anomaly.first_observer]),
     };
 
     if let Subject::Anomaly(anomaly) = subject
@@ -152,5 +152,6 @@ fn is_nondeterministic(
 
 /// Whether anomalies from two runs describe the same incident.
 fn is_same(left: &Anomaly, right: &Anomaly) -> bool {
-    (left.kind, left.node, left.first, left.write) == (right.kind, right.node, right.first, right.write)
+    (left.kind, left.node, left.first_observer, left.write)
+        == (right.kind, right.node, right.first_observer, right.write)
 }

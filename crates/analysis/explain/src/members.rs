@@ -31,7 +31,7 @@ const SILENCE_GAP_FACTOR: u32 = 20;
 /// Explains how a live member came to be declared dead.
 pub(crate) fn false_positive(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
-    let first = NodeId(anomaly.first);
+    let first = NodeId(anomaly.first_observer);
     let Some(declaration) = recording.declaration(anomaly) else { return };
 
     let causes = causes(recording, member, declaration);
@@ -92,7 +92,7 @@ pub(crate) fn restart(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anom
 /// Explains an undetected crash.
 pub(crate) fn crash(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
-    let unaware = NodeId(anomaly.first);
+    let unaware = NodeId(anomaly.first_observer);
     let Some(crashed) = recording.lifecycle_events.iter().rfind(|start| start.node == member) else { return };
     add_lifecycle_step(steps, recording, crashed);
 
@@ -168,7 +168,7 @@ pub(crate) fn add_lifecycle(steps: &mut Steps, recording: &RecordedRun, node: No
 /// The nodes that took part in a false positive or a missing write.
 pub(crate) fn involved(recording: &RecordedRun, anomaly: &Anomaly) -> BTreeSet<NodeId> {
     let member = NodeId(anomaly.node);
-    let first = NodeId(anomaly.first);
+    let first = NodeId(anomaly.first_observer);
     let declaration = recording.false_positive(anomaly);
     let causes = declaration.map_or(Vec::new(), |declaration| causes(recording, member, declaration));
     causes.iter().map(|event| event.node).chain([member, first]).collect()
@@ -356,7 +356,7 @@ fn narrate_permanent_split(steps: &mut Steps, recording: &RecordedRun, member: N
 /// Adds the nodes that heard from a restarted or new member without marking it alive.
 fn narrate_ignored_messages(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly, since: Time) {
     let member = NodeId(anomaly.node);
-    let first = NodeId(anomaly.first);
+    let first = NodeId(anomaly.first_observer);
     let mut reached = BTreeSet::new();
     let mut ignoring = BTreeSet::new();
     let mut messages = 0;

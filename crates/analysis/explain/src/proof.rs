@@ -412,7 +412,7 @@ impl CauseSearch<'_> {
     }
 
     fn is_named(&self, node: NodeId) -> bool {
-        [self.anomaly.node, self.anomaly.first].contains(&node.0)
+        [self.anomaly.node, self.anomaly.first_observer].contains(&node.0)
     }
 
     /// Whether `cause` is a network fault that affects this message.

@@ -72,7 +72,7 @@ pub(crate) struct Put {
 impl Trace {
     pub(crate) fn new(subject: &Subject, scenario: &Scenario) -> Self {
         let subjects: Vec<NodeId> = match subject {
-            Subject::Anomaly(anomaly) => [anomaly.node, anomaly.first].map(NodeId).into(),
+            Subject::Anomaly(anomaly) => [anomaly.node, anomaly.first_observer].map(NodeId).into(),
             Subject::Node(node) => vec![*node],
             Subject::Write(_) => Vec::new(),
         };
@@ -287,7 +287,8 @@ impl RecordedRun {
     /// The `Dead` declaration that starts a false positive or split.
     pub(crate) fn declaration(&self, anomaly: &Anomaly) -> Option<&TimedEvent> {
         let mut declarations = self.false_positives(NodeId(anomaly.node));
-        declarations.find(|event| event.node.0 == anomaly.first && self.offset_us(event.at) >= anomaly.at_us)
+        declarations
+            .find(|event| event.node.0 == anomaly.first_observer && self.offset_us(event.at) >= anomaly.at_us)
     }
 
     /// Like [`Self::declaration`], but `None` unless the anomaly is a false positive.

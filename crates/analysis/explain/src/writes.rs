@@ -26,7 +26,7 @@ pub(crate) fn explain_missing_write(steps: &mut Steps, recording: &RecordedRun, 
     let number = anomaly.write.unwrap_or_default();
     let Some((issued_at, write)) = recording.find_write(number) else { return };
     let writer = write.writer;
-    let receiver = NodeId(anomaly.first);
+    let receiver = NodeId(anomaly.first_observer);
     steps.add(issued_at, writer, format!("{writer} issues write {number}"));
 
     let arrivals = recording.arrivals(write);
@@ -60,7 +60,7 @@ pub(crate) fn explain_lost_write(steps: &mut Steps, recording: &RecordedRun, ano
     let number = anomaly.write.unwrap_or_default();
     let Some((issued_at, write)) = recording.find_write(number) else { return };
     let writer = write.writer;
-    let first = NodeId(anomaly.first);
+    let first = NodeId(anomaly.first_observer);
     steps.add(issued_at, writer, format!("{writer} issues write {number}"));
     if let Some(arrival) = recording.arrivals(write).into_iter().find(|event| event.node == first) {
         narrate_arrival(steps, arrival, number);

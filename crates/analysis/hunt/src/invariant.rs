@@ -31,7 +31,7 @@ pub enum Invariant {
     /// Healthy nodes never lose each other's writes.
     Values,
     /// In the end, all live nodes have the same keys and values, and no key is lost.
-    Content,
+    Consistency,
     /// Healthy nodes never declare each other dead.
     NoFalsePositives,
     /// A metric of the run passes the user's threshold.
@@ -46,7 +46,7 @@ impl Invariant {
         ("agreement", Self::Agreement),
         ("writes", Self::Writes),
         ("values", Self::Values),
-        ("content", Self::Content),
+        ("consistency", Self::Consistency),
         ("false-positives", Self::NoFalsePositives),
     ];
 
@@ -73,8 +73,8 @@ impl Invariant {
                 !run.lacks(UnreportedData::Deaths)
             }
             Self::Writes => !run.lacks(UnreportedData::Writes),
-            Self::Values => run.convergence.disappeared.is_some(),
-            Self::Content => run.content.diverged.is_some(),
+            Self::Values => run.convergence.deliveries_lost_later.is_some(),
+            Self::Consistency => run.consistency.diverged.is_some(),
             Self::Library | Self::Threshold(_) => true,
         }
     }
@@ -88,7 +88,7 @@ impl Invariant {
                 Self::Library => false,
                 Self::Messages => run.anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::Silence),
                 Self::NoFalsePositives => run.detection.false_positives_of_healthy_at_healthy > 0,
-                Self::Values => run.convergence.disappeared_of_healthy > Some(0),
+                Self::Values => run.convergence.deliveries_lost_later_between_healthy > Some(0),
                 Self::Writes => {
                     // Protocols without repair lose writes during a fault, so ignore earlier buckets.
                     let bucket_us = (run.measured_seconds * 1e6) as u64 / CONVERGENCE_BUCKETS;
@@ -100,10 +100,13 @@ impl Invariant {
                     buckets.any(|bucket| later(bucket.from_us) && bucket.reliability < 1.0)
                         || is_late && run.convergence.missed_by_new_nodes > Some(0)
                 }
-                Self::Content => run.content.has_divergence_or_loss(),
+                Self::Consistency => run.consistency.has_divergence_or_loss(),
                 Self::Crashes => run.detection.undetected > 0,
                 Self::Agreement => {
-                    members.false_positive_pairs + members.unknown_pairs + members.stale_generation_pairs > 0
+                    members.false_positive_entries
+                        + members.unknown_entries
+                        + members.stale_generation_entries
+                        > 0
                 }
                 // A missing metric is not a violation: a fault-free run has no recovery time, for example.
                 Self::Threshold(threshold) => threshold.is_met_by(run) == Some(false),
@@ -111,7 +114,7 @@ impl Invariant {
     }
 
     /// The anomaly that demonstrates a violation. `None` for invariants that no single event violates, such
-    /// as content and thresholds.
+    /// as consistency and thresholds.
     pub(crate) fn anomaly<'a>(
         &self,
         run: &'a VariantResult,
@@ -125,7 +128,7 @@ impl Invariant {
             Self::Values => &[AnomalyKind::LostWrite],
             // A result lists healthy nodes first.
             Self::NoFalsePositives => &[AnomalyKind::FalsePositive],
-            Self::Library | Self::Content | Self::Threshold(_) => &[],
+            Self::Library | Self::Consistency | Self::Threshold(_) => &[],
         };
 
         let from_us =
@@ -137,7 +140,7 @@ impl Invariant {
     pub(crate) const fn checks(&self) -> [HealthChecks; 3] {
         match self {
             Self::Writes => [HealthChecks::WRITE_AFTER, HealthChecks::WRITE_DURING, HealthChecks::ALL],
-            Self::Content => {
+            Self::Consistency => {
                 [HealthChecks::NONE, HealthChecks { crash: false, ..HealthChecks::ALL }, HealthChecks::ALL]
             }
             Self::Crashes => [HealthChecks::CRASH, HealthChecks::CRASH, HealthChecks::ALL],
@@ -149,7 +152,7 @@ impl Invariant {
     /// trigger.
     pub(crate) fn has_unrelated_check(&self, checks: HealthChecks) -> bool {
         match self {
-            Self::Writes | Self::Content => checks.crash,
+            Self::Writes | Self::Consistency => checks.crash,
             Self::Crashes => checks != HealthChecks::CRASH,
             _ => checks != HealthChecks::NONE,
         }
@@ -164,7 +167,7 @@ impl Invariant {
             Self::Values => "a write disappears from healthy nodes".to_owned(),
             Self::Writes if case.checks.write_after => "later writes never reach some nodes".to_owned(),
             Self::Writes => "a write during the fault never reaches some nodes".to_owned(),
-            Self::Content => "live nodes diverge or lose keys".to_owned(),
+            Self::Consistency => "live nodes diverge or lose keys".to_owned(),
             Self::Crashes => "other nodes fail to detect a later crash".to_owned(),
             Self::Agreement if case.age.is_some() => "the cluster stays split for minutes".to_owned(),
             Self::Agreement => "the cluster stays split permanently".to_owned(),
@@ -182,7 +185,7 @@ impl fmt::Display for Invariant {
             Self::NoFalsePositives => out.write_str("healthy nodes never declared each other dead"),
             Self::Writes => out.write_str("later writes reached all nodes"),
             Self::Values => out.write_str("no write disappeared"),
-            Self::Content => out.write_str("all nodes ended with the same data"),
+            Self::Consistency => out.write_str("all nodes ended with the same data"),
             Self::Crashes => out.write_str("all nodes detected later crashes"),
             Self::Agreement => out.write_str("the cluster healed"),
             Self::Threshold(threshold) => write!(out, "{threshold} passed"),

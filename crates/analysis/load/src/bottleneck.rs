@@ -81,7 +81,7 @@ impl FailedStep {
     }
 
     fn diagnose_with_probes(&self, probes: &[Probe]) -> Diagnosis {
-        let p50_us = self.result.convergence.t100_us.including_missing().p50 as f64;
+        let p50_us = self.result.convergence.reach_all_us.including_missing().p50 as f64;
         let mut helpful = Vec::new();
         let mut is_marginal = false;
 
@@ -148,7 +148,7 @@ impl FailedStep {
 
     fn cause(&self, scaled_resource: ScaledResource) -> LimitCause {
         let (resource, busiest) = self.resource(scaled_resource);
-        LimitCause::Resource { resource, busiest, is_tried: !is_real(&self.result) }
+        LimitCause::Resource { resource, busiest, is_confirmed: !is_real(&self.result) }
     }
 }
 
@@ -204,7 +204,7 @@ fn machine_cause(result: &VariantResult) -> Option<LimitCause> {
 
     // Late writes also mark a fleet as saturated. If the hosts are idle, blame the coordinator or its
     // connection instead.
-    let has_late_actions = hosts(result).iter().any(|agent| agent.actions_late_us.p99 > LAG_SATURATED_US);
+    let has_late_actions = hosts(result).iter().any(|agent| agent.action_delay_us.p99 > LAG_SATURATED_US);
     let is_saturated = result.verdict.status == VerdictStatus::Saturated
         && result.verdict.machine_delay_us.is_none()
         && !has_late_actions;

@@ -57,7 +57,7 @@ pub enum LimitCause {
         /// The node with the highest utilization. `None` if only cross-zone links are rate-limited.
         busiest: Option<Busiest>,
         /// Whether a probe confirmed that doubling the resource helps. Probes require virtual time.
-        is_tried: bool,
+        is_confirmed: bool,
     },
     /// Neither faster links nor a faster CPU made the step pass.
     Protocol,

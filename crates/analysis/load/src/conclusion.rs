@@ -76,14 +76,14 @@ pub(crate) fn conclude(
         sustained_writes_per_second: sustained.unwrap_or(0.0),
         breaking_point: if has_breaking_point { stepper.search.breaking_point() } else { None },
         confirmed: confirmed.is_some(),
-        has_headline: stepper.is_finished()
+        is_comparable: stepper.is_finished()
             && confirmed.is_some()
             && reported.iter().all(|result| is_intact(result)),
         errors: error_counts(&reported),
         limited_by: cause.as_ref().map_or(Bottleneck::None, LimitCause::bottleneck),
         cause,
         steps: stepper.steps.clone(),
-        probes: stepper.probes.clone(),
+        diagnostic_runs: stepper.diagnostic_runs.clone(),
     };
     if !stepper.is_finished() {
         return Conclusion { row, verdict, checks: Vec::new() };
@@ -97,7 +97,7 @@ pub(crate) fn conclude(
 fn is_intact(step: &VariantResult) -> bool {
     step.verdict.status != VerdictStatus::Invalid
         && step.convergence.undelivered_writes == 0
-        && !step.content.has_divergence_or_loss()
+        && !step.consistency.has_divergence_or_loss()
         && !step.verdict.diagnostics().any(|diagnostic| is_sync_behind(&diagnostic.code))
 }
 
@@ -105,8 +105,8 @@ fn error_counts(steps: &[&VariantResult]) -> ErrorCounts {
     let sum = |count: fn(&VariantResult) -> u64| steps.iter().copied().map(count).sum();
     ErrorCounts {
         undelivered: sum(|step| step.convergence.undelivered_writes),
-        lost_keys: sum(|step| step.content.lost_keys.unwrap_or(0)),
-        diverged: sum(|step| step.content.diverged.unwrap_or(0)),
+        lost_keys: sum(|step| step.consistency.lost_keys.unwrap_or(0)),
+        diverged: sum(|step| step.consistency.diverged.unwrap_or(0)),
         false_positives: sum(|step| step.detection.false_positives),
     }
 }
@@ -127,7 +127,10 @@ fn checks(
         let passed = step.and_then(|step| threshold.is_met_by(step)) == Some(true);
         let value = step.and_then(|step| Value::read(metric, step));
         let check = Check::new(row.label(), passed, value, metric.unit);
-        checks.push((threshold.to_string(), Check { few_samples: samples.too_few_for(metric), ..check }));
+        checks.push((
+            threshold.to_string(),
+            Check { insufficient_sample_count: samples.too_few_for(metric), ..check },
+        ));
     }
 
     let rate = row.sustained_writes_per_second;

@@ -62,11 +62,16 @@ impl fmt::Display for StepFailure {
     }
 }
 
-/// Builds the result row for a finished step. `boot` counts cluster boots from 1.
-pub(crate) fn row(step: NextStep, boot: u32, result: &VariantResult, failures: &[StepFailure]) -> LoadStep {
+/// Builds the result row for a finished step. `boot_number` counts cluster boots from 1.
+pub(crate) fn row(
+    step: NextStep,
+    boot_number: u32,
+    result: &VariantResult,
+    failures: &[StepFailure],
+) -> LoadStep {
     let throughput = result.throughput.unwrap_or_default();
     let utilization = &result.utilization;
-    let convergence = &result.convergence.t100_us;
+    let convergence = &result.convergence.reach_all_us;
     let links = [utilization.uplink, utilization.downlink];
     let is_real = result.backend.is_some_and(|backend| !backend.has_virtual_time());
 
@@ -76,10 +81,10 @@ pub(crate) fn row(step: NextStep, boot: u32, result: &VariantResult, failures: &
         passed: failures.is_empty(),
         problems: failures.iter().map(StepFailure::to_string).collect(),
         writes: result.convergence.writes,
-        lost_writes: result.convergence.undelivered_writes,
-        long: step.is_long(),
+        undelivered_writes: result.convergence.undelivered_writes,
+        is_confirmation: step.is_long(),
         seconds: result.measured_seconds,
-        boot,
+        boot_number,
         convergence_p50: percentile(convergence, |summary| summary.p50),
         convergence_p99: percentile(convergence, |summary| summary.p99),
         bandwidth_bytes_per_second: result.bandwidth.wire_bytes_per_node_per_second.mean,
@@ -134,6 +139,6 @@ pub(crate) fn failures(step: NextStep, result: &VariantResult, thresholds: &[Thr
 /// A latency percentile over all writes, including undelivered ones. `None` if there were no writes.
 pub(crate) fn percentile(summary: &Summary, pick: fn(&Summary) -> u64) -> Option<LatencyPercentile> {
     let us = pick(&summary.including_missing());
-    (summary.count > 0 || summary.at_least.is_some())
+    (summary.count > 0 || summary.lower_bounds.is_some())
         .then(|| LatencyPercentile { us, is_lower_bound: summary.is_lower_bound(us) })
 }

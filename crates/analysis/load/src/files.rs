@@ -6,8 +6,10 @@ use std::{
 };
 
 use rumormill_harness::{Error, IN_PROGRESS_LOGS_DIR};
+use rumormill_metrics::SchemaMismatch;
 use rumormill_report::{HTML, MARKDOWN, SUMMARY_CSV};
 use rumormill_sweep::files::{OverwritePolicy, RunDirectory, confined, inventory, result::SCENARIO};
+use serde_json::Value;
 
 use crate::{LoadOutcome, LoadResult};
 
@@ -30,11 +32,18 @@ pub fn find(path: &Path) -> Option<PathBuf> {
 /// Reads a `load.json` file.
 ///
 /// # Errors
-/// If the file can't be read or parsed.
+/// If the file can't be read or parsed, or has a different schema version.
 pub fn read(file: &Path) -> Result<LoadResult, Error> {
     let unreadable =
         |why: String| Error::BadInput(format!("cannot read load test result {}: {why}", file.display()));
     let content = confined::read_file(file).map_err(|error| unreadable(error.to_string()))?;
+    let json: Value = serde_json::from_slice(&content).map_err(|error| unreadable(error.to_string()))?;
+
+    // The first version of the format had no `schema_version`.
+    let version = json["schema_version"].as_u64().unwrap_or(1);
+    SchemaMismatch::check(version, LoadResult::SCHEMA_VERSION)
+        .map_err(|error| unreadable(error.to_string()))?;
+
     serde_json::from_slice(&content).map_err(|error| unreadable(error.to_string()))
 }
 
@@ -61,7 +70,7 @@ impl LoadDirectory {
         let mut replaced = NAMES.iter().map(|name| root.path().join(name));
         if let Some(file) = replaced.find(|file| file.symlink_metadata().is_ok() && !earlier.contains(file)) {
             return Err(Error::BadInput(format!(
-                "cannot overwrite {}, which is not part of an earlier load test\n\
+                "cannot overwrite {}, which is not part of a load test that this version can read\n\
                  hint: move the file, or choose another directory with `--out`",
                 file.display()
             )));
@@ -115,8 +124,9 @@ fn file_names(result: &LoadResult) -> Vec<String> {
     let mut names = NAMES.map(str::to_owned).to_vec();
     for variant in &result.variants {
         // The last boot may have ended before completing a step.
-        let replay_scenarios =
-            variant.steps.last().map_or(0, |step| step.boot.min(BOOTS_MAX)) + variant.probes.len() as u32 + 1;
+        let replay_scenarios = variant.steps.last().map_or(0, |step| step.boot_number.min(BOOTS_MAX))
+            + variant.diagnostic_runs.len() as u32
+            + 1;
         names.extend((1..=replay_scenarios).map(|number| boot_name(&variant.label(), number)));
     }
     names

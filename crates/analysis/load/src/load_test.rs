@@ -59,6 +59,7 @@ impl LoadOutcome {
     pub fn new(first: &LoadTest, invocation: Invocation, registry: &Registry) -> Self {
         let Scenario { name, run, cluster, workload, .. } = &first.experiment.scenario;
         let result = LoadResult {
+            schema_version: LoadResult::SCHEMA_VERSION,
             invocation,
             scenario: name.clone(),
             status: Status::Ok,

@@ -23,6 +23,8 @@ use crate::{Bottleneck, LimitCause};
 /// The result of a load test, saved as `load.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LoadResult {
+    /// The version of the file format, [`Self::SCHEMA_VERSION`].
+    pub schema_version: u32,
     /// When, how and where the test ran.
     #[serde(flatten)]
     pub invocation: Invocation,
@@ -42,7 +44,7 @@ pub struct LoadResult {
     pub thresholds: Vec<ThresholdResult>,
     /// The non-default settings, excluding the write rate.
     pub changed_settings: Vec<String>,
-    /// The warnings at the reported rates, one per code.
+    /// The warnings at the reported rates, one per code and severity.
     pub warnings: Vec<Warning>,
     /// Whether the search completed for every variant. An interrupted test contains only its finished steps.
     pub finished: bool,
@@ -82,12 +84,12 @@ pub struct VariantLoad {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<LimitCause>,
     /// Whether the rate is confirmed, and its steps are complete, lost no data and synced on schedule.
-    pub has_headline: bool,
+    pub is_comparable: bool,
     /// The steps in chronological order.
     pub steps: Vec<LoadStep>,
     /// The diagnostic runs that identified the cause. Virtual time only.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub probes: Vec<Probe>,
+    pub diagnostic_runs: Vec<Probe>,
 }
 
 /// Counts of lost or wrong data, summed over the steps at one rate.
@@ -148,13 +150,13 @@ pub struct LoadStep {
     pub writes: u64,
     /// Writes that had not reached every node by the end of the cool-down.
     #[serde(default)]
-    pub lost_writes: u64,
+    pub undelivered_writes: u64,
     /// Whether this is a long step, which confirms a rate and includes the scenario's faults.
-    pub long: bool,
+    pub is_confirmation: bool,
     /// Duration of the measured phase.
     pub seconds: f64,
     /// The cluster boot in which the step ran, counted from 1.
-    pub boot: u32,
+    pub boot_number: u32,
     /// The median convergence latency. Absent if no writes were issued.
     pub convergence_p50: Option<LatencyPercentile>,
     /// The p99 convergence latency.
@@ -195,6 +197,9 @@ impl fmt::Display for LatencyPercentile {
 impl LoadResult {
     /// The result's file name.
     pub const NAME: &str = "load.json";
+
+    /// Increases when a release renames or removes a field, or changes its unit.
+    pub const SCHEMA_VERSION: u32 = 2;
 
     /// The chart's file name.
     pub const CHART: &str = "load.svg";

@@ -41,7 +41,7 @@ pub(crate) struct StepRunner {
     /// Whether the last measurement is the last of `steps`, rather than a probe or an invalidated step.
     ended_with_step: bool,
     failed_steps: Vec<FailedStep>,
-    pub(crate) probes: Vec<Probe>,
+    pub(crate) diagnostic_runs: Vec<Probe>,
     /// One scenario per cluster start, which replays the steps that ran on that cluster.
     pub(crate) replay_scenarios: Vec<ReplayScenario>,
     /// One reason for each failed step that a harness or machine problem invalidated.
@@ -71,7 +71,7 @@ impl StepRunner {
             latency: Duration::ZERO,
             steps: Vec::new(),
             failed_steps: Vec::new(),
-            probes: Vec::new(),
+            diagnostic_runs: Vec::new(),
             replay_scenarios: Vec::new(),
             results: Vec::new(),
             ended_with_step: false,
@@ -103,7 +103,7 @@ impl StepRunner {
 
     /// Why the lowest failing step failed. `None` if no step failed or more probes are needed.
     pub(crate) fn cause(&self) -> Option<LimitCause> {
-        if let Diagnosis::Found(cause) = self.lowest_failed()?.diagnose(&self.probes) {
+        if let Diagnosis::Found(cause) = self.lowest_failed()?.diagnose(&self.diagnostic_runs) {
             Some(cause)
         } else {
             None
@@ -136,7 +136,9 @@ impl StepRunner {
         }
 
         let failed = self.lowest_failed()?;
-        let Diagnosis::NeedsProbe(scaled_resource, rate) = failed.diagnose(&self.probes) else { return None };
+        let Diagnosis::NeedsProbe(scaled_resource, rate) = failed.diagnose(&self.diagnostic_runs) else {
+            return None;
+        };
         let mut scenario = with_scaled_resource(&failed.scenario, scaled_resource);
         scenario.workload.writes_per_second = rate;
         Some(Trial {
@@ -160,10 +162,10 @@ impl StepRunner {
 
         if let Some(scaled_resource) = scaled_resource {
             // Extra resources only relieve overload, so a probe ignores other failures.
-            self.probes.push(Probe {
+            self.diagnostic_runs.push(Probe {
                 scaled_resource,
                 offered_per_second: step.rate,
-                convergence_p50_us: result.convergence.t100_us.including_missing().p50,
+                convergence_p50_us: result.convergence.reach_all_us.including_missing().p50,
                 passed: !failures.iter().any(StepFailure::is_overload),
             });
             return false;
@@ -203,7 +205,7 @@ impl StepRunner {
     }
 
     fn note_latency(&mut self, result: &VariantResult) {
-        if let Some(p99) = percentile(&result.convergence.t100_us, |summary| summary.p99) {
+        if let Some(p99) = percentile(&result.convergence.reach_all_us, |summary| summary.p99) {
             self.latency = Duration::from_micros(p99.us);
         }
     }

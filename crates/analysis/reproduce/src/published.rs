@@ -35,12 +35,12 @@ pub struct Paper {
     /// The table, figure or section with the values.
     pub section: String,
     /// The publication's URL.
-    pub link: String,
+    pub url: String,
     /// The Cargo feature that the protocol requires.
     pub feature: Option<String>,
     /// Our assumptions about settings that the publication doesn't specify.
     #[serde(default)]
-    pub open: Vec<String>,
+    pub assumptions: Vec<String>,
     /// The published values.
     pub published: Vec<PublishedValue>,
 }
@@ -62,9 +62,9 @@ pub struct PublishedValue {
     /// The accepted deviation, relative to the published value.
     tolerance: Option<f64>,
     /// The value we expect to measure, if it is outside the tolerance for a known reason.
-    here: Option<Value>,
-    /// The justification for `here`, or for a tolerance above 10%.
-    because: Option<String>,
+    expected: Option<Value>,
+    /// The justification for `expected`, or for a tolerance above 10%.
+    deviation_reason: Option<String>,
 }
 
 /// A published value compared with our measurement.
@@ -77,7 +77,7 @@ pub struct Comparison {
     measured: String,
     interval: String,
     verdict: String,
-    because: Option<String>,
+    deviation_reason: Option<String>,
     /// Whether the measured value agrees.
     pub agreement: Agreement,
 }
@@ -158,22 +158,22 @@ impl PublishedValue {
         let unit = if self.relative_to.is_some() { Unit::Fraction } else { metric.unit };
         let target = self.target(unit)?;
         let tolerance = self.tolerance.unwrap_or(TOLERANCE);
-        let here = self.here.as_ref().map(|here| parse(here, unit)).transpose()?;
-        if tolerance > TOLERANCE && self.because.is_none() {
+        let expected = self.expected.as_ref().map(|expected| parse(expected, unit)).transpose()?;
+        if tolerance > TOLERANCE && self.deviation_reason.is_none() {
             bail!(
-                "a tolerance of {} exceeds the default\nhint: justify it in `because`",
+                "a tolerance of {} exceeds the default\nhint: justify it in `deviation_reason`",
                 units::percent(tolerance)
             );
         }
-        if here.is_some() && self.because.is_none() {
-            bail!("`here` is set without a reason\nhint: explain the difference in `because`");
+        if expected.is_some() && self.deviation_reason.is_none() {
+            bail!("`expected` is set without a reason\nhint: explain the difference in `deviation_reason`");
         }
 
         let measured = self.measured_estimate(summary, &metric);
         let meets = |target: Target| measured.is_some_and(|measured| target.is_met_by(&measured, tolerance));
         let agreement = if meets(target) {
             Agreement::Within
-        } else if here.is_some_and(|here| meets(Target::Near(here))) {
+        } else if expected.is_some_and(|expected| meets(Target::Near(expected))) {
             Agreement::Explained
         } else {
             Agreement::Outside
@@ -202,7 +202,7 @@ impl PublishedValue {
             measured: measured.map_or_else(|| NO_VALUE.to_owned(), |measured| measured.format_mean(unit)),
             interval: measured.and_then(|measured| measured.format_interval(unit)).unwrap_or_default(),
             verdict,
-            because: if is_within_default_tolerance { None } else { self.because.clone() },
+            deviation_reason: if is_within_default_tolerance { None } else { self.deviation_reason.clone() },
             agreement,
         })
     }
@@ -294,14 +294,14 @@ impl Reproduction {
         }
 
         let mut text = paragraph(&format!("{name}: "), &paper.finding);
-        text += &paragraph("", &format!("{}, {}. {}", paper.source, paper.section, paper.link));
+        text += &paragraph("", &format!("{}, {}. {}", paper.source, paper.section, paper.url));
         text += &format!("\n{}\n", terminal::table(&table, rumormill_protocol::text::WIDTH));
 
         for reason in reasons(comparisons) {
             text += &paragraph("Deviation: ", &reason);
         }
-        for open in &paper.open {
-            text += &paragraph("Assumption: ", open);
+        for assumption in &paper.assumptions {
+            text += &paragraph("Assumption: ", assumption);
         }
         text
     }
@@ -311,8 +311,8 @@ impl Reproduction {
         let Self { name, paper, comparisons, .. } = self;
         let mut text = format!("## {}\n\n{}\n\n", escape(name), escape(&paper.finding));
         // Remove characters that would end the Markdown link. A valid URL has none of them.
-        let link = paper.link.replace(|c: char| !c.is_ascii_graphic() || "<>()\"".contains(c), "");
-        text += &format!("Source: [{}]({link}), {}.\n\n", escape(&paper.source), escape(&paper.section));
+        let url = paper.url.replace(|c: char| !c.is_ascii_graphic() || "<>()\"".contains(c), "");
+        text += &format!("Source: [{}]({url}), {}.\n\n", escape(&paper.source), escape(&paper.section));
 
         let mut table = Table::new("", COLUMNS);
         for comparison in comparisons {
@@ -323,8 +323,8 @@ impl Reproduction {
         for reason in reasons(comparisons) {
             text += &format!("- Deviation: {}\n", escape(&reason));
         }
-        for open in &paper.open {
-            text += &format!("- Assumption: {}\n", escape(open));
+        for assumption in &paper.assumptions {
+            text += &format!("- Assumption: {}\n", escape(assumption));
         }
         text.trim_end().to_owned() + "\n"
     }
@@ -381,17 +381,17 @@ impl Comparison {
 fn reasons(comparisons: &[Comparison]) -> Vec<String> {
     let mut reasons: Vec<(&String, Vec<String>)> = Vec::new();
     for comparison in comparisons {
-        let Some(because) = &comparison.because else { continue };
-        match reasons.iter_mut().find(|(known, _)| *known == because) {
+        let Some(reason) = &comparison.deviation_reason else { continue };
+        match reasons.iter_mut().find(|(known, _)| *known == reason) {
             Some((_, names)) => names.push(comparison.name()),
-            None => reasons.push((because, vec![comparison.name()])),
+            None => reasons.push((reason, vec![comparison.name()])),
         }
     }
 
     let mut texts = Vec::new();
-    for (because, names) in reasons {
+    for (reason, names) in reasons {
         let subject = if names.len() > 2 { format!("{} values", names.len()) } else { list(&names) };
-        texts.push(format!("{subject}: {because}"));
+        texts.push(format!("{subject}: {reason}"));
     }
     texts
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use rumormill_harness::Error;
 use rumormill_metrics::Measurement;
+use rumormill_protocol::HINT_SEPARATOR;
 use rumormill_report::{Report, Summary, read_histograms, summary::Point};
 use rumormill_sweep::files::{
     confined,
@@ -129,11 +130,13 @@ fn read_summary(result_dir: &Path) -> Result<Option<Summary>, Error> {
 
 fn read_run(file: &Path) -> Result<Measurement, Error> {
     result::read(file).map_err(|problem| {
-        Error::BadInput(format!(
-            "{}: {problem}\n\
-             hint: expected a result directory or one of its runs; `rumormill report` lists those in runs/",
-            file.display()
-        ))
+        let mut message = format!("{}: {problem}", file.display());
+        if !message.contains(HINT_SEPARATOR) {
+            message += HINT_SEPARATOR;
+            message +=
+                "expected a result directory or one of its runs; `rumormill report` lists those in runs/";
+        }
+        Error::BadInput(message)
     })
 }
 

@@ -50,7 +50,7 @@ fn report(settings: &EpidemicSettings, nodes: u32, trajectories: &[Trajectory]) 
     let (complete, complete_error) = mean(&complete);
 
     let mut theory = theory(settings, nodes);
-    theory.residue_of_traffic = (stops && spread == Spread::Push).then(|| (-traffic).exp());
+    theory.residue_predicted_from_traffic = (stops && spread == Spread::Push).then(|| (-traffic).exp());
 
     EpidemicResult {
         spread: spread.name().to_owned(),
@@ -73,12 +73,12 @@ fn report(settings: &EpidemicSettings, nodes: u32, trajectories: &[Trajectory]) 
         copies_per_node,
         residue,
         traffic,
-        complete: Some(complete),
+        fully_informed_fraction: Some(complete),
         standard_errors: StandardErrors {
             copies_per_node: copies_error,
             residue: residue_error,
             traffic: traffic_error,
-            complete: complete_error,
+            fully_informed_fraction: complete_error,
         },
         theory,
     }
@@ -122,6 +122,6 @@ fn theory(settings: &EpidemicSettings, nodes: u32) -> EpidemicTheory {
         rounds_formula: theory.reached_formula.map(str::to_owned),
         residue: theory.residue,
         residue_formula: theory.residue_formula.map(str::to_owned),
-        residue_of_traffic: None,
+        residue_predicted_from_traffic: None,
     }
 }

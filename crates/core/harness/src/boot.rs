@@ -236,11 +236,11 @@ impl<'a> BootProgress<'a> {
         let wire_bytes = sample.sent.wire_bytes(self.ip);
         let report = &mut *self.report;
         report.nodes_up = nodes_up;
-        report.known_pairs = sample.nodes[..nodes].iter().map(|node| node.alive as u64).sum();
+        report.live_member_entries = sample.nodes[..nodes].iter().map(|node| node.alive as u64).sum();
         report.seconds = (now - self.began_at).as_secs_f64();
         report.discovery_us = self.discovery_latency.summary();
         report.wire_bytes = wire_bytes;
-        report.by_cause_bytes = bytes_by_category(&sample.sent, self.ip);
+        report.by_category_bytes = bytes_by_category(&sample.sent, self.ip);
         report.wire_bytes_per_node = if nodes > 0 { wire_bytes as f64 / nodes as f64 } else { 0.0 };
     }
 

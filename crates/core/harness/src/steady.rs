@@ -47,7 +47,7 @@ pub(crate) fn wait_until_steady(
         report.settle_seconds = (cluster.now() - began).as_secs_f64();
         if let Some(before) = last.replace(window_bytes) {
             let change = relative_change(before, window_bytes);
-            report.last_change = Some(change);
+            report.final_traffic_change_fraction = Some(change);
             if change <= CHANGE_MAX || before.max(window_bytes) < tiny {
                 return Ok(true);
             }

@@ -60,7 +60,7 @@ pub struct Bandwidth {
     ///
     /// `quic-overhead` is the remainder: headers, authentication tags and retransmissions. If packets are
     /// still queued behind `network.rate`, the bytes sent are split in proportion to the bytes offered.
-    pub by_cause_bytes_per_node_per_second: BTreeMap<String, f64>,
+    pub by_category_bytes_per_node_per_second: BTreeMap<String, f64>,
     /// The bytes on the wire that TCP carried. Absent for protocols on QUIC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tcp_bytes_per_node_per_second: Option<f64>,
@@ -176,7 +176,7 @@ impl Bandwidth {
         Self {
             wire_bytes_per_node_per_second: NodeDistribution { mean: layers.wire, ..over_nodes },
             layers_bytes_per_node_per_second: layers,
-            by_cause_bytes_per_node_per_second: wire_bytes_by_category(&total, ip)
+            by_category_bytes_per_node_per_second: wire_bytes_by_category(&total, ip)
                 .map(|(category, bytes)| (category.to_owned(), rate(bytes as f64)))
                 .collect(),
             tcp_bytes_per_node_per_second: (total.tcp_packets > 0)
@@ -194,7 +194,7 @@ impl Bandwidth {
     /// The fraction of wire bytes spent on handshakes.
     pub fn handshake_fraction(&self) -> f64 {
         let wire = self.wire_bytes_per_node_per_second.mean;
-        let handshakes = self.by_cause_bytes_per_node_per_second.get(HANDSHAKE).copied().unwrap_or(0.0);
+        let handshakes = self.by_category_bytes_per_node_per_second.get(HANDSHAKE).copied().unwrap_or(0.0);
         if wire > 0.0 { handshakes / wire } else { 0.0 }
     }
 
@@ -355,11 +355,11 @@ pub const DROPPED: MetricSpec = MetricDefaults { group: MetricGroup::Transport, 
     .named("dropped", "Messages dropped")
     .one(field!(transport.messages_dropped), Count, Lower, Full);
 
-/// The catalog entry for `checks_per_period`.
+/// The catalog entry for `liveness_checks_per_period`.
 #[rustfmt::skip]
 pub const LIVENESS_CHECKS: MetricSpec = DEFAULTS
     .named("checks", "Liveness checks per period, cluster-wide")
-    .one(field!(checks_per_period), Plain, Neither, Full);
+    .one(field!(liveness_checks_per_period), Plain, Neither, Full);
 
 /// The catalog entry for `bandwidth.layers_bytes_per_node_per_second.payload`.
 #[rustfmt::skip]
@@ -418,11 +418,11 @@ pub(crate) fn by_layer() -> Section {
 
 /// The per-category metrics that occur in `variants`.
 pub(crate) fn by_category(variants: &[VariantResult]) -> Section {
-    Section::new("Bandwidth by cause").with(category_metrics(variants))
+    Section::new("Bandwidth by category").with(category_metrics(variants))
 }
 
 /// The JSON path of the per-category map.
-const BY_CATEGORY: &str = "bandwidth.by_cause_bytes_per_node_per_second";
+const BY_CATEGORY: &str = "bandwidth.by_category_bytes_per_node_per_second";
 
 /// Prefix of the short names of bytes by category, as in `bandwidth-for-delta`.
 pub(crate) const CATEGORY_PREFIX: &str = "bandwidth-for-";
@@ -448,7 +448,7 @@ fn fractions(variants: &[VariantResult]) -> Vec<(&str, f64)> {
     for VariantResult { bandwidth, .. } in variants {
         let wire = bandwidth.wire_bytes_per_node_per_second.mean;
         let wire = if wire > 0.0 { wire } else { f64::INFINITY };
-        for (category, bytes) in &bandwidth.by_cause_bytes_per_node_per_second {
+        for (category, bytes) in &bandwidth.by_category_bytes_per_node_per_second {
             let largest = fractions.entry(category).or_default();
             *largest = largest.max(bytes.abs() / wire);
         }
@@ -478,7 +478,7 @@ pub(crate) fn for_category(category: &str, fraction: f64) -> Metric {
 
     let category = category.to_owned();
     spec.metric(DEFAULTS, move |variant| {
-        variant.bandwidth.by_cause_bytes_per_node_per_second.get(&category)?.read(None)
+        variant.bandwidth.by_category_bytes_per_node_per_second.get(&category)?.read(None)
     })
 }
 
@@ -521,7 +521,7 @@ mod tests {
 
         let only_tcp = TrafficCounters { quic_bytes: 284, packets: 4, udp_wire_bytes: 0, ..counters };
         let bandwidth = Bandwidth::from_counters_by_node(&[only_tcp], &[1.0], IpVersion::V4);
-        let categories = bandwidth.by_cause_bytes_per_node_per_second;
+        let categories = bandwidth.by_category_bytes_per_node_per_second;
         assert_eq!(PROGRAM_CATEGORIES.map(|category| categories[category]), [0.0, 396.0, 0.0]);
     }
 
@@ -550,7 +550,7 @@ mod tests {
         assert_eq!(sum, i128::from(counters.wire_bytes(IpVersion::V4)));
 
         let bandwidth = Bandwidth::from_counters_by_node(&[counters], &[1.0], IpVersion::V4);
-        let categories = &bandwidth.by_cause_bytes_per_node_per_second;
+        let categories = &bandwidth.by_category_bytes_per_node_per_second;
         assert_eq!(categories.values().sum::<f64>(), bandwidth.layers_bytes_per_node_per_second.wire);
         assert_eq!(categories["probe"], 7.0 * 80.0);
         assert_eq!(categories["delta"], 13.0 * 80.0);

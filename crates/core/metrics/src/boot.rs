@@ -26,7 +26,7 @@ pub struct BootResult {
     /// Nodes that were up at the end of the boot: they knew all members and had their connections.
     pub nodes_up: u64,
     /// The sum of all nodes' live member counts, including themselves. A complete boot has nodes² pairs.
-    pub known_pairs: u64,
+    pub live_member_entries: u64,
     /// Time from the first command until all nodes were up, or until the boot timed out.
     pub seconds: f64,
     /// Time until each node first saw all members alive. Real nodes record it exactly, while simulated nodes
@@ -37,12 +37,12 @@ pub struct BootResult {
     /// Bytes on the wire that the whole cluster sent in the boot, divided by the number of nodes.
     pub wire_bytes_per_node: f64,
     /// The bytes of the whole cluster by category. Categories without bytes are omitted.
-    pub by_cause_bytes: BTreeMap<String, u64>,
+    pub by_category_bytes: BTreeMap<String, u64>,
     /// Time until traffic was steady.
     pub settle_seconds: f64,
     /// The relative change in traffic between the last two windows before the warm-up. Absent if there were
     /// fewer than two.
-    pub last_change: Option<f64>,
+    pub final_traffic_change_fraction: Option<f64>,
 }
 
 /// These metrics may be missing from an interrupted run.

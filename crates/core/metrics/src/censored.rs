@@ -45,16 +45,16 @@ impl CensoredHistogram {
     /// The summary for a result.
     pub fn summary(&self) -> Summary {
         let missing = self.censored.count();
-        let at_least = (missing > 0).then(|| {
+        let lower_bounds = (missing > 0).then(|| {
             let all = self.at_least();
             let Summary { p50, p90, p99, p999, max, .. } = all.summary();
             let from = PERCENTILES.into_iter().find(|fraction| self.is_lower_bound(&all, *fraction));
             let from = from.map_or(max, |fraction| all.counts().value_at_quantile(fraction));
-            LowerBounds { missing, from: from.min(MAX_US), p50, p90, p99, p999, max }
+            LowerBounds { missing, censored_from: from.min(MAX_US), p50, p90, p99, p999, max }
         });
 
         let observed = self.observed.summary();
-        Summary { at_least: at_least.or(observed.at_least), ..observed }
+        Summary { lower_bounds: lower_bounds.or(observed.lower_bounds), ..observed }
     }
 
     /// Whether censored samples could raise this percentile.
@@ -101,7 +101,7 @@ mod tests {
 
         let summary = histogram.summary();
         let all = histogram.summary().including_missing();
-        assert_eq!((summary.count, summary.at_least.map(|all| all.missing)), (4, Some(6)));
+        assert_eq!((summary.count, summary.lower_bounds.map(|all| all.missing)), (4, Some(6)));
         assert!(is_about(all.p50, 30), "{summary:?}");
         assert!(is_about(all.max, 30), "{summary:?}");
         assert!(summary.is_lower_bound(all.p50));
@@ -109,7 +109,7 @@ mod tests {
 
         let observed = histogram.into_observed().summary();
         assert_eq!(
-            Summary { at_least: None, ..summary },
+            Summary { lower_bounds: None, ..summary },
             observed,
             "the other values are those of the observed samples"
         );

@@ -36,7 +36,7 @@ pub struct Churn {
     pub leave_propagation_us: Summary,
     /// Catch-up time: how long each new or restarted node took to receive the data that existed when it
     /// started. Empty if there was none, or if the protocol doesn't store writes.
-    pub data_us: Summary,
+    pub catch_up_us: Summary,
     /// Temporary stops, caused by a `restart` fault or a `leave` fault with `for`.
     pub restarts: u64,
     /// Restarts during which the node was declared dead. Two stops count as one if the node hadn't fully
@@ -46,13 +46,13 @@ pub struct Churn {
     pub restart_dead_us: Summary,
     /// Perceived downtime of each restart that others noticed: from when the first live node considers the
     /// node dead or left until it is back up and none does.
-    pub restart_missing_us: Summary,
+    pub perceived_downtime_us: Summary,
 }
 
 impl Churn {
     /// Whether no node joined, left or restarted.
     pub const fn is_empty(&self) -> bool {
-        let no_data = self.data_us.count == 0 && self.data_us.at_least.is_none();
+        let no_data = self.catch_up_us.count == 0 && self.catch_up_us.lower_bounds.is_none();
         self.joined == 0 && self.left == 0 && self.restarts == 0 && no_data
     }
 }
@@ -75,10 +75,10 @@ pub const RESTART_DEAD: DistributionSpec = DEFAULTS.named("restart-dead", "Resta
     Compared,
 );
 
-/// The catalog entry for `churn.restart_missing_us`.
+/// The catalog entry for `churn.perceived_downtime_us`.
 pub const RESTART_MISSING: DistributionSpec = DEFAULTS
     .named("restart-missing", "Perceived restart downtime")
-    .times(field!(churn.restart_missing_us), Matrix, Compared)
+    .times(field!(churn.perceived_downtime_us), Matrix, Compared)
     .measuring_outages()
     .not_compared();
 
@@ -92,9 +92,9 @@ pub const JOIN_DISCOVERY: DistributionSpec = DEFAULTS
     .named("join-discovery", "Member discovery time after a join")
     .times(field!(churn.join_discovery_us), Compared, Full);
 
-/// The catalog entry for `churn.data_us`.
+/// The catalog entry for `churn.catch_up_us`.
 pub const CATCH_UP: DistributionSpec =
-    DEFAULTS.named("data", "Catch-up time").times(field!(churn.data_us), Compared, Compared);
+    DEFAULTS.named("data", "Catch-up time").times(field!(churn.catch_up_us), Compared, Compared);
 
 /// The catalog entry for `churn.leave_propagation_us`.
 pub const LEAVE_PROPAGATION: DistributionSpec = DEFAULTS

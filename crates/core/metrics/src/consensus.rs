@@ -29,11 +29,11 @@ pub struct ConsensusResult {
     /// was up for the whole run.
     pub agreement_us: Summary,
     /// For each slot, the time until the first node decided a value.
-    pub first_us: Summary,
+    pub first_decision_us: Summary,
     /// Slots with more than one decided value, whether at different nodes or the same one.
     pub conflicting_decisions: u64,
     /// Slots for which no node decided a value, grouped by reason.
-    pub open: Vec<OpenSlots>,
+    pub undecided: Vec<OpenSlots>,
 }
 
 /// Slots that stayed open for the same reason.
@@ -69,10 +69,10 @@ pub const AGREEMENT: DistributionSpec = DEFAULTS.named("decision", "Decision lat
     Full,
 );
 
-/// The catalog entry for `consensus.first_us`.
+/// The catalog entry for `consensus.first_decision_us`.
 pub const FIRST_DECISION: DistributionSpec = DEFAULTS
     .named("decision-first", "Decision latency (first node)")
-    .times(field!(consensus?.first_us), Full, Full);
+    .times(field!(consensus?.first_decision_us), Full, Full);
 
 /// This group's metrics, in display order.
 #[rustfmt::skip]

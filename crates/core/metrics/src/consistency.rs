@@ -17,7 +17,7 @@ pub(crate) use collector::{ConsistencyCollector, nodes_differ};
 
 /// The result of comparing all live nodes' keys and values at the end of the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "ContentResult"))]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ConsistencyResult {
     /// Live nodes whose state differs from the most common one, or that missed the last write of a live
     /// writer. `null` if not checked.
@@ -58,13 +58,13 @@ impl ConsistencyResult {
 
 const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Consistency, MeasurementKind::Times);
 
-/// The catalog entry for `content.diverged`.
+/// The catalog entry for `consistency.diverged`.
 pub const DIVERGED: MetricSpec =
-    DEFAULTS.named("diverged", "Diverged nodes").one(field!(content.diverged), Count, Lower, Listed);
+    DEFAULTS.named("diverged", "Diverged nodes").one(field!(consistency.diverged), Count, Lower, Listed);
 
-/// The catalog entry for `content.lost_keys`.
+/// The catalog entry for `consistency.lost_keys`.
 pub const LOST_KEYS: MetricSpec =
-    DEFAULTS.named("lost-keys", "Lost keys").one(field!(content.lost_keys), Count, Lower, Listed);
+    DEFAULTS.named("lost-keys", "Lost keys").one(field!(consistency.lost_keys), Count, Lower, Listed);
 
 /// This group's metrics, in display order.
 pub(crate) fn section() -> Section {

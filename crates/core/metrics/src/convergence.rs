@@ -31,24 +31,24 @@ pub(crate) use staleness::StalenessCollector;
 pub struct Convergence {
     /// Writes issued during the measured phase.
     pub writes: u64,
-    /// Expected deliveries, one per write per receiver. Equals the count of `pairs_us` if every write reached
-    /// every node. New and restarted nodes count once they have caught up.
+    /// Expected deliveries, one per write per receiver. Equals the count of `delivery_latency_us` if every
+    /// write reached every node. New and restarted nodes count once they have caught up.
     pub expected_deliveries: u64,
     /// Delivery latency, with one sample per write per live node that applied it.
-    pub pairs_us: Summary,
+    pub delivery_latency_us: Summary,
     /// For each write, the time until half of the live nodes had it.
-    pub t50_us: Summary,
+    pub reach_50_us: Summary,
     /// For each write, the time until 90% of the live nodes had it.
-    pub t90_us: Summary,
+    pub reach_90_us: Summary,
     /// For each write, the time until 95% of the live nodes had it.
-    pub t95_us: Summary,
+    pub reach_95_us: Summary,
     /// For each write, the time until 99% of the live nodes had it.
-    pub t99_us: Summary,
+    pub reach_99_us: Summary,
     /// Convergence latency: for each write, the time until all live nodes had it.
-    pub t100_us: Summary,
+    pub reach_all_us: Summary,
     /// Mean hop count to the last node, over writes that reached all nodes. Simulator only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_hops: Option<f64>,
+    pub hops_to_last_node: Option<f64>,
     /// A breakdown of the convergence latency. Absent if the backend can't provide it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub critical_path: Option<CriticalPath>,
@@ -70,10 +70,10 @@ pub struct Convergence {
     /// Deliveries that a live node later lost, during or after the measured phase. Absent if nodes don't
     /// report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub disappeared: Option<u64>,
-    /// The subset of `disappeared` where no fault affected the writer or the receiver.
+    pub deliveries_lost_later: Option<u64>,
+    /// The subset of `deliveries_lost_later` where no fault affected the writer or the receiver.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub disappeared_of_healthy: Option<u64>,
+    pub deliveries_lost_later_between_healthy: Option<u64>,
     /// Writes and deletes that were scheduled in the measured phase, but rejected by their nodes.
     pub rejected_writes: u64,
     /// Writes that were scheduled during the measured phase but never issued because the writer was down or
@@ -111,10 +111,10 @@ pub struct ConvergenceWindow {
     pub reliability: f64,
     /// Median time until 95% of the live nodes had a write. Absent if no write reached as many.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub t95_us: Option<u64>,
+    pub reach_95_us: Option<u64>,
     /// Mean hop count to the last node. Simulator only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_hops: Option<f64>,
+    pub hops_to_last_node: Option<f64>,
     /// `duplicates_per_write` of `bandwidth`, for the tenth of the measured phase that contains this window.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duplicates_per_write: Option<f64>,
@@ -132,15 +132,15 @@ pub const WRITES: MetricSpec = DEFAULTS
     .one(field!(convergence.writes), Count, Neither, Compared)
     .basis(MeasurementKind::Facts);
 
-/// The catalog entry for `convergence.pairs_us`.
+/// The catalog entry for `convergence.delivery_latency_us`.
 pub const DELIVERY: DistributionSpec = DEFAULTS
     .named("delivery", "Delivery latency (per node)")
-    .times(field!(convergence.pairs_us), Compared, Compared)
+    .times(field!(convergence.delivery_latency_us), Compared, Compared)
     .with_histogram();
 
-/// The mean of `convergence.t100_us`.
+/// The mean of `convergence.reach_all_us`.
 pub const TIME_TO_ALL_MEAN: MetricSpec = DEFAULTS.named("convergence-mean", "Convergence latency, mean").one(
-    field!(convergence.t100_us).at(Mean),
+    field!(convergence.reach_all_us).at(Mean),
     Micros,
     Lower,
     Full,
@@ -151,34 +151,34 @@ pub const LOWEST_RELIABILITY: MetricSpec = DEFAULTS
     .named("reliability-min", "Reliability, worst of 50 windows")
     .one(field!(convergence.min_reliability), Fraction, Higher, Full);
 
-/// The catalog entry for `convergence.t50_us`.
+/// The catalog entry for `convergence.reach_50_us`.
 pub const TIME_TO_50_PERCENT: DistributionSpec = DEFAULTS
     .named("convergence-50", "Time to reach 50% of nodes")
-    .times(field!(convergence.t50_us), Compared, Full)
+    .times(field!(convergence.reach_50_us), Compared, Full)
     .with_histogram();
 
-/// The catalog entry for `convergence.t90_us`.
+/// The catalog entry for `convergence.reach_90_us`.
 pub const TIME_TO_90_PERCENT: DistributionSpec = DEFAULTS
     .named("convergence-90", "Time to reach 90% of nodes")
-    .times(field!(convergence.t90_us), Full, Full)
+    .times(field!(convergence.reach_90_us), Full, Full)
     .with_histogram();
 
-/// The catalog entry for `convergence.t95_us`.
+/// The catalog entry for `convergence.reach_95_us`.
 pub const TIME_TO_95_PERCENT: DistributionSpec = DEFAULTS
     .named("convergence-95", "Time to reach 95% of nodes")
-    .times(field!(convergence.t95_us), Listed, Listed)
+    .times(field!(convergence.reach_95_us), Listed, Listed)
     .with_histogram();
 
-/// The catalog entry for `convergence.t99_us`.
+/// The catalog entry for `convergence.reach_99_us`.
 pub const TIME_TO_99_PERCENT: DistributionSpec = DEFAULTS
     .named("convergence-99", "Time to reach 99% of nodes")
-    .times(field!(convergence.t99_us), Compared, Full)
+    .times(field!(convergence.reach_99_us), Compared, Full)
     .with_histogram();
 
-/// The catalog entry for `convergence.t100_us`.
+/// The catalog entry for `convergence.reach_all_us`.
 pub const TIME_TO_ALL: DistributionSpec = DEFAULTS
     .named("convergence", "Convergence latency")
-    .times(field!(convergence.t100_us), Matrix, Compared)
+    .times(field!(convergence.reach_all_us), Matrix, Compared)
     .with_histogram();
 
 /// The catalog entry for `convergence.undelivered_writes`.
@@ -207,7 +207,7 @@ pub(crate) fn section() -> Section {
         .with(WRITES)
         .with(DELIVERY)
         .with(DEFAULTS.named("delivery-mean", "Delivery latency (per node), mean")
-            .one(field!(convergence.pairs_us).at(Mean), Micros, Lower, Listed))
+            .one(field!(convergence.delivery_latency_us).at(Mean), Micros, Lower, Listed))
         .with(DEFAULTS.named("reliability", "Reliability (live nodes reached)")
             .one(field!(convergence.reliability), Fraction, Higher, Listed))
         .with(LOWEST_RELIABILITY)
@@ -218,7 +218,7 @@ pub(crate) fn section() -> Section {
         .with(TIME_TO_ALL)
         .with(TIME_TO_ALL_MEAN)
         .with(DEFAULTS.named("hops", "Hops to the last node, mean")
-            .one(field!(convergence.last_hops), Precise, Lower, Compared))
+            .one(field!(convergence.hops_to_last_node), Precise, Lower, Compared))
         .with(DEFAULTS.named("critical-path-propagation", "Critical path: propagation, mean")
             .one(field!(convergence.critical_path?.propagation_us), Micros, Lower, Full))
         .with(DEFAULTS.named("critical-path-queueing", "Critical path: queueing, mean")
@@ -231,9 +231,9 @@ pub(crate) fn section() -> Section {
         .with(DEFAULTS.named("undelivered-new", "Deliveries missed by new nodes")
             .one(field!(convergence.missed_by_new_nodes), Count, Lower, Compared))
         .with(DEFAULTS.named("disappeared", "Deliveries later lost")
-            .one(field!(convergence.disappeared), Count, Lower, Compared))
+            .one(field!(convergence.deliveries_lost_later), Count, Lower, Compared))
         .with(DEFAULTS.named("disappeared-healthy", "Deliveries later lost, healthy nodes only")
-            .one(field!(convergence.disappeared_of_healthy), Count, Lower, Full))
+            .one(field!(convergence.deliveries_lost_later_between_healthy), Count, Lower, Full))
         .with(DEFAULTS.named("rejected-writes", "Rejected writes")
             .one(field!(convergence.rejected_writes), Count, Lower, Full))
         .with(UNISSUED)

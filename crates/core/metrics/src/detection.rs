@@ -40,13 +40,13 @@ pub struct Detection {
     /// For each failure, the time until the first live node declared it dead.
     pub first_dead_us: Summary,
     /// For each failure, the time until half of the live nodes had declared it dead.
-    pub half_dead_us: Summary,
+    pub detected_50_us: Summary,
     /// For each failure, the time until 99% of the live nodes had declared it dead.
-    pub most_dead_us: Summary,
+    pub detected_99_us: Summary,
     /// For each failure, the time until all live nodes had declared it dead.
     pub all_dead_us: Summary,
     /// For each live node and each failure that it detected, the time until it declared the failed node dead.
-    pub pairs_us: Summary,
+    pub detection_latency_us: Summary,
     /// Failures that at least one live node had not declared dead at the end.
     pub undetected: u64,
     /// How often a live node was suspected. Overlapping suspicions of several observers count once. If one of
@@ -69,17 +69,17 @@ pub struct Detection {
     pub false_positives_of_healthy_at_healthy: u64,
     /// The longest `detected_50_us` of the partitions. Absent if there were none, or if one was not noticed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub partition_50_us: Option<u64>,
+    pub partition_detected_50_us: Option<u64>,
     /// The longest `detected_99_us` of the partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub partition_99_us: Option<u64>,
+    pub partition_detected_99_us: Option<u64>,
     /// The longest `detected_us` of the partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub partition_us: Option<u64>,
-    /// The longest `no_false_positive_us` of the faults. Absent if no fault ended, or if a live node was
-    /// considered dead when the run ended.
+    pub partition_detected_us: Option<u64>,
+    /// The longest `false_positives_cleared_us` of the faults. Absent if no fault ended, or if a live node
+    /// was considered dead when the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub no_false_positive_us: Option<u64>,
+    pub false_positives_cleared_us: Option<u64>,
     /// The longest `healed_95_us` of the faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery_95_us: Option<u64>,
@@ -92,7 +92,7 @@ pub struct Detection {
     pub recovery_us: Option<u64>,
     /// A lower bound of `recovery_us`, if a fault had not healed when the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at_least: Option<RecoveryLowerBound>,
+    pub lower_bounds: Option<RecoveryLowerBound>,
     /// The times of each failure, ordered by node. Empty if there are 20 failures or more because percentiles
     /// describe them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -175,15 +175,15 @@ pub const FIRST_DEAD: DistributionSpec = DEFAULTS
     .times(field!(detection.first_dead_us), Compared, Full)
     .with_histogram();
 
-/// The catalog entry for `detection.half_dead_us`.
+/// The catalog entry for `detection.detected_50_us`.
 pub const HALF_DEAD: DistributionSpec = DEFAULTS
     .named("detection-50", "Time to detection by 50% of nodes")
-    .times(field!(detection.half_dead_us), Validated, Full);
+    .times(field!(detection.detected_50_us), Validated, Full);
 
-/// The catalog entry for `detection.most_dead_us`.
+/// The catalog entry for `detection.detected_99_us`.
 pub const MOST_DEAD: DistributionSpec = DEFAULTS
     .named("detection-99", "Time to detection by 99% of nodes")
-    .times(field!(detection.most_dead_us), Validated, Full);
+    .times(field!(detection.detected_99_us), Validated, Full);
 
 /// The catalog entry for `detection.all_dead_us`.
 pub const ALL_DEAD: DistributionSpec = DEFAULTS
@@ -191,10 +191,10 @@ pub const ALL_DEAD: DistributionSpec = DEFAULTS
     .times(field!(detection.all_dead_us), Matrix, Full)
     .with_histogram();
 
-/// The catalog entry for `detection.pairs_us`.
+/// The catalog entry for `detection.detection_latency_us`.
 pub const PER_OBSERVER: DistributionSpec = DEFAULTS
     .named("detection-per-observer", "Detection latency per observer")
-    .times(field!(detection.pairs_us), Compared, Compared)
+    .times(field!(detection.detection_latency_us), Compared, Compared)
     .with_histogram();
 
 /// The catalog entry for `detection.undetected`.
@@ -209,27 +209,27 @@ pub const CRASH_BYTES: MetricSpec = DEFAULTS
     .one(field!(detection.wire_bytes_per_node_per_crash), Bytes, Lower, Compared)
     .basis(MeasurementKind::Bytes);
 
-/// The catalog entry for `detection.partition_50_us`.
+/// The catalog entry for `detection.partition_detected_50_us`.
 pub const PARTITION_50: MetricSpec = DEFAULTS.named("partition-50", "Partition detection, 50% of views").one(
-    field!(detection.partition_50_us),
+    field!(detection.partition_detected_50_us),
     Micros,
     Lower,
     Validated,
 );
 
-/// The catalog entry for `detection.partition_99_us`.
+/// The catalog entry for `detection.partition_detected_99_us`.
 pub const PARTITION_99: MetricSpec = DEFAULTS.named("partition-99", "Partition detection, 99% of views").one(
-    field!(detection.partition_99_us),
+    field!(detection.partition_detected_99_us),
     Micros,
     Lower,
     Validated,
 );
 
-/// The catalog entry for `detection.partition_us`.
+/// The catalog entry for `detection.partition_detected_us`.
 #[rustfmt::skip]
 pub const PARTITION: MetricSpec = DEFAULTS
     .named("partition", "Partition detection, all views")
-    .one(field!(detection.partition_us), Micros, Lower, Validated);
+    .one(field!(detection.partition_detected_us), Micros, Lower, Validated);
 
 /// The catalog entry for `detection.false_suspicions`.
 pub const FALSE_SUSPICIONS: MetricSpec = DEFAULTS.named("false-suspicions", "False suspicions").one(
@@ -264,9 +264,9 @@ pub const ALL_DEAD_MEAN: MetricSpec = DEFAULTS.named("detection-mean", "Detectio
     Full,
 );
 
-/// The catalog entry for `detection.no_false_positive_us`.
+/// The catalog entry for `detection.false_positives_cleared_us`.
 pub const NO_FALSE_POSITIVE: MetricSpec = DEFAULTS.named("recovery", "Recovery time after a fault").one(
-    field!(detection.no_false_positive_us).read_by(|variant, _| recovery(variant)),
+    field!(detection.false_positives_cleared_us).read_by(|variant, _| recovery(variant)),
     Micros,
     Lower,
     Matrix,
@@ -340,11 +340,11 @@ fn failure_time(index: usize, key: &str, label: String, time: fn(&FailureTimes) 
 /// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a
 /// lower bound.
 fn recovery(variant: &VariantResult) -> Option<MetricValue> {
-    match (variant.detection.no_false_positive_us, variant.detection.at_least) {
+    match (variant.detection.false_positives_cleared_us, variant.detection.lower_bounds) {
         // A cluster that is split at the end hasn't recovered, even if it overcame an earlier fault.
         (Some(us), _) => Some(MetricValue {
             value: us as f64,
-            is_lower_bound: variant.membership.false_positive_pairs > 0,
+            is_lower_bound: variant.membership.false_positive_entries > 0,
         }),
         (None, waited) => {
             waited.map(|waited| MetricValue { value: waited.recovery_us as f64, is_lower_bound: true })

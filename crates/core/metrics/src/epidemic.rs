@@ -78,8 +78,8 @@ pub struct EpidemicResult {
     pub traffic: f64,
     /// The fraction of repetitions in which all nodes learned the rumor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub complete: Option<f64>,
-    /// Standard errors of `copies_per_node`, `residue`, `traffic` and `complete`.
+    pub fully_informed_fraction: Option<f64>,
+    /// Standard errors of `copies_per_node`, `residue`, `traffic` and `fully_informed_fraction`.
     pub standard_errors: StandardErrors,
     /// The values that the literature predicts.
     pub theory: EpidemicTheory,
@@ -113,7 +113,7 @@ pub struct StandardErrors {
     /// Standard error of the traffic.
     pub traffic: f64,
     /// Standard error of the fraction of complete repetitions.
-    pub complete: f64,
+    pub fully_informed_fraction: f64,
 }
 
 /// Values that the literature predicts for an epidemic. A value is missing if there is no formula for these
@@ -136,7 +136,7 @@ pub struct EpidemicTheory {
     /// Formula of the residue.
     pub residue_formula: Option<String>,
     /// The residue e^(−m) predicted from the measured traffic m. Only for push with a stop rule.
-    pub residue_of_traffic: Option<f64>,
+    pub residue_predicted_from_traffic: Option<f64>,
 }
 
 /// The rounds until a fraction of the nodes knew the rumor.
@@ -269,11 +269,17 @@ const DEFINITIONS: [Definition; 12] = [
     Definition {
         name: "complete",
         label: "Probability of reaching all nodes",
-        path: "epidemic.complete",
+        path: "epidemic.fully_informed_fraction",
         unit: Unit::Fraction,
         better: Better::Higher,
         level: Level::Matrix,
-        read: |result| Estimate::new(result.complete?, result.standard_errors.complete, result.repetitions),
+        read: |result| {
+            Estimate::new(
+                result.fully_informed_fraction?,
+                result.standard_errors.fully_informed_fraction,
+                result.repetitions,
+            )
+        },
     },
     Definition {
         name: "delay",
@@ -391,7 +397,7 @@ mod tests {
             copies_per_node: 8.0,
             traffic: 9.0,
             residue: 0.1,
-            complete: Some(0.2),
+            fully_informed_fraction: Some(0.2),
             ..EpidemicResult::default()
         };
         let json = serde_json::json!({ "epidemic": result });

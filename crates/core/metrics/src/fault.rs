@@ -55,7 +55,7 @@ pub struct FaultReport {
     /// Time from the end of the fault until no live node considered another live node dead. 0 if none did
     /// after the end. Absent if one still did when the run ended, or if the fault does not end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub no_false_positive_us: Option<u64>,
+    pub false_positives_cleared_us: Option<u64>,
     /// Time from the end of the fault until no live node suspected another live node or considered it dead.
     /// Absent if that was not reached, or if the fault does not end.
     ///
@@ -64,7 +64,7 @@ pub struct FaultReport {
     pub healed_us: Option<u64>,
     /// Time from the end of the fault until all nodes had the writes that they should have received before
     /// its end. Absent if that was not reached, or if the fault does not end.
-    pub agreed_us: Option<u64>,
+    pub caught_up_us: Option<u64>,
 }
 
 impl FaultReport {
@@ -90,7 +90,7 @@ impl FaultReport {
 
     /// A lower bound of the recovery time. `None` if all faults that ended have healed. The run ended
     /// `end_us` after the beginning of the measured phase.
-    pub fn recovery_at_least(faults: &[Self], end_us: u64) -> Option<RecoveryLowerBound> {
+    pub fn recovery_lower_bound(faults: &[Self], end_us: u64) -> Option<RecoveryLowerBound> {
         let unhealed = faults.iter().filter(|fault| fault.healed_us.is_none());
         let ends = unhealed.filter_map(|fault| fault.until_us);
         let recovery_us = ends.map(|until| end_us.saturating_add_signed(until.saturating_neg())).max()?;

@@ -163,13 +163,17 @@ mod tests {
                     mean: wire,
                     ..NodeDistribution::default()
                 },
-                by_cause_bytes_per_node_per_second: [("probe", wire * 0.5), ("leave", wire * 0.001)]
+                by_category_bytes_per_node_per_second: [("probe", wire * 0.5), ("leave", wire * 0.001)]
                     .map(|(category, bytes)| (category.to_owned(), bytes))
                     .into(),
                 packets_per_node_per_second: packets,
                 ..Bandwidth::default()
             },
-            convergence: Convergence { writes, t100_us: summary(writes, all_us), ..Convergence::default() },
+            convergence: Convergence {
+                writes,
+                reach_all_us: summary(writes, all_us),
+                ..Convergence::default()
+            },
             detection: Detection {
                 failures,
                 first_dead_us: summary(failures, dead_us),
@@ -196,7 +200,7 @@ mod tests {
         assert_eq!(within("bandwidth.packets_per_node_per_second"), Some(false));
         assert_eq!(within("detection.first_dead_us.p50"), Some(true));
         // The difference of 190 ms is 95% of the reference, but less than one gossip interval.
-        assert_eq!(within("convergence.t100_us.p50"), Some(true));
+        assert_eq!(within("convergence.reach_all_us.p50"), Some(true));
 
         let wire = find(&all, "bandwidth.wire_bytes_per_node_per_second.mean");
         assert_eq!((wire.variant.as_str(), wire.reference.as_str()), ("sim", "local"));
@@ -220,7 +224,7 @@ mod tests {
         let all = differences(&variants, 0);
         assert!(all.iter().all(|difference| difference.reference == "local"));
         assert_eq!(all.iter().filter(|difference| difference.variant == "quic").count() * 2, all.len());
-        assert_eq!(find(&all, "bandwidth.by_cause_bytes_per_node_per_second.probe").allowed, None);
+        assert_eq!(find(&all, "bandwidth.by_category_bytes_per_node_per_second.probe").allowed, None);
         assert!(all.iter().all(|difference| !difference.metric.ends_with(".leave")));
         assert_eq!(differences(&[], 0), []);
     }

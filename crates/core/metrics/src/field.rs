@@ -160,7 +160,7 @@ impl Readable for NodeDistribution {
 impl Readable for Summary {
     fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
         let all = self.including_missing();
-        let is_incomplete = self.at_least.is_some();
+        let is_incomplete = self.lower_bounds.is_some();
         let value = match statistic? {
             Statistic::Mean => {
                 let mean = MetricValue { value: self.mean as f64, is_lower_bound: is_incomplete };

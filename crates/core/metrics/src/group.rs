@@ -33,8 +33,6 @@ pub enum MetricGroup {
     /// The member lists at the end.
     Membership,
     /// The keys and values at the end.
-    #[display("content")]
-    #[serde(rename = "content")]
     Consistency,
     /// The election of a leader.
     Election,

@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn histogram_paths_match_serialized_summaries() {
         let mut variant = VariantResult::default();
-        variant.convergence.t99_us.p50 = 99;
+        variant.convergence.reach_99_us.p50 = 99;
         variant.detection.all_dead_us.p50 = 100;
         variant.scheduler_lag_us.p50 = 7;
 

@@ -90,7 +90,7 @@ pub use problem::{
 };
 pub use queues::{QueueDepth, QueueDepths};
 pub use raw_data::{Measurement, RawData};
-pub use reading::ParseResultError;
+pub use reading::{ParseResultError, SchemaMismatch};
 pub use recorder::{EarlierRuns, InitialState, RecentWriteStats, Recorder, RunOutcome};
 pub use recording::{NodeTraffic, Recording, STATUS_CHANGES_MAX, StatusChange, StatusChanges};
 pub use result::*;

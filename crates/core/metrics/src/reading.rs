@@ -1,9 +1,39 @@
 //! Parses and sanity-checks `result.json`, which may have been edited by hand.
 
+use std::cmp::Ordering;
+
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::{EpidemicRun, Measurement, RawData, RunResult, SCHEMA_VERSION, bandwidth::WIRE};
+
+/// A saved file whose `schema_version` this build can't read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SchemaMismatch {
+    /// The file comes from an earlier release.
+    #[error(
+        "saved by an older version of rumormill (schema version {0})\n\
+         hint: read it with the version that saved it, or repeat the benchmark with a new `--out`"
+    )]
+    Older(u64),
+    /// The file comes from a later release.
+    #[error("saved by a newer version of rumormill (schema version {0})\nhint: upgrade rumormill")]
+    Newer(u64),
+}
+
+impl SchemaMismatch {
+    /// Checks a file's version. Call this before deserializing, because other versions have other fields.
+    ///
+    /// # Errors
+    /// If the versions differ.
+    pub fn check(found: u64, supported: u32) -> Result<(), Self> {
+        match found.cmp(&supported.into()) {
+            Ordering::Less => Err(Self::Older(found)),
+            Ordering::Equal => Ok(()),
+            Ordering::Greater => Err(Self::Newer(found)),
+        }
+    }
+}
 
 /// An error from parsing `result.json`.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
@@ -11,15 +41,9 @@ pub enum ParseResultError {
     /// A key is missing, or has the wrong type. The text comes from the parser.
     #[error("{0}")]
     Malformed(String),
-    /// The result has a newer schema version.
-    #[error("unsupported `schema_version` {0} (expected {SCHEMA_VERSION})\nhint: upgrade rumormill")]
-    NewerSchema(u64),
-    /// The result has an older schema version.
-    #[error(
-        "unsupported `schema_version` {0} (expected {SCHEMA_VERSION})\nhint: rerun the result's \
-         scenario.toml with this version of rumormill"
-    )]
-    OlderSchema(u64),
+    /// The result has a different schema version.
+    #[error(transparent)]
+    Schema(#[from] SchemaMismatch),
     /// A metric is below 0.
     #[error("invalid value {value:e} for `{path}` in variant `{variant}`\nhint: expected at least 0")]
     Negative {
@@ -53,14 +77,8 @@ impl Measurement {
     /// Fails if `json` is malformed, has a different schema version or contains an impossible value.
     pub fn read(json: &Value) -> Result<Self, ParseResultError> {
         // Other versions have other keys, so the version is checked first.
-        match json["schema_version"].as_u64() {
-            Some(version) if version > SCHEMA_VERSION.into() => {
-                return Err(ParseResultError::NewerSchema(version));
-            }
-            Some(version) if version < SCHEMA_VERSION.into() => {
-                return Err(ParseResultError::OlderSchema(version));
-            }
-            _ => {}
+        if let Some(version) = json["schema_version"].as_u64() {
+            SchemaMismatch::check(version, SCHEMA_VERSION)?;
         }
 
         if let Some((path, value)) = huge_number(json, "") {

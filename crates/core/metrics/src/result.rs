@@ -71,8 +71,8 @@ pub struct VariantResult {
     pub name: String,
     /// Name of the protocol.
     pub protocol: String,
-    /// Name and version of the implementation that the protocol follows, if it simulates one.
-    /// For nodes in another process, the command that started them.
+    /// What the nodes represent: for a model, the name and version of the implementation it simulates, and
+    /// for a library in an external process, its command line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub model_of: Option<String>,
     /// What the protocol or QUIC model omits.
@@ -145,7 +145,7 @@ pub struct VariantResult {
     pub membership: MembershipResult,
     /// Whether all live nodes had the same keys and values at the end.
     #[serde(default)]
-    pub content: ConsistencyResult,
+    pub consistency: ConsistencyResult,
     /// Faults of the scenario, in order of time.
     #[serde(default)]
     pub faults: Vec<FaultReport>,
@@ -160,7 +160,7 @@ pub struct VariantResult {
     pub consensus: Option<ConsensusResult>,
     /// Direct liveness checks per protocol period, for the whole cluster.
     #[serde(default)]
-    pub checks_per_period: f64,
+    pub liveness_checks_per_period: f64,
     /// How late nodes woke up for their timers.
     #[serde(default)]
     pub scheduler_lag_us: Summary,
@@ -253,7 +253,7 @@ mod tests {
                 layers_bytes_per_node_per_second: Layers { wire: 0.1, ..Layers::default() },
                 ..Bandwidth::default()
             },
-            checks_per_period: 0.98,
+            liveness_checks_per_period: 0.98,
             load: MachineUsage { machine_busy_fraction: Some(0.25), ..MachineUsage::default() },
             ..VariantResult::default()
         };
@@ -305,7 +305,7 @@ mod tests {
     #[test]
     fn recovery_lower_bound_round_trips() {
         let mut result = result();
-        result.variants[0].detection.at_least = Some(RecoveryLowerBound { recovery_us: 7 });
+        result.variants[0].detection.lower_bounds = Some(RecoveryLowerBound { recovery_us: 7 });
         let json = serde_json::to_value(&result).expect("serialization cannot fail");
         assert_eq!(read(&json), Ok(result));
     }
@@ -327,6 +327,6 @@ mod tests {
 
         let mut later = json();
         later["schema_version"] = 99.into();
-        assert_eq!(read(&later), Err(ParseResultError::NewerSchema(99)));
+        assert_eq!(read(&later), Err(ParseResultError::Schema(crate::SchemaMismatch::Newer(99))));
     }
 }

@@ -193,7 +193,7 @@ pub(crate) fn changes_traffic(scenario: &Scenario) -> bool {
 }
 
 /// Direct liveness checks per protocol period, for the whole cluster.
-pub(crate) fn checks_per_period(
+pub(crate) fn liveness_checks_per_period(
     counters_by_node: &[TrafficCounters],
     measured_seconds: f64,
     period: Duration,
@@ -212,7 +212,7 @@ mod tests {
         let checks = |checks| TrafficCounters { probes: checks, ..TrafficCounters::default() };
         // Two nodes that check once in each of 20 periods, and one that is down.
         let counters_by_node = [checks(20), checks(20), checks(0)];
-        assert_eq!(checks_per_period(&counters_by_node, 10.0, Duration::from_millis(500)), 2.0);
-        assert_eq!(checks_per_period(&counters_by_node, 0.0, Duration::from_millis(500)), 0.0);
+        assert_eq!(liveness_checks_per_period(&counters_by_node, 10.0, Duration::from_millis(500)), 2.0);
+        assert_eq!(liveness_checks_per_period(&counters_by_node, 0.0, Duration::from_millis(500)), 0.0);
     }
 }

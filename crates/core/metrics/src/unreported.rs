@@ -37,7 +37,7 @@ impl UnsupportedMetric {
             Self::Group(MetricGroup::Detection),
             Self::Group(MetricGroup::Membership),
             Self::Group(MetricGroup::Churn),
-            Self::Field("boot.known_pairs".into()),
+            Self::Field("boot.live_member_entries".into()),
         ]
     }
 
@@ -70,7 +70,7 @@ mod tests {
     fn unsupported_metrics_serialize_as_paths() {
         let gaps = UnsupportedMetric::for_partial_views();
         let text = serde_json::to_string(&gaps).expect("serialization cannot fail");
-        assert_eq!(text, r#"["detection","membership","churn","boot.known_pairs"]"#);
+        assert_eq!(text, r#"["detection","membership","churn","boot.live_member_entries"]"#);
         assert_eq!(
             serde_json::from_str::<Vec<UnsupportedMetric>>(&text).expect("serialized output should parse"),
             gaps

@@ -263,9 +263,9 @@ fn check_transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &
     if let Some(depths) = variant.queues {
         check_queues(verdict, depths);
     }
-    if transport.overflows > 0 {
+    if transport.slow_peer_disconnects > 0 {
         let is_by_fault = conditions.suspended || conditions.partitioned;
-        verdict.add(Problem::SendQueueOverflow { connections: transport.overflows, is_by_fault });
+        verdict.add(Problem::SendQueueOverflow { connections: transport.slow_peer_disconnects, is_by_fault });
     }
 }
 
@@ -299,7 +299,7 @@ fn check_agreement(verdict: &mut Verdict, variant: &VariantResult, conditions: &
 
 /// Warns when the measured cluster may not be the one that the user had in mind.
 fn check_setup(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
-    if let Some(change) = variant.boot.last_change
+    if let Some(change) = variant.boot.final_traffic_change_fraction
         && !conditions.steady
     {
         verdict.add(Problem::UnsteadyTraffic { change });

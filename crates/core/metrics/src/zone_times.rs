@@ -67,12 +67,12 @@ impl ZoneTimes {
     pub(crate) fn convergence(&self) -> BTreeMap<String, ZoneConvergence> {
         let mut by_zone = BTreeMap::new();
         for (&zone, times) in &self.times {
-            let t100_us = self.complete.get(&zone).map(CensoredHistogram::summary).unwrap_or_default();
-            let mut report = ZoneConvergence { t100_us, ..ZoneConvergence::default() };
+            let reach_all_us = self.complete.get(&zone).map(CensoredHistogram::summary).unwrap_or_default();
+            let mut report = ZoneConvergence { reach_all_us, ..ZoneConvergence::default() };
             for (&from, times) in times {
                 match from {
-                    Some(from) => drop(report.from.insert(self.name(from), times.summary())),
-                    None => report.pairs_us = times.summary(),
+                    Some(from) => drop(report.by_writer_zone.insert(self.name(from), times.summary())),
+                    None => report.delivery_latency_us = times.summary(),
                 }
             }
             by_zone.insert(self.name(zone), report);
@@ -95,8 +95,8 @@ impl ZoneTimes {
         }
 
         for (&zone, times) in &self.times {
-            let pairs_us = times.get(&None).map(CensoredHistogram::summary).unwrap_or_default();
-            all.entry(self.name(zone)).or_default().pairs_us = pairs_us;
+            let latency = times.get(&None).map(CensoredHistogram::summary).unwrap_or_default();
+            all.entry(self.name(zone)).or_default().detection_latency_us = latency;
         }
         all
     }

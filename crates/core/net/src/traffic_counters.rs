@@ -87,7 +87,7 @@ pub struct TrafficCounters {
     /// The protocol's own counters, in the order of [`Counter::ALL`].
     pub counters: [u64; Counter::ALL.len()],
     /// Connections closed because their send backlog overflowed.
-    pub overflows: u64,
+    pub slow_peer_disconnects: u64,
     /// Failed handshakes, both incoming and outgoing.
     pub handshakes_failed: u64,
     /// Wire bytes by destination zone, possibly without trailing zeros. If there are zones, they add up to
@@ -126,7 +126,7 @@ macro_rules! parts {
             send_errors,
             stray_packets,
             malformed_messages,
-            overflows,
+            slow_peer_disconnects,
             handshakes_failed,
             udp_wire_bytes,
             overcounted_header_bytes,
@@ -332,7 +332,7 @@ mod tests {
             stray_packets: 18 * scale,
             malformed_messages: 19 * scale,
             counters: Counter::ALL.map(|_| 33 * scale),
-            overflows: 20 * scale,
+            slow_peer_disconnects: 20 * scale,
             handshakes_failed: 21 * scale,
             ..TrafficCounters::default()
         };

@@ -1,6 +1,6 @@
 //! Message categories for bandwidth accounting.
 
-/// Why a message was sent. Results break traffic down by category in their `by_cause_*` fields.
+/// Why a message was sent. Results break traffic down by category in their `by_category_*` fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum MessageCategory {

@@ -220,7 +220,7 @@ pub fn read_record(result: &RunResult, read: ReadFile<'_>) -> Result<RawData, Sa
 /// Whether these histograms have exactly the percentiles that a run reports.
 pub fn histograms_match_result(histograms: &Histograms, run: &VariantResult) -> bool {
     // Histograms don't contain events that were still outstanding when the run ended.
-    let observed = |summary| rumormill_metrics::Summary { at_least: None, ..summary };
+    let observed = |summary| rumormill_metrics::Summary { lower_bounds: None, ..summary };
     Histograms::rows().all(|metric| {
         observed(histograms.get(metric).map(Histogram::summary).unwrap_or_default())
             == observed(metric.summary(run))

@@ -121,7 +121,7 @@ impl Layout {
         self.warnings.iter().zip(1..).map(|(warning, number)| {
             let effect = if warning.invalidates { " (invalid)" } else { "" };
             let example = match warning.rows.first() {
-                Some(row) if warning.varies => format!(", e.g. in {row}"),
+                Some(row) if warning.text_varies => format!(", e.g. in {row}"),
                 _ => String::new(),
             };
             (
@@ -143,11 +143,11 @@ pub fn with_warning_markers(label: &str, rows: &[String], warnings: &[Warning]) 
     if numbers.is_empty() { label.to_owned() } else { format!("{label} [{}]", numbers.join(",")) }
 }
 
-fn headline(Headline { subject, baseline, ratio, state_changes }: &Headline) -> String {
+fn headline(Headline { subject, baseline, ratio, changed_fraction_per_second }: &Headline) -> String {
     format!(
         "{subject} uses {}× the bandwidth of {baseline} when {} of state changes per second",
         units::significant(*ratio),
-        units::percent(*state_changes)
+        units::percent(*changed_fraction_per_second)
     )
 }
 

@@ -75,7 +75,7 @@ pub struct Headline {
     /// The mean of the per-seed ratios.
     pub ratio: f64,
     /// The fraction of state that changes per second.
-    pub state_changes: f64,
+    pub changed_fraction_per_second: f64,
 }
 
 /// One variant at one sweep point, aggregated over its seeds.
@@ -157,7 +157,7 @@ impl Summary {
     /// The name of the file.
     pub const FILE: &str = "summary.json";
     /// Incremented whenever a field is renamed, removed or changes its unit.
-    pub const SCHEMA_VERSION: u32 = 1;
+    pub const SCHEMA_VERSION: u32 = 2;
 
     /// Serializes the summary as JSON.
     pub fn json(&self) -> String {

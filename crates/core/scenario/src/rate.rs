@@ -23,7 +23,8 @@ const BITS_PER_SECOND_MAX: u64 = 1_000_000_000_000;
 
 impl Rate {
     /// The allowed values in a scenario.
-    pub(crate) const EXPECTED: &str = "\"none\" or a rate from \"1kbit\" to \"1000gbit\", such as \"10mbit\"";
+    pub(crate) const EXPECTED: &str =
+        "\"none\" or a rate from \"1kbit\" to \"1000gbit\", such as \"10Mbit\" for 10 Mbps";
 }
 
 /// The error returned when a string is not a valid [`Rate`].
@@ -78,6 +79,7 @@ mod tests {
         for (text, bits, printed) in [
             ("none", None, "none"),
             ("512kbit", Some(512_000), "512kbit"),
+            ("10Mbit", Some(10_000_000), "10mbit"),
             ("10 mbit", Some(10_000_000), "10mbit"),
             ("10.0 Mbit/s", Some(10_000_000), "10mbit"),
             ("1.5mbit", Some(1_500_000), "1500kbit"),

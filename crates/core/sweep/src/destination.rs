@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use blake3::Hash;
 use rumormill_harness::Error;
+use rumormill_protocol::split_hints;
 use rumormill_report::{run_file_names, summary_file_names};
 
 use crate::{
@@ -36,9 +37,11 @@ impl Destination {
 
         // Without a readable summary, we can't tell which files are ours.
         let earlier = summary::read(out_dir.path()).map_err(|error| {
+            let error = error.to_string();
+            let (reason, _) = split_hints(&error);
             Error::BadInput(format!(
-                "refusing to overwrite `{}/summary.json`: {error}\n\
-                 hint: remove the file, or choose another directory with `--out`",
+                "refusing to overwrite `{}/summary.json`: {reason}\n\
+                 hint: choose another directory with `--out`, or move this one away",
                 out_dir.path().display()
             ))
         })?;

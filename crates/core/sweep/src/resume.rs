@@ -67,7 +67,7 @@ pub(crate) fn clear(
             continue;
         }
 
-        if result::read(&directory.join(RESULT)).is_ok_and(|result| !result.verdict().unfinished) {
+        if may_be_finished(&directory) {
             let unused = out_dir.create_subdir(UNUSED_RUNS_DIR)?;
             RunDirectory::existing(&directory)
                 .move_into(&RunDirectory::existing(&free_path(unused.path(), &directory)))?;
@@ -79,6 +79,15 @@ pub(crate) fn clear(
     let mut names = summary_file_names(earlier);
     names.retain(|name| name != Summary::FILE);
     inventory::remove(&inventory::own_files(out_dir.path(), &names), out_dir.path())
+}
+
+/// Whether a run is worth keeping. A result that we can't parse may be valid for another version.
+fn may_be_finished(directory: &Path) -> bool {
+    let file = directory.join(RESULT);
+    match result::read(&file) {
+        Ok(result) => !result.verdict().unfinished,
+        Err(_) => file.symlink_metadata().is_ok_and(|found| found.is_file()),
+    }
 }
 
 /// Brings back the runs that were set aside and are now planned. Returns how many others remain.
@@ -94,16 +103,19 @@ pub(crate) fn restore(
         .filter(|(_, directory)| !directory.join(RESULT).exists())
         .collect();
 
-    let mut remaining = 0;
     for (directory, variant) in inventory::unused_runs(out_dir.path()) {
-        match checksum::verify(&directory, &variant).and_then(|found| missing.remove(&found)) {
-            Some(target) => RunDirectory::existing(&directory).move_into(&RunDirectory::existing(target))?,
-            None => remaining += 1,
+        if let Some(target) = checksum::verify(&directory, &variant).and_then(|found| missing.remove(&found))
+        {
+            RunDirectory::existing(&directory).move_into(&RunDirectory::existing(target))?;
         }
     }
 
+    let unused = out_dir.path().join(UNUSED_RUNS_DIR);
+    let entries = fs::read_dir(&unused).into_iter().flatten().flatten();
+    let remaining = entries.filter(|entry| entry.path().join(RESULT).exists()).count();
+
     // This fails unless the directory is empty, which is intended.
-    let _ = fs::remove_dir(out_dir.path().join(UNUSED_RUNS_DIR));
+    let _ = fs::remove_dir(unused);
     Ok(remaining)
 }
 

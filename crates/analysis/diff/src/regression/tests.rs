@@ -109,20 +109,20 @@ fn a_fault_that_does_not_heal_is_a_regression() {
         let mut result = run(seed, 600.0);
         let faults = [FaultReport { until_us: Some(10_000_000), healed_us, ..FaultReport::default() }];
         let detection = &mut result.variants[0].detection;
-        detection.no_false_positive_us = healed_us;
-        detection.at_least = FaultReport::recovery_at_least(&faults, 70_000_000);
+        detection.false_positives_cleared_us = healed_us;
+        detection.lower_bounds = FaultReport::recovery_lower_bound(&faults, 70_000_000);
         result
     };
     let side = |from: u64, healed_us| (from..from + 8).map(|seed| measured_run(seed, healed_us)).collect();
 
     let diff = diff_runs(side(0, Some(5_000_000)), side(10, None), None);
-    let row = find(&diff, "detection.no_false_positive_us");
+    let row = find(&diff, "detection.false_positives_cleared_us");
     assert_eq!((row.finding, row.new, row.new_is_bound), (Finding::Worse, 60e6, true));
     assert!(!row.old_is_bound);
 
     // "More than 60 s" is no improvement over 90 s.
     let diff = diff_runs(side(0, Some(90_000_000)), side(10, None), None);
-    assert_eq!(find(&diff, "detection.no_false_positive_us").finding, Finding::NotEvaluated);
+    assert_eq!(find(&diff, "detection.false_positives_cleared_us").finding, Finding::NotEvaluated);
 }
 
 #[test]
@@ -196,7 +196,7 @@ fn a_selected_metric_missing_from_the_new_side_fails() {
             let mut side = runs(1, &[600.0; 3]);
             for run in &mut side {
                 run.variants[0].convergence.writes = 10;
-                run.variants[0].convergence.t100_us.count = count;
+                run.variants[0].convergence.reach_all_us.count = count;
             }
             single_point(side)
         });

@@ -78,7 +78,7 @@ fn both_sides_of_a_partition_declare_each_other_dead() {
     let (anomaly, explanation) = explanation(&[fault]).expect("an anomaly");
     let is_partitioned = |node: u32| node < 4;
     assert_eq!(anomaly.kind, AnomalyKind::DeclaredDeadByPartition);
-    assert_ne!(is_partitioned(anomaly.node), is_partitioned(anomaly.first));
+    assert_ne!(is_partitioned(anomaly.node), is_partitioned(anomaly.first_observer));
 
     // The explanation must point out that the declarations are mutual.
     expect![[r#"
@@ -108,7 +108,7 @@ fn explains_a_timer_not_rearmed_after_a_pause() {
         r#"{at = "15s", kind = "crash", nodes = [9]}]"#
     );
     let (anomaly, explanation) = explanation(&["node.bug=loses-timer", faults]).expect("an anomaly");
-    assert_eq!((anomaly.kind, anomaly.node, anomaly.first), (AnomalyKind::UndetectedCrash, 9, 4));
+    assert_eq!((anomaly.kind, anomaly.node, anomaly.first_observer), (AnomalyKind::UndetectedCrash, 9, 4));
 
     // n4 pauses and resumes, sends fewer messages afterward, and never contacts the crashed n9.
     expect![[r#"

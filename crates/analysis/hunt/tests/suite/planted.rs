@@ -87,20 +87,20 @@ fn finds_a_restart_bug_that_needs_long_uptime() {
 }
 
 #[test]
-fn a_wrong_value_violates_only_the_content_invariant() {
+fn a_wrong_value_violates_only_the_consistency_invariant() {
     let settings = ["protocol=heartbeats", &format!("node.bug={}", Bug::KeepsOldValue)];
     let report = search(&settings, Some(4), vec![FaultKind::Partition], Duration::from_secs(600));
     let violated: Vec<_> = report.findings.iter().map(|finding| finding.invariant.name()).collect();
-    assert_eq!(violated, ["content"], "{report}");
+    assert_eq!(violated, ["consistency"], "{report}");
 }
 
 #[test]
-fn writer_restart_bugs_violate_the_content_invariant() {
+fn writer_restart_bugs_violate_the_consistency_invariant() {
     for bug in [Bug::IgnoresRestartedWriter, Bug::ErasesEarlierKeys] {
         let settings = ["protocol=heartbeats", &format!("node.bug={bug}")];
         let report = search(&settings, Some(3), vec![FaultKind::Restart], Duration::from_secs(600));
         assert!(
-            report.findings.iter().any(|finding| matches!(finding.invariant, Invariant::Content)),
+            report.findings.iter().any(|finding| matches!(finding.invariant, Invariant::Consistency)),
             "{report}"
         );
     }

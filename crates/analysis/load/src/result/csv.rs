@@ -12,9 +12,9 @@ const STEP_COLUMNS: [&str; 17] = [
     "offered_per_second",
     "delivered_per_second",
     "passed",
-    "long",
+    "is_confirmation",
     "seconds",
-    "boot",
+    "boot_number",
     "convergence_p50/us",
     "convergence_p99/us",
     "bandwidth_bytes_per_second",
@@ -25,7 +25,7 @@ const STEP_COLUMNS: [&str; 17] = [
     "deliveries_per_cpu_second",
     "backlog_grows",
     "writes",
-    "lost_writes",
+    "undelivered_writes",
 ];
 
 impl LoadResult {

@@ -30,7 +30,7 @@ impl LoadResult {
         let mut headlines = Vec::new();
         if self.parameters().is_empty() {
             blocks.push(Block::Facts(self.variants.iter().filter_map(first_failure).collect()));
-            headlines.extend(self.variants.iter().filter(|variant| variant.has_headline).map(headline));
+            headlines.extend(self.variants.iter().filter(|variant| variant.is_comparable).map(headline));
         }
 
         Layout {
@@ -93,7 +93,7 @@ impl VariantLoad {
         add(["link", "use"], |step| step.link_utilization.map(percent));
         add(["CPU", "use"], |step| step.cpu_utilization.map(percent));
         add(["", "step"], |step| Some(step.outcome().to_owned()));
-        add(["undelivered", "writes"], |step| nonzero(step.lost_writes));
+        add(["undelivered", "writes"], |step| nonzero(step.undelivered_writes));
         if steps.iter().any(|step| step.superseded_fraction > crate::evaluate::SUPERSEDED_MAX) {
             add(["superseded", "writes"], |step| Some(percent(step.superseded_fraction)));
         }

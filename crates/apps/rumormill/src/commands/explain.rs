@@ -160,7 +160,9 @@ fn choose<'a>(args: &ExplainArgs, runs: &'a [SavedRun]) -> Option<(&'a SavedRun,
     let anomalies =
         runs.iter().flat_map(|run| run.variant.anomalies.iter().map(move |anomaly| (run, anomaly)));
     let fits = |anomaly: &Anomaly| match (args.node, args.write) {
-        (Some(node), _) => anomaly.is_unexpected() && (anomaly.node == node || anomaly.first == node),
+        (Some(node), _) => {
+            anomaly.is_unexpected() && (anomaly.node == node || anomaly.first_observer == node)
+        }
         (_, Some(write)) => anomaly.write == Some(write),
         _ => true,
     };

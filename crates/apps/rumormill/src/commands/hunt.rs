@@ -184,9 +184,9 @@ fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&VariantResult
         return paragraph("", &format!("In the saved scenario, {failure}.")) + &repeat;
     }
     let Some(result) = result else { return repeat };
-    if matches!(smallest.invariant, Invariant::Content) {
+    if matches!(smallest.invariant, Invariant::Consistency) {
         // `explain` follows events, and no event shows a wrong value.
-        let ConsistencyResult { diverged, lost_keys, .. } = result.content;
+        let ConsistencyResult { diverged, lost_keys, .. } = result.consistency;
         let [diverged, lost_keys] = [diverged, lost_keys].map(Option::unwrap_or_default);
         return format!("In the saved run: diverged nodes {diverged}, lost keys {lost_keys}.\n{repeat}");
     }

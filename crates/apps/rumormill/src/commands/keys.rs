@@ -193,6 +193,13 @@ mod tests {
     }
 
     #[test]
+    fn no_built_in_key_is_redacted_as_a_secret() {
+        for key in keys(crate::standard_registry().protocols()) {
+            assert!(!rumormill_report::summary::is_secret(&key.path), "{}", key.path);
+        }
+    }
+
+    #[test]
     fn a_word_finds_the_keys_that_mention_it() {
         let registry = crate::standard_registry();
         let search = |word: &str| {

@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, command, measure, run_directory, variant};
+use crate::support::{BINARY, codes, command, measure, messages, run_directory, variant};
 
 /// A row of `nodes.csv`.
 struct Node {
@@ -120,4 +120,5 @@ fn handshakes_indicate_a_short_warm_up_if_nodes_keep_all_connections() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let variant = &measure(dir.path(), "run --preset idle --on sim --sync rumor")[0];
     assert!(codes(variant).contains(&"short-warm-up"), "{}", variant["verdict"]);
+    expect_test::expect![[""]].assert_eq(&messages(variant, "short-warm-up"));
 }

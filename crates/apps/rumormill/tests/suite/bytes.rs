@@ -72,7 +72,7 @@ fn measured(arguments: &str) -> String {
         let bandwidth = &variant["bandwidth"];
         for (heading, table) in [
             ("layer", &bandwidth["layers_bytes_per_node_per_second"]),
-            ("cause", &bandwidth["by_cause_bytes_per_node_per_second"]),
+            ("category", &bandwidth["by_category_bytes_per_node_per_second"]),
         ] {
             for (key, bytes) in table.as_object().expect("a table") {
                 let bytes = bytes.as_f64().expect("a metric");

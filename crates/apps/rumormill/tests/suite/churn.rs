@@ -66,7 +66,7 @@ nodes = 8
     let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in ["1", "2", "3"] {
         let membership = run(dir.path(), SCENARIO, &["--seed", seed])["membership"].clone();
-        assert_eq!(count(&membership["alive_pairs"]), 69 * 69, "{membership}");
+        assert_eq!(count(&membership["alive_entries"]), 69 * 69, "{membership}");
     }
 }
 
@@ -184,8 +184,11 @@ nodes = 3
     let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in ["1", "2", "3"] {
         let membership = run(dir.path(), SCENARIO, &["--seed", seed])["membership"].clone();
-        assert_eq!(count(&membership["alive_pairs"]), 37 * 37, "{membership}");
-        assert_eq!(count(&membership["stale_generation_pairs"]) + count(&membership["phantom_pairs"]), 0);
+        assert_eq!(count(&membership["alive_entries"]), 37 * 37, "{membership}");
+        assert_eq!(
+            count(&membership["stale_generation_entries"]) + count(&membership["undetected_dead_entries"]),
+            0
+        );
     }
 }
 
@@ -202,9 +205,12 @@ fn results_do_not_depend_on_threads() {
             let membership = &variant["membership"];
             assert!(count(&churn["joined"]) > 15, "{churn}");
             assert!(count(&churn["left"]) > 3, "{churn}");
-            assert_eq!(count(&membership["unknown_pairs"]) + count(&membership["phantom_pairs"]), 0);
             assert_eq!(
-                count(&membership["alive_pairs"]),
+                count(&membership["unknown_entries"]) + count(&membership["undetected_dead_entries"]),
+                0
+            );
+            assert_eq!(
+                count(&membership["alive_entries"]),
                 count(&membership["observers"]).pow(2),
                 "{membership}"
             );
@@ -234,7 +240,7 @@ fn a_join_storm_heals_with_both_fidelities() {
             (count(&churn["join_propagation_us"]["count"]), count(&churn["join_discovery_us"]["count"])),
             (30, 30)
         );
-        assert_eq!(count(&variant["membership"]["alive_pairs"]), 3_600);
+        assert_eq!(count(&variant["membership"]["alive_entries"]), 3_600);
 
         let healed = count(&variant["faults"][0]["healed_us"]);
         // Old and new nodes must know each other.
@@ -335,8 +341,8 @@ nodes = 4
         assert!(first > 500_000, "{protocol}: {churn}");
         assert!(last < 60_000_000, "{protocol}: {churn}");
         // The two intervals add up to the 2-minute downtime, plus a few seconds to rejoin.
-        let least = count_at("/restart_missing_us/min") + last;
-        let most = count_at("/restart_missing_us/max") + first;
+        let least = count_at("/perceived_downtime_us/min") + last;
+        let most = count_at("/perceived_downtime_us/max") + first;
         assert!(least >= 119_900_000, "{protocol}: {churn}");
         assert!(most < 130_000_000, "{protocol}: {churn}");
     }
@@ -344,7 +350,7 @@ nodes = 4
     let leave = ["--protocol", "memberlist", "--set", "node.preset=consul", "--set", "fault.kind=leave"];
     let churn = run(dir.path(), SCENARIO, &leave)["churn"].clone();
     assert_eq!(count(&churn["restarts_declared_dead"]), 0, "they left gracefully: {churn}");
-    let missing = ["min", "max"].map(|key| count(&churn["restart_missing_us"][key]));
+    let missing = ["min", "max"].map(|key| count(&churn["perceived_downtime_us"][key]));
     assert!(missing.iter().all(|us| us.abs_diff(120_000_000) < 2_000_000), "{churn}");
 }
 
@@ -372,7 +378,7 @@ nodes = [0, 1, 2]
     let dir = tempfile::tempdir().expect("a temporary directory");
     let views = |options: &[&str]| {
         let variant = run(dir.path(), SCENARIO, options);
-        (count(&variant["membership"]["alive_pairs"]), codes(&variant).contains(&"replaced-seeds"))
+        (count(&variant["membership"]["alive_entries"]), codes(&variant).contains(&"replaced-seeds"))
     };
     assert_eq!(views(&[]), (18, false), "each node knows its own three");
     assert_eq!(views(&["--set", "cluster.seeds=3"]), (36, true), "others have replaced the seed nodes");
@@ -431,7 +437,7 @@ direction = "in"
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     let convergence = run(dir.path(), SCENARIO, &["--seed", "1"])["convergence"].clone();
-    assert_eq!(convergence["expected_deliveries"], convergence["pairs_us"]["count"]);
+    assert_eq!(convergence["expected_deliveries"], convergence["delivery_latency_us"]["count"]);
     assert_eq!(count(&convergence["undelivered_writes"]), 0, "{convergence}");
 }
 
@@ -457,11 +463,11 @@ nodes = [1]
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [["--fidelity", "message"], ["--fidelity", "quic"], ["--protocol", "all-to-all"]] {
-        let data = run(dir.path(), SCENARIO, &options)["churn"]["data_us"].clone();
+        let data = run(dir.path(), SCENARIO, &options)["churn"]["catch_up_us"].clone();
         assert!((8_000_000..13_000_000).contains(&count(&data["max"])), "{options:?}: {data}");
     }
 
-    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["churn"]["data_us"].clone();
+    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["churn"]["catch_up_us"].clone();
     assert_eq!(count(&data["count"]), 0, "foca keeps no state: {data}");
 }
 

@@ -9,7 +9,7 @@ use crate::support::{
 };
 
 const BANDWIDTH: &str = "/bandwidth/wire_bytes_per_node_per_second/mean";
-const CONVERGENCE: &str = "/convergence/t100_us/p50";
+const CONVERGENCE: &str = "/convergence/reach_all_us/p50";
 
 /// The relative difference of a metric between two variants.
 fn difference(variants: &[Value], path: &str) -> f64 {

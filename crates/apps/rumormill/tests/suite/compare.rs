@@ -54,7 +54,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
         assert!(layer("quic") < layer("wire"));
 
         let categories =
-            variant["bandwidth"]["by_cause_bytes_per_node_per_second"].as_object().expect("a table");
+            variant["bandwidth"]["by_category_bytes_per_node_per_second"].as_object().expect("a table");
         let sum: f64 = categories.values().map(|bytes| bytes.as_f64().expect("a number")).sum();
         assert!(
             (sum - layer("wire")).abs() < 1e-6 * sum,
@@ -129,7 +129,7 @@ fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
         let small = "--values random --value-size 8B --state-size 8B --rate 5 --duration 10s --set \
             phases.crash_rounds=0";
         for variant in simulated(&format!("--sync full,digest,delta --nodes {nodes} {small}")) {
-            let seconds = number(&variant["convergence"]["t100_us"]["p50"]) / 1e6;
+            let seconds = number(&variant["convergence"]["reach_all_us"]["p50"]) / 1e6;
             assert!(
                 is_near(seconds, expected, 0.075),
                 "{nodes} nodes, {}: {seconds} for {expected}",
@@ -174,7 +174,7 @@ fn the_crash_round_changes_only_detection_and_costs_as_much_as_planned_crashes()
     let run = |options: &str| simulated(&format!("--sync delta-tree {options}")).remove(0);
     let with_rounds = run("");
     let without = run("--set phases.crash_rounds=0");
-    for block in ["bandwidth", "convergence", "churn", "content"] {
+    for block in ["bandwidth", "convergence", "churn", "consistency"] {
         assert_eq!(with_rounds[block], without[block], "{block}");
     }
     assert_eq!(with_rounds["convergence"]["writes"], 350);
@@ -232,7 +232,7 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     };
 
     // A node takes part in two exchanges per second.
-    let bytes = number(&digest["bandwidth"]["by_cause_bytes_per_node_per_second"]["digest"]) / 2.0;
+    let bytes = number(&digest["bandwidth"]["by_category_bytes_per_node_per_second"]["digest"]) / 2.0;
     // Each version has a Poisson distribution with the mean 3.6, and so an entropy of 2.9 bits.
     // Without compression it takes a byte.
     assert!((1_000.0 * 2.9 / 8.0..500.0).contains(&bytes), "{bytes}");

@@ -50,7 +50,7 @@ fn only_checked_and_equal_state_passes_a_threshold() {
 fn deleted_keys_are_not_lost() {
     let dir = TempDir::new().expect("a directory");
     let scenario = "cluster.nodes = 5\nworkload = {writes_per_second = 20, delete_fraction = 0.5}";
-    assert_eq!(run(dir.path(), scenario, &[])["content"], intact());
+    assert_eq!(run(dir.path(), scenario, &[])["consistency"], intact());
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn restarted_nodes_end_with_the_same_state_in_each_protocol() {
         let scenario = format!("cluster.nodes = 6\nworkload.writes_per_second = 3\nfault = [{faults}]");
         for protocol in ["rumormill", "all-to-all", "central", "cassandra"] {
             let variant = run(dir.path(), &scenario, &["--protocol", protocol]);
-            assert_eq!(variant["content"], intact(), "{protocol}: {faults}");
+            assert_eq!(variant["consistency"], intact(), "{protocol}: {faults}");
         }
     }
 }
@@ -76,7 +76,7 @@ fn writes_in_flight_are_not_reported_as_divergence() {
     let scenario = "cluster.nodes = 5\nworkload.writes_per_second = 50\nnetwork.latency = \
         '200ms'\nphases.cool_down = '0s'";
     let expected = json!({"diverged": null, "lost_keys": null, "not_checked": "writes-missing"});
-    assert_eq!(run(dir.path(), scenario, &[])["content"], expected);
+    assert_eq!(run(dir.path(), scenario, &[])["consistency"], expected);
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn consistency_check_works_in_single_and_multi_process_runs() {
         let options = "--nodes 4 --seconds 1 --set workload.writes_per_second=10 --set phases.warm_up=500ms";
         let ended = output(dir.path(), &format!("run {backend} {options} --overwrite --out out"));
         assert!(matches!(ended.status.code(), Some(0 | 3)), "{ended:?}");
-        assert_eq!(variant(&dir.path().join("out"))["content"], intact(), "{backend}");
+        assert_eq!(variant(&dir.path().join("out"))["consistency"], intact(), "{backend}");
         fs::remove_dir_all(dir.path().join("out")).expect("removable");
     }
 }

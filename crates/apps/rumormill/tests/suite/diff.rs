@@ -337,3 +337,15 @@ fn two_settings_of_one_result_are_compared() {
         assert_eq!(diff(dir, line).0, 2, "{line}");
     }
 }
+
+#[test]
+fn different_durations_get_a_hint_about_the_option() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    for duration in ["3s", "4s"] {
+        let line = format!("run --preset writes --on sim --nodes 4 --duration {duration} --out {duration}");
+        assert!(output(dir.path(), &line).status.success());
+    }
+
+    let diff = output(dir.path(), "diff 3s 4s");
+    assert!(String::from_utf8_lossy(&diff.stdout).contains("--duration"), "{diff:?}");
+}

@@ -59,7 +59,7 @@ fn rumor_mongering_reports_its_residue() {
     let residue = number(&epidemic["residue"]);
     assert!((residue - 0.037).abs() < 0.003, "{residue}");
     assert!((number(&epidemic["traffic"]) - 3.3).abs() < 0.06);
-    assert!((number(&epidemic["theory"]["residue_of_traffic"]) - residue).abs() < 0.003);
+    assert!((number(&epidemic["theory"]["residue_predicted_from_traffic"]) - residue).abs() < 0.003);
     assert_eq!(epidemic["rounds_to_50"]["reached"], 300);
     assert_eq!(epidemic["rounds_to_100"]["reached"], 0);
 }

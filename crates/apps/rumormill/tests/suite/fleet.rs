@@ -86,7 +86,10 @@ fn two_processes_run_one_cluster_with_faults() {
     let variant = &result["variants"][0];
     assert_eq!((&variant["nodes"], &variant["detection"]["failures"]), (&6.into(), &1.into()));
     assert_eq!(variant["detection"]["undetected"], 0);
-    assert_eq!(variant["detection"]["pairs_us"]["count"], 4, "every node that stayed up detects the crash");
+    assert_eq!(
+        variant["detection"]["detection_latency_us"]["count"], 4,
+        "every node that stayed up detects the crash"
+    );
     assert!(variant["convergence"]["writes"].as_u64().is_some_and(|writes| writes > 10));
     assert_eq!(variant["convergence"]["undelivered_writes"], 0);
     let kinds: Vec<_> =

@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 use expect_test::expect;
 use serde_json::Value;
 
-use crate::support::{command, normalized_stdout};
+use crate::support::{command, mask_numbers, normalized_stdout};
 
 /// Far more time than any of these searches needs.
 const BUDGET: &str = "--budget 30m";
@@ -15,6 +15,10 @@ fn hunt(dir: &Path, options: &str, code: i32) -> Value {
     let json =
         normalized_stdout(&mut command(dir, &format!("hunt --quiet --json --out found {options}")), code);
     serde_json::from_str(&json).expect("valid JSON")
+}
+
+fn hunt_text(dir: &Path, options: &str, code: i32) -> String {
+    normalized_stdout(&mut command(dir, &format!("hunt --quiet --out text {options}")), code)
 }
 
 #[test]
@@ -29,6 +33,14 @@ fn search_is_clean_only_if_all_planned_runs_finish() {
     let whole = hunt(dir.path(), &format!("{search} {BUDGET}"), 0);
     assert_eq!(whole["verdict"], "clean");
     assert_eq!(whole["untried"], Value::Null);
+
+    // The rest of this text depends on how far the search got.
+    let early = hunt_text(dir.path(), &format!("{search} --budget 1ms"), 3);
+    expect!["Undecided."].assert_eq(early.split(' ').next().expect("a word"));
+    assert!(early.contains("--budget "), "{early}");
+
+    let whole = hunt_text(dir.path(), &format!("{search} {BUDGET}"), 0);
+    expect![[""]].assert_eq(&mask_numbers(&whole));
 }
 
 #[test]
@@ -48,6 +60,9 @@ fn permanent_split_outranks_false_positive_and_is_explained() {
     let options = "--protocol memberlist --nodes 5 --faults partition --invariants false-positives,agreement";
     let report = hunt(dir.path(), &format!("{options} {BUDGET}"), 1);
     assert_eq!([0, 1].map(|index| &report["findings"][index]["invariant"]), ["agreement", "false-positives"]);
+
+    let text = hunt_text(dir.path(), &format!("{options} {BUDGET}"), 1);
+    expect![[""]].assert_eq(&mask_numbers(&text));
 
     let saved = fs::read_to_string(dir.path().join("found/smallest/finding.json")).expect("a record");
     let saved: Value = serde_json::from_str(&saved).expect("JSON");

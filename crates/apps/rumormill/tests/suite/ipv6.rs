@@ -62,7 +62,7 @@ fn addresses_in_messages_are_longer() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let run_with_ip = |ip: u8| {
         let options = format!("--preset join --nodes 20 --seconds 1 --set network.ip={ip}");
-        number(&simulated(dir.path(), &ip.to_string(), &options), "/boot/by_cause_bytes/members")
+        number(&simulated(dir.path(), &ip.to_string(), &options), "/boot/by_category_bytes/members")
     };
     // Each address has 12 more bytes before compression.
     let four = run_with_ip(4);

@@ -58,7 +58,7 @@ fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
     assert_eq!(variant["cause"]["busiest"]["node"], 0, "{variant:#}");
 
     let long = steps(&variant).iter().rfind(|step| step["passed"] == true).expect("a passing step");
-    assert_eq!(long["long"], true);
+    assert_eq!(long["is_confirmation"], true);
     assert!(
         (number(&long["delivered_per_second"]) / number(&long["offered_per_second"]) - 1.0).abs() < 0.03,
         "{long:#}"
@@ -124,8 +124,8 @@ fn faults_run_only_in_the_long_step_and_replay_from_saved_scenario() {
     assert_eq!(variant["confirmed"], true);
 
     for step in steps(&variant) {
-        let repeated = measure(dir.path(), &format!("run out/delta-tree-boot-{}.toml", step["boot"]));
-        assert_eq!(step["long"], repeated[0]["faults"][0].is_object(), "{step:#}");
+        let repeated = measure(dir.path(), &format!("run out/delta-tree-boot-{}.toml", step["boot_number"]));
+        assert_eq!(step["is_confirmation"], repeated[0]["faults"][0].is_object(), "{step:#}");
     }
 }
 
@@ -188,7 +188,7 @@ fn the_bottleneck_follows_from_the_threshold_that_failed() {
     check(&format!("{SLOW_LINK} --threshold bandwidth<=1MB/s"), 0, "link");
     check(&format!("{SLOW_LINK} --threshold bandwidth<=10kB/s"), 0, "threshold");
     let large = check("--on sim -n 10 --set network.rate=4mbit --value-size 60kB --rate 1", 1, "link");
-    assert_eq!(large["cause"]["is_tried"], true);
+    assert_eq!(large["cause"]["is_confirmed"], true);
 
     let one_rate = "--on sim --max-rate 1 --rate 1";
     check(

@@ -6,7 +6,9 @@ use rumormill_metrics::Bandwidth;
 use rumormill_protocol::units::percent;
 use serde_json::Value;
 
-use crate::support::{codes, command, normalized_stdout, simulate, summary, variants, warning_codes};
+use crate::support::{
+    codes, command, messages, normalized_stdout, simulate, summary, variants, warning_codes,
+};
 
 /// Runs a preset in virtual time. Returns the text and the variant of the first run.
 fn run(dir: &Path, options: &str) -> (String, Value) {
@@ -86,6 +88,8 @@ fn the_warning_about_handshakes_has_their_measured_fraction() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) = run(dir.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
     assert_eq!(codes(&variant), ["handshake-overhead"]);
+    expect_test::expect![[""]].assert_eq(&messages(&variant, "handshake-overhead"));
+
     let bandwidth: Bandwidth =
         serde_json::from_value(variant["bandwidth"].clone()).expect("a block of metrics");
     let fraction = percent(bandwidth.handshake_fraction());

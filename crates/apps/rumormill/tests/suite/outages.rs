@@ -54,7 +54,7 @@ phases = { measure = "60s", cool_down = "10s" }
         let mut times_us = Vec::new();
         for result in results(scenario, &[], seeds) {
             let fault = &result["faults"][0];
-            times_us.push(count(&fault["healed_us"]).max(count(&fault["agreed_us"])));
+            times_us.push(count(&fault["healed_us"]).max(count(&fault["caught_up_us"])));
         }
         assert!(times_us.iter().all(|&time_us| time_us < limit_us), "{times_us:?}");
         // About one seed in 50 needs such a sync.
@@ -77,7 +77,7 @@ phases = {{ measure = "60s" }}
         );
         let convergence = &results(&text, &[], 1..2)[0]["convergence"];
         assert_eq!(count(&convergence["undelivered_writes"]), 0);
-        count(&convergence["pairs_us"]["max"])
+        count(&convergence["delivery_latency_us"]["max"])
     };
 
     let restart = r#"kind = "restart", at "#;
@@ -165,7 +165,7 @@ phases = { measure = "60s", cool_down = "1m" }
 
     for result in results(ROLLING, &[], 1..5) {
         let consensus = &result["consensus"];
-        let open: usize = consensus["open"]
+        let open: usize = consensus["undecided"]
             .as_array()
             .expect("a list")
             .iter()
@@ -207,7 +207,7 @@ phases = { measure = "20s", cool_down = "5s" }
 
     let state_bytes = 40.0 * 64.0 * 500.0;
     for result in results(RESTART, &[], 1..4) {
-        let delta = &result["bandwidth"]["by_cause_bytes_per_node_per_second"]["delta"];
+        let delta = &result["bandwidth"]["by_category_bytes_per_node_per_second"]["delta"];
         // The node was down for 3 s, so it counts for fewer seconds.
         let sent = delta.as_f64().expect("there are deltas") * (40.0 * 20.0 - 3.0);
         assert!((1.0..1.3).contains(&(sent / state_bytes)), "{sent}");
@@ -266,7 +266,7 @@ phases = { measure = "20s", cool_down = "5s" }
 "#;
 
     for result in results(FAR, &["--protocol", "all-to-all"], 1..3) {
-        let suspected_at_end = count(&result["membership"]["suspect_pairs"]);
+        let suspected_at_end = count(&result["membership"]["suspect_entries"]);
         let suspected = count(&result["detection"]["false_suspicions"]);
         assert!(suspected_at_end > 0, "{suspected_at_end}, {suspected}");
         assert!(suspected >= 30, "{suspected_at_end}, {suspected}");

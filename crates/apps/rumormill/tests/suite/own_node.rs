@@ -42,7 +42,7 @@ fn an_overloaded_cluster_raises_no_suspicions_and_catches_up() {
         phases.cool_down = '60s'",
     );
 
-    assert!(count(&variant["convergence"]["t100_us"]["p50"]) > 5_000_000, "the cluster is overloaded");
+    assert!(count(&variant["convergence"]["reach_all_us"]["p50"]) > 5_000_000, "the cluster is overloaded");
     assert_eq!(count(&variant["detection"]["false_suspicions"]), 0);
     assert_eq!(count(&variant["transport"]["uplink_drops"]), 0, "no queue overflows");
     assert_eq!(count(&variant["convergence"]["undelivered_writes"]), 0);
@@ -72,7 +72,7 @@ fn batches_need_fewer_packets_under_load_and_delay_no_single_write() {
 
     let packets = |variant: Value| count(&variant["transport"]["packets_sent"]);
     assert!(3 * packets(with(500, "20ms")) < packets(with(500, "0s")));
-    let slowest = |variant: Value| count(&variant["convergence"]["t100_us"]["max"]);
+    let slowest = |variant: Value| count(&variant["convergence"]["reach_all_us"]["max"]);
     assert_eq!(slowest(with(5, "20ms")), slowest(with(5, "0s")));
 }
 

@@ -83,7 +83,7 @@ fn serf_reports_a_crash_and_a_write_at_each_live_node() {
 
     let detection = &serf["detection"];
     assert_eq!([&detection["failures"], &detection["undetected"]], [1, 0], "{detection:#}");
-    assert_eq!(detection["pairs_us"]["count"], 9);
+    assert_eq!(detection["detection_latency_us"]["count"], 9);
 
     let convergence = &serf["convergence"];
     assert!(convergence["writes"].as_u64() > Some(0), "{convergence:#}");
@@ -126,7 +126,7 @@ fn a_suspicion_that_the_program_ignores_delays_no_recovery() {
 
     let result = measure(dir.path(), &options);
     assert_eq!(result["detection"]["false_suspicions"], 0);
-    assert_eq!(result["membership"]["suspect_pairs"], 0, "{:#}", result["membership"]);
+    assert_eq!(result["membership"]["suspect_entries"], 0, "{:#}", result["membership"]);
     assert_eq!(result["faults"][0]["healed_us"], 0, "{:#}", result["faults"]);
 }
 

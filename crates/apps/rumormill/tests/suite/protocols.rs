@@ -73,7 +73,7 @@ fn only_the_central_protocol_depends_on_its_coordinator() {
 fn probe_count_is_quadratic_for_all_to_all_and_linear_for_gossip() {
     let checks = |nodes: &str, protocol: &str| {
         let run = ["run", "--preset", "idle", "--seconds", "10", "--nodes", nodes, "--protocol", protocol];
-        variants(&run)[0]["checks_per_period"].as_f64().expect("a number")
+        variants(&run)[0]["liveness_checks_per_period"].as_f64().expect("a number")
     };
     assert_eq!(checks("100", "all-to-all"), 100.0 * 99.0);
     assert_eq!(checks("40", "all-to-all"), 40.0 * 39.0);
@@ -160,7 +160,7 @@ fn the_traffic_of_an_idle_foca_node_matches_its_message_format() {
             idle["bandwidth"]["layers_bytes_per_node_per_second"]["payload"].as_f64().expect("bytes");
         let by_format = 29.0 + 29.0 + (26.0 + 1_150.0) / 30.0;
         assert!((payload / by_format - 1.0).abs() < 0.01, "{payload} at {nodes} nodes, {fidelity}");
-        assert_eq!(idle["checks_per_period"], nodes.parse::<f64>().expect("a number"));
+        assert_eq!(idle["liveness_checks_per_period"], nodes.parse::<f64>().expect("a number"));
     }
 }
 
@@ -172,7 +172,7 @@ fn missed_foca_write_counts_as_one_lost_delivery() {
     let convergence =
         &variants(&[&run[..], &["--set", "workload.writes_per_second=5"]].concat())[0]["convergence"];
     let expected = convergence["expected_deliveries"].as_f64().expect("a count");
-    let delivered = convergence["pairs_us"]["count"].as_f64().expect("a count");
+    let delivered = convergence["delivery_latency_us"]["count"].as_f64().expect("a count");
     assert!(expected > 1_000.0, "{delivered} of {expected}");
     assert!(delivered / expected > 0.95, "{delivered} of {expected}");
 }
@@ -306,7 +306,7 @@ fn simulated_nomad_bandwidth_matches_real_servers() {
 /// in broadcast.go).
 #[test]
 fn membership_updates_that_delay_writes_cause_a_warning() {
-    let has_backlog = |loss: &str| {
+    let backlog_warning = |loss: &str| {
         let run = [
             "run",
             "--preset",
@@ -323,8 +323,9 @@ fn membership_updates_that_delay_writes_cause_a_warning() {
         let gossip = ["--set", "node.gossip_nodes=1", "--set", "node.gossip_interval=1s"];
         let load = ["--set", "workload.write_bytes=128", "--set", "workload.writes_per_second=2"];
         let variants = variants(&[&run[..], &gossip, &load, &["--set", "phases.warm_up=30s"]].concat());
-        codes(&variants[0]).contains(&"gossip-backlog")
+        support::messages(&variants[0], "gossip-backlog")
     };
 
-    assert_eq!([has_backlog("network.loss=0"), has_backlog("network.loss=0.3")], [false, true]);
+    assert_eq!(backlog_warning("network.loss=0"), "");
+    expect_test::expect![[""]].assert_eq(&backlog_warning("network.loss=0.3"));
 }

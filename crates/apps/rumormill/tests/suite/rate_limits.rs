@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{codes, count, run};
+use crate::support::{count, messages, run};
 
 /// A cluster that writes more than its links can carry. `limit` is a setting of `[network]`.
 fn overloaded(limit: &str, protocol: &str, options: &[&str]) -> Value {
@@ -32,7 +32,7 @@ cool_down = "5s"
 /// non-negative and add up.
 fn wire(variant: &Value) -> f64 {
     let bandwidth = &variant["bandwidth"];
-    let categories = bandwidth["by_cause_bytes_per_node_per_second"].as_object().expect("a table");
+    let categories = bandwidth["by_category_bytes_per_node_per_second"].as_object().expect("a table");
     let parts: Vec<f64> = categories.values().map(|bytes| bytes.as_f64().expect("a rate")).collect();
     let wire = bandwidth["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a rate");
     assert!(parts.iter().all(|part| *part >= 0.0), "{categories:?}");
@@ -69,6 +69,7 @@ fn a_full_downlink_loses_packets_and_is_reported() {
         let variant = overloaded(r#"downlink_rate = "1mbit""#, protocol, &options);
         assert!(wire(&variant) > 50_000.0);
         assert!(count(&variant["transport"]["downlink_drops"]) > 0, "{protocol} {options:?}");
-        assert!(codes(&variant).contains(&"link-drops"), "{protocol} {options:?}: {}", variant["verdict"]);
+        let warning = messages(&variant, "link-drops");
+        assert!(warning.contains("network.downlink_rate"), "{protocol} {options:?}: {}", variant["verdict"]);
     }
 }

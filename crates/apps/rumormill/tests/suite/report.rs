@@ -116,7 +116,8 @@ fn poison(json: &mut Value, text: &str) {
                     }
                     Value::Array(diagnostics) if ["reasons", "warnings"].contains(&key.as_str()) => {
                         let diagnostic = json!({
-                            "code": text, "text": text, "rows": [text], "invalidates": false, "varies": false,
+                            "code": text, "text": text, "rows": [text], "invalidates": false,
+                            "text_varies": false,
                         });
                         diagnostics.push(if is_row { text.into() } else { diagnostic });
                     }
@@ -265,11 +266,28 @@ fn the_schema_is_printed() {
 #[test]
 fn duplicate_run_directories_are_rejected() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let summary = r#"{"schema_version": 1, "runs": [{"directory": "a"}, {"directory": "a"}]}"#;
+    let summary = r#"{"schema_version": 2, "runs": [{"directory": "a"}, {"directory": "a"}]}"#;
     fs::write(dir.path().join("summary.json"), summary).expect("writable");
     fs::create_dir(dir.path().join("a")).expect("writable");
     expect_test::expect![[r#"
         error: in .: summary.json lists the run directory "a" more than once
     "#]]
     .assert_eq(&error_message(&output(dir.path(), "report .")));
+}
+
+#[test]
+fn results_from_an_older_version_are_rejected_with_a_hint() {
+    let mut messages = String::new();
+    for (name, content, line) in [
+        ("summary.json", r#"{"schema_version": 1, "runs": 0}"#, "report old"),
+        ("summary.json", r#"{"schema_version": 1}"#, "run --on sim --nodes 4 --resume --out old"),
+        ("result.json", r#"{"schema_version": 3}"#, "report old"),
+        ("load.json", r#"{"variants": []}"#, "report old"),
+    ] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        fs::create_dir(dir.path().join("old")).expect("writable");
+        fs::write(dir.path().join("old").join(name), content).expect("writable");
+        messages += &error_message(&output(dir.path(), line));
+    }
+    expect_test::expect![[""]].assert_eq(&messages);
 }

@@ -16,9 +16,9 @@ repetitions = 200
 nodes = 1000
 [paper]
 finding = "Some nodes never learn the rumor."
-source = "Demers and others"
+source = "Demers et al."
 section = "table 2"
-link = "https://doi.org/10.1145/41840.41841"
+url = "https://doi.org/10.1145/41840.41841"
 published = [{ metric = "residue", VALUE }]
 "#;
 
@@ -63,10 +63,10 @@ fn a_value_outside_its_tolerance_needs_a_reason() {
         ("value = 0.2", 0),
         ("at_most = 0.3", 0),
         ("value = 0.5", 1),
-        ("value = 0.5, because = \"The paper counts twice.\"", 1),
-        ("value = 0.5, here = 0.2, because = \"The paper counts twice.\"", 0),
-        ("value = 0.5, here = 0.3, because = \"The paper counts twice.\"", 1),
-        ("value = 0.25, tolerance = 0.4, because = \"Few digits.\"", 0),
+        ("value = 0.5, deviation_reason = \"The paper counts twice.\"", 1),
+        ("value = 0.5, expected = 0.2, deviation_reason = \"The paper counts twice.\"", 0),
+        ("value = 0.5, expected = 0.3, deviation_reason = \"The paper counts twice.\"", 1),
+        ("value = 0.25, tolerance = 0.4, deviation_reason = \"Few digits.\"", 0),
     ] {
         fs::write(dir.path().join("own.toml"), FILE.replace("VALUE", value)).expect("writable");
         let output = reproduce(dir.path(), "own.toml --quiet");
@@ -83,7 +83,7 @@ fn mistakes_in_a_file_are_found_before_the_run() {
     let mut snapshot = String::new();
     for value in [
         "value = 0.5, tolerance = 0.5",
-        "value = 0.5, here = 0.2",
+        "value = 0.5, expected = 0.2",
         "value = \"soon\"",
         "value = 1, at_most = 2",
         "value = 1, cell = { k = 3 }",

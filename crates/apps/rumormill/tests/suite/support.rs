@@ -184,6 +184,22 @@ pub(crate) fn codes(result: &Value) -> Vec<&str> {
     lists.into_iter().flatten().map(|diagnostic| diagnostic["code"].as_str().expect("a code")).collect()
 }
 
+/// A variant's messages with this code, which tell apart the causes that share it. Numbers are masked.
+pub(crate) fn messages(result: &Value, code: &str) -> String {
+    let lists = ["reasons", "warnings"].map(|key| result["verdict"][key].as_array().expect("a list"));
+    let matching = lists.into_iter().flatten().filter(|diagnostic| diagnostic["code"] == code);
+    matching.map(|diagnostic| mask_numbers(diagnostic["text"].as_str().expect("a message"))).collect()
+}
+
+/// Wraps `text` and replaces each number with `#`, so that a snapshot doesn't depend on measured values.
+pub(crate) fn mask_numbers(text: &str) -> String {
+    let words: Vec<_> = text
+        .split_whitespace()
+        .map(|word| if word.contains(|c: char| c.is_ascii_digit()) { "#" } else { word })
+        .collect();
+    rumormill_protocol::text::paragraph("", &words.join(" "))
+}
+
 /// The warning codes of a summary or a load test.
 pub(crate) fn warning_codes(summary: &Value) -> Vec<&str> {
     let warnings = summary["warnings"].as_array().expect("a list");

@@ -235,6 +235,25 @@ fn a_run_with_a_missing_or_truncated_file_is_measured_again() {
 }
 
 #[test]
+fn resume_sets_unreadable_results_aside() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    assert_eq!(resume(dir, "--nodes 4"), 3);
+
+    let results = [("delta-tree-r1", r#"{"schema_version": 3}"#), ("delta-tree-r2", "{")];
+    for (run, content) in results {
+        fs::write(dir.join(format!("out/{run}/result.json")), content).expect("writable");
+    }
+    assert_eq!(resume(dir, "--nodes 4"), 2);
+
+    for (run, content) in results {
+        let moved = dir.join(format!("out/unused/{run}.1"));
+        assert_eq!(fs::read_to_string(moved.join("result.json")).expect("it was moved"), content);
+        assert!(moved.join("series.csv").is_file());
+    }
+}
+
+#[test]
 fn a_failed_threshold_causes_exit_code_1() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let code_of = |command: &str, threshold: &str| {

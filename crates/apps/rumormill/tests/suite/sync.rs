@@ -63,7 +63,7 @@ fn full_state_bandwidth_is_proportional_to_the_fanout() {
 fn pushing_to_all_other_nodes_takes_one_round() {
     let scenario = "cluster.nodes = 4\nworkload.writes_per_second = 20\nnode.fanout = 3";
     let result = measure(scenario, "run --sync delta-push");
-    assert!(count(&result[0]["convergence"]["t100_us"]["max"]) < 1_020_000);
+    assert!(count(&result[0]["convergence"]["reach_all_us"]["max"]) < 1_020_000);
 }
 
 #[test]

@@ -32,7 +32,7 @@ writes_per_second = 20.0
         for (one, other, latency_us) in LATENCIES_US {
             for (from, to) in [(one, other), (other, one)] {
                 // The fastest write came straight from its writer.
-                let fastest_us = count(&variant["convergence"]["by_zone"][to]["from"][from]["min"]);
+                let fastest_us = count(&variant["convergence"]["by_zone"][to]["by_writer_zone"][from]["min"]);
                 assert!(
                     fastest_us.abs_diff(latency_us) * 100 <= latency_us,
                     "{from} to {to}: {fastest_us} µs"
@@ -96,10 +96,10 @@ phases.measure = "10s"
     let again = run("first/scenario.toml", "again");
     assert_eq!(first["event_hash"], again["event_hash"]);
 
-    let fastest_us = count(&first["convergence"]["by_zone"]["eu"]["from"]["us"]["min"]);
+    let fastest_us = count(&first["convergence"]["by_zone"]["eu"]["by_writer_zone"]["us"]["min"]);
     assert!((40_000..41_000).contains(&fastest_us), "half of the round trip: {fastest_us} µs");
     // All nodes of the other region have a write after the one-way latency at the earliest.
-    let whole_us = count(&first["convergence"]["by_zone"]["eu"]["t100_us"]["max"]);
+    let whole_us = count(&first["convergence"]["by_zone"]["eu"]["reach_all_us"]["max"]);
     assert!(whole_us >= 40_000, "{whole_us} µs");
     assert_eq!([&first["churn"]["joined"], &first["churn"]["left"]], [1, 2]);
 }
@@ -130,7 +130,8 @@ between = ["zone:a", "zone:b"]
     let cut_off = SCENARIO.replace("between = [\"zone:a\", \"zone:b\"]", "nodes = \"zone:c\"");
     let by_zone = run(dir.path(), &cut_off, &[])["detection"]["by_zone"].clone();
     for (observer, members) in [("a", ["c"].as_slice()), ("b", &["c"]), ("c", &["a", "b"])] {
-        let dead = by_zone[observer]["false_positive_pairs"].as_object().expect("false positives by zone");
+        let dead =
+            by_zone[observer]["false_positives_by_member_zone"].as_object().expect("false positives by zone");
         assert!(dead.keys().eq(members), "{observer} declared dead: {dead:?}");
     }
 }

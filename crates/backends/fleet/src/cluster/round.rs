@@ -24,11 +24,11 @@ impl FleetCluster {
             agent.loss = loss;
         }
 
-        let latest = agents.iter().map(|agent| agent.actions_late_us.max.max(agent.faults_late_us_max)).max();
+        let latest = agents.iter().map(|agent| agent.action_delay_us.max.max(agent.faults_late_us_max)).max();
         FleetResult {
             time_uncertainty_us: time_uncertainty_us(self.agents.iter().map(|link| link.uncertainty_ns_max)),
             negative_latencies: 0,
-            actions_late_us_max: latest.unwrap_or(0),
+            action_delay_us_max: latest.unwrap_or(0),
             coordinator_busy_fraction: self.coordinator_busy_fraction,
             loss: FleetResult::total_loss(&agents),
             agents,
@@ -44,7 +44,7 @@ impl FleetCluster {
             };
             let mut late = Histogram::default();
             late.add_entries(commands_late_us);
-            link.result.actions_late_us = late.summary();
+            link.result.action_delay_us = late.summary();
             link.result.faults_late_us_max = faults_late_us_max;
             Some(probes_sent)
         })?;

@@ -270,7 +270,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
     let snapshot = fleet.snapshot().expect("the run continues");
     let report = fleet.fleet().expect("a fleet");
     let uncertainty = Duration::from_micros(report.time_uncertainty_us + 1);
-    let late = Duration::from_micros(report.actions_late_us_max);
+    let late = Duration::from_micros(report.action_delay_us_max);
     for event in &events {
         // One agent's clock is two hours ahead. Corrected event times are never too early, and late only by
         // the delay of the action.

@@ -221,7 +221,7 @@ impl MessageNode {
             self.traffic_counters.handshakes_failed += 1;
         }
         if reason == CloseReason::Overflow {
-            self.traffic_counters.overflows += 1;
+            self.traffic_counters.slow_peer_disconnects += 1;
         }
         self.queue_control(now, conn.peer, connection_id, ControlPacket::Close);
     }

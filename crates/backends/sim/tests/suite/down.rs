@@ -56,5 +56,5 @@ fn a_paused_node_announces_its_leave_before_exiting() {
         builder.set(setting).expect("a valid setting");
     }
 
-    assert_eq!(simulate(builder).variants[0].membership.phantom_pairs, 0);
+    assert_eq!(simulate(builder).variants[0].membership.undetected_dead_entries, 0);
 }

@@ -23,7 +23,7 @@ fn a_writer_sends_all_its_values_over_one_uplink() {
         "#,
     );
 
-    let times = &variant.convergence.t100_us;
+    let times = &variant.convergence.reach_all_us;
     assert_eq!((variant.convergence.writes, variant.convergence.undelivered_writes), (3, 0));
     assert!((786_000..975_000).contains(&times.max), "{times:?}");
 }

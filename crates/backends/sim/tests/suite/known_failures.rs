@@ -10,7 +10,7 @@ pub(crate) const ONE_ZONE: &str = r#"zones=[{name = "all", nodes = "100%"}]"#;
 /// Counts (observer, live node) pairs where the node was declared dead, even across a partition.
 /// Requires [`ONE_ZONE`].
 pub(crate) fn false_positive_pairs(variant: &VariantResult) -> u64 {
-    variant.detection.by_zone["all"].false_positive_pairs.values().sum()
+    variant.detection.by_zone["all"].false_positives_by_member_zone.values().sum()
 }
 
 /// Measures 12 nodes for 60 s with this fault.
@@ -37,7 +37,7 @@ fn a_graceful_leave_is_not_a_failure_and_allows_a_rejoin() {
         let detection = &variant.detection;
         let membership = &variant.membership;
         assert_eq!((detection.failures, detection.false_positives), (0, 0), "{protocol}");
-        assert_eq!((membership.observers, membership.alive_pairs), (12, 144), "{protocol}");
+        assert_eq!((membership.observers, membership.alive_entries), (12, 144), "{protocol}");
         assert!(variant.faults[0].healed_us.is_some(), "{protocol}");
     }
 }
@@ -47,7 +47,11 @@ fn a_graceful_leave_is_not_a_failure_and_allows_a_rejoin() {
 #[test]
 fn memberlist_raises_no_suspicion_if_a_firewall_blocks_udp() {
     let probes_indirectly = |variant: &VariantResult| {
-        variant.bandwidth.by_cause_bytes_per_node_per_second.get("indirect").is_some_and(|bytes| *bytes > 0.0)
+        variant
+            .bandwidth
+            .by_category_bytes_per_node_per_second
+            .get("indirect")
+            .is_some_and(|bytes| *bytes > 0.0)
     };
     let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], max_udp_bytes = 0"#);
     assert_eq!((variant.detection.false_suspicions, variant.detection.false_positives), (0, 0));
@@ -83,8 +87,8 @@ fn all_nodes_know_a_node_after_its_twelfth_restart() {
     let fault = r#"kind = "restart", nodes = [2], for = "2s", every = "10s", repeat_for = "115s""#;
     for preset in ["node.preset=lan", "node.preset=consul"] {
         let variant = measure_with("memberlist", fault, &["cluster.nodes=4", "phases.measure=4m", preset]);
-        assert_eq!(variant.membership.stale_generation_pairs, 0, "{preset}");
-        assert_eq!(variant.membership.alive_pairs, 16, "{preset}");
+        assert_eq!(variant.membership.stale_generation_entries, 0, "{preset}");
+        assert_eq!(variant.membership.alive_entries, 16, "{preset}");
     }
 }
 
@@ -126,7 +130,7 @@ fn a_slow_key_rotation_causes_false_positives() {
     for protocol in ["rumormill", "memberlist"] {
         let change = |over| {
             let variant = measure(protocol, &format!(r#"kind = "rekey", nodes = "100%", over = "{over}""#));
-            (variant.detection.false_positives, variant.membership.alive_pairs)
+            (variant.detection.false_positives, variant.membership.alive_entries)
         };
         assert_eq!(change("1s"), (0, 144), "{protocol}");
         assert!(change("40s").0 > 0, "{protocol}");

@@ -141,8 +141,8 @@ fn control_latency_and_late_reports_do_not_affect_metrics() {
 
     assert!(local.convergence.writes > 100);
     assert_eq!((local.detection.failures, local.faults.len()), (1, 3));
-    assert_eq!(remote.convergence.pairs_us, local.convergence.pairs_us);
-    assert_eq!(remote.convergence.t100_us, local.convergence.t100_us);
+    assert_eq!(remote.convergence.delivery_latency_us, local.convergence.delivery_latency_us);
+    assert_eq!(remote.convergence.reach_all_us, local.convergence.reach_all_us);
     assert_eq!((remote.detection, remote.faults), (local.detection, local.faults));
     assert_eq!((remote.churn, remote.throughput), (local.churn, local.throughput));
 }

@@ -93,7 +93,7 @@ fn false_positive_pairs(faults: &str) -> u64 {
     builder.set(r#"zones=[{name = "all", nodes = "100%"}]"#).expect("a valid setting");
     let variant =
         run_with(&builder.finish().expect("a valid scenario"), FakeCluster::new(10), &mut Seen::default());
-    variant.detection.by_zone["all"].false_positive_pairs.values().sum()
+    variant.detection.by_zone["all"].false_positives_by_member_zone.values().sum()
 }
 
 fn near(us: u64, expected: Duration) -> bool {
@@ -138,9 +138,12 @@ fn metrics_match_the_delays_of_the_cluster() {
 
         let report = &variant.boot;
         let nodes = 10;
-        assert_eq!((report.mode.as_str(), report.nodes_up, report.known_pairs), (boot, nodes, 100));
+        assert_eq!((report.mode.as_str(), report.nodes_up, report.live_member_entries), (boot, nodes, 100));
         // The first check comes after 200 ms. Settling takes two windows of two protocol periods each.
-        assert_eq!((report.seconds, report.settle_seconds, report.last_change), (0.2, 4.0, Some(0.0)));
+        assert_eq!(
+            (report.seconds, report.settle_seconds, report.final_traffic_change_fraction),
+            (0.2, 4.0, Some(0.0))
+        );
         assert_eq!(report.discovery_us.count, 10);
         assert!(near(report.discovery_us.max, Duration::from_millis(200)));
 
@@ -148,23 +151,30 @@ fn metrics_match_the_delays_of_the_cluster() {
         // 5 writes per second for 40 s, within six standard deviations of a Poisson count.
         assert!(convergence.writes.abs_diff(200) < 85);
         assert_eq!(convergence.undelivered_writes, 0);
-        assert_eq!(convergence.t100_us.count, convergence.writes);
-        assert!(near(convergence.pairs_us.max, WRITE_DELAY), "{convergence:?}");
-        assert!(near(convergence.t50_us.min, WRITE_DELAY), "{convergence:?}");
+        assert_eq!(convergence.reach_all_us.count, convergence.writes);
+        assert!(near(convergence.delivery_latency_us.max, WRITE_DELAY), "{convergence:?}");
+        assert!(near(convergence.reach_50_us.min, WRITE_DELAY), "{convergence:?}");
 
         let detection = variant.detection;
-        assert_eq!((detection.failures, detection.undetected, detection.pairs_us.count), (1, 0, 9));
+        assert_eq!(
+            (detection.failures, detection.undetected, detection.detection_latency_us.count),
+            (1, 0, 9)
+        );
         assert!(near(detection.first_suspect_us.max, SUSPECT_DELAY));
         assert!(near(detection.all_dead_us.max, DEAD_DELAY));
         assert_eq!((detection.false_suspicions, detection.false_positives), (0, 0));
 
         let membership = variant.membership;
-        assert_eq!((membership.observers, membership.members, membership.alive_pairs), (9, 10, 81));
-        assert_eq!((membership.phantom_pairs, membership.false_positive_pairs), (0, 0));
+        assert_eq!((membership.observers, membership.members, membership.alive_entries), (9, 10, 81));
+        assert_eq!((membership.undetected_dead_entries, membership.false_positive_entries), (0, 0));
 
         assert_eq!(variant.measured_seconds, 40.0);
         // Nine nodes probe once per period throughout, and the crashed one for a quarter of the time.
-        assert!((variant.checks_per_period - 9.25).abs() < 0.05, "{}", variant.checks_per_period);
+        assert!(
+            (variant.liveness_checks_per_period - 9.25).abs() < 0.05,
+            "{}",
+            variant.liveness_checks_per_period
+        );
         let wire = variant.bandwidth.wire_bytes_per_node_per_second;
         assert!((wire.mean - 38.0).abs() < 2.0, "{wire:?}");
         assert!((wire.p50 - 38.0).abs() < 2.0, "{wire:?}");
@@ -178,7 +188,7 @@ fn the_recorded_data_match_the_metrics() {
         let recorded = recording.histograms.get(metric).map(rumormill_metrics::Histogram::summary);
         assert_eq!(recorded.unwrap_or_default(), metric.summary(&variant), "{}", metric.path());
     }
-    assert_eq!(variant.convergence.expected_deliveries, variant.convergence.pairs_us.count);
+    assert_eq!(variant.convergence.expected_deliveries, variant.convergence.delivery_latency_us.count);
 
     let intervals = recording.series.intervals();
     let rates =
@@ -222,7 +232,12 @@ fn traffic_that_never_settles_causes_a_warning() {
     let variant = run_with(&builder.finish().expect("a valid scenario"), cluster, &mut Seen::default());
     assert_eq!(variant.boot.settle_seconds, 30.0);
     // After two seconds, traffic is 1.2² times as high.
-    assert!(variant.boot.last_change.is_some_and(|change| (change - (1.0 - 1.0 / 1.44)).abs() < 0.02));
+    assert!(
+        variant
+            .boot
+            .final_traffic_change_fraction
+            .is_some_and(|change| (change - (1.0 - 1.0 / 1.44)).abs() < 0.02)
+    );
     assert_eq!(variant.verdict.warnings[0].code, "unsteady-traffic");
 }
 
@@ -245,8 +260,8 @@ fn graceful_leaves_are_not_failures() {
     let variant = run(r#"{at = "10s", kind = "leave", nodes = [3, 4]}"#);
     let detection = variant.detection;
     assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
-    assert_eq!((variant.membership.observers, variant.membership.alive_pairs), (8, 64));
-    assert_eq!((variant.membership.phantom_pairs, variant.convergence.undelivered_writes), (0, 0));
+    assert_eq!((variant.membership.observers, variant.membership.alive_entries), (8, 64));
+    assert_eq!((variant.membership.undetected_dead_entries, variant.convergence.undelivered_writes), (0, 0));
     let report = &variant.faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("leave", 2, 10_000_000));
     assert_eq!((report.until_us, report.healed_us), (None, None));
@@ -265,16 +280,16 @@ fn restarted_nodes_are_found_again_and_catch_up() {
 
         let membership = variant.membership;
         assert_eq!(
-            (membership.observers, membership.alive_pairs, membership.stale_generation_pairs),
+            (membership.observers, membership.alive_entries, membership.stale_generation_entries),
             (10, 100, 0)
         );
         assert_eq!(variant.convergence.undelivered_writes, 0);
 
         // A write reaches the 9 other nodes. Two of the 10 were down for some of the writes.
-        let pairs = variant.convergence.pairs_us.count;
+        let pairs = variant.convergence.delivery_latency_us.count;
         let writes = variant.convergence.writes;
         assert!((8 * writes + 1..9 * writes).contains(&pairs), "{pairs} pairs of {writes} writes");
-        assert!(near(variant.convergence.pairs_us.max, WRITE_DELAY), "{:?}", variant.convergence);
+        assert!(near(variant.convergence.delivery_latency_us.max, WRITE_DELAY), "{:?}", variant.convergence);
         assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
     }
 }
@@ -289,10 +304,10 @@ fn a_pause_is_not_a_failure_and_heals_on_resume() {
     let report = &variant.faults[0];
     assert_eq!((report.until_us, report.healed_us), (Some(15_000_000), micros(UPDATE_DELAY)));
 
-    assert_eq!(variant.membership.alive_pairs, 100);
+    assert_eq!(variant.membership.alive_entries, 100);
     // The node applies its queued writes once it resumes.
     assert_eq!(variant.convergence.undelivered_writes, 0);
-    assert!(variant.convergence.pairs_us.max > 3_000_000);
+    assert!(variant.convergence.delivery_latency_us.max > 3_000_000);
 }
 
 #[test]
@@ -317,7 +332,7 @@ fn each_partition_direction_is_detected_by_the_nodes_that_get_no_packets() {
         assert_eq!(false_positive_pairs(&fault), pairs, "{direction}");
         assert_eq!(variant.faults[0].declared_dead, if direction == "in" { 0 } else { 2 }, "{direction}");
         assert_eq!(variant.faults[0].healed_us, micros(UPDATE_DELAY), "{direction}");
-        assert_eq!(variant.membership.alive_pairs, 100, "{direction}");
+        assert_eq!(variant.membership.alive_entries, 100, "{direction}");
     }
 }
 
@@ -332,7 +347,7 @@ fn partition_between_groups_respects_its_direction() {
         let variant = run(&fault);
         assert_eq!(false_positive_pairs(&fault), pairs, "{direction}");
         assert_eq!(
-            (variant.faults[0].healed_us, variant.membership.alive_pairs),
+            (variant.faults[0].healed_us, variant.membership.alive_entries),
             (micros(UPDATE_DELAY), 100)
         );
     }
@@ -348,7 +363,7 @@ fn a_fault_may_end_in_the_cool_down() {
     let variant = run(r#"{at = "39s", kind = "pause", for = "1h", nodes = [3]}"#);
     let report = &variant.faults[0];
     assert_eq!((report.until_us, report.healed_us), (None, None));
-    assert_eq!(variant.membership.false_positive_pairs, 9);
+    assert_eq!(variant.membership.false_positive_entries, 9);
 }
 
 #[test]
@@ -429,7 +444,7 @@ fn consensus_is_reported_only_with_proposals() {
     assert!(consensus.proposals.abs_diff(80) < 54, "{consensus:?}");
     assert_eq!((consensus.decided, consensus.conflicting_decisions), (consensus.proposals, 0));
     assert!(near(consensus.agreement_us.max, WRITE_DELAY));
-    assert_eq!(consensus.first_us.max, 0);
+    assert_eq!(consensus.first_decision_us.max, 0);
     assert_eq!(variant.election, None, "this cluster never elects a leader");
     assert_eq!(variant.convergence.writes, plain.convergence.writes, "proposals don't affect writes");
 }
@@ -461,7 +476,7 @@ fn nodes_of_a_join_storm_become_known_and_catch_up() {
     let scenario = scenario("warm", r#"{at = "10s", kind = "join_storm", nodes = 5}"#);
     assert_eq!(scenario.total_nodes(), 15);
     let (variant, recording) = record(&scenario, FakeCluster::with_newcomers(10, 5), &mut Seen::default());
-    assert_eq!((variant.nodes, variant.boot.nodes_up, variant.boot.known_pairs), (10, 10, 100));
+    assert_eq!((variant.nodes, variant.boot.nodes_up, variant.boot.live_member_entries), (10, 10, 100));
     assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
 
     let report = &variant.faults[0];
@@ -474,14 +489,14 @@ fn nodes_of_a_join_storm_become_known_and_catch_up() {
     assert!(near(churn.join_propagation_us.max, UPDATE_DELAY));
     assert!(near(churn.join_discovery_us.max, UPDATE_DELAY));
     assert_eq!((variant.detection.false_suspicions, variant.convergence.undelivered_writes), (0, 0));
-    assert_eq!((variant.membership.observers, variant.membership.alive_pairs), (15, 225));
+    assert_eq!((variant.membership.observers, variant.membership.alive_entries), (15, 225));
 
     // The new nodes are only expected to receive writes from the last 30 of the 40 s.
     let convergence = variant.convergence;
     let to_newcomers = convergence.expected_deliveries - 9 * convergence.writes;
     assert!(to_newcomers.is_multiple_of(5), "{to_newcomers}");
     assert!((3 * convergence.writes..4 * convergence.writes).contains(&to_newcomers), "{to_newcomers}");
-    assert!(near(convergence.t100_us.max, WRITE_DELAY));
+    assert!(near(convergence.reach_all_us.max, WRITE_DELAY));
 
     let intervals = recording.series.intervals();
     assert_eq!(intervals.first().map(|interval| interval.nodes_up), Some(10));
@@ -512,7 +527,7 @@ fn nodes_join_and_leave_at_the_configured_rates() {
 
     assert_eq!((variant.detection.failures, variant.detection.false_positives), (0, 0));
     assert_eq!(variant.membership.observers, 10 + churn.joined - left);
-    assert_eq!((variant.membership.phantom_pairs, variant.membership.unknown_pairs), (0, 0));
+    assert_eq!((variant.membership.undetected_dead_entries, variant.membership.unknown_entries), (0, 0));
 
     let repeated = run_with(&scenario, FakeCluster::with_newcomers(10, newcomers), &mut Seen::default());
     assert_eq!(repeated.churn, churn);

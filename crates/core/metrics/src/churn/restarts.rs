@@ -91,7 +91,7 @@ impl Restarts {
 
         let at_us = micros_between(start, from);
         let kind = AnomalyKind::RestartMissing;
-        Some(Anomaly { kind, at_us, node: node.0, first: last_observer.0, nodes: 1, write: None })
+        Some(Anomaly { kind, at_us, node: node.0, first_observer: last_observer.0, nodes: 1, write: None })
     }
 
     fn latest_stop_mut(&mut self, node: NodeId) -> Option<&mut NodeStop> {
@@ -118,7 +118,7 @@ impl Restarts {
         churn.restarts = self.count;
         churn.restarts_declared_dead = dead.count();
         churn.restart_dead_us = dead.summary();
-        churn.restart_missing_us = missing.summary();
+        churn.perceived_downtime_us = missing.summary();
     }
 }
 

@@ -101,9 +101,9 @@ impl ConsensusCollector {
             proposals,
             decided: all.count(),
             agreement_us: all.summary(),
-            first_us: first.summary(),
+            first_decision_us: first.summary(),
             conflicting_decisions,
-            open: open.into_iter().map(|(reason, slots)| OpenSlots { reason, slots }).collect(),
+            undecided: open.into_iter().map(|(reason, slots)| OpenSlots { reason, slots }).collect(),
         })
     }
 }
@@ -174,7 +174,7 @@ mod tests {
         let report = collector.report(s(20), &up).expect("a value was proposed");
         assert_eq!((report.proposals, report.decided, report.conflicting_decisions), (1, 1, 0));
         assert!(report.agreement_us.max.abs_diff(5_000_000) <= 5_000);
-        assert!(report.first_us.max.abs_diff(1_000_000) <= 1_000);
+        assert!(report.first_decision_us.max.abs_diff(1_000_000) <= 1_000);
     }
 
     #[test]
@@ -221,6 +221,6 @@ mod tests {
             (OpenReason::RunEnded, vec![4]),
         ];
         let open = open.map(|(reason, slots)| OpenSlots { reason, slots });
-        assert_eq!(report.expect("values were proposed").open, open);
+        assert_eq!(report.expect("values were proposed").undecided, open);
     }
 }

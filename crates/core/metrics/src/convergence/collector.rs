@@ -97,8 +97,9 @@ impl Collector for ConvergenceCollector {
             missed_by_new_nodes: has_new_nodes.then_some(totals.missed_by_new_nodes),
             rejected_writes: writes.count_rejected(),
             unissued_writes: writes.count_unissued(),
-            disappeared: reports_lost_writes.then(|| disappeared.count()),
-            disappeared_of_healthy: reports_lost_writes.then(|| disappeared.count_of_healthy()),
+            deliveries_lost_later: reports_lost_writes.then(|| disappeared.count()),
+            deliveries_lost_later_between_healthy: reports_lost_writes
+                .then(|| disappeared.count_of_healthy()),
             ..totals.spread.into_report(&mut details.histograms)
         };
         end.traffic.add_messages(&mut convergence.over_time);
@@ -163,7 +164,7 @@ impl ConvergenceTotals {
             kind,
             at_us: micros_between(start, reach.scheduled_at),
             node: reach.dot.writer.0,
-            first: first.0,
+            first_observer: first.0,
             nodes,
             write: Some(reach.number()),
         };

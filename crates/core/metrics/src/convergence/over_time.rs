@@ -25,7 +25,7 @@ struct Window {
     /// Sum of the fractions of live nodes that the writes reached.
     fractions: f64,
     /// The time until a write reached 95% of the live nodes. [`Duration::MAX`] if it never did.
-    t95: WriteSample<Duration>,
+    reach_95: WriteSample<Duration>,
     /// The number of writes whose hops are known, and the sum of these hops.
     traced_writes: u64,
     hops: u64,
@@ -55,18 +55,18 @@ impl OverTime {
         let window = &mut self.windows[(index as usize).min(WINDOWS - 1)];
         window.writes += 1;
         window.fractions += times.len() as f64 / awaited as f64;
-        let t95 = times.get((awaited * 95).div_ceil(100) - 1);
-        window.t95.add(number, t95.copied().unwrap_or(Duration::MAX));
+        let reach_95 = times.get((awaited * 95).div_ceil(100) - 1);
+        window.reach_95.add(number, reach_95.copied().unwrap_or(Duration::MAX));
         if let Some(hops) = hops {
             window.traced_writes += 1;
             window.hops += u64::from(hops);
         }
 
         // Bound memory by thinning the largest sample.
-        if self.windows.iter().map(|window| window.t95.len()).sum::<usize>() > SAMPLED_MAX
-            && let Some(largest) = self.windows.iter_mut().max_by_key(|window| window.t95.len())
+        if self.windows.iter().map(|window| window.reach_95.len()).sum::<usize>() > SAMPLED_MAX
+            && let Some(largest) = self.windows.iter_mut().max_by_key(|window| window.reach_95.len())
         {
-            largest.t95.limit(largest.t95.len() - 1);
+            largest.reach_95.limit(largest.reach_95.len() - 1);
         }
     }
 
@@ -81,14 +81,18 @@ impl OverTime {
     pub(super) fn report(self) -> Vec<ConvergenceWindow> {
         let mut report = Vec::new();
         for (index, window) in self.windows.into_iter().enumerate().filter(|(_, window)| window.writes > 0) {
-            let mut t95: Vec<_> = window.t95.values().copied().collect();
-            t95.sort_unstable();
+            let mut reach_95: Vec<_> = window.reach_95.values().copied().collect();
+            reach_95.sort_unstable();
             report.push(ConvergenceWindow {
                 from_us: micros(self.length * index as u32),
                 writes: window.writes,
                 reliability: window.fractions / window.writes as f64,
-                t95_us: t95.get(t95.len() / 2).copied().filter(|&time| time < Duration::MAX).map(micros),
-                last_hops: (window.traced_writes > 0)
+                reach_95_us: reach_95
+                    .get(reach_95.len() / 2)
+                    .copied()
+                    .filter(|&time| time < Duration::MAX)
+                    .map(micros),
+                hops_to_last_node: (window.traced_writes > 0)
                     .then(|| window.hops as f64 / window.traced_writes as f64),
                 ..ConvergenceWindow::default()
             });
@@ -113,9 +117,9 @@ mod tests {
         assert_eq!(over_time.reliability(), Some(0.75));
         let [before, outage] = &over_time.report()[..] else { panic!("two windows have writes") };
         assert_eq!(
-            (before.from_us, before.reliability, before.t95_us, before.last_hops),
+            (before.from_us, before.reliability, before.reach_95_us, before.hops_to_last_node),
             (0, 1.0, Some(7_000), Some(3.0))
         );
-        assert_eq!((outage.from_us, outage.reliability, outage.t95_us), (30_000_000, 0.5, None));
+        assert_eq!((outage.from_us, outage.reliability, outage.reach_95_us), (30_000_000, 0.5, None));
     }
 }

@@ -17,22 +17,22 @@ use crate::{
 /// How long writes took to reach various percentages of the live nodes.
 #[derive(Clone, Debug, Default)]
 struct CoverageTimes {
-    t50: CensoredHistogram,
-    t90: CensoredHistogram,
-    t95: CensoredHistogram,
-    t99: CensoredHistogram,
-    t100: CensoredHistogram,
+    reach_50: CensoredHistogram,
+    reach_90: CensoredHistogram,
+    reach_95: CensoredHistogram,
+    reach_99: CensoredHistogram,
+    reach_all: CensoredHistogram,
 }
 
 impl CoverageTimes {
     /// Pairs each histogram with its percentage.
     const fn by_percent_mut(&mut self) -> [(usize, &mut CensoredHistogram); 5] {
         [
-            (50, &mut self.t50),
-            (90, &mut self.t90),
-            (95, &mut self.t95),
-            (99, &mut self.t99),
-            (100, &mut self.t100),
+            (50, &mut self.reach_50),
+            (90, &mut self.reach_90),
+            (95, &mut self.reach_95),
+            (99, &mut self.reach_99),
+            (100, &mut self.reach_all),
         ]
     }
 }
@@ -115,19 +115,19 @@ impl WriteSpread {
 
     /// Builds the result and saves the full distributions in `histograms`.
     pub(super) fn into_report(self, histograms: &mut Histograms) -> Convergence {
-        let CoverageTimes { t50, t90, t95, t99, t100 } = self.coverage;
+        let CoverageTimes { reach_50, reach_90, reach_95, reach_99, reach_all } = self.coverage;
         let reliability = self.over_time.reliability();
         let over_time = self.over_time.report();
 
         Convergence {
             expected_deliveries: self.expected_deliveries,
-            pairs_us: histograms.insert_and_summarize(DELIVERY, self.pairs),
-            t50_us: histograms.insert_and_summarize(TIME_TO_50_PERCENT, t50),
-            t90_us: histograms.insert_and_summarize(TIME_TO_90_PERCENT, t90),
-            t95_us: histograms.insert_and_summarize(TIME_TO_95_PERCENT, t95),
-            t99_us: histograms.insert_and_summarize(TIME_TO_99_PERCENT, t99),
-            t100_us: histograms.insert_and_summarize(TIME_TO_ALL, t100),
-            last_hops: self.last.hops(),
+            delivery_latency_us: histograms.insert_and_summarize(DELIVERY, self.pairs),
+            reach_50_us: histograms.insert_and_summarize(TIME_TO_50_PERCENT, reach_50),
+            reach_90_us: histograms.insert_and_summarize(TIME_TO_90_PERCENT, reach_90),
+            reach_95_us: histograms.insert_and_summarize(TIME_TO_95_PERCENT, reach_95),
+            reach_99_us: histograms.insert_and_summarize(TIME_TO_99_PERCENT, reach_99),
+            reach_all_us: histograms.insert_and_summarize(TIME_TO_ALL, reach_all),
+            hops_to_last_node: self.last.hops(),
             critical_path: self.last.times(),
             reliability,
             min_reliability: over_time.iter().map(|part| part.reliability).reduce(f64::min),

@@ -191,14 +191,14 @@ impl Detection {
         let longest_ended = |time| FaultReport::longest(faults, FaultReport::has_ended, time);
 
         Self {
-            partition_50_us: longest_partition(|fault| fault.detected_50_us),
-            partition_99_us: longest_partition(|fault| fault.detected_99_us),
-            partition_us: longest_partition(|fault| fault.detected_us),
-            no_false_positive_us: longest_ended(|fault| fault.no_false_positive_us),
+            partition_detected_50_us: longest_partition(|fault| fault.detected_50_us),
+            partition_detected_99_us: longest_partition(|fault| fault.detected_99_us),
+            partition_detected_us: longest_partition(|fault| fault.detected_us),
+            false_positives_cleared_us: longest_ended(|fault| fault.false_positives_cleared_us),
             recovery_95_us: longest_ended(|fault| fault.healed_95_us),
             recovery_99_us: longest_ended(|fault| fault.healed_99_us),
             recovery_us: FaultReport::recovery_us(faults),
-            at_least: FaultReport::recovery_at_least(faults, micros(end.at - end.traffic.before.at)),
+            lower_bounds: FaultReport::recovery_lower_bound(faults, micros(end.at - end.traffic.before.at)),
             ..self
         }
     }

@@ -180,10 +180,10 @@ impl Failures {
             failures,
             first_suspect_us: histograms.insert_and_summarize(FIRST_SUSPECT, first_suspect),
             first_dead_us: histograms.insert_and_summarize(FIRST_DEAD, first_dead),
-            half_dead_us: half_dead.summary(),
-            most_dead_us: most_dead.summary(),
+            detected_50_us: half_dead.summary(),
+            detected_99_us: most_dead.summary(),
             all_dead_us: histograms.insert_and_summarize(ALL_DEAD, all_dead),
-            pairs_us: histograms.insert_and_summarize(PER_OBSERVER, pairs),
+            detection_latency_us: histograms.insert_and_summarize(PER_OBSERVER, pairs),
             undetected: self.crashes.values().filter(|crash| crash.is_missed).count() as u64,
             per_failure: if failures < FAILURE_DETAILS_LIMIT { times_by_failure } else { Vec::new() },
             ..Detection::default()

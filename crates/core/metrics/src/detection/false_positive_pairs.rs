@@ -77,7 +77,7 @@ impl FalsePositivePairs {
         for &(observer, member) in self.pairs.keys() {
             let observer_zone = zones.name(observer).and_then(|name| detection.by_zone.get_mut(name));
             if let Some((zone, member)) = observer_zone.zip(zones.name(member)) {
-                *zone.false_positive_pairs.entry(member.to_owned()).or_default() += 1;
+                *zone.false_positives_by_member_zone.entry(member.to_owned()).or_default() += 1;
             }
         }
     }

@@ -46,7 +46,7 @@ impl WrongViews {
             kind,
             at_us: micros_between(start, view.at),
             node: member.0,
-            first: view.first.0,
+            first_observer: view.first.0,
             nodes: view.count,
             write: None,
         })

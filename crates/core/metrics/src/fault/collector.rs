@@ -239,7 +239,7 @@ impl RecoveryCollector {
 
         let recovery_start = if planned.kind == FaultKind::JoinStorm { fault.began_at } else { ended };
         let healed_us = recovery_start.zip(recovery.healed_at).map(|(start, healed)| micros(healed - start));
-        let no_false_positive_us = if !fault.impairs_nodes() {
+        let false_positives_cleared_us = if !fault.impairs_nodes() {
             // A restarted node counts as dead until the others know its new generation.
             healed_us
         } else if self.has_false_positives {
@@ -260,9 +260,9 @@ impl RecoveryCollector {
             detected_us: detected_us[2],
             healed_95_us: mostly_healed_us[0],
             healed_99_us: mostly_healed_us[1],
-            no_false_positive_us,
+            false_positives_cleared_us,
             healed_us,
-            agreed_us: ended.and_then(|ended| {
+            caught_up_us: ended.and_then(|ended| {
                 let mut agreement = recovery.agreement;
                 truth.writes.for_each(&truth.generations.receivers(), |reach| agreement.add(reach, fault));
                 Some(micros(agreement.0?.max(ended) - ended))

@@ -43,18 +43,18 @@ fn add(
         {
             if !generations.is_up_now(member) {
                 let phantom = matches!(status, Status::Alive | Status::Suspect);
-                membership.phantom_pairs += u64::from(phantom);
+                membership.undetected_dead_entries += u64::from(phantom);
                 continue;
             }
 
             *match status {
-                Status::Alive => &mut membership.alive_pairs,
-                Status::Suspect => &mut membership.suspect_pairs,
-                Status::Dead | Status::Left => &mut membership.false_positive_pairs,
-                Status::Unknown => &mut membership.unknown_pairs,
+                Status::Alive => &mut membership.alive_entries,
+                Status::Suspect => &mut membership.suspect_entries,
+                Status::Dead | Status::Left => &mut membership.false_positive_entries,
+                Status::Unknown => &mut membership.unknown_entries,
             } += 1;
             let old = status != Status::Unknown && generation < generations.generation(member);
-            membership.stale_generation_pairs += u64::from(old);
+            membership.stale_generation_entries += u64::from(old);
         }
     }
 

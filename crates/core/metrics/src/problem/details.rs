@@ -110,7 +110,7 @@ pub struct MissingEvents {
     /// Live nodes that followed no leader, although there was one.
     pub nodes_without_leader: u64,
     /// Pairs of live nodes in which one considered the other dead.
-    pub false_positive_pairs: u64,
+    pub false_positive_entries: u64,
     /// Whether a node that missed a write never gets it.
     pub may_lose_writes: bool,
 }
@@ -119,7 +119,7 @@ impl MissingEvents {
     /// Whether no event is missing.
     pub(crate) const fn is_empty(&self) -> bool {
         !self.has_lower_bounds()
-            && self.unissued_writes + self.nodes_without_leader + self.false_positive_pairs == 0
+            && self.unissued_writes + self.nodes_without_leader + self.false_positive_entries == 0
     }
 
     /// Whether missing events turn some reported latencies into lower bounds.
@@ -131,7 +131,7 @@ impl MissingEvents {
     pub(super) const fn can_still_arrive(&self) -> bool {
         self.writes > 0 && !self.may_lose_writes
             || self.slots > 0 && self.slots != self.slots_without_majority
-            || self.member_events() + self.nodes_without_leader + self.false_positive_pairs > 0
+            || self.member_events() + self.nodes_without_leader + self.false_positive_entries > 0
     }
 
     const fn member_events(&self) -> u64 {

@@ -172,17 +172,17 @@ impl fmt::Display for Problem {
                 count(*slots), causes_of_split(*cause)),
 
             Self::UplinkDrops { packets } => write!(out,
-                "{} packets were dropped because they exceeded network.rate or group.uplink_rate. \
+                "{} dropped because they exceeded network.rate or group.uplink_rate. \
                  {LINK_HINT}",
-                count(*packets)),
+                pluralize(*packets, "packet was", "packets were")),
             Self::DownlinkDrops { packets } => write!(out,
-                "{} packets were dropped because they exceeded network.downlink_rate or group.downlink_rate. \
+                "{} dropped because they exceeded network.downlink_rate or group.downlink_rate. \
                  {LINK_HINT}",
-                count(*packets)),
+                pluralize(*packets, "packet was", "packets were")),
             Self::CpuDrops { packets } => write!(out,
-                "{} packets were dropped because the simulated CPUs were overloaded. Lower \
+                "{} dropped because the simulated CPUs were overloaded. Lower \
                  cluster.cpu_per_packet or reduce the traffic.",
-                count(*packets)),
+                pluralize(*packets, "packet was", "packets were")),
             Self::CpuNotModeled { packets_per_second, core_fraction } => write!(out,
                 "CPU time is not modeled, but the busiest node handled {} packets per second. At {} per \
                  packet, a real node would need {} of a core and might not keep up. Set \
@@ -280,8 +280,8 @@ impl fmt::Display for Problem {
                  throttled for {}. Raise the limit or run fewer nodes.",
                 quota.cores, percent(quota.throttled_fraction), seconds(quota.throttled_seconds)),
             Self::Swap { pages, fitting_nodes } => write!(out,
-                "The machine swapped in {} pages, which stalls nodes. Run {}, or free memory.",
-                count(*pages), fewer_nodes(*fitting_nodes)),
+                "The machine swapped in {}, which stalls nodes. Run {}, or free memory.",
+                pluralize(*pages, "page", "pages"), fewer_nodes(*fitting_nodes)),
             Self::MemoryWaits { severity: Severity::Warning, fraction, .. } => write!(out,
                 "Processes waited for memory {} of the time. Run fewer nodes, or free memory.",
                 percent(*fraction)),
@@ -299,13 +299,13 @@ impl fmt::Display for Problem {
                  {SOCKET_HINT} If that doesn't help, run {}.",
                 count(*dropped), count(*sent), fewer_nodes(*fitting_nodes)),
             Self::RefusedPackets { packets } => write!(out,
-                "The kernel failed to send {} packets because of a full send buffer or a firewall. \
+                "The kernel failed to send {} because of a full send buffer or a firewall. \
                  {SOCKET_HINT}",
-                count(*packets)),
+                pluralize(*packets, "packet", "packets")),
             Self::ForeignPackets { packets } => write!(out,
-                "Nodes dropped {} packets from outside the cluster. These are not counted in any metric, but \
+                "Nodes dropped {} from outside the cluster. These are not counted in any metric, but \
                  can delay nodes in large numbers. Use different ports, and avoid NAT between hosts.",
-                count(*packets)),
+                pluralize(*packets, "packet", "packets")),
             Self::ByteCountMismatch { node_bytes, kernel_bytes } => write!(out,
                 "The nodes passed {} to the kernel, but the kernel counted {}. Don't rely on this run's \
                  bandwidth until the difference is explained.",
@@ -411,7 +411,7 @@ fn missing_events(events: &MissingEvents) -> Vec<String> {
         (events.slots, "slot had not been decided by all nodes", "slots had not been decided by all nodes"),
         (events.nodes_without_leader, "live node followed no leader", "live nodes followed no leader"),
         (
-            events.false_positive_pairs,
+            events.false_positive_entries,
             "live node was considered dead by another",
             "membership entries still listed a live node as dead",
         ),
@@ -459,6 +459,10 @@ fn overload_hint(remedy: Remedy) -> String {
         Remedy::FewerNodes { fitting_nodes } => format!("Run {}", fewer_nodes(fitting_nodes)),
     };
     format!("{action}, or use --clock stepped if the backend supports it")
+}
+
+fn pluralize(number: u64, singular: &str, plural: &str) -> String {
+    format!("{} {}", count(number), if number == 1 { singular } else { plural })
 }
 
 fn fewer_nodes(fitting_nodes: Option<u64>) -> String {

@@ -18,7 +18,7 @@ use crate::{
     queues::QueuesCollector,
     stages::StagesCollector,
     throughput::ThroughputCollector,
-    traffic::checks_per_period,
+    traffic::liveness_checks_per_period,
     truth::GroundTruth,
     usage, utilization,
     workload::WorkloadCollector,
@@ -123,7 +123,7 @@ impl Collectors {
             conflicts: self.conflicts.finish(end, details),
             churn: self.churn.finish(end, details),
             membership: self.membership.finish(end, details),
-            content: self.consistency.finish(end, details),
+            consistency: self.consistency.finish(end, details),
             queues: self.queues.finish(end, details),
             staleness: self.staleness.finish(end, details),
             throughput: self.throughput.finish(end, details),
@@ -133,7 +133,7 @@ impl Collectors {
             transport,
             optimizations: end.capabilities.optimizations.iter().copied().chain(offload).collect(),
             utilization: utilization::finish(end),
-            checks_per_period: checks_per_period(
+            liveness_checks_per_period: liveness_checks_per_period(
                 &traffic.counters_by_node,
                 traffic.seconds(),
                 end.scenario.node.capabilities.period,

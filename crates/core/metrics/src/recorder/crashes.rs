@@ -89,7 +89,7 @@ impl Detection {
             self.false_positives_multi_observer = earlier.false_positives_multi_observer;
             self.false_positive_details = earlier.false_positive_details;
             for (zone, earlier) in self.by_zone.values_mut().zip(earlier.by_zone.values()) {
-                zone.false_positive_pairs.clone_from(&earlier.false_positive_pairs);
+                zone.false_positives_by_member_zone.clone_from(&earlier.false_positives_by_member_zone);
             }
         }
         self

@@ -130,7 +130,7 @@ impl<'a> Recorder<'a> {
     pub(super) fn worst_anomalies(&self, mut all: Vec<Anomaly>) -> Vec<Anomaly> {
         all.sort_by_cached_key(|anomaly| {
             let has_fault = anomaly.kind == AnomalyKind::FalsePositive
-                && self.truth.faults.ever_targets(NodeId(anomaly.node), NodeId(anomaly.first));
+                && self.truth.faults.ever_targets(NodeId(anomaly.node), NodeId(anomaly.first_observer));
             (anomaly.kind, has_fault, anomaly.at_us, anomaly.node)
         });
 
@@ -149,5 +149,5 @@ impl<'a> Recorder<'a> {
 fn silence(traffic: &Traffic<'_>) -> Option<Anomaly> {
     let at_us = micros(traffic.silent_since()?) as i64;
     let nodes = traffic.after.snapshot.nodes.iter().filter(|node| !node.crashed).count() as u64;
-    Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first: 0, nodes, write: None })
+    Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first_observer: 0, nodes, write: None })
 }

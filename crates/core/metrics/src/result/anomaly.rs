@@ -16,7 +16,7 @@ pub struct Anomaly {
     /// ID of the affected member or the writer.
     pub node: u32,
     /// ID of the first node that has the wrong view or is missing the write.
-    pub first: u32,
+    pub first_observer: u32,
     /// How many nodes have the wrong view or are missing the write.
     pub nodes: u64,
     /// The write's 1-based sequence number. Absent if the anomaly is not about a write, or if a long run no
@@ -30,7 +30,7 @@ pub struct Anomaly {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum AnomalyKind {
-    /// All nodes stopped sending. `node` and `first` are unused.
+    /// All nodes stopped sending. `node` and `first_observer` are unused.
     Silence,
     /// Live nodes never learned of a restart that happened at least 5 s before the end.
     RestartUnknown,
@@ -75,7 +75,7 @@ impl AnomalyKind {
 
 impl fmt::Display for Anomaly {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let &Self { kind, node, first, nodes, write, .. } = self;
+        let &Self { kind, node, first_observer: first, nodes, write, .. } = self;
         let write = write.map_or_else(|| "a write".to_owned(), |number| format!("write {number}"));
         let who = match nodes {
             1 => format!("n{first}"),

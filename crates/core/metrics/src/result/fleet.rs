@@ -17,7 +17,7 @@ pub struct FleetResult {
     /// 0.
     pub negative_latencies: u64,
     /// Largest delay between the scheduled and the actual time of a write or fault.
-    pub actions_late_us_max: u64,
+    pub action_delay_us_max: u64,
     /// Seconds that the coordinator took to record each second of the measured phase. Above 1, it falls
     /// behind.
     #[serde(default)]
@@ -98,7 +98,7 @@ pub struct AgentResult {
     pub stall_us_max: u64,
     /// How late it passed writes, joins and leaves to its nodes, from the measured phase on.
     #[serde(default)]
-    pub actions_late_us: Summary,
+    pub action_delay_us: Summary,
     /// The largest delay of the start or the end of a fault.
     #[serde(default)]
     pub faults_late_us_max: u64,

@@ -30,7 +30,7 @@ pub struct Summary {
     /// The percentiles including events that had not happened when the run ended. Absent if all happened, and
     /// none took longer than the range of a histogram, which is one year.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at_least: Option<LowerBounds>,
+    pub lower_bounds: Option<LowerBounds>,
 }
 
 /// Percentiles in microseconds that include censored events. An event still outstanding at the end of the run
@@ -41,7 +41,7 @@ pub struct LowerBounds {
     /// Number of missing events.
     pub missing: u64,
     /// Percentiles at or above this value are only lower bounds.
-    pub from: u64,
+    pub censored_from: u64,
     /// Median.
     pub p50: u64,
     /// 90th percentile.
@@ -58,7 +58,7 @@ impl Summary {
     /// The same summary, but percentiles and maximum include missing events.
     #[must_use]
     pub fn including_missing(&self) -> Self {
-        match self.at_least {
+        match self.lower_bounds {
             Some(LowerBounds { p50, p90, p99, p999, max, .. }) => Self { p50, p90, p99, p999, max, ..*self },
             None => *self,
         }
@@ -66,7 +66,7 @@ impl Summary {
 
     /// Whether this percentile is only a lower bound.
     pub fn is_lower_bound(&self, percentile_us: u64) -> bool {
-        self.at_least.is_some_and(|all| percentile_us >= all.from)
+        self.lower_bounds.is_some_and(|all| percentile_us >= all.censored_from)
     }
 }
 
@@ -92,9 +92,16 @@ impl Histogram {
 
         // Samples beyond the histogram's range were clamped, so they are lower bounds.
         let Summary { p50, p90, p99, p999, max, .. } = summary;
-        let at_least =
-            (max >= MAX_US).then_some(LowerBounds { missing: 0, from: MAX_US, p50, p90, p99, p999, max });
-        Summary { at_least, ..summary }
+        let lower_bounds = (max >= MAX_US).then_some(LowerBounds {
+            missing: 0,
+            censored_from: MAX_US,
+            p50,
+            p90,
+            p99,
+            p999,
+            max,
+        });
+        Summary { lower_bounds, ..summary }
     }
 }
 

@@ -12,7 +12,7 @@ pub struct TransportCounts {
     /// Handshakes that ended in an error, on either side.
     pub handshakes_failed: u64,
     /// Connections closed because the peer did not keep up with its stream.
-    pub overflows: u64,
+    pub slow_peer_disconnects: u64,
     /// Messages that were never sent because a send queue was full or the connection failed.
     pub messages_dropped: u64,
     /// Packets sent.
@@ -58,7 +58,7 @@ impl TransportCounts {
         Self {
             dials: total.dials,
             handshakes_failed: total.handshakes_failed,
-            overflows: total.overflows,
+            slow_peer_disconnects: total.slow_peer_disconnects,
             messages_dropped,
             packets_sent: total.packets,
             offloaded_packets: total.offloaded_packets,

@@ -11,11 +11,11 @@ use crate::Summary;
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ZoneConvergence {
     /// Delivery latency to the zone's live nodes.
-    pub pairs_us: Summary,
+    pub delivery_latency_us: Summary,
     /// For each write, the time until all live nodes of this zone had it.
-    pub t100_us: Summary,
-    /// `pairs_us`, broken down by the writer's zone.
-    pub from: BTreeMap<String, Summary>,
+    pub reach_all_us: Summary,
+    /// `delivery_latency_us`, broken down by the writer's zone.
+    pub by_writer_zone: BTreeMap<String, Summary>,
 }
 
 /// Failure detection as observed by one zone's nodes.
@@ -26,7 +26,7 @@ pub struct ZoneDetection {
     pub nodes: u64,
     /// Detection latency in microseconds, with one sample per failure and observer in this zone. The failed
     /// node can be in any zone.
-    pub pairs_us: Summary,
+    pub detection_latency_us: Summary,
     /// False positives by observers in this zone, as (observer, member) pairs keyed by the member's zone.
-    pub false_positive_pairs: BTreeMap<String, u64>,
+    pub false_positives_by_member_zone: BTreeMap<String, u64>,
 }

@@ -55,7 +55,7 @@ impl Disappeared {
             kind: AnomalyKind::LostWrite,
             at_us: micros_between(start, request.map_or(*lost_at, |(_, scheduled)| scheduled)),
             node: write.writer.0,
-            first: first.0,
+            first_observer: first.0,
             nodes: losses.len() as u64,
             write: request.map(|(number, _)| number),
         })

@@ -83,7 +83,7 @@ pub(super) fn check_actions(verdict: &mut Verdict, fleet: &FleetResult, conditio
 
 /// The larger of an agent's p99 write delay and its maximum fault delay.
 fn late_us(agent: &AgentResult) -> u64 {
-    agent.actions_late_us.p99.max(agent.faults_late_us_max)
+    agent.action_delay_us.p99.max(agent.faults_late_us_max)
 }
 
 /// Tests the loss of the whole network and of each host against the allowed fraction. Names a host only if it

@@ -112,7 +112,7 @@ fn latency_is_untrusted_if_lag_explains_a_quarter_of_it_and_20_ms() {
         variant.nodes = nodes;
         conditions.booted = nodes;
         variant.scheduler_lag_us.p99 = lag_us;
-        variant.convergence.t100_us = times(convergence_us);
+        variant.convergence.reach_all_us = times(convergence_us);
         variant.detection.failures = 60;
         variant.detection.all_dead_us = times(8_000_000);
         variant.verdict = validate(&variant, &conditions);
@@ -261,7 +261,7 @@ fn memory_pressure_hint_estimates_how_many_nodes_fit() {
         variant.load.memory_available_bytes = Some(0);
     });
     expect![[r#"
-        The machine swapped in 1 pages, which stalls nodes.
+        The machine swapped in 1 page, which stalls nodes.
           Run fewer nodes (about 80 fit on this machine), or free memory.
         Only 0 B of memory was free while this run used 268 MB.
           Run fewer nodes, or free memory.
@@ -322,7 +322,7 @@ fn each_quality_problem_causes_one_warning() {
         |variant, _| variant.transport.uplink_drops = 1,
         |variant, _| variant.transport.downlink_drops = 1,
         |variant, _| variant.transport.send_errors = 1,
-        |variant, _| variant.transport.overflows = 1,
+        |variant, _| variant.transport.slow_peer_disconnects = 1,
         |_, conditions| conditions.leaderless = Some(NoLeaderReason::Unexplained),
         |variant, _| {
             variant.election = Some(ElectionResult { two_leaders_us: 1, ..ElectionResult::default() });
@@ -333,7 +333,9 @@ fn each_quality_problem_causes_one_warning() {
         },
         |_, conditions| conditions.bandwidth_drift = Some(Drift::Bandwidth { change: -0.3 }),
         |variant, _| variant.convergence.undelivered_writes = 1,
-        |variant, conditions| (variant.boot.last_change, conditions.steady) = (Some(0.2), false),
+        |variant, conditions| {
+            (variant.boot.final_traffic_change_fraction, conditions.steady) = (Some(0.2), false)
+        },
         |variant, _| set_handshake_bytes(variant, 51.0),
         |_, conditions| {
             conditions.probe_timeout_too_short = Some(ProbeTimeoutTooShort {
@@ -371,14 +373,14 @@ fn each_quality_problem_causes_one_warning() {
 
 /// Attributes `bytes` of the healthy run's 100 B/s to handshakes.
 fn set_handshake_bytes(variant: &mut VariantResult, bytes: f64) {
-    variant.bandwidth.by_cause_bytes_per_node_per_second.insert("quic-handshake".into(), bytes);
+    variant.bandwidth.by_category_bytes_per_node_per_second.insert("quic-handshake".into(), bytes);
 }
 
 #[test]
 fn overflow_hint_depends_on_faults() {
     let overflow = |partitioned| {
         with(|variant, conditions| {
-            variant.transport.overflows = 8;
+            variant.transport.slow_peer_disconnects = 8;
             conditions.partitioned = partitioned;
         })
     };
@@ -616,7 +618,7 @@ fn late_actions_use_the_lag_thresholds() {
     for (late_us, expected) in
         [(25_000, VALID), (25_001, "valid late-actions"), (100_001, "saturated late-actions")]
     {
-        assert_eq!(outcome(&on_host_b(|agent| agent.actions_late_us.p99 = late_us)), expected);
+        assert_eq!(outcome(&on_host_b(|agent| agent.action_delay_us.p99 = late_us)), expected);
         assert_eq!(outcome(&on_host_b(|agent| agent.faults_late_us_max = late_us)), expected);
     }
 }
@@ -684,7 +686,7 @@ fn latency_below_the_clock_uncertainty_is_untrusted() {
         (840, 800, VALID),
     ] {
         let verdict = with(|variant, _| {
-            variant.convergence.t100_us = Summary {
+            variant.convergence.reach_all_us = Summary {
                 count: 100,
                 p50: time_us,
                 p90: time_us,

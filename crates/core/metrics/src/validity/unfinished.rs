@@ -13,12 +13,12 @@ pub(super) fn validate(verdict: &mut Verdict, variant: &VariantResult, condition
         failures: variant.detection.undetected,
         joins_and_leaves: missing(&churn.join_propagation_us).max(missing(&churn.join_discovery_us))
             + missing(&churn.leave_propagation_us),
-        restarts: missing(&churn.restart_missing_us),
-        nodes_without_data: missing(&churn.data_us),
+        restarts: missing(&churn.perceived_downtime_us),
+        nodes_without_data: missing(&churn.catch_up_us),
         slots: consensus.as_ref().map_or(0, |consensus| missing(&consensus.agreement_us)),
         slots_without_majority: consensus.as_ref().map_or(0, without_majority),
         nodes_without_leader: if has_led { election.map_or(0, |election| election.not_following) } else { 0 },
-        false_positive_pairs: variant.membership.false_positive_pairs,
+        false_positive_entries: variant.membership.false_positive_entries,
         may_lose_writes: conditions.may_lose_writes,
     };
 
@@ -29,10 +29,10 @@ pub(super) fn validate(verdict: &mut Verdict, variant: &VariantResult, condition
 
 /// Counts the slots left undecided because at least half of the nodes lost their votes.
 fn without_majority(consensus: &ConsensusResult) -> u64 {
-    let lost = consensus.open.iter().filter(|open| open.reason == OpenReason::VotesLost);
+    let lost = consensus.undecided.iter().filter(|open| open.reason == OpenReason::VotesLost);
     lost.map(|open| open.slots.len() as u64).sum()
 }
 
 fn missing(times: &Summary) -> u64 {
-    times.at_least.map_or(0, |all| all.missing)
+    times.lower_bounds.map_or(0, |all| all.missing)
 }

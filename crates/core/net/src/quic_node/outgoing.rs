@@ -140,7 +140,7 @@ impl QuicNode {
     /// Closes an established connection after an error, and notifies the pool.
     pub(super) fn abandon(&mut self, now: Time, peer: NodeId, handle: ConnectionHandle, reason: CloseReason) {
         if reason == CloseReason::Overflow {
-            self.traffic_counters.overflows += 1;
+            self.traffic_counters.slow_peer_disconnects += 1;
         }
         self.close(now, handle, reason);
         self.links.disconnected(now, peer, handle);

@@ -143,9 +143,9 @@ fn a_connection_is_closed_if_the_peer_does_not_keep_up() {
     world.isolated.insert(1);
     let megabyte = || send(1, Channel::Stream, vec![1; MAX_MESSAGE_BYTES]);
     world.emit(0, (0..16).map(|_| megabyte()));
-    assert_eq!(world.hosts[0].traffic_counters().overflows, 0);
+    assert_eq!(world.hosts[0].traffic_counters().slow_peer_disconnects, 0);
     world.emit(0, (0..2).map(|_| megabyte()));
-    assert_eq!(world.hosts[0].traffic_counters().overflows, 1);
+    assert_eq!(world.hosts[0].traffic_counters().slow_peer_disconnects, 1);
     assert!(world.hosts[0].traffic_counters().close_bytes > 0, "the close packet must be counted");
     assert_eq!(world.link_events(0, 1, ConnectionEvent::Down), downs + 1);
 }

@@ -87,7 +87,7 @@ pub(crate) fn by_category(variants: &[VariantResult]) -> Option<Chart> {
 
         let mut parts = Vec::new();
         for category in &categories {
-            let bytes = variant.bandwidth.by_cause_bytes_per_node_per_second.get(category).unwrap_or(&0.0);
+            let bytes = variant.bandwidth.by_category_bytes_per_node_per_second.get(category).unwrap_or(&0.0);
             parts.push((category.as_str(), bytes.max(0.0) / total));
         }
         let rest = 1.0 - parts.iter().map(|(_, fraction)| fraction).sum::<f64>();
@@ -107,7 +107,7 @@ pub(crate) fn by_category(variants: &[VariantResult]) -> Option<Chart> {
 
     Some(Chart {
         kind: "causes",
-        title: "Bytes by cause".into(),
+        title: "Bytes by category".into(),
         captions: vec![
             "Shares of each variant's wire bytes. The transport adds quic-* and ip-udp-headers.".into(),
         ],

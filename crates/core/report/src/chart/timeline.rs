@@ -63,7 +63,7 @@ const PANELS: [Panel; 6] = [
     Panel {
         title: "Wire bytes over time",
         caption: "Sent per live node and second. Shaded: the measured phase. Numbers: faults, listed below.",
-        name: "bytes per node and second",
+        name: "bytes per node per second",
         points: |series| {
             sample_points(series, |interval| interval.wire_bytes_per_second / interval.nodes_up.max(1) as f64)
         },
@@ -183,7 +183,7 @@ fn stacked_chart(series: &TimelineSeries<'_>, categories: &[String]) -> Chart {
     }
 
     let largest = edges.last().into_iter().flatten().copied().fold(0.0, f64::max);
-    let y = Axis { scale: Scale::up_to(largest), label: bytes, name: "bytes per node and second" };
+    let y = Axis { scale: Scale::up_to(largest), label: bytes, name: "bytes per node per second" };
     let mut frame = time_frame(&y, std::slice::from_ref(series));
     for (layer, pair) in edges.windows(2).enumerate() {
         let bottom = edge_points(&frame, intervals.iter().map(|interval| interval.time_seconds), &pair[0]);
@@ -196,7 +196,7 @@ fn stacked_chart(series: &TimelineSeries<'_>, categories: &[String]) -> Chart {
 
     Chart {
         kind: "causes-over-time",
-        title: format!("{}: bytes by cause over time", series.1.name),
+        title: format!("{}: bytes by category over time", series.1.name),
         captions: vec!["Sent per live node and second, stacked.".to_owned()],
         legend: category_legend(categories),
         svg: frame.svg,

@@ -19,12 +19,12 @@ pub(crate) fn write(variant: &VariantResult) -> Option<String> {
     let mut table = HEADER.to_owned();
 
     for at in &variant.convergence.over_time {
-        let ConvergenceWindow { from_us, writes, reliability, t95_us, last_hops, .. } = at;
+        let ConvergenceWindow { from_us, writes, reliability, reach_95_us, hops_to_last_node, .. } = at;
         let mut fields = vec![field(&variant.name), format_number(*from_us as f64 / 1e6), writes.to_string()];
         fields.push(format_number(*reliability));
         for metric in [
-            t95_us.map(|time| time as f64 / 1e6),
-            *last_hops,
+            reach_95_us.map(|time| time as f64 / 1e6),
+            *hops_to_last_node,
             at.duplicates_per_write,
             at.control_messages_per_write,
         ] {

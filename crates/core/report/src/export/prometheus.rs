@@ -116,7 +116,8 @@ fn add_verdict(exposition: &mut Exposition, labels: &[(&str, &str)], verdict: Ve
     }
 }
 
-/// Converts a metric to a Prometheus name and base units, so `pairs_us.mean` becomes `pairs_mean_seconds`.
+/// Converts a metric to a Prometheus name and base units, so `catch_up_us.mean` becomes
+/// `catch_up_mean_seconds`.
 fn name_and_value(path: &str, value: f64) -> (String, f64) {
     let mut words: Vec<_> = path.split(['.', '_']).collect();
     let is_time = words.contains(&"us");
@@ -127,10 +128,10 @@ fn name_and_value(path: &str, value: f64) -> (String, f64) {
     (format!("rumormill_{}", words.join("_")), if is_time { value / 1e6 } else { value })
 }
 
-/// Splits a metric path into its family name and an optional `cause` or `quantile` label.
+/// Splits a metric path into its family name and an optional `category` or `quantile` label.
 fn family<'a>(metric: &'a Metric, quantile: Option<&'a str>) -> (&'a str, Option<(&'a str, &'a str)>) {
     match (metric.category(), quantile) {
-        (Some(category), _) => (metric.field, Some(("cause", category))),
+        (Some(category), _) => (metric.field, Some(("category", category))),
         (_, Some(quantile)) => (metric.field, Some((QUANTILE, quantile))),
         _ => (&metric.path, None),
     }

@@ -14,8 +14,8 @@ use super::{
     error::FileProblem,
 };
 
-const HEADER: &str = "variant,time_s,run_s,wall_s,phase,live_nodes,known_pairs,links,lag_p99_us,faults,\
-    wire_bytes_per_s,delivered_writes_per_s,convergence_p99_us";
+const HEADER: &str = "variant,time_s,run_s,wall_s,phase,live_nodes,live_member_entries,links,lag_p99_us,\
+    faults,wire_bytes_per_s,delivered_writes_per_s,convergence_p99_us";
 const WIRE: &str = "wire_bytes_per_s";
 /// Above this many active faults, a row gives only their count.
 const FAULTS_NAMED_MAX: usize = 8;
@@ -131,7 +131,7 @@ pub(crate) fn read(text: &str) -> Result<Vec<SeriesInterval>, FileProblem> {
             bytes_per_second_by_category: by_category,
             nodes_up: row.parse_integer("live_nodes")?,
             open_connections: row.parse_integer("links")?,
-            live_member_entries: row.parse_integer("known_pairs")?,
+            live_member_entries: row.parse_integer("live_member_entries")?,
             lag_p99_us: row.parse_integer("lag_p99_us")?,
             delivered_per_second: match row.parse_float("delivered_writes_per_s") {
                 Err(FileProblem::MissingColumn(_)) => 0.0,

@@ -85,7 +85,7 @@ fn details(run: &VariantResult) -> Vec<Fact> {
             .as_ref()
             .map(|reason| format!("kernel check: not checked, because {reason}")),
     );
-    lines.extend(run.content.not_checked.map(|reason| format!("no consistency check: {reason}")));
+    lines.extend(run.consistency.not_checked.map(|reason| format!("no consistency check: {reason}")));
     lines.extend(run.congestion_control.as_ref().map(|name| format!("TCP congestion control: {name}")));
     lines.extend(Optimization::sentence(&run.optimizations));
 

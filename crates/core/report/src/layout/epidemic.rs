@@ -12,8 +12,9 @@ pub(super) fn blocks(run: &EpidemicRun) -> Vec<Block> {
     let mut formulas = Vec::new();
     formulas.extend(theory.rounds_formula.as_ref().map(|formula| Fact::new("rounds in theory", formula)));
     formulas.extend(theory.residue_formula.as_ref().map(|formula| Fact::new("residue in theory", formula)));
-    formulas
-        .extend(theory.residue_of_traffic.map(|residue| Fact::new("e^-traffic", units::precise(residue))));
+    formulas.extend(
+        theory.residue_predicted_from_traffic.map(|residue| Fact::new("e^-traffic", units::precise(residue))),
+    );
 
     vec![Block::Table(rounds(&run.epidemic)), Block::Table(totals(&run.epidemic)), Block::Facts(formulas)]
 }

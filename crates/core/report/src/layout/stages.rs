@@ -53,7 +53,7 @@ pub(super) fn table(summary: &Summary) -> Option<Table> {
 
 fn latency(stage: &StageResult, us: u64, samples_min: u64) -> Option<String> {
     let times = &stage.convergence_us;
-    let samples = times.count.saturating_add(times.at_least.map_or(0, |all| all.missing));
+    let samples = times.count.saturating_add(times.lower_bounds.map_or(0, |all| all.missing));
     (samples >= samples_min).then(|| {
         Value { is_lower_bound: times.is_lower_bound(us), ..Value::exact(us as f64) }.show(Unit::Micros)
     })

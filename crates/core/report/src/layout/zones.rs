@@ -61,7 +61,7 @@ fn arrivals(runs: &[VariantResult]) -> Table {
         Table::with_labels("convergence p50 by zone (first seed)", zones.iter().copied().cloned());
     for run in runs {
         let medians = zones.iter().map(|zone| {
-            let times = &run.convergence.by_zone.get(*zone)?.t100_us;
+            let times = &run.convergence.by_zone.get(*zone)?.reach_all_us;
             (times.count > 0).then(|| Unit::Micros.show(times.p50 as f64))
         });
         table.column(["", &run.name], medians);
@@ -106,7 +106,8 @@ fn bytes(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
 }
 
 fn delay(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
-    let times = variant.convergence.by_zone.get(to)?.from.get(from).filter(|times| times.count > 0)?;
+    let times =
+        variant.convergence.by_zone.get(to)?.by_writer_zone.get(from).filter(|times| times.count > 0)?;
     let text = Unit::Micros.show(times.p50 as f64);
     Some(Cell { text, value: times.p50 })
 }
@@ -114,7 +115,7 @@ fn delay(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
 fn false_positives(variant: &VariantResult, observer: &str, member: &str) -> Option<Cell> {
     let observers = &variant.detection.by_zone;
     let zone = observers.get(observer)?;
-    let value = *zone.false_positive_pairs.get(member)?;
+    let value = *zone.false_positives_by_member_zone.get(member)?;
     // A node does not observe itself, so there are fewer pairs inside a zone.
     let all = zone.nodes * observers.get(member)?.nodes.saturating_sub(u64::from(observer == member));
     let text = Unit::Fraction.show(value as f64 / all.max(1) as f64);

@@ -25,7 +25,7 @@ impl MergedHistograms {
             let histogram = if is_valid { histograms.get(distribution) } else { None };
 
             let summary = distribution.summary(run);
-            if summary.at_least.is_some() || summary.count != histogram.map_or(0, Histogram::count) {
+            if summary.lower_bounds.is_some() || summary.count != histogram.map_or(0, Histogram::count) {
                 self.incomplete.insert(distribution.path());
             }
 

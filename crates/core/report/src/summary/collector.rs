@@ -140,7 +140,7 @@ impl Collector {
                 self.rows[data.row].histograms.add(variant, &record.histograms);
 
                 row.samples.add(variant);
-                row.not_checked = row.not_checked.or(variant.content.not_checked);
+                row.not_checked = row.not_checked.or(variant.consistency.not_checked);
                 // In an interrupted run, writes that were still in flight look like anomalies.
                 row.has_anomaly |= !variant.verdict.unfinished
                     && variant.anomalies.iter().any(rumormill_metrics::Anomaly::is_unexpected);
@@ -270,7 +270,7 @@ impl Collector {
             subject: subject.to_owned(),
             baseline: baseline.to_owned(),
             ratio: self.ratio(rows, numerator, denominator)?,
-            state_changes: rows[denominator].values.valid(&STATE_CHANGE_RATE.metric())?.number,
+            changed_fraction_per_second: rows[denominator].values.valid(&STATE_CHANGE_RATE.metric())?.number,
         })
     }
 

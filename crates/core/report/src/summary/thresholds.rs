@@ -43,7 +43,7 @@ pub struct Check {
     pub is_invalid: bool,
     /// The sample count, if the value is a percentile that has too few samples to appear in the table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub few_samples: Option<u64>,
+    pub insufficient_sample_count: Option<u64>,
 }
 
 impl Check {
@@ -56,7 +56,7 @@ impl Check {
             unit: if unit == Unit::Micros { Unit::Seconds } else { unit },
             is_lower_bound: value.is_some_and(|value| value.is_lower_bound),
             is_invalid: value.is_some_and(|value| value.is_invalid),
-            few_samples: None,
+            insufficient_sample_count: None,
         }
     }
 }
@@ -71,7 +71,7 @@ impl fmt::Display for Check {
             Value { number, stddev: None, is_lower_bound: self.is_lower_bound, is_invalid: self.is_invalid };
         out.write_str(&value.show(unit))?;
 
-        match self.few_samples {
+        match self.insufficient_sample_count {
             Some(samples) => write!(out, " from only {} samples", units::count(samples)),
             None => Ok(()),
         }
@@ -89,7 +89,7 @@ pub(super) fn evaluate(threshold: &Threshold, rows: &mut [Row]) -> ThresholdResu
 
         row.status = row.status.max(Status::from_passed(passed));
         checks.push(Check {
-            few_samples: row.samples.too_few_for(metric),
+            insufficient_sample_count: row.samples.too_few_for(metric),
             ..Check::new(row.name(), passed, value, metric.unit)
         });
     }

@@ -13,7 +13,7 @@ pub struct Warning {
     /// The message of a run in the first of `rows`.
     pub text: String,
     /// Whether other runs have a different message, usually because of other figures.
-    pub varies: bool,
+    pub text_varies: bool,
     /// The names of the affected rows.
     pub rows: Vec<String>,
 }
@@ -38,12 +38,12 @@ pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
                     code: diagnostic.code.clone(),
                     invalidates,
                     text,
-                    varies: false,
+                    text_varies: false,
                     rows: vec![row.clone()],
                 });
                 continue;
             };
-            known.varies |= known.text != text;
+            known.text_varies |= known.text != text;
             if !known.rows.contains(row) {
                 known.rows.push(row.clone());
             }

@@ -31,8 +31,8 @@ fn error_counts_are_summed_even_over_invalid_runs() {
     let errors = |count| {
         run("delta", 1.0).with(|variant| {
             variant.convergence.undelivered_writes = count;
-            variant.content.lost_keys = Some(2 * count);
-            variant.content.diverged = Some(3 * count);
+            variant.consistency.lost_keys = Some(2 * count);
+            variant.consistency.diverged = Some(3 * count);
             variant.detection.false_positives = 4 * count;
         })
     };
@@ -99,7 +99,7 @@ fn ratios_are_taken_per_seed() {
     assert_eq!(ratios(&runs), [Some(6.0), Some(1.0)]);
     let headline = report(&runs).summary.headline.expect("a headline");
     assert_eq!((&*headline.subject, &*headline.baseline), ("full", "delta"));
-    assert_eq!((headline.ratio, headline.state_changes), (6.0, 0.02));
+    assert_eq!((headline.ratio, headline.changed_fraction_per_second), (6.0, 0.02));
 }
 
 #[test]
@@ -125,10 +125,10 @@ fn a_row_that_lost_data_fell_behind_or_is_invalid_has_no_ratio_and_no_headline()
     let defects: [fn(&mut VariantResult); 9] = [
         |variant| variant.convergence.undelivered_writes = 1,
         |variant| variant.convergence.missed_by_new_nodes = Some(1),
-        |variant| variant.convergence.disappeared = Some(1),
+        |variant| variant.convergence.deliveries_lost_later = Some(1),
         |variant| variant.convergence.rejected_writes = 1,
-        |variant| variant.content.lost_keys = Some(1),
-        |variant| variant.content.diverged = Some(1),
+        |variant| variant.consistency.lost_keys = Some(1),
+        |variant| variant.consistency.diverged = Some(1),
         |variant| variant.verdict.add(Problem::SyncBehind { fraction: 0.5 }),
         |variant| variant.verdict.add(SATURATED),
         |variant| variant.verdict.add(BUSY),
@@ -218,7 +218,7 @@ fn each_warning_appears_once_in_every_output_and_marks_its_rows() {
     let lag = SATURATED.code();
     let warnings = report.summary.warnings.iter();
     let warnings: Vec<_> = warnings
-        .map(|warning| (&*warning.code, warning.invalidates, warning.varies, warning.rows.join(" ")))
+        .map(|warning| (&*warning.code, warning.invalidates, warning.text_varies, warning.rows.join(" ")))
         .collect();
     assert_eq!(
         warnings,
@@ -262,7 +262,7 @@ fn a_p99_with_too_few_samples_is_omitted_from_the_table_only() {
     assert_eq!([row(&text, "few")[3], row(&text, "enough")[3]], ["–", "700 µs"]);
 
     let checks = &report.summary.thresholds[0].checks;
-    assert_eq!([checks[0].few_samples, checks[1].few_samples], [Some(999), None]);
+    assert_eq!([checks[0].insufficient_sample_count, checks[1].insufficient_sample_count], [Some(999), None]);
     assert_eq!(column(&file(&report, "summary.csv"), "convergence-p99"), ["0.0007"; 2]);
     assert_eq!(row(&render(&report, Detail::AllMetrics), &metric("convergence-p99").label), ["700 µs"; 2]);
 }

@@ -45,7 +45,7 @@ fn small_residues_have_enough_digits() {
         residue: 4.0e-6,
         k: Some(3),
         standard_errors: StandardErrors { residue: 1.0e-7, ..StandardErrors::default() },
-        theory: EpidemicTheory { residue_of_traffic: Some(0.0022), ..EpidemicTheory::default() },
+        theory: EpidemicTheory { residue_predicted_from_traffic: Some(0.0022), ..EpidemicTheory::default() },
         ..EpidemicResult::default()
     });
 

@@ -31,15 +31,15 @@ fn raw_data(variant: &mut VariantResult, samples: usize) -> RawData {
     let histograms = &mut raw_data.histograms;
     variant.convergence.writes = 20;
     variant.convergence.expected_deliveries = 2_000;
-    variant.convergence.pairs_us =
+    variant.convergence.delivery_latency_us =
         histograms.insert_and_summarize(convergence::DELIVERY, histogram((1..=1_990).map(|pair| pair * 350)));
-    variant.convergence.t100_us = histograms
+    variant.convergence.reach_all_us = histograms
         .insert_and_summarize(convergence::TIME_TO_ALL, histogram((1..=20).map(|write| write * 40_000)));
 
     variant.detection.failures = 2;
     variant.detection.first_suspect_us =
         histograms.insert_and_summarize(detection::FIRST_SUSPECT, histogram([900_000, 1_700_000]));
-    variant.detection.pairs_us = histograms.insert_and_summarize(
+    variant.detection.detection_latency_us = histograms.insert_and_summarize(
         detection::PER_OBSERVER,
         histogram((1..=200).map(|pair| 2_000_000 + pair * 999)),
     );
@@ -86,7 +86,7 @@ fn recorded(name: &str, samples: usize) -> Run {
     let bandwidth = &mut variant.bandwidth;
     bandwidth.layers_bytes_per_node_per_second.wire = 1_234.5;
     bandwidth.layers_bytes_per_node_per_second.payload = 1_000.25;
-    bandwidth.by_cause_bytes_per_node_per_second =
+    bandwidth.by_category_bytes_per_node_per_second =
         [("probe", 1_000.0), ("delta", 234.0), ("quic-overhead", -1.0), ("other", 1.5)]
             .map(|(category, bytes)| (category.to_owned(), bytes))
             .into();
@@ -189,7 +189,7 @@ fn missing_files_are_tolerated_and_histograms_of_other_runs_are_rejected() {
     let bare = read_back(&run.result, &Files::new()).expect("the files are optional");
     assert_eq!(files_of_run(&bare).keys().collect::<Vec<_>>(), ["metrics.prom"]);
 
-    let other = run.clone().with(|variant| variant.convergence.pairs_us.p50 += 1);
+    let other = run.clone().with(|variant| variant.convergence.delivery_latency_us.p50 += 1);
     assert!(
         read_back(&other.result, &files_of_run(&run))
             .is_err_and(|why| why.starts_with("histograms/delta.hlog: "))
@@ -476,7 +476,7 @@ fn untrusted_strings_are_escaped_in_every_file() {
         // An unescaped newline would inject a metric.
         variant
             .bandwidth
-            .by_cause_bytes_per_node_per_second
+            .by_category_bytes_per_node_per_second
             .insert(format!("a.b{TEXT}\nown_metric 1"), 900.0);
     }
 

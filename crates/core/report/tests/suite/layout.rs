@@ -34,8 +34,8 @@ fn extra_columns_appear_by_fixed_rules() {
 
     for (count, shown) in [(0, ""), (7, "7")] {
         assert_eq!(extras(&|variant| variant.convergence.undelivered_writes = count), shown);
-        assert_eq!(extras(&|variant| variant.content.lost_keys = Some(count)), shown);
-        assert_eq!(extras(&|variant| variant.content.diverged = Some(count)), shown);
+        assert_eq!(extras(&|variant| variant.consistency.lost_keys = Some(count)), shown);
+        assert_eq!(extras(&|variant| variant.consistency.diverged = Some(count)), shown);
         assert_eq!(extras(&|variant| variant.detection.false_positives = count), shown);
     }
 
@@ -118,11 +118,11 @@ fn individual_faults_and_crashes_have_rows() {
 #[test]
 fn all_metrics_include_traffic_categories_cross_checks_and_the_commit() {
     let mut run = run("delta", 10_000.0).with(|variant| {
-        variant.bandwidth.by_cause_bytes_per_node_per_second.insert("delta".into(), 7_000.0);
+        variant.bandwidth.by_category_bytes_per_node_per_second.insert("delta".into(), 7_000.0);
         variant.bandwidth.submitted_wire_bytes = 1_000_000;
         variant.bandwidth.kernel_wire_bytes = Some(1_000_500);
         variant.membership.observers = 99;
-        variant.membership.phantom_pairs = 1_234;
+        variant.membership.undetected_dead_entries = 1_234;
         variant.fleet = Some(FleetResult { time_uncertainty_us: 431, ..FleetResult::default() });
     });
     run.result.environment.commit = "0123456789ab-dirty".into();
@@ -147,9 +147,9 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
     };
     let differences = [
         difference("bandwidth.wire_bytes_per_node_per_second.mean", 2_020.0, Some(60.0), Some(true)),
-        difference("bandwidth.by_cause_bytes_per_node_per_second.probe", 1_000.0, None, None),
+        difference("bandwidth.by_category_bytes_per_node_per_second.probe", 1_000.0, None, None),
         difference("detection.first_dead_us.p50", 6_000.0, Some(200.0), None),
-        difference("convergence.t100_us.p50", 1_000.0, Some(200.0), Some(false)),
+        difference("convergence.reach_all_us.p50", 1_000.0, Some(200.0), Some(false)),
         Difference { expected: 0.0, ..difference("detection.false_suspicions", 3.0, None, None) },
     ];
 

@@ -85,7 +85,7 @@ fn the_table_of_state_transfer_equals_the_saved_results() {
         row([name.to_owned()].into_iter().chain(cells))
     });
 
-    is_shown(&table(&["wire bytes per node and second", "100 nodes", "1,000", "10,000"], rows));
+    is_shown(&table(&["wire bytes per node per second", "100 nodes", "1,000", "10,000"], rows));
 }
 
 #[test]
@@ -150,13 +150,13 @@ fn the_table_of_backends_equals_the_saved_result() {
 
     let rows = [
         of(
-            "wire bytes per node and second",
+            "wire bytes per node per second",
             |v| v.bandwidth.wire_bytes_per_node_per_second.mean,
             units::bytes,
         ),
-        of("packets per node and second", |v| v.bandwidth.packets_per_node_per_second, units::significant),
+        of("packets per node per second", |v| v.bandwidth.packets_per_node_per_second, units::significant),
         of("crash until first declared dead, p50", |v| v.detection.first_dead_us.p50 as f64, time),
-        of("a write reaches a node, p50", |v| v.convergence.pairs_us.p50 as f64, time),
+        of("a write reaches a node, p50", |v| v.convergence.delivery_latency_us.p50 as f64, time),
     ];
 
     is_shown(&table(&["metric", "local", "sim", "difference"], rows));
@@ -193,8 +193,8 @@ fn simulated_memberlist_matches_the_library() {
     let mut rows = Vec::new();
     let time = |us: f64| units::duration_us(us as u64);
     let metrics: [(&str, Read, Show); 4] = [
-        ("sent per node and second", |v| v.bandwidth.wire_bytes_per_node_per_second.mean, units::bytes),
-        ("IP packets per node and second", |v| v.bandwidth.packets_per_node_per_second, units::significant),
+        ("sent per node per second", |v| v.bandwidth.wire_bytes_per_node_per_second.mean, units::bytes),
+        ("IP packets per node per second", |v| v.bandwidth.packets_per_node_per_second, units::significant),
         ("the first node declares a crashed one dead, p50", |v| v.detection.first_dead_us.p50 as f64, time),
         ("all nodes know of a crash, p50", |v| v.detection.all_dead_us.p50 as f64, time),
     ];
@@ -226,10 +226,10 @@ fn simulated_cassandra_nodes_match_real_ones() {
     let sizes =
         [["cassandra/real-6", "cassandra/simulated-6"], ["cassandra/real-12", "cassandra/simulated-12"]];
     let metrics: [(&str, Read); 3] = [
-        ("sent per node and second, idle", |v| {
+        ("sent per node per second, idle", |v| {
             v.bandwidth.fault_free_wire_bytes_per_node_per_second.unwrap_or_default()
         }),
-        ("a node knows of a crash, mean", |v| v.detection.pairs_us.mean as f64),
+        ("a node knows of a crash, mean", |v| v.detection.detection_latency_us.mean as f64),
         ("all nodes know of a crash, mean", |v| v.detection.all_dead_us.mean as f64),
     ];
 

@@ -90,7 +90,7 @@ impl Run {
         let latencies = histogram(writes.iter().flat_map(|&(count, us)| vec![us; count]));
         let convergence = &mut self.result.variants[0].convergence;
         convergence.writes = latencies.count();
-        convergence.t100_us = self.raw_data.histograms.insert_and_summarize(TIME_TO_ALL, latencies);
+        convergence.reach_all_us = self.raw_data.histograms.insert_and_summarize(TIME_TO_ALL, latencies);
         self
     }
 
@@ -100,7 +100,7 @@ impl Run {
         latencies.record_censored(Duration::from_micros(us));
         let convergence = &mut self.result.variants[0].convergence;
         convergence.writes = 1;
-        convergence.t100_us = self.raw_data.histograms.insert_and_summarize(TIME_TO_ALL, latencies);
+        convergence.reach_all_us = self.raw_data.histograms.insert_and_summarize(TIME_TO_ALL, latencies);
         self
     }
 

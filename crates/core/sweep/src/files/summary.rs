@@ -6,7 +6,9 @@ use std::{
     path::{Component, Path},
 };
 
+use rumormill_metrics::SchemaMismatch;
 use rumormill_report::Summary;
+use serde::Deserialize;
 
 /// A sweep has at most 10,000 combinations of a point and a seed, each with a few variants.
 const RUNS_MAX: usize = 160_000;
@@ -20,13 +22,9 @@ pub enum ReadSummaryError {
     /// The file is not a valid summary.
     #[error("invalid {name}: {0}", name = Summary::FILE)]
     Malformed(serde_json::Error),
-    /// The file has this schema version, or 0 if it has none.
-    #[error(
-        "{name} has unsupported `schema_version` {0} (expected {own})",
-        name = Summary::FILE,
-        own = Summary::SCHEMA_VERSION
-    )]
-    Version(u32),
+    /// The file has a different schema version.
+    #[error("{name} was {0}", name = Summary::FILE)]
+    Version(SchemaMismatch),
     /// The summary lists too many runs.
     #[error("{name} has {0} runs, over the limit of {RUNS_MAX}", name = Summary::FILE)]
     TooManyRuns(usize),
@@ -38,6 +36,12 @@ pub enum ReadSummaryError {
     DuplicateRunDirectory(String),
 }
 
+/// The part of a summary that every version shares.
+#[derive(Deserialize)]
+struct Header {
+    schema_version: u64,
+}
+
 /// Reads the summary in a directory, if there is one.
 ///
 /// # Errors
@@ -47,10 +51,10 @@ pub fn read(directory: &Path) -> Result<Option<Summary>, ReadSummaryError> {
         super::confined::read_if_present(directory, Summary::FILE).map_err(ReadSummaryError::Unreadable)?;
     let Some(content) = content else { return Ok(None) };
 
+    let Header { schema_version } = serde_json::from_slice(&content).map_err(ReadSummaryError::Malformed)?;
+    SchemaMismatch::check(schema_version, Summary::SCHEMA_VERSION).map_err(ReadSummaryError::Version)?;
+
     let summary: Summary = serde_json::from_slice(&content).map_err(ReadSummaryError::Malformed)?;
-    if summary.schema_version != Summary::SCHEMA_VERSION {
-        return Err(ReadSummaryError::Version(summary.schema_version));
-    }
     if summary.runs.len() > RUNS_MAX {
         return Err(ReadSummaryError::TooManyRuns(summary.runs.len()));
     }

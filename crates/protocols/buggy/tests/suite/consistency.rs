@@ -33,7 +33,7 @@ fn runs(bug: Bug, settings: &[&str]) -> [VariantResult; 3] {
 }
 
 fn consistency(bug: Bug, settings: &[&str]) -> [ConsistencyResult; 3] {
-    runs(bug, settings).map(|run| run.content)
+    runs(bug, settings).map(|run| run.consistency)
 }
 
 const fn found(diverged: u64, lost_keys: u64) -> [ConsistencyResult; 3] {
@@ -53,7 +53,7 @@ fn a_wrong_value_is_found_although_all_versions_are_equal() {
         assert_eq!(consistency(Bug::None, &[&faults]), found(0, 0));
         let runs = runs(Bug::KeepsOldValue, &[&faults]);
         assert!(runs.iter().all(|run| run.convergence.undelivered_writes == 0));
-        assert_eq!(runs.map(|run| run.content), found(1, 0));
+        assert_eq!(runs.map(|run| run.consistency), found(1, 0));
     }
 }
 

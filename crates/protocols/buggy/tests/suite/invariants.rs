@@ -40,12 +40,12 @@ fn violations(variant: &VariantResult) -> Vec<String> {
             variant.detection.false_positives_of_healthy_at_healthy,
             "false positives between nodes without a fault",
         ),
-        (views.suspect_pairs + views.false_positive_pairs, "live members that others consider dead"),
-        (views.unknown_pairs, "live members that others do not know"),
-        (views.phantom_pairs, "dead members that others consider alive"),
+        (views.suspect_entries + views.false_positive_entries, "live members that others consider dead"),
+        (views.unknown_entries, "live members that others do not know"),
+        (views.undetected_dead_entries, "dead members that others consider alive"),
         (variant.convergence.undelivered_writes, "missing writes"),
-        (variant.content.diverged.unwrap_or(0), "diverged nodes"),
-        (variant.content.lost_keys.unwrap_or(0), "lost keys"),
+        (variant.consistency.diverged.unwrap_or(0), "diverged nodes"),
+        (variant.consistency.lost_keys.unwrap_or(0), "lost keys"),
     ] {
         if pairs > 0 {
             violations.push(format!("{pairs} {problem}"));

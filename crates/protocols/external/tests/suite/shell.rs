@@ -86,7 +86,7 @@ fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
         let experiment = experiment_with(&registry, &settings.each_ref().map(String::as_str)).expect("valid");
         let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
 
-        let acks = result.variants[0].bandwidth.by_cause_bytes_per_node_per_second.get("ack");
+        let acks = result.variants[0].bandwidth.by_category_bytes_per_node_per_second.get("ack");
         assert_eq!(acks.is_some_and(|bytes| *bytes > 0.0), is_acked, "IPv{ip}, {max_udp_bytes} bytes");
     }
 }
@@ -182,10 +182,10 @@ fn a_write_that_disappears_is_counted_and_explained() {
     let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
 
     let variant = &result.variants[0];
-    assert_eq!(variant.convergence.disappeared, Some(1));
+    assert_eq!(variant.convergence.deliveries_lost_later, Some(1));
     let anomaly = variant.anomalies[0].clone();
     assert_eq!(
-        (anomaly.kind, anomaly.write, anomaly.node, anomaly.first, anomaly.nodes),
+        (anomaly.kind, anomaly.write, anomaly.node, anomaly.first_observer, anomaly.nodes),
         (AnomalyKind::LostWrite, Some(1), 0, 2, 1)
     );
 
@@ -201,7 +201,10 @@ fn a_write_that_disappears_is_counted_and_explained() {
     .assert_eq(&steps.join("\n"));
 
     let baseline = simulate(ONE_PER_SECOND).expect("the run succeeds");
-    assert_eq!(baseline.convergence.disappeared, None, "this library doesn't declare `reports lost`");
+    assert_eq!(
+        baseline.convergence.deliveries_lost_later, None,
+        "this library doesn't declare `reports lost`"
+    );
 }
 
 /// Both runs share one process, and only the first loses the write.

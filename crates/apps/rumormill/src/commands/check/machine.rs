@@ -207,6 +207,8 @@ mod tests {
         for part in ["10,000", "10,064", "1,024", "--nofile=10064:10064", "2.07 GB", "0.930", "31s"] {
             assert!(table.contains(part), "{part} not found in {table}");
         }
+        expect_test::expect![[""]].assert_eq(&table);
+        expect_test::expect![[""]].assert_eq(&with_descriptors(20_000).table());
     }
 
     #[test]

@@ -13,7 +13,7 @@ fn a_crash_is_detected_by_one_node_and_then_by_all() {
     assert!(recorder.is_settled());
 
     let detection = detection_of(&recorder);
-    assert_eq!((detection.failures, detection.pairs_us.count), (1, 2));
+    assert_eq!((detection.failures, detection.detection_latency_us.count), (1, 2));
     assert!(near(detection.first_suspect_us.max, 1_000_000));
     assert!(near(detection.first_dead_us.max, 2_000_000));
     assert!(near(detection.all_dead_us.max, 4_000_000));
@@ -32,7 +32,7 @@ fn a_dead_node_is_missed_unless_all_nodes_consider_it_dead_or_have_forgotten_it(
         feed(&mut recorder, &[(6_000, 1, Event::DeclaredDead(NodeId(2)))]);
         inspect(&mut recorder, 0, [Status::Alive, Status::Alive, at_end], 0);
         let detection = detection_of(&recorder);
-        (detection.undetected, detection.all_dead_us.at_least.map_or(0, |all| all.missing))
+        (detection.undetected, detection.all_dead_us.lower_bounds.map_or(0, |all| all.missing))
     };
 
     for (at_end, expected) in [
@@ -124,7 +124,7 @@ fn a_leave_is_neither_a_failure_nor_a_false_positive() {
     assert_eq!((detection.false_suspicions, detection.false_positives), (1, 0));
     let membership = result(&recorder).membership;
     assert_eq!(
-        (membership.alive_pairs, membership.phantom_pairs, membership.false_positive_pairs),
+        (membership.alive_entries, membership.undetected_dead_entries, membership.false_positive_entries),
         (4, 0, 0)
     );
 
@@ -181,7 +181,7 @@ fn half_of_the_nodes_know_of_a_failure_before_all_do() {
     feed(&mut recorder, &[(3_000, 1, dead), (5_000, 0, dead)]);
     let detection = detection_of(&recorder);
     let times =
-        [detection.half_dead_us, detection.most_dead_us, detection.all_dead_us].map(|times| times.p50);
+        [detection.detected_50_us, detection.detected_99_us, detection.all_dead_us].map(|times| times.p50);
     assert!(near(times[0], 1_000_000), "{times:?}");
     assert!(near(times[1], 3_000_000), "{times:?}");
     assert!(near(times[2], 3_000_000), "{times:?}");

@@ -85,5 +85,5 @@ fn a_long_run_has_few_open_writes_even_if_nodes_miss_some() {
 
     let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.undelivered_writes), (20_000, 10_000));
-    assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (40_000, 30_000));
+    assert_eq!((convergence.expected_deliveries, convergence.delivery_latency_us.count), (40_000, 30_000));
 }

@@ -204,7 +204,7 @@ fn a_false_positive_after_a_partition_counts_and_delays_recovery() {
         longest_us: 1_000_000,
     };
     assert_eq!(detection_of(&recorder).false_positive_details, Some(expected));
-    assert_eq!(result(&recorder).faults[0].no_false_positive_us, Some(4_000_000));
+    assert_eq!(result(&recorder).faults[0].false_positives_cleared_us, Some(4_000_000));
 }
 
 /// memberlist forgets dead members, so it may never recover from a long partition.

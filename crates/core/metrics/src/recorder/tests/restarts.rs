@@ -34,9 +34,9 @@ fn late_detection_of_an_earlier_generation_is_not_a_false_positive() {
     inspect_generations(&mut recorder, 1, [Status::Alive, Status::Alive, Status::Suspect], [0, 0, 0], 0);
     inspect_generations(&mut recorder, 2, [Status::Unknown, Status::Dead, Status::Alive], [0, 0, 1], 0);
     let membership = result(&recorder).membership;
-    assert_eq!((membership.alive_pairs, membership.suspect_pairs), (6, 1));
+    assert_eq!((membership.alive_entries, membership.suspect_entries), (6, 1));
     assert_eq!(
-        (membership.unknown_pairs, membership.false_positive_pairs, membership.stale_generation_pairs),
+        (membership.unknown_entries, membership.false_positive_entries, membership.stale_generation_entries),
         (1, 1, 1)
     );
 }
@@ -87,12 +87,13 @@ fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
     feed(&mut recorder, &[sees_alive(5_010, 2, 0), sees_alive(5_010, 2, 1)]);
     apply_initial_writes(&mut recorder, 7_000, 2, 3);
     assert!(!recorder.is_settled());
-    let bound = result(&recorder).churn.data_us.at_least.expect("the node should still be missing a write");
+    let bound =
+        result(&recorder).churn.catch_up_us.lower_bounds.expect("the node should still be missing a write");
     assert_eq!(bound.missing, 1, "{bound:?}");
     assert!(near(bound.p50, micros(END - ms(5_000))), "{bound:?}");
 
     feed(&mut recorder, &[(9_000, 2, Event::Applied(dot(0, 1)))]);
-    let data = result(&recorder).churn.data_us;
+    let data = result(&recorder).churn.catch_up_us;
     assert_eq!(data.count, 1, "{data:?}");
     assert!(near(data.max, 4_000_000), "{data:?}");
 }
@@ -120,8 +121,8 @@ fn a_restarted_node_must_get_earlier_writes_again() {
     assert!(recorder.is_settled());
 
     let convergence = convergence_of(&recorder);
-    assert_eq!(convergence.pairs_us.count, 2);
-    assert!(near(convergence.t100_us.max, 900_000));
+    assert_eq!(convergence.delivery_latency_us.count, 2);
+    assert!(near(convergence.reach_all_us.max, 900_000));
     inspect_generations(&mut recorder, 2, [Status::Alive; 3], [0, 0, 1], 0);
     assert_eq!(convergence_of(&recorder).undelivered_writes, 1);
 }
@@ -167,9 +168,12 @@ fn restarted_node_is_measured_only_after_catching_up() {
     let convergence = convergence_of(&recorder);
     // Node 1 has four writes. Node 2 has one in its first generation, and one of two in its second
     // generation.
-    assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (7, 6));
-    assert!(near(convergence.pairs_us.max, 2_000_000), "{convergence:?}");
-    assert!(near(convergence.pairs_us.including_missing().max, micros(END - ms(8_000))), "{convergence:?}");
+    assert_eq!((convergence.expected_deliveries, convergence.delivery_latency_us.count), (7, 6));
+    assert!(near(convergence.delivery_latency_us.max, 2_000_000), "{convergence:?}");
+    assert!(
+        near(convergence.delivery_latency_us.including_missing().max, micros(END - ms(8_000))),
+        "{convergence:?}"
+    );
 
     let stale = result(&recorder).staleness.expect("there were writes");
     // Each node reads from two writers. Node 0 and 1 count for 10 s each, node 2 for 3 s and then from 6 s
@@ -190,7 +194,8 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
     feed(&mut recorder, &[dead(3_000, 0), dead(3_400, 1)]);
     recorder.end_fault(0, ms(7_000));
     feed(&mut recorder, &[sees_alive(7_100, 1, 2)]);
-    let bound = result(&recorder).churn.restart_missing_us.at_least.expect("node 0 still considers it dead");
+    let bound =
+        result(&recorder).churn.perceived_downtime_us.lower_bounds.expect("node 0 still considers it dead");
     assert_eq!(bound.missing, 1, "{bound:?}");
     assert!(near(bound.max, micros(END - ms(3_000))), "{bound:?}");
 
@@ -198,8 +203,8 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (1, 1));
     assert!(near(churn.restart_dead_us.max, 1_000_000), "{churn:?}");
-    assert!(near(churn.restart_missing_us.max, 4_500_000), "{churn:?}");
-    assert_eq!((churn.restart_missing_us.count, churn.restart_missing_us.at_least), (1, None));
+    assert!(near(churn.perceived_downtime_us.max, 4_500_000), "{churn:?}");
+    assert_eq!((churn.perceived_downtime_us.count, churn.perceived_downtime_us.lower_bounds), (1, None));
 }
 
 #[test]
@@ -213,8 +218,8 @@ fn a_node_that_leaves_for_a_while_is_missing_but_not_declared_dead() {
 
     let churn = result(&recorder).churn;
     assert_eq!((churn.left, churn.restarts, churn.restarts_declared_dead), (0, 1, 0));
-    assert_eq!((churn.restart_dead_us.count, churn.restart_dead_us.at_least), (0, None));
-    assert!(near(churn.restart_missing_us.max, 5_000_000), "{churn:?}");
+    assert_eq!((churn.restart_dead_us.count, churn.restart_dead_us.lower_bounds), (0, None));
+    assert!(near(churn.perceived_downtime_us.max, 5_000_000), "{churn:?}");
 }
 
 /// Node 2 stops twice. No node notices the first time. The second time, node 1 declares it dead after it has
@@ -228,7 +233,8 @@ fn each_detected_restart_records_downtime() {
     let unnoticed = result(&recorder).churn;
     assert_eq!((unnoticed.restarts, unnoticed.restarts_declared_dead), (1, 0));
     assert_eq!(
-        [unnoticed.restart_dead_us, unnoticed.restart_missing_us].map(|times| times.including_missing().max),
+        [unnoticed.restart_dead_us, unnoticed.perceived_downtime_us]
+            .map(|times| times.including_missing().max),
         [0; 2]
     );
 
@@ -238,7 +244,7 @@ fn each_detected_restart_records_downtime() {
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
     assert!(near(churn.restart_dead_us.max, 1_500_000), "{churn:?}");
-    assert!(near(churn.restart_missing_us.max, 200_000), "{churn:?}");
+    assert!(near(churn.perceived_downtime_us.max, 200_000), "{churn:?}");
 }
 
 /// Node 2 stops again before node 0 knows its new generation.
@@ -254,18 +260,18 @@ fn overlapping_restart_downtimes_are_merged() {
     feed(&mut recorder, &[sees_alive(7_000, 0, 2)]);
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
-    assert!(near(churn.restart_missing_us.max, 4_000_000), "{churn:?}");
+    assert!(near(churn.perceived_downtime_us.max, 4_000_000), "{churn:?}");
 }
 
 #[test]
 fn a_run_that_ends_before_the_restart_gives_lower_bounds() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
     recorder.begin_fault(0, ms(2_000));
-    let bound = result(&recorder).churn.restart_dead_us.at_least.expect("no node has noticed the stop");
+    let bound = result(&recorder).churn.restart_dead_us.lower_bounds.expect("no node has noticed the stop");
     assert!(near(bound.max, micros(END - ms(2_000))), "{bound:?}");
     feed(&mut recorder, &[dead(4_000, 0)]);
     let churn = result(&recorder).churn;
-    assert_eq!((churn.restarts_declared_dead, churn.restart_dead_us.at_least), (1, None));
-    let bound = churn.restart_missing_us.at_least.expect("the node should still be down");
+    assert_eq!((churn.restarts_declared_dead, churn.restart_dead_us.lower_bounds), (1, None));
+    let bound = churn.perceived_downtime_us.lower_bounds.expect("the node should still be down");
     assert!(near(bound.max, micros(END - ms(4_000))), "{bound:?}");
 }

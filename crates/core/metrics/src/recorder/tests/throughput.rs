@@ -132,6 +132,6 @@ fn a_continued_recorder_ignores_the_writes_of_the_earlier_run() {
     assert!(recorder.is_settled());
 
     let result = result(&recorder);
-    assert_eq!((result.convergence.writes, result.convergence.pairs_us.count), (1, 2));
+    assert_eq!((result.convergence.writes, result.convergence.delivery_latency_us.count), (1, 2));
     assert_eq!(result.conflicts.map(|conflicts| conflicts.spurious_pairs), Some(0));
 }

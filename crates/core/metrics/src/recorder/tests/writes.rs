@@ -30,18 +30,21 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
     inspect(&mut recorder, 2, [Status::Alive; 3], 2);
     let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.undelivered_writes), (2, 1));
-    assert_eq!(convergence.pairs_us.count, 3);
-    assert!(near(convergence.pairs_us.min, 100_000));
-    assert_eq!((convergence.t50_us.count, convergence.t90_us.count, convergence.t100_us.count), (2, 1, 1));
-    assert!(near(convergence.t50_us.max, 200_000));
-    assert!(near(convergence.t100_us.max, 400_000));
+    assert_eq!(convergence.delivery_latency_us.count, 3);
+    assert!(near(convergence.delivery_latency_us.min, 100_000));
+    assert_eq!(
+        (convergence.reach_50_us.count, convergence.reach_90_us.count, convergence.reach_all_us.count),
+        (2, 1, 1)
+    );
+    assert!(near(convergence.reach_50_us.max, 200_000));
+    assert!(near(convergence.reach_all_us.max, 400_000));
 
     // The last pair was missing for 8 s, from 3 s until the end.
-    let missing =
-        [convergence.pairs_us, convergence.t100_us].map(|times| times.at_least.map(|all| all.missing));
+    let missing = [convergence.delivery_latency_us, convergence.reach_all_us]
+        .map(|times| times.lower_bounds.map(|all| all.missing));
     assert_eq!((convergence.expected_deliveries, missing), (4, [Some(1); 2]));
-    assert!(near(convergence.pairs_us.including_missing().max, 8_000_000));
-    assert!(near(convergence.t100_us.including_missing().max, 8_000_000));
+    assert!(near(convergence.delivery_latency_us.including_missing().max, 8_000_000));
+    assert!(near(convergence.reach_all_us.including_missing().max, 8_000_000));
 
     feed(&mut recorder, &[(3_900, 2, Event::Applied(dot(0, 3)))]);
     assert!(recorder.is_settled());
@@ -65,10 +68,10 @@ fn an_overwritten_write_arrives_with_its_successor() {
 
     assert!(recorder.is_settled());
     let convergence = convergence_of(&recorder);
-    assert_eq!((convergence.pairs_us.count, convergence.t100_us.count), (4, 2));
-    assert!(near(convergence.pairs_us.min, 50_000));
-    assert!(near(convergence.t100_us.min, 500_000));
-    assert!(near(convergence.t100_us.max, 600_000));
+    assert_eq!((convergence.delivery_latency_us.count, convergence.reach_all_us.count), (4, 2));
+    assert!(near(convergence.delivery_latency_us.min, 50_000));
+    assert!(near(convergence.reach_all_us.min, 500_000));
+    assert!(near(convergence.reach_all_us.max, 600_000));
 }
 
 #[test]
@@ -108,8 +111,8 @@ fn node_is_an_expected_receiver_until_it_goes_down() {
     feed(&mut recorder, &[(5_000, 0, wrote(2, dot(0, 2))), (5_100, 1, Event::Applied(dot(0, 2)))]);
 
     let convergence = convergence_of(&recorder);
-    assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (3, 3));
-    assert!(near(convergence.pairs_us.max, 1_500_000));
+    assert_eq!((convergence.expected_deliveries, convergence.delivery_latency_us.count), (3, 3));
+    assert!(near(convergence.delivery_latency_us.max, 1_500_000));
 }
 
 #[test]
@@ -153,9 +156,9 @@ fn without_an_ordered_log_each_write_counts_separately() {
     // Without an ordered log, the version does not tell which writes a node has.
     inspect(&mut recorder, 2, [Status::Alive; 3], 0);
     let convergence = convergence_of(&recorder);
-    assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (6, 5));
+    assert_eq!((convergence.expected_deliveries, convergence.delivery_latency_us.count), (6, 5));
     assert_eq!((convergence.writes, convergence.undelivered_writes), (3, 1));
-    assert!(near(convergence.pairs_us.max, 200_000), "{convergence:?}");
+    assert!(near(convergence.delivery_latency_us.max, 200_000), "{convergence:?}");
 }
 
 #[test]
@@ -176,7 +179,7 @@ fn a_rejected_write_is_not_confused_with_the_next_one() {
 
     let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.rejected_writes), (1, 1));
-    assert!(near(convergence.pairs_us.max, 100_000));
+    assert!(near(convergence.delivery_latency_us.max, 100_000));
     assert!(recorder.is_settled());
 }
 
@@ -198,7 +201,7 @@ fn the_last_delivery_is_followed_back_to_the_writer() {
     }
 
     let convergence = convergence_of(&recorder);
-    assert_eq!(convergence.last_hops, Some(2.0));
+    assert_eq!(convergence.hops_to_last_node, Some(2.0));
     let times = convergence.critical_path.expect("the times are known");
     // Of 100 ms, two latencies take 20 ms, and the link 40 ms. The write waited in node 1 for the rest.
     assert_eq!((times.propagation_us, times.queueing_us, times.processing_us), (20_000, 40_000, 40_000));
