@@ -88,7 +88,7 @@ impl BenchNode {
     /// Writes the keys and values of `entries` and returns the number of messages sent.
     pub(crate) fn write(&mut self, entries: &[Entry]) -> usize {
         for Entry { key, value, .. } in entries.iter().cloned() {
-            self.node.handle_command(self.now, Command::Put { number: 1, key, value });
+            self.node.handle_command(self.now, Command::Put { request_id: 1, key, value });
         }
         self.flush()
     }

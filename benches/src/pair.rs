@@ -84,7 +84,7 @@ impl NodePair {
     pub(crate) fn write(&mut self) {
         self.written += 1;
         let Entry { key, value, .. } = random_entry(0, self.written);
-        self.nodes[0].handle_command(self.now, Command::Put { number: 1, key, value });
+        self.nodes[0].handle_command(self.now, Command::Put { request_id: 1, key, value });
         self.run_for(WRITE_INTERVAL);
         assert_eq!(self.applied, self.written, "each write arrives");
     }

@@ -53,12 +53,12 @@ fn record_writes(scenario: &Scenario) {
     let key = Key::from("k0");
 
     for writer in (0..WRITES).map(NodeId) {
-        let number = recorder.schedule_write(writer, at, &key, Some(VALUE_BYTES));
+        let request_id = recorder.schedule_write(writer, at, &key, Some(VALUE_BYTES));
         let dot = Dot { writer, counter: 1 };
         recorder.record_event(TimedEvent {
             at,
             node: writer,
-            event: Event::Wrote { number, dot },
+            event: Event::Wrote { request_id, dot },
             delivery: None,
         });
         assert!(!recorder.is_settled(), "the recorder waits for the write");

@@ -85,17 +85,17 @@ impl Protocol for Mine {
                 // In each pair, the node with the lower ID dials and the other keeps the connection open.
                 self.outputs.extend(ids().filter(|id| *id > me).map(Output::Pin));
             }
-            (Command::Put { number, key, value }, Some(_)) => {
+            (Command::Put { request_id, key, value }, Some(_)) => {
                 let counter = self.version(me) + 1;
                 let dot = Dot { writer: me, counter };
-                self.outputs.push_back(Output::Event(Event::Wrote { number, dot }));
+                self.outputs.push_back(Output::Event(Event::Wrote { request_id, dot }));
                 self.own.push_front((counter, key.clone(), value.clone()));
                 self.own.truncate(OWN_MAX);
                 self.take(me, counter, key, value);
             }
-            (Command::Delete { number, .. }, Some(_)) => {
+            (Command::Delete { request_id, .. }, Some(_)) => {
                 self.outputs.push_back(Output::Event(Event::Rejected {
-                    number,
+                    request_id,
                     rejection: RejectReason::Unsupported,
                 }));
             }

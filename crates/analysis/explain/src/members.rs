@@ -52,7 +52,7 @@ pub(crate) fn false_positive(steps: &mut Steps, recording: &RecordedRun, anomaly
     }
 
     narrate_gap(steps, recording, member, causes[0].at);
-    // The anomaly's node may only have heard the declaration from a peer.
+    // The first observer may only have heard the declaration from a peer.
     let earliest = causes.iter().copied().find(|cause| cause.event == declaration.event);
     narrate_followers(steps, recording, member, earliest.unwrap_or(declaration));
     if matches!(anomaly.kind, AnomalyKind::DeclaredDeadByPartition | AnomalyKind::Split) {
@@ -119,7 +119,7 @@ pub(crate) fn crash(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomal
 
 /// Explains a cluster that fell silent, using the preceding status changes and the last messages.
 pub(crate) fn silence(steps: &mut Steps, recording: &RecordedRun) {
-    let Some(last) = recording.transfers.last() else { return };
+    let Some(last) = recording.messages.last() else { return };
     let from = Time(last.sent.0.saturating_sub(SILENCE_LOOKBACK.as_nanos() as u64));
     for event in
         recording.events.iter().filter(|event| event.at >= from && event_subject(event.event).is_some())
@@ -128,7 +128,7 @@ pub(crate) fn silence(steps: &mut Steps, recording: &RecordedRun) {
     }
 
     let mut pairs = BTreeSet::new();
-    for message in recording.transfers.iter().rev().take_while(|message| message.sent >= from) {
+    for message in recording.messages.iter().rev().take_while(|message| message.sent >= from) {
         let CapturedMessage { from, to, sent, arrives } = *message;
         if pairs.len() >= LAST_MESSAGES || !pairs.insert((from, to)) {
             continue;
@@ -228,7 +228,7 @@ pub(crate) fn add_lifecycle_step(steps: &mut Steps, recording: &RecordedRun, sta
 /// Adds a step if `node` had stopped sending by `until`.
 fn narrate_gap(steps: &mut Steps, recording: &RecordedRun, node: NodeId, until: Time) {
     let all: Vec<Time> = recording
-        .transfers
+        .messages
         .iter()
         .filter(|transfer| transfer.from == node)
         .map(|transfer| transfer.sent)
@@ -260,13 +260,13 @@ fn narrate_slowdown(steps: &mut Steps, recording: &RecordedRun, node: NodeId) {
 
     let rate = |span: Range<Time>| {
         let sent = recording
-            .transfers
+            .messages
             .iter()
             .filter(|transfer| transfer.from == node && span.contains(&transfer.sent))
             .count();
         sent as f64 / (span.end - span.start).as_secs_f64()
     };
-    let first = recording.transfers.first().map_or(begins, |transfer| transfer.sent);
+    let first = recording.messages.first().map_or(begins, |transfer| transfer.sent);
     let before = rate(first..begins);
     let after = rate(ends..recording.end);
 
@@ -312,7 +312,7 @@ fn narrate_permanent_split(steps: &mut Steps, recording: &RecordedRun, member: N
     let Some(declaration) = recording.status_change(first, member, recording.end) else { return };
     steps.add_status_change(recording, declaration);
 
-    // Only messages that arrive after the declaration and after the faults could have healed the split.
+    // A message can heal the split only if it arrives after both the declaration and the end of the faults.
     let faults =
         recording.faults.iter().filter(|fault| [first, member].iter().any(|node| fault.nodes.contains(node)));
     let ends = faults
@@ -340,7 +340,7 @@ fn narrate_permanent_split(steps: &mut Steps, recording: &RecordedRun, member: N
         message.from == member && observers.contains(&message.to)
             || message.to == member && observers.contains(&message.from)
     };
-    let quiet = recording.transfers.iter().rfind(crosses).map_or(since, |last| last.sent.max(since));
+    let quiet = recording.messages.iter().rfind(crosses).map_or(since, |last| last.sent.max(since));
     if quiet + NO_CONTACT <= recording.end {
         let others = match observers.len() {
             1 => first.to_string(),
@@ -362,7 +362,7 @@ fn narrate_ignored_messages(steps: &mut Steps, recording: &RecordedRun, anomaly:
     let mut messages = 0;
 
     for message in
-        recording.transfers.iter().filter(|transfer| transfer.from == member && transfer.sent >= since)
+        recording.messages.iter().filter(|transfer| transfer.from == member && transfer.sent >= since)
     {
         let Some(arrives) = message.arrives else { continue };
         let to = message.to;

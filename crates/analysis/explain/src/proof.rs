@@ -199,7 +199,7 @@ impl CauseSearch<'_> {
     fn prove_messages(&mut self, faults: &[ProvenCause]) -> Result<Vec<ProvenCause>, Error> {
         let all = self
             .recording
-            .transfers
+            .messages
             .iter()
             .filter(|transfer| transfer.arrives.is_none() && self.span.contains(&transfer.sent))
             .filter(|transfer| self.can_matter(transfer.from, transfer.to, transfer.sent));
@@ -386,7 +386,7 @@ impl CauseSearch<'_> {
     fn unrelated_losses(&self) -> Vec<Change> {
         let all = self
             .recording
-            .transfers
+            .messages
             .iter()
             .filter(|transfer| transfer.arrives.is_some() && self.span.contains(&transfer.sent));
         let named = |transfer: &CapturedMessage| {

@@ -41,7 +41,7 @@ struct Recorded {
     up: NodeSet,
     lifecycle_events: Vec<LifecycleEvent>,
     puts: Vec<Put>,
-    transfers: Vec<CapturedMessage>,
+    messages: Vec<CapturedMessage>,
     has_false_positive: bool,
 }
 
@@ -132,11 +132,11 @@ impl Trace {
         let mut recorded = std::mem::take(&mut *self.lock());
         // A stable sort preserves each node's event order.
         recorded.events.sort_by_key(|event| event.at);
-        recorded.transfers.sort_by_key(|transfer| (transfer.sent, transfer.to));
+        recorded.messages.sort_by_key(|transfer| (transfer.sent, transfer.to));
 
         let uptime = Uptime::new(&recorded.lifecycle_events);
         // The simulator records arrivals at send time, before it knows whether the receiver will be up.
-        for transfer in &mut recorded.transfers {
+        for transfer in &mut recorded.messages {
             transfer.arrives = transfer.arrives.filter(|at| uptime.is_up(transfer.to, *at));
         }
         remove_early_deliveries(&mut recorded.events);
@@ -148,7 +148,7 @@ impl Trace {
             lifecycle_events: recorded.lifecycle_events,
             uptime,
             puts: recorded.puts,
-            transfers: recorded.transfers,
+            messages: recorded.messages,
             faults: scenario.plan.faults.clone(),
             fault_lead_time: scenario.phases.fault_lead_time,
         }
@@ -177,8 +177,8 @@ impl Observer for Trace {
             Action::Command(Command::Join { seeds }) if !recorded.up.contains(node) => {
                 LifecycleKind::Joins(seeds.iter().map(|seed| seed.id).collect())
             }
-            Action::Command(Command::Put { number, .. }) => {
-                recorded.puts.push(Put { at, node, number: *number });
+            Action::Command(Command::Put { request_id, .. }) => {
+                recorded.puts.push(Put { at, node, number: *request_id });
                 return;
             }
             _ => return,
@@ -215,7 +215,7 @@ impl Observer for Trace {
                 || self.followed.contains(transfer.from)
                 || self.followed.contains(transfer.to)
             {
-                recorded.transfers.push(transfer);
+                recorded.messages.push(transfer);
             }
         });
     }
@@ -233,7 +233,7 @@ pub(crate) struct RecordedRun {
     pub(crate) puts: Vec<Put>,
     /// All lost packets plus the delivered packets of selected nodes, ordered by send time. Packets to a node
     /// that is down count as lost.
-    pub(crate) transfers: Vec<CapturedMessage>,
+    pub(crate) messages: Vec<CapturedMessage>,
     pub(crate) faults: Vec<PlannedFault>,
     pub(crate) fault_lead_time: Duration,
 }
@@ -327,7 +327,7 @@ impl RecordedRun {
     /// The time and the ID of the write with this number.
     pub(crate) fn find_write(&self, wanted: u64) -> Option<(Time, Dot)> {
         self.events.iter().find_map(|event| match event.event {
-            Event::Wrote { number, dot } if number == wanted => Some((event.at, dot)),
+            Event::Wrote { request_id, dot } if request_id == wanted => Some((event.at, dot)),
             _ => None,
         })
     }
@@ -365,8 +365,8 @@ impl RecordedRun {
         to: NodeId,
         since: Time,
     ) -> impl Iterator<Item = &CapturedMessage> {
-        let begin = self.transfers.partition_point(|transfer| transfer.sent < since);
-        self.transfers[begin..].iter().filter(move |transfer| transfer.from == from && transfer.to == to)
+        let begin = self.messages.partition_point(|transfer| transfer.sent < since);
+        self.messages[begin..].iter().filter(move |transfer| transfer.from == from && transfer.to == to)
     }
 }
 
@@ -460,7 +460,7 @@ mod tests {
     fn a_message_sent_before_a_write_does_not_carry_it() {
         let dot = Dot { writer: NodeId(0), counter: 1 };
         let at_us = |us: u64| Time(1_000 * us);
-        let wrote = Event::Wrote { number: 1, dot };
+        let wrote = Event::Wrote { request_id: 1, dot };
         let arrival = |node, propagation_us| {
             let times = TransitTimes { propagation_us, ..TransitTimes::default() };
             let delivery = Some(Delivery { from: dot.writer, times });

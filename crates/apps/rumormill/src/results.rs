@@ -110,7 +110,7 @@ pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
         return Ok(report);
     }
 
-    for stem in report.summary.stems() {
+    for stem in report.summary.file_stems() {
         let histograms = read_histograms(&stem, &|name| confined::read_if_present(result_dir, name));
         report.histograms.push(histograms.map_err(|error| unreadable(result_dir, &error))?);
     }
@@ -142,7 +142,7 @@ fn read_run(file: &Path) -> Result<Measurement, Error> {
 
 fn read_recorded_run(directory: &Path) -> Result<Measurement, Error> {
     let mut run = read_run(&directory.join(RESULT))?;
-    result::load_record(&mut run, directory).map_err(|error| unreadable(directory, &error))?;
+    result::load_raw_data(&mut run, directory).map_err(|error| unreadable(directory, &error))?;
     Ok(run)
 }
 

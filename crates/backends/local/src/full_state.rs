@@ -167,7 +167,7 @@ mod tests {
                 adjustment(&full(nodes, "250ms"), 2).expect("interval should be unsustainable");
             assert_eq!(sustainable_interval(&interval_adjustment), Duration::from_secs(seconds));
             let scenario = with(full(nodes, "1s"), |node| {
-                node.sync_interval = sustainable_interval(&interval_adjustment)
+                node.sync_interval = sustainable_interval(&interval_adjustment);
             });
             assert_eq!(adjustment(&scenario, 2), None);
         }

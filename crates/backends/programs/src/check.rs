@@ -116,7 +116,7 @@ impl RecipeTrial<'_> {
             // Programs can drop a write while their connections are new.
             advance(&mut self.cluster, SETTLE_TIME, &self.interrupted)?;
             let bytes = self.recipe.write_bytes_max.map_or(WRITE_BYTES, |max| max.min(WRITE_BYTES));
-            let put = Command::Put { number: 1, key: "key".into(), value: vec![0; bytes].into() };
+            let put = Command::Put { request_id: 1, key: "key".into(), value: vec![0; bytes].into() };
             self.step(other, "writes a value", &[Action::Command(put)], &[LineKind::Value])?;
         }
 

@@ -28,7 +28,7 @@ use crate::{
     leave::LeaveMethod,
     line_kind::LineKind,
     log::{LogLine, tail},
-    machine::ProgramTicks,
+    machine::CpuTicks,
     node::{ProgramNode, RunContext},
     spec::{ProgramClusterSpec, UnexpectedExits},
     suspicions::Suspicions,
@@ -94,7 +94,7 @@ pub(crate) struct ProgramCluster {
     /// Set when the measured phase begins. Before that, a program exiting aborts the run.
     has_booted: bool,
     unexpected_exits: UnexpectedExits,
-    ticks_at_start: ProgramTicks,
+    ticks_at_start: CpuTicks,
     memory_at_start_bytes: Option<u64>,
     watchdog: Watchdog,
 }
@@ -232,8 +232,10 @@ impl ProgramCluster {
                 node.copies += 1;
                 None
             }
-            LineKind::Rejected => write_template::parse(subject)
-                .map(|dot| Event::Rejected { number: dot.counter, rejection: RejectReason::CommandFailed }),
+            LineKind::Rejected => write_template::parse(subject).map(|dot| Event::Rejected {
+                request_id: dot.counter,
+                rejection: RejectReason::CommandFailed,
+            }),
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 if let Some(member) = self.member(subject) {
                     self.apply_status(at, id, line_kind, member);
@@ -256,7 +258,7 @@ impl ProgramCluster {
                 return;
             }
 
-            // Hold the suspicion back until a later line confirms it. See `Suspicions`.
+            // Report the suspicion only once it is refuted or the member is declared dead. See `Suspicions`.
             if !has_ended && self.context.recipe.events.refute.is_some() {
                 if view.status(member) == Status::Alive {
                     self.suspicions.begin(at, id, member);
@@ -383,9 +385,9 @@ impl ProgramCluster {
                     None => Ok(()),
                 };
             }
-            Command::Put { number, value, .. } => {
-                node.requested_writes.insert(number);
-                let dot = Dot { writer: id, counter: number };
+            Command::Put { request_id, value, .. } => {
+                node.requested_writes.insert(request_id);
+                let dot = Dot { writer: id, counter: request_id };
                 let write = self.context.recipe.write.clone();
                 return write.map_or(Ok(()), |write| {
                     node.spawn_command(&self.context, &write, Some(WriteTemplate::new(dot, &value, &write)))
@@ -480,7 +482,7 @@ impl Cluster for ProgramCluster {
     fn begin_usage(&mut self) {
         self.suspend_queries(true);
         self.has_booted = true;
-        self.ticks_at_start = ProgramTicks::now();
+        self.ticks_at_start = CpuTicks::now();
     }
 
     fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {

@@ -10,7 +10,7 @@ use rumormill_protocol::{Command, NodeId, WarmBoot};
 
 use crate::{
     cluster::{BOOT_TIMEOUT, ProgramCluster},
-    machine::{ProgramTicks, total_memory_bytes},
+    machine::{CpuTicks, total_memory_bytes},
     recipe::Recipe,
     spec::{ProgramClusterSpec, RENO},
 };
@@ -97,7 +97,7 @@ pub fn measure_footprint(
         advance(&mut cluster, SETTLE_TIME, &interrupted)?;
 
         cluster.suspend_queries(true);
-        let ticks_at_start = ProgramTicks::now();
+        let ticks_at_start = CpuTicks::now();
         let meter = UsageMeter::start();
         advance(&mut cluster, MEASUREMENT_TIME, &interrupted)?;
         let report = ticks_at_start.add_to(meter.stop());

@@ -11,9 +11,9 @@ const TICKS_PER_SECOND: f64 = 100.0;
 
 /// CPU time of each program since it started, in ticks.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ProgramTicks(BTreeMap<u32, u64>);
+pub(crate) struct CpuTicks(BTreeMap<u32, u64>);
 
-impl ProgramTicks {
+impl CpuTicks {
     pub(crate) fn now() -> Self {
         Self(programs().filter_map(|pid| Some((pid, ticks(pid)?))).collect())
     }

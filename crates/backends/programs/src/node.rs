@@ -124,7 +124,7 @@ impl ProgramNode {
     /// Applies a log line about a write. Returns an event if the node did not have the write.
     pub(crate) fn record_write(&mut self, dot: Dot) -> Option<Event> {
         let is_own = dot.writer == self.id && self.requested_writes.contains(&dot.counter);
-        let event = if is_own { Event::Wrote { number: dot.counter, dot } } else { Event::Received(dot) };
+        let event = if is_own { Event::Wrote { request_id: dot.counter, dot } } else { Event::Received(dot) };
         self.known_writes.insert(dot).then_some(event)
     }
 
@@ -335,7 +335,7 @@ mod tests {
     #[test]
     fn a_restarted_node_receives_its_earlier_writes() {
         let [old, new] = [1, 2].map(|counter| Dot { writer: NodeId(0), counter });
-        let wrote = |dot: Dot| Some(Event::Wrote { number: dot.counter, dot });
+        let wrote = |dot: Dot| Some(Event::Wrote { request_id: dot.counter, dot });
         let mut node = ProgramNode::new(NodeId(0), 3);
         node.requested_writes.insert(old.counter);
         assert_eq!([node.record_write(old), node.record_write(old)], [wrote(old), None]);

@@ -61,7 +61,7 @@ pub struct Recipe {
     pub then: Vec<Template>,
     /// The command that writes a value.
     pub write: Option<Template>,
-    /// Maximum size of a write in bytes, including its name.
+    /// Maximum size of a write in bytes, including the write ID.
     pub write_bytes_max: Option<usize>,
     /// How a node leaves the cluster.
     pub leave: Option<LeaveMethod>,
@@ -205,13 +205,13 @@ impl Recipe {
     /// Returns the recipe key that matches this kind of line.
     pub(crate) const fn key(&self, line_kind: LineKind) -> &'static str {
         match line_kind {
-            // In a recipe check, joins come from the member query if there is one.
+            // In `rumormill check`, joins come from the member query if there is one.
             LineKind::Alive if self.view.is_some() => "view.alive",
             line_kind => line_kind.key(),
         }
     }
 
-    /// Returns warnings about unset keys that can't be inferred from the logs.
+    /// Returns warnings about recommended keys that are missing.
     pub fn warnings(&self) -> Vec<&'static str> {
         let mut warnings = Vec::new();
         if self.steady_after.is_none() {

@@ -250,13 +250,13 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
 
     fn capture_packets(&mut self, nodes: Arc<NodeSet>) {
         for shard in &mut self.shards {
-            shard.capture = Some(PacketCapture { nodes: Arc::clone(&nodes), transfers: Vec::new() });
+            shard.capture = Some(PacketCapture { nodes: Arc::clone(&nodes), messages: Vec::new() });
         }
     }
 
     fn drain_captured(&mut self, into: &mut dyn FnMut(CapturedMessage)) {
         let capture = self.shards.iter_mut().filter_map(|shard| shard.capture.as_mut());
-        for transfer in capture.flat_map(|capture| capture.transfers.drain(..)) {
+        for transfer in capture.flat_map(|capture| capture.messages.drain(..)) {
             into(transfer);
         }
     }

@@ -44,13 +44,13 @@ pub(crate) struct Shard<M: SimTransport> {
 /// Packets captured to or from a set of nodes.
 pub(crate) struct PacketCapture {
     pub(crate) nodes: Arc<NodeSet>,
-    pub(crate) transfers: Vec<CapturedMessage>,
+    pub(crate) messages: Vec<CapturedMessage>,
 }
 
 impl PacketCapture {
     fn add(&mut self, transfer: CapturedMessage) {
         if self.nodes.contains(transfer.from) || self.nodes.contains(transfer.to) {
-            self.transfers.push(transfer);
+            self.messages.push(transfer);
         }
     }
 }
@@ -87,7 +87,7 @@ impl<M: SimTransport> Shard<M> {
             joined.events.append(&mut shard.events);
             if let Some(mut capture) = shard.capture {
                 match &mut joined.capture {
-                    Some(all) => all.transfers.append(&mut capture.transfers),
+                    Some(all) => all.messages.append(&mut capture.messages),
                     None => joined.capture = Some(capture),
                 }
             }

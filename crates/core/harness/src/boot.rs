@@ -118,7 +118,7 @@ fn join(
         cluster.schedule_action(
             at,
             node,
-            Action::Command(Command::Put { number: INITIAL_WRITE, key, value }),
+            Action::Command(Command::Put { request_id: INITIAL_WRITE, key, value }),
         )?;
     }
     Ok(())

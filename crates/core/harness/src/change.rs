@@ -58,7 +58,7 @@ impl Variant {
                         .push((*from, Impairment { toward, delivery_override, ..Impairment::default() }));
                 }
                 Change::Fault { number, exempt_node: Some(node) } => {
-                    plan.faults[*number].remove_target(*node)
+                    plan.faults[*number].remove_target(*node);
                 }
                 Change::Fault { number, exempt_node: None } => plan.faults[*number].nodes.clear(),
                 Change::Write { number, later: Some(later) } => writes[*number].at += *later,

@@ -134,13 +134,13 @@ impl<'a> Dispatcher<'a> {
             }
             ScheduledStep::Write { writer, key, value } => {
                 self.last_sequence_number += 1;
-                let number = self.last_sequence_number;
+                let request_id = self.last_sequence_number;
                 let value_bytes = value.as_ref().map(|value| value.len());
                 let note = RecorderNote::Request(Request::Write { writer, key: key.clone(), value_bytes });
 
                 let command = match value {
-                    Some(value) => Command::Put { number, key, value },
-                    None => Command::Delete { number, key },
+                    Some(value) => Command::Put { request_id, key, value },
+                    None => Command::Delete { request_id, key },
                 };
                 (vec![(writer, Action::Command(command))], note)
             }

@@ -55,7 +55,7 @@ impl<'a> FaultInjector<'a> {
     pub(crate) fn join(&self, node: NodeId, at: Duration) -> Vec<(NodeId, Action)> {
         let initial_entries = entries(self.scenario, node).into_iter();
         let puts = initial_entries.map(|entry| Command::Put {
-            number: INITIAL_WRITE,
+            request_id: INITIAL_WRITE,
             key: entry.key,
             value: entry.value,
         });

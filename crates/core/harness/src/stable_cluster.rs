@@ -16,7 +16,7 @@ pub(crate) struct StableCluster {
     pub(crate) boot: BootResult,
     /// Whether traffic was steady at the end.
     pub(crate) is_steady: bool,
-    /// Each node's latest leadership event and last initial write.
+    /// Each node's latest leadership event, and the last of the writes that preloaded its keys.
     pub(crate) events: Vec<TimedEvent>,
 }
 

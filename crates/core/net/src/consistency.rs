@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use rumormill_protocol::{Entry, Key, NodeId, View, WarmBoot, is_shared, mix};
+use rumormill_protocol::{Entry, Key, NodeId, View, WarmBoot, is_multi_writer, mix};
 use serde::{Deserialize, Serialize};
 
 /// A request for the state of all live nodes.
@@ -269,7 +269,7 @@ impl HashedBoot {
 /// A deleted key is equivalent to one that was never written. Tombstones of shared keys do count, because
 /// they shadow other writers' values.
 fn is_compared(entry: &Entry) -> bool {
-    !entry.key.is_empty() && (!entry.metadata.deletes() || is_shared(&entry.key))
+    !entry.key.is_empty() && (!entry.metadata.deletes() || is_multi_writer(&entry.key))
 }
 
 /// Compares pointers first, to avoid reading values that share an allocation.

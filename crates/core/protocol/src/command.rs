@@ -29,7 +29,7 @@ pub const MAX_PROPOSAL_BYTES: usize = 1024;
 pub const SHARED_KEY_PREFIX: char = '@';
 
 /// Whether several nodes may write the key.
-pub fn is_shared(key: &str) -> bool {
+pub fn is_multi_writer(key: &str) -> bool {
     key.starts_with(SHARED_KEY_PREFIX)
 }
 
@@ -43,13 +43,13 @@ pub enum Command {
     },
     /// Leave the cluster gracefully and stop.
     Leave,
-    /// Write to one of this node's keys, or to a shared key (see [`is_shared`]).
+    /// Write to one of this node's keys, or to a shared key (see [`is_multi_writer`]).
     ///
     /// The node responds with [`Event::Wrote`](crate::Event::Wrote) or
-    /// [`Event::Rejected`](crate::Event::Rejected), echoing `number`.
+    /// [`Event::Rejected`](crate::Event::Rejected), echoing `request_id`.
     Put {
         /// A run-wide request ID, unrelated to the per-writer [`Dot::counter`].
-        number: u64,
+        request_id: u64,
         /// The key, which must not be empty.
         key: Key,
         /// The new value.
@@ -67,7 +67,7 @@ pub enum Command {
     /// Protocols that cannot delete report [`RejectReason::Unsupported`](crate::RejectReason::Unsupported).
     Delete {
         /// A run-wide request ID, unrelated to the per-writer [`Dot::counter`].
-        number: u64,
+        request_id: u64,
         /// The key to delete.
         key: Key,
     },

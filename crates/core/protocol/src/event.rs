@@ -29,7 +29,7 @@ pub enum Event {
     /// This node accepted a local write.
     Wrote {
         /// The request ID from the [`Command`](crate::Command).
-        number: u64,
+        request_id: u64,
         /// The ID that the node assigned to the write.
         dot: Dot,
     },
@@ -61,7 +61,7 @@ pub enum Event {
     /// This node rejected a local write.
     Rejected {
         /// The request ID from the [`Command`](crate::Command).
-        number: u64,
+        request_id: u64,
         /// Why the write was rejected.
         rejection: RejectReason,
     },

@@ -41,7 +41,7 @@ pub use any_spec::{AnySpec, NodeSetup, spec};
 pub use category::MessageCategory;
 pub use command::{
     Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX,
-    Value, WarmBoot, WriteMetadata, is_shared,
+    Value, WarmBoot, WriteMetadata, is_multi_writer,
 };
 pub use configs::Configs;
 pub use delay_queue::DelayQueue;

@@ -121,11 +121,11 @@ impl PoolConfig {
 }
 
 /// Cluster-wide budget of idle connections with random peer selection, counting each end separately.
-const CACHED_ENDS: usize = 1 << 18;
+const IDLE_CONNECTION_BUDGET: usize = 1 << 18;
 /// Per-node cap on idle connections with random peer selection.
 const CACHED_MAX: usize = 256;
 
 /// How many idle connections each node caches with random peer selection in a cluster of size `nodes`.
 pub fn idle_connections(nodes: usize) -> usize {
-    (CACHED_ENDS / nodes).clamp(PoolConfig::default().unpinned, CACHED_MAX)
+    (IDLE_CONNECTION_BUDGET / nodes).clamp(PoolConfig::default().unpinned, CACHED_MAX)
 }

@@ -83,7 +83,7 @@ pub fn summary_files(report: &Report, layout: &Layout) -> Vec<Export> {
 /// The names of `summary.json`, the files rendered from it, and the merged histograms that its rows may have.
 pub fn summary_file_names(summary: &Summary) -> Vec<String> {
     let mut names = Vec::from([Summary::FILE, SUMMARY_CSV, RUNS_CSV, MARKDOWN, HTML].map(str::to_owned));
-    names.extend(summary.stems().iter().flat_map(|stem| histogram_names(stem)));
+    names.extend(summary.file_stems().iter().flat_map(|stem| histogram_names(stem)));
     names
 }
 
@@ -135,7 +135,7 @@ pub fn histogram_files(
 ) -> impl Iterator<Item = Export> {
     let seconds =
         |row: &Row| row.cluster().map_or(0.0, |cluster| cluster.measured_seconds * row.samples.runs as f64);
-    let rows = summary.rows.iter().zip(summary.stems()).zip(histograms);
+    let rows = summary.rows.iter().zip(summary.file_stems()).zip(histograms);
     rows.flat_map(move |((row, stem), histograms)| {
         histograms_with_stages(&stem, seconds(row), &[], &histograms)
     })
@@ -203,7 +203,7 @@ pub fn read_histograms(stem: &str, read: ReadFile<'_>) -> Result<Histograms, Sav
 ///
 /// # Errors
 /// If a file is unreadable or corrupt, or the histograms belong to another run.
-pub fn read_record(result: &RunResult, read: ReadFile<'_>) -> Result<RawData, SavedFileError> {
+pub fn read_raw_data(result: &RunResult, read: ReadFile<'_>) -> Result<RawData, SavedFileError> {
     let variant = &result.variants[0];
     let histograms = parse(&log_name(&stem(&variant.name)), read, |log| {
         let histograms = hlog::read(log)?;

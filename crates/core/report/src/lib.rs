@@ -23,7 +23,7 @@ pub mod terminal;
 pub use distribution::Distribution;
 pub use files::{
     Export, HTML, MARKDOWN, ReadFile, SUMMARY_CSV, histogram_files, histograms_match_result, is_export,
-    read_histograms, read_record, run_file_names, run_files, summary_file_names, summary_files,
+    read_histograms, read_raw_data, run_file_names, run_files, summary_file_names, summary_files,
 };
 pub use layout::{Detail, Layout, Table};
 pub use summary::{Collector, Report, Status, Summary};

@@ -203,7 +203,7 @@ impl Summary {
     }
 
     /// The prefix of each row's run directories and histogram files.
-    pub fn stems(&self) -> Vec<String> {
+    pub fn file_stems(&self) -> Vec<String> {
         stems(self.rows.iter().map(Row::name))
     }
 }

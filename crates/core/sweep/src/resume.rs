@@ -126,7 +126,7 @@ pub(crate) fn finished_run(task: &Task<'_>, fingerprint: Hash) -> Option<Measure
     }
 
     let mut result = result::read(&task.directory.join(RESULT)).ok()?;
-    result::load_record(&mut result, &task.directory).ok()?;
+    result::load_raw_data(&mut result, &task.directory).ok()?;
     Some(result)
 }
 

@@ -106,17 +106,17 @@ impl Protocol for Heartbeats {
                 self.send_to_others(&HeartbeatMessage::Leave(self.start.generation));
                 self.next = None;
             }
-            Command::Put { number, key, value } => {
+            Command::Put { request_id, key, value } => {
                 let writer = self.start.me;
                 let generation = u64::from(self.start.generation);
                 let dot = Dot { writer, counter: self.version(writer).max(generation << COUNTER_BITS) + 1 };
-                self.outputs.push_back(Output::Event(Event::Wrote { number, dot }));
+                self.outputs.push_back(Output::Event(Event::Wrote { request_id, dot }));
                 self.store(now, (dot, key.clone(), value.clone()));
                 self.forward(&(dot, key, value));
             }
-            Command::Delete { number, .. } => {
+            Command::Delete { request_id, .. } => {
                 let rejection = RejectReason::Unsupported;
-                self.outputs.push_back(Output::Event(Event::Rejected { number, rejection }));
+                self.outputs.push_back(Output::Event(Event::Rejected { request_id, rejection }));
             }
             Command::Propose { .. } => {}
         }

@@ -158,20 +158,20 @@ impl Protocol for LibraryNode {
                 process.send_line(format_args!("start {} {generation} {seed} join{seeds}", me.0));
             }
             Command::Leave => process.send_line(format_args!("leave {}", me.0)),
-            Command::Put { number, .. }
+            Command::Put { request_id, .. }
                 if process.capabilities.unreported.contains(&UnreportedData::Writes) =>
             {
-                self.events.push_back(Event::Rejected { number, rejection: RejectReason::Unsupported });
+                self.events.push_back(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
             }
-            Command::Put { number, key, value } => {
+            Command::Put { request_id, key, value } => {
                 self.written += 1;
                 let counter = self.written;
                 let value = BASE64_STANDARD.encode(value);
                 process.send_line(format_args!("put {} {counter} {key} {value}", me.0));
-                self.events.push_back(Event::Wrote { number, dot: Dot { writer: me, counter } });
+                self.events.push_back(Event::Wrote { request_id, dot: Dot { writer: me, counter } });
             }
-            Command::Delete { number, .. } => {
-                self.events.push_back(Event::Rejected { number, rejection: RejectReason::Unsupported });
+            Command::Delete { request_id, .. } => {
+                self.events.push_back(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
             }
             Command::Propose { .. } => {}
         }

@@ -258,8 +258,8 @@ impl Protocol for AllToAll {
                 }
                 self.core.stage = Stage::Left;
             }
-            (Command::Put { number, key, value }, stage) => {
-                let Some(entry) = self.core.put(number, key, value) else { return };
+            (Command::Put { request_id, key, value }, stage) => {
+                let Some(entry) = self.core.put(request_id, key, value) else { return };
                 // A joining node holds new writes back until it has recovered its earlier ones.
                 if stage == Stage::Running {
                     for peer in self.established_peers() {
@@ -269,7 +269,7 @@ impl Protocol for AllToAll {
                     }
                 }
             }
-            (Command::Delete { number, .. }, _) => self.core.delete(number),
+            (Command::Delete { request_id, .. }, _) => self.core.delete(request_id),
         }
     }
 

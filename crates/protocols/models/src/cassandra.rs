@@ -187,9 +187,9 @@ impl Protocol for Cassandra {
                 self.join(now, seeds.iter().map(|seed| seed.id).collect());
             }
             Command::Leave if is_running => self.shut_down(now),
-            Command::Put { number, key, value } if is_running => self.put(number, key, value),
-            Command::Delete { number, .. } if is_running => {
-                self.links.out.emit(Event::Rejected { number, rejection: RejectReason::Unsupported });
+            Command::Put { request_id, key, value } if is_running => self.put(request_id, key, value),
+            Command::Delete { request_id, .. } if is_running => {
+                self.links.out.emit(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
             }
             Command::WarmBoot(_)
             | Command::Join { .. }
@@ -307,7 +307,7 @@ impl Cassandra {
         self.next_round = None;
     }
 
-    fn put(&mut self, number: u64, key: Key, value: Value) {
+    fn put(&mut self, request_id: u64, key: Key, value: Value) {
         let written = match RejectReason::check(&key, &value) {
             Some(rejection) => Err(rejection),
             None => self
@@ -319,9 +319,9 @@ impl Cassandra {
         let event = match written {
             Ok(entry) => {
                 self.own_version().writes += 1;
-                Event::Wrote { number, dot: entry.dot }
+                Event::Wrote { request_id, dot: entry.dot }
             }
-            Err(rejection) => Event::Rejected { number, rejection },
+            Err(rejection) => Event::Rejected { request_id, rejection },
         };
         self.links.out.emit(event);
     }

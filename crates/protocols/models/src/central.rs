@@ -264,8 +264,8 @@ impl Protocol for Central {
                 }
                 self.core.stage = Stage::Left;
             }
-            (Command::Put { number, key, value }, _) => {
-                let Some(entry) = self.core.put(number, key, value) else { return };
+            (Command::Put { request_id, key, value }, _) => {
+                let Some(entry) = self.core.put(request_id, key, value) else { return };
                 if self.is_coordinator() {
                     self.record_change(CentralUpdate::write(&entry));
                 } else if self.is_established {
@@ -273,7 +273,7 @@ impl Protocol for Central {
                     self.core.send(self.coordinator, Channel::Stream, MessageCategory::Delta, writes);
                 }
             }
-            (Command::Delete { number, .. }, _) => self.core.delete(number),
+            (Command::Delete { request_id, .. }, _) => self.core.delete(request_id),
         }
     }
 

@@ -153,23 +153,23 @@ impl<M> NodeCore<M> {
     }
 
     /// Issues a write, or rejects it if it is too large or there are too many keys.
-    pub(crate) fn put(&mut self, number: u64, key: Key, value: Value) -> Option<Entry> {
+    pub(crate) fn put(&mut self, request_id: u64, key: Key, value: Value) -> Option<Entry> {
         if let Some(rejection) = RejectReason::check(&key, &value) {
-            self.out.emit(Event::Rejected { number, rejection });
+            self.out.emit(Event::Rejected { request_id, rejection });
             return None;
         }
 
         let entry = self.writes.write(self.start.me, self.start.generation, key, value);
         self.out.emit(match &entry {
-            Some(entry) => Event::Wrote { number, dot: entry.dot },
-            None => Event::Rejected { number, rejection: RejectReason::TooManyKeys },
+            Some(entry) => Event::Wrote { request_id, dot: entry.dot },
+            None => Event::Rejected { request_id, rejection: RejectReason::TooManyKeys },
         });
         entry
     }
 
     /// Rejects a delete as unsupported.
-    pub(crate) fn delete(&mut self, number: u64) {
-        self.out.emit(Event::Rejected { number, rejection: RejectReason::Unsupported });
+    pub(crate) fn delete(&mut self, request_id: u64) {
+        self.out.emit(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
     }
 
     /// Applies a received write. Returns whether it was new.

@@ -221,8 +221,8 @@ impl Protocol for Foca {
                 self.call_swim(now, |swim, runtime| swim.leave_cluster(runtime));
                 self.core.stage = Stage::Left;
             }
-            (Command::Put { number, key, value }, _) => self.put(now, number, &key, value),
-            (Command::Delete { number, .. }, _) => self.core.delete(number),
+            (Command::Put { request_id, key, value }, _) => self.put(now, request_id, &key, value),
+            (Command::Delete { request_id, .. }, _) => self.core.delete(request_id),
         }
     }
 
@@ -293,13 +293,13 @@ impl Foca {
         self.call_swim(now, |swim, runtime| swim.announce(Peer::from_parts(id, address, 0), runtime));
     }
 
-    fn put(&mut self, now: Time, number: u64, key: &Arc<str>, value: Value) {
+    fn put(&mut self, now: Time, request_id: u64, key: &Arc<str>, value: Value) {
         if key.len() + value.len() > WRITE_BYTES_MAX {
-            self.core.out.emit(Event::Rejected { number, rejection: RejectReason::ValueLength });
+            self.core.out.emit(Event::Rejected { request_id, rejection: RejectReason::ValueLength });
             return;
         }
 
-        let Some(entry) = self.core.put(number, Arc::clone(key), value) else { return };
+        let Some(entry) = self.core.put(request_id, Arc::clone(key), value) else { return };
         if self.broadcaster.is_some() {
             // The broadcaster needs the member list.
             self.begin(now);

@@ -259,12 +259,12 @@ impl Protocol for Iroh {
                 self.topic = None;
                 self.timers.clear();
             }
-            Command::Put { number, key, value } if self.topic.is_some() => {
-                self.put(now, number, &key, &value);
+            Command::Put { request_id, key, value } if self.topic.is_some() => {
+                self.put(now, request_id, &key, &value);
             }
-            Command::Delete { number, .. } if self.topic.is_some() => {
+            Command::Delete { request_id, .. } if self.topic.is_some() => {
                 self.outputs.push_back(Output::Event(Event::Rejected {
-                    number,
+                    request_id,
                     rejection: RejectReason::Unsupported,
                 }));
             }
@@ -300,17 +300,19 @@ impl Iroh {
         self.topic = Some(State::with_rng(me, Some(data), self.settings.config(), seeded_rng(seed)));
     }
 
-    fn put(&mut self, now: Time, number: u64, key: &str, value: &[u8]) {
+    fn put(&mut self, now: Time, request_id: u64, key: &str, value: &[u8]) {
         let bytes_max = self.settings.max_message_size - WRITE_OVERHEAD_BYTES_MAX;
         if key.len() + value.len() > bytes_max {
-            self.outputs
-                .push_back(Output::Event(Event::Rejected { number, rejection: RejectReason::ValueLength }));
+            self.outputs.push_back(Output::Event(Event::Rejected {
+                request_id,
+                rejection: RejectReason::ValueLength,
+            }));
             return;
         }
 
         self.written += 1;
         let dot = Dot { writer: self.start.me, counter: self.written };
-        self.outputs.push_back(Output::Event(Event::Wrote { number, dot }));
+        self.outputs.push_back(Output::Event(Event::Wrote { request_id, dot }));
         let write = encode_write(dot, key, value);
         self.handle(now, InEvent::Command(TopicCommand::Broadcast(write.into(), Scope::Swarm)));
     }

@@ -293,9 +293,9 @@ impl Protocol for Memberlist {
             (_, Stage::Idle | Stage::Left)
             | (Command::WarmBoot(_) | Command::Join { .. } | Command::Leave | Command::Propose { .. }, _) => {
             }
-            (Command::Put { number, key, value }, _) => self.put(number, &key, value),
-            (Command::Delete { number, .. }, _) => {
-                self.out.emit(Event::Rejected { number, rejection: RejectReason::Unsupported });
+            (Command::Put { request_id, key, value }, _) => self.put(request_id, &key, value),
+            (Command::Delete { request_id, .. }, _) => {
+                self.out.emit(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
             }
         }
 
@@ -341,7 +341,7 @@ impl Protocol for Memberlist {
 
 impl Memberlist {
     /// Issues or rejects a write.
-    fn put(&mut self, number: u64, key: &str, value: Value) {
+    fn put(&mut self, request_id: u64, key: &str, value: Value) {
         let dot = Dot { writer: self.start.me, counter: self.written + 1 };
         // Only check the key here, since the limit on values depends on the settings.
         let rejection = RejectReason::check(key, &[]).or_else(|| {
@@ -357,8 +357,8 @@ impl Memberlist {
             self.written += 1;
         }
         self.out.emit(match rejection {
-            None => Event::Wrote { number, dot },
-            Some(rejection) => Event::Rejected { number, rejection },
+            None => Event::Wrote { request_id, dot },
+            Some(rejection) => Event::Rejected { request_id, rejection },
         });
     }
 

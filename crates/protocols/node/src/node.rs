@@ -106,7 +106,7 @@ impl Protocol for Node {
                 }
             }
             Body::MemberIndex { member_set_hash, indexed_count, is_reply } => {
-                self.handle_member_index(from, member_set_hash, indexed_count, is_reply)
+                self.handle_member_index(from, member_set_hash, indexed_count, is_reply);
             }
             Body::DigestRequest => self.replication.replica.handle_digest_request(cx, from),
             Body::Digest(digest) => self.replication.replica.handle_digest(cx, from, &digest),
@@ -117,7 +117,7 @@ impl Protocol for Node {
             Body::Delta { complete, entries } => self.replication.handle_delta(cx, from, complete, &entries),
             Body::Rumors(entries) => self.replication.handle_rumors(cx, from, &entries),
             Body::SparseWrites { after, entries } => {
-                self.replication.handle_sparse_writes(cx, from, after, &entries)
+                self.replication.handle_sparse_writes(cx, from, after, &entries);
             }
             Body::FlowAckRequest => send_flow_ack(cx, from),
             Body::FlowAck { arrived_at_us } => {
@@ -125,7 +125,7 @@ impl Protocol for Node {
             }
             Body::IHave(dots) | Body::ChangedVersions(dots) => self.replication.handle_ihave(cx, from, &dots),
             Body::EndedGenerationsHash { hash } => {
-                self.replication.replica.handle_ended_generations_hash(cx, from, hash)
+                self.replication.replica.handle_ended_generations_hash(cx, from, hash);
             }
             Body::Inventory { is_reply, dots } => {
                 self.replication.replica.handle_inventory(cx, from, is_reply, dots);
@@ -219,11 +219,11 @@ impl Protocol for Node {
             (Command::Join { seeds }, Stage::Idle) => self.join(&seeds),
             (_, Stage::Idle | Stage::Left) | (Command::WarmBoot(_) | Command::Join { .. }, _) => {}
             (Command::Leave, _) => self.leave(),
-            (Command::Put { number, key, value }, _) => {
-                self.replication.write(&mut self.cx, LocalWrite { number, key, value: Some(value) });
+            (Command::Put { request_id, key, value }, _) => {
+                self.replication.write(&mut self.cx, LocalWrite { request_id, key, value: Some(value) });
             }
-            (Command::Delete { number, key }, _) => {
-                self.replication.write(&mut self.cx, LocalWrite { number, key, value: None });
+            (Command::Delete { request_id, key }, _) => {
+                self.replication.write(&mut self.cx, LocalWrite { request_id, key, value: None });
             }
             (Command::Propose { slot, value }, _) => self.quorum.propose(&mut self.cx, slot, value),
         }

@@ -15,7 +15,7 @@ use rumormill_report::{
     summary_files,
 };
 use rumormill_sweep::files::{
-    OverwritePolicy, RunDirectory, result::load_record, save::save_summary, summary,
+    OverwritePolicy, RunDirectory, result::load_raw_data, save::save_summary, summary,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -179,7 +179,7 @@ fn points(saved: &SavedRuns, criteria: &Criteria) -> Vec<ComparedPoint> {
 
     ComparedPoint::group(saved.runs.iter().map(|run| {
         let mut measurement = run.measurement.clone();
-        if needs_histograms && let Err(error) = load_record(&mut measurement, &run.directory) {
+        if needs_histograms && let Err(error) = load_raw_data(&mut measurement, &run.directory) {
             output::print_warning(&format!(
                 "ignoring the histograms in {}: {error}",
                 run.directory.display()

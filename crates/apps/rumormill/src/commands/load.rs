@@ -38,7 +38,7 @@ More examples:
   rumormill load --preset crash --on sim     Inject faults during the confirmation step
   rumormill diff runs/before runs/after      Compare two load tests
 
-`load` raises the write rate in steps until one fails, narrows the limit down to 10%, and confirms a
+`load` raises the write rate in steps until one fails, finds the limit to within 10%, and confirms a
 rate just below it with a longer step (three seeds when simulated). A step fails if it misses a
 threshold or delivers writes more slowly than they are offered. A delivery is one value reaching
 one node.

@@ -12,7 +12,7 @@ const UNMEASURED_CRATES: [&str; 4] = ["config", "report", "scenario", "sweep"];
 /// Direct dependencies of the measured crates that only read settings.
 const UNMEASURED_LIBRARIES: [&str; 1] = ["toml"];
 
-/// Libraries that do the work of a direct dependency.
+/// Transitive dependencies on the hot path.
 const INDIRECT_LIBRARIES: [&str; 4] = ["libmimalloc-sys", "mio", "zstd-safe", "zstd-sys"];
 
 fn manifest(directory: &Path) -> Table {

@@ -113,16 +113,16 @@ mod tests {
             Event::DeclaredDead(NodeId(u32::MAX)),
             Event::Alive(NodeId(1)),
             Event::Left(NodeId(4)),
-            Event::Wrote { number: 1, dot: first_dot },
-            Event::Wrote { number: 2, dot: second_dot },
+            Event::Wrote { request_id: 1, dot: first_dot },
+            Event::Wrote { request_id: 2, dot: second_dot },
             Event::Applied(second_dot),
             Event::Received(second_dot),
             Event::LeaderChosen { leader: NodeId(5), term: 8 },
             Event::LeaderLost,
             Event::Decided { slot: 4, value: u64::MAX },
             Event::Conflict(second_dot, first_dot),
-            Event::Rejected { number: 3, rejection: RejectReason::Absent },
-            Event::Rejected { number: 4, rejection: RejectReason::TooManyWaiting },
+            Event::Rejected { request_id: 3, rejection: RejectReason::Absent },
+            Event::Rejected { request_id: 4, rejection: RejectReason::TooManyWaiting },
         ];
         let mut events: Vec<_> =
             at_seven.iter().enumerate().map(|(at, &event)| timed(5 + at as u64 / 3, 7, event)).collect();

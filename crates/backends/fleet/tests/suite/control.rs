@@ -81,11 +81,11 @@ impl Cluster for StubCluster {
         match action {
             Action::Restart { .. } => return Err(ClusterError::WorkerExited("this".into())),
             Action::Crash => self.crashed[(node.0 - self.first) as usize] = true,
-            Action::Command(Command::Put { number, .. }) => {
+            Action::Command(Command::Put { request_id, .. }) => {
                 self.events.push(TimedEvent {
                     at,
                     node,
-                    event: Event::Wrote { number, dot },
+                    event: Event::Wrote { request_id, dot },
                     delivery: None,
                 });
                 // Most tests drop the receiver.
@@ -229,7 +229,7 @@ fn events(fleet: &mut FleetCluster, number: usize) -> Vec<TimedEvent> {
 }
 
 fn put() -> Action {
-    Action::Command(Command::Put { number: 1, key: "k0".into(), value: [1].as_slice().into() })
+    Action::Command(Command::Put { request_id: 1, key: "k0".into(), value: [1].as_slice().into() })
 }
 
 #[test]

@@ -140,7 +140,7 @@ impl Shard {
                 continue;
             }
 
-            let next_beat = now + StallMonitor::EVERY;
+            let next_beat = now + StallMonitor::HEARTBEAT_INTERVAL;
             let deadline = self.wakeups.next_deadline().map_or(next_beat, |timer| timer.min(next_beat));
             let wake_at = epoch + (deadline - Time::ZERO);
             if wake_at != alarm.deadline() {
@@ -290,7 +290,7 @@ impl Shard {
 const fn is_scheduled_write(action: &Action) -> bool {
     matches!(
         action,
-        Action::Command(Command::Put { number, .. } | Command::Delete { number, .. })
-            if *number != INITIAL_WRITE
+        Action::Command(Command::Put { request_id, .. } | Command::Delete { request_id, .. })
+            if *request_id != INITIAL_WRITE
     )
 }

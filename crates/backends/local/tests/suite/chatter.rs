@@ -102,7 +102,7 @@ impl Protocol for HeartbeatProtocol {
         self.next_round = Some(now + ROUND);
         self.rounds += 1;
         self.outputs.push_back(Output::Event(Event::Wrote {
-            number: self.rounds,
+            request_id: self.rounds,
             dot: Dot { writer: self.me, counter: self.rounds },
         }));
 

@@ -150,7 +150,7 @@ fn a_crashed_node_sends_nothing() {
 fn a_panic_in_a_node_is_reported() {
     for clock in CLOCKS {
         let mut cluster = launch(clock, 4, &InputLog::default());
-        let put = Command::Put { number: 1, key: "key".into(), value: Arc::new([]) };
+        let put = Command::Put { request_id: 1, key: "key".into(), value: Arc::new([]) };
         cluster.act(NodeId(2), Action::Command(put)).expect("the cluster runs");
         let lost =
             cluster.advance_to(cluster.now() + Duration::from_secs(60)).expect_err("the shard has ended");
@@ -311,7 +311,7 @@ fn a_busy_thread_is_reported_as_a_stall() {
     run_until(&mut cluster, |cluster| cluster.now() > Time::ZERO + Duration::from_millis(100));
     let begun = cluster.now();
     cluster
-        .act(NodeId(0), Action::Command(Command::Delete { number: 1, key: "key".into() }))
+        .act(NodeId(0), Action::Command(Command::Delete { request_id: 1, key: "key".into() }))
         .expect("the cluster runs");
 
     let stalls = snapshot(&mut cluster).stalls;
@@ -329,7 +329,7 @@ fn an_overloaded_shard_sheds_writes_and_stays_responsive() {
     // Each of these commands keeps the shard busy.
     let writes = 10_000;
     for number in 0..writes {
-        let delete = Command::Delete { number: number.into(), key: "key".into() };
+        let delete = Command::Delete { request_id: number.into(), key: "key".into() };
         cluster.act(NodeId(0), Action::Command(delete)).expect("the cluster runs");
     }
 

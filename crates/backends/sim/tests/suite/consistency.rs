@@ -28,7 +28,7 @@ fn an_initial_key_is_reported_until_the_last_node_drops_it() {
 
         let warm = Arc::new(WarmBoot::new(seeds.clone(), vec![entry(0), entry(1)]));
         (0..3).for_each(|node| act(cluster, node, Action::Command(Command::WarmBoot(warm.clone()))));
-        act(cluster, 0, Action::Command(Command::Delete { number: 1, key: "a".into() }));
+        act(cluster, 0, Action::Command(Command::Delete { request_id: 1, key: "a".into() }));
         run_for(cluster, 0.000_1);
         assert!(state(cluster).keys.into_keys().eq([NodeId(0), NodeId(1)]));
 

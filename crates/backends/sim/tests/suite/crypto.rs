@@ -68,7 +68,7 @@ fn run(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> CounterSnapshot {
     advance(cluster, 2);
     act(cluster, NODES - 1, Action::Command(Command::Join { seeds: seeds.clone() }));
     for (node, value) in (0..NODES).step_by(5).zip(1..) {
-        let put = Command::Put { number: 1, key: Key::from("key"), value: vec![value; 300].into() };
+        let put = Command::Put { request_id: 1, key: Key::from("key"), value: vec![value; 300].into() };
         act(cluster, node, Action::Command(put));
         advance(cluster, 1);
     }

@@ -33,7 +33,8 @@ fn run_with_faults(plan: &Plan) -> String {
     run_for(cluster, 3.0);
 
     for node in 0..plan.nodes / 2 {
-        let put = Command::Put { number: 1, key: "key".into(), value: [node as u8; 300].as_slice().into() };
+        let put =
+            Command::Put { request_id: 1, key: "key".into(), value: [node as u8; 300].as_slice().into() };
         act(cluster, node, Action::Command(put));
         run_for(cluster, 0.037);
     }

@@ -63,7 +63,7 @@ fn a_paused_node_handles_waiting_packets_afterwards() {
         run_for(cluster, 3.0);
 
         act(cluster, 3, Action::Pause);
-        let put = Command::Put { number: 1, key: "key".into(), value: [7; 100].as_slice().into() };
+        let put = Command::Put { request_id: 1, key: "key".into(), value: [7; 100].as_slice().into() };
         act(cluster, 0, Action::Command(put));
         let events = run_for(cluster, 2.0);
         assert!(events.iter().all(|timed| timed.node != NodeId(3)));
@@ -91,7 +91,7 @@ fn packets_of_a_blocked_node_wait_in_both_directions() {
         // The blocked node receives probes before the writes.
         run_for(cluster, 2.0);
         for writer in [0, 3] {
-            let put = Command::Put { number: 1, key: "key".into(), value: [7; 100].as_slice().into() };
+            let put = Command::Put { request_id: 1, key: "key".into(), value: [7; 100].as_slice().into() };
             act(cluster, writer, Action::Command(put));
         }
 

@@ -25,7 +25,8 @@ fn minute(plan: &Plan) -> (TrafficCounters, TrafficCounters) {
     let booting = sent(cluster);
 
     for number in 0..120 {
-        let put = Command::Put { number: 1, key: "key".into(), value: [number as u8; 128].as_slice().into() };
+        let put =
+            Command::Put { request_id: 1, key: "key".into(), value: [number as u8; 128].as_slice().into() };
         act(cluster, number * 7 % plan.nodes, Action::Command(put));
         run_for(cluster, 0.5);
     }
@@ -106,7 +107,7 @@ fn no_node_exceeds_network_rate() {
             for writer in 0..4 {
                 // Values that zstd cannot compress.
                 let value: Vec<u8> = std::iter::repeat_with(|| random.random()).take(60_000).collect();
-                let put = Command::Put { number: 1, key: "key".into(), value: value.into() };
+                let put = Command::Put { request_id: 1, key: "key".into(), value: value.into() };
                 act(cluster, writer, Action::Command(put));
             }
             run_for(cluster, 1.0);
@@ -134,7 +135,7 @@ fn arrivals_of_a_write(fidelity: Fidelity) -> Vec<Time> {
 
     let mut random = seeded_rng(1);
     let value: Vec<u8> = std::iter::repeat_with(|| random.random()).take(1_000).collect();
-    act(cluster, 0, Action::Command(Command::Put { number: 1, key: "key".into(), value: value.into() }));
+    act(cluster, 0, Action::Command(Command::Put { request_id: 1, key: "key".into(), value: value.into() }));
     let events = run_for(cluster, 1.0);
     events.iter().filter(|timed| matches!(timed.event, Event::Applied(_))).map(|timed| timed.at).collect()
 }

@@ -169,7 +169,7 @@ fn the_run_does_not_depend_on_the_number_of_shards() {
         let mut cluster = boot(60, shards, &NetworkConfig { zones: Some(zones(60)), ..lan() });
         run_for(cluster.as_mut(), 5.0);
         act(cluster.as_mut(), 7, Action::Crash);
-        let put = Command::Put { number: 1, key: "key".into(), value: [1; 100].as_slice().into() };
+        let put = Command::Put { request_id: 1, key: "key".into(), value: [1; 100].as_slice().into() };
         act(cluster.as_mut(), 8, Action::Command(put));
         run_for(cluster.as_mut(), 60.0);
         assert_zone_bytes_add_up(cluster.as_mut(), IpVersion::V4);

@@ -33,7 +33,7 @@ fn crashing_half_a_zone_isolates_no_node() {
         let writers: BTreeSet<usize> =
             (0..3).filter_map(|zone| up.iter().copied().find(|node| zones[*node] == zone)).collect();
         for writer in &writers {
-            let put = Command::Put { number: 1, key: "key".into(), value: [7; 100].as_slice().into() };
+            let put = Command::Put { request_id: 1, key: "key".into(), value: [7; 100].as_slice().into() };
             act(cluster, *writer, Action::Command(put));
         }
 
@@ -81,7 +81,7 @@ fn bytes_between_zones(is_aware: bool) -> u64 {
     let before = sent(cluster);
 
     for writer in 0..60 {
-        let put = Command::Put { number: 1, key: "key".into(), value: [7; 100].as_slice().into() };
+        let put = Command::Put { request_id: 1, key: "key".into(), value: [7; 100].as_slice().into() };
         act(cluster, writer, Action::Command(put));
         run_for(cluster, 1.0);
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rumormill_metrics::Stall;
 use rumormill_protocol::Time;
 
-/// The shortest stall worth recording. It must exceed [`StallMonitor::EVERY`].
+/// The shortest stall worth recording. It must exceed [`StallMonitor::HEARTBEAT_INTERVAL`].
 const STALL_MIN: Duration = Duration::from_millis(100);
 
 /// Caps the stalls recorded per thread. A run that reaches it is saturated anyway.
@@ -21,7 +21,7 @@ pub struct StallMonitor {
 
 impl StallMonitor {
     /// The interval at which to call [`beat`](Self::beat).
-    pub const EVERY: Duration = Duration::from_millis(50);
+    pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 
     /// Records a heartbeat.
     pub fn beat(&mut self, now: Time) {

@@ -23,8 +23,8 @@ impl Keys {
 
     /// Picks a shared key for the next write, or returns `None` if it should use a private one.
     pub(super) fn draw_shared(&self, random: &mut Random) -> Option<Key> {
-        let is_shared = self.shared_count > 0 && random.random_bool(self.shared_fraction);
-        if !is_shared {
+        let is_multi_writer = self.shared_count > 0 && random.random_bool(self.shared_fraction);
+        if !is_multi_writer {
             return None;
         }
         Some(format!("{SHARED_KEY_PREFIX}h{}", random.random_range(0..self.shared_count)).into())

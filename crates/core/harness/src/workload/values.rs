@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use rand::{Rng, RngExt};
 use rumormill_metrics::Problem;
-use rumormill_protocol::{Key, NodeId, Random, RandomStream, Value, derive_seed, is_shared, seeded_rng};
+use rumormill_protocol::{
+    Key, NodeId, Random, RandomStream, Value, derive_seed, is_multi_writer, seeded_rng,
+};
 use rumormill_scenario::{Scenario, Values};
 
 use super::{json::json, key};
@@ -156,7 +158,7 @@ struct DuplicateTracker {
 
 impl DuplicateTracker {
     fn record(&mut self, writer: NodeId, key: &Key, value: Option<&Value>) {
-        let state_key = ((!is_shared(key)).then_some(writer), Arc::clone(key));
+        let state_key = ((!is_multi_writer(key)).then_some(writer), Arc::clone(key));
         if let Some(replaced) = self.state.remove(&state_key) {
             let copies = self.copies.get_mut(&replaced).expect("each value of the state is counted");
             *copies -= 1;

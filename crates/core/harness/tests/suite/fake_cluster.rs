@@ -186,12 +186,12 @@ impl FakeCluster {
                     self.catch_up(node);
                 }
             }
-            Command::Put { number, .. } => {
+            Command::Put { request_id, .. } => {
                 assert!(!self.left.contains(&node), "{node} has left");
                 let counter = self.written.entry(node).or_default();
                 *counter += 1;
                 let dot = Dot { writer: node, counter: *counter };
-                self.schedule_event(&[node], Duration::ZERO, Event::Wrote { number, dot });
+                self.schedule_event(&[node], Duration::ZERO, Event::Wrote { request_id, dot });
                 self.schedule_event(&self.others(node), WRITE_DELAY, Event::Applied(dot));
             }
             Command::Propose { slot, value } => {
@@ -202,11 +202,11 @@ impl FakeCluster {
                     self.schedule_event(&self.others(node), WRITE_DELAY, decided);
                 }
             }
-            Command::Delete { number, .. } => {
+            Command::Delete { request_id, .. } => {
                 self.schedule_event(
                     &[node],
                     Duration::ZERO,
-                    Event::Rejected { number, rejection: RejectReason::Unsupported },
+                    Event::Rejected { request_id, rejection: RejectReason::Unsupported },
                 );
             }
             Command::Leave => {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_protocol::{Dot, Event, Key, NodeId, Time, is_shared};
+use rumormill_protocol::{Dot, Event, Key, NodeId, Time, is_multi_writer};
 
 use super::Conflicts;
 use crate::{
@@ -56,7 +56,7 @@ impl Collector for ConflictsCollector {
         match *observation {
             Observation::Wrote { node, dot, request } => {
                 self.disown_lost_writes(node);
-                if let Some(request) = request.filter(|request| is_shared(&request.key)) {
+                if let Some(request) = request.filter(|request| is_multi_writer(&request.key)) {
                     self.record_write(at, dot, request.key.clone(), truth.writes.counts(request.at));
                 }
             }

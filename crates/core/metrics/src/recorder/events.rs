@@ -25,8 +25,10 @@ impl Recorder<'_> {
         }
 
         match event {
-            Event::Wrote { number, dot } => self.record_write(at, node, number, dot),
-            Event::Rejected { number, rejection } => self.truth.writes.record_rejection(number, rejection),
+            Event::Wrote { request_id, dot } => self.record_write(at, node, request_id, dot),
+            Event::Rejected { request_id, rejection } => {
+                self.truth.writes.record_rejection(request_id, rejection);
+            }
             Event::Applied(dot) => self.record_arrival(dot, Arrival { node, at, delivery }, true),
             Event::Received(dot) => self.record_arrival(dot, Arrival { node, at, delivery }, false),
             Event::WriteLost(dot) => self.record_lost_write(at, node, dot),
@@ -52,12 +54,12 @@ impl Recorder<'_> {
         self.check_recovery(at);
     }
 
-    fn record_write(&mut self, at: Time, node: NodeId, number: u64, dot: Dot) {
-        if number == INITIAL_WRITE {
+    fn record_write(&mut self, at: Time, node: NodeId, request_id: u64, dot: Dot) {
+        if request_id == INITIAL_WRITE {
             self.truth.writes.record_initial_write(dot);
             self.truth.keys.record_write(dot, None, dot.counter);
         } else {
-            let request = self.truth.writes.record_write(at, number, dot);
+            let request = self.truth.writes.record_write(at, request_id, dot);
             self.truth.keys.record_write(dot, request.as_ref(), self.truth.writes.last_initial(node));
             self.observe(at, Observation::Wrote { node, dot, request: request.as_ref() });
             self.evict_if_due(at);

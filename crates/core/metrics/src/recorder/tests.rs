@@ -103,8 +103,8 @@ fn apply_initial_writes(recorder: &mut Recorder, at: u64, node: u32, initial_nod
     (0..initial_nodes).for_each(|writer| feed(recorder, &[(at, node, Event::Applied(dot(writer, 0)))]));
 }
 
-fn wrote(number: u64, dot: Dot) -> Event {
-    Event::Wrote { number, dot }
+fn wrote(request_id: u64, dot: Dot) -> Event {
+    Event::Wrote { request_id, dot }
 }
 
 fn dot(writer: u32, number: u64) -> Dot {

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_net::{StateQuery, StateReport, WriterStatus};
-use rumormill_protocol::{Dot, Key, KeyExpiry, NodeId, Time, is_shared};
+use rumormill_protocol::{Dot, Key, KeyExpiry, NodeId, Time, is_multi_writer};
 use rumormill_scenario::Scenario;
 
 use super::{GroundTruth, WriteRequest};
@@ -84,7 +84,7 @@ impl ExpectedKeys {
         let Some(writer) = self.writers.get_mut(dot.writer.index()) else { return };
         writer.record_write(dot.counter);
 
-        let Some(request) = request.filter(|request| !is_shared(&request.key)) else { return };
+        let Some(request) = request.filter(|request| !is_multi_writer(&request.key)) else { return };
         if request.value_bytes.is_none() {
             return self.record_delete(dot.writer, request.key.clone());
         }

@@ -6,7 +6,7 @@ mod reach;
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_shared};
+use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_multi_writer};
 
 use super::receivers::Receivers;
 use crate::bits::BitSet;
@@ -180,7 +180,7 @@ impl Writes {
     pub(crate) fn record_write(&mut self, at: Time, number: u64, dot: Dot) -> Option<WriteRequest> {
         let request = self.pending.remove(&number);
         if let Some(request) = &request {
-            let owner = (!is_shared(&request.key)).then_some(dot.writer);
+            let owner = (!is_multi_writer(&request.key)).then_some(dot.writer);
             let previous = self.latest_by_key.insert((owner, request.key.clone()), dot);
             if let Some(previous) = previous.and_then(|previous| self.open.get_mut(&previous)) {
                 previous.replaced_at = Some(at);

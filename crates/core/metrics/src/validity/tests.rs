@@ -334,7 +334,7 @@ fn each_quality_problem_causes_one_warning() {
         |_, conditions| conditions.bandwidth_drift = Some(Drift::Bandwidth { change: -0.3 }),
         |variant, _| variant.convergence.undelivered_writes = 1,
         |variant, conditions| {
-            (variant.boot.final_traffic_change_fraction, conditions.steady) = (Some(0.2), false)
+            (variant.boot.final_traffic_change_fraction, conditions.steady) = (Some(0.2), false);
         },
         |variant, _| set_handshake_bytes(variant, 51.0),
         |_, conditions| {

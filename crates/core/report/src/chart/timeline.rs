@@ -318,7 +318,7 @@ fn downsample(intervals: &[SeriesInterval], count_max: usize) -> Vec<SeriesInter
                         {
                             Some((_, sum)) => *sum += rate * fraction,
                             None => {
-                                merged.bytes_per_second_by_category.push((category.clone(), rate * fraction))
+                                merged.bytes_per_second_by_category.push((category.clone(), rate * fraction));
                             }
                         }
                     }

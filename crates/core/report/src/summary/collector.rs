@@ -91,7 +91,7 @@ impl Collector {
             });
         }
 
-        let stems = outline.stems();
+        let stems = outline.file_stems();
         for (run, data) in outline.runs.iter_mut().zip(&runs) {
             run.directory = format!("{}-r{}", stems[data.row], run.repetition);
         }

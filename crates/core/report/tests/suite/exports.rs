@@ -13,8 +13,8 @@ use rumormill_report::{
     Detail, Export, Layout, Report, Summary,
     chart::Plot,
     export::{junit, markdown},
-    histogram_files, is_export, read_histograms, read_record, run_file_names, run_files, summary_file_names,
-    summary_files,
+    histogram_files, is_export, read_histograms, read_raw_data, run_file_names, run_files,
+    summary_file_names, summary_files,
 };
 use rumormill_scenario::FaultKind;
 use serde_json::Value;
@@ -131,7 +131,7 @@ fn all_outputs(run: &Run) -> Files {
 
 fn read_back(result: &RunResult, files: &Files) -> Result<Run, String> {
     let raw_data =
-        read_record(result, &|name| Ok(files.get(name).cloned())).map_err(|error| error.to_string())?;
+        read_raw_data(result, &|name| Ok(files.get(name).cloned())).map_err(|error| error.to_string())?;
     Ok(Run { point: Default::default(), result: result.clone(), raw_data })
 }
 

@@ -3,7 +3,7 @@
 use std::{io, path::Path};
 
 use rumormill_metrics::Measurement;
-use rumormill_report::{export::SavedFileError, read_record};
+use rumormill_report::{export::SavedFileError, read_raw_data};
 use serde_json::Value;
 
 use super::confined;
@@ -39,9 +39,9 @@ pub fn read(path: &Path) -> Result<Measurement, ReadResultError> {
 ///
 /// # Errors
 /// If one of their files is unreadable or corrupt.
-pub fn load_record(run: &mut Measurement, directory: &Path) -> Result<(), SavedFileError> {
+pub fn load_raw_data(run: &mut Measurement, directory: &Path) -> Result<(), SavedFileError> {
     if let Measurement::Cluster(result, record) = run {
-        *record = read_record(result, &|name| confined::read_if_present(directory, name))?;
+        *record = read_raw_data(result, &|name| confined::read_if_present(directory, name))?;
     }
     Ok(())
 }

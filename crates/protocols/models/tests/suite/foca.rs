@@ -162,7 +162,7 @@ fn pushes_are_retransmitted_with_linear_backoff() {
     node.handle_command(Time::ZERO, Command::WarmBoot(Arc::new(warm)));
 
     let value = [1; 64].as_slice().into();
-    node.handle_command(Time::ZERO, Command::Put { number: 1, key: "key".into(), value });
+    node.handle_command(Time::ZERO, Command::Put { request_id: 1, key: "key".into(), value });
     let mut pushes = Vec::new();
     while let Some(now) = node.poll_timeout().filter(|at| *at < Time::ZERO + seconds(5)) {
         node.handle_timeout(now);

@@ -181,7 +181,7 @@ fn an_event_reaches_all_others_once_and_a_long_one_is_rejected() {
         world.put(turn, "key");
         world.run(Duration::from_millis(300));
     }
-    world.command(9, Command::Put { number: 1, key: "key".into(), value: [1; 500].as_slice().into() });
+    world.command(9, Command::Put { request_id: 1, key: "key".into(), value: [1; 500].as_slice().into() });
     world.run(seconds(120));
 
     for writer in (0..5).map(NodeId) {
@@ -190,7 +190,7 @@ fn an_event_reaches_all_others_once_and_a_long_one_is_rejected() {
     }
     let received = world.events.iter().filter(|event| matches!(event.2, Event::Received(_)));
     assert_eq!(received.count(), 5 * 29);
-    assert_eq!(world.times(Event::Rejected { number: 1, rejection: RejectReason::ValueLength }).len(), 1);
+    assert_eq!(world.times(Event::Rejected { request_id: 1, rejection: RejectReason::ValueLength }).len(), 1);
 }
 
 /// Every 30 s, Serf warns about queues of 128 or more messages and truncates them to 4,096
@@ -334,12 +334,12 @@ fn without_serf_a_node_that_missed_a_write_gets_it_with_a_push_pull() {
     world.run(seconds(60));
     assert_eq!(world.times(received).len(), 5);
 
-    let put = |bytes: usize| Command::Put { number: 1, key: "key".into(), value: vec![1; bytes].into() };
+    let put = |bytes: usize| Command::Put { request_id: 1, key: "key".into(), value: vec![1; bytes].into() };
     world.command(1, put(1_300));
     world.command(1, put(1_400));
     world.run(seconds(10));
     assert_eq!(world.times(Event::Received(Dot { writer: NodeId(1), counter: BOOT_VERSION + 1 })).len(), 5);
-    assert_eq!(world.times(Event::Rejected { number: 1, rejection: RejectReason::ValueLength }).len(), 1);
+    assert_eq!(world.times(Event::Rejected { request_id: 1, rejection: RejectReason::ValueLength }).len(), 1);
 }
 
 /// memberlist's `time.Ticker` buffers one missed tick and drops the rest, without shifting later ones.

@@ -1,4 +1,4 @@
-//! Peer selection: neighbors on pseudorandom rings, or uniformly random members.
+//! Peer selection: adjacent members on several hash rings, or uniformly random members.
 
 mod neighbors;
 mod probe_order;

@@ -80,7 +80,7 @@ impl Node {
             Body::FullState(page) => replication.handle_full_state(cx, from, &page),
             Body::IHave(dots) | Body::ChangedVersions(dots) => replication.handle_ihave(cx, from, &dots),
             Body::SparseWrites { after, entries } => {
-                replication.handle_sparse_writes(cx, from, after, &entries)
+                replication.handle_sparse_writes(cx, from, after, &entries);
             }
             Body::FlowAckRequest => send_flow_ack(cx, from),
             Body::FlowAck { arrived_at_us } => replication.replica.handle_flow_ack(cx, from, arrived_at_us),
@@ -157,7 +157,7 @@ fn writes_apply_once_despite_dropped_connections() {
             if !is_draining && random.random_bool(0.1) {
                 let Node { cx, replication, .. } = &mut nodes[random.random_range(0..NODES as usize)];
                 let key = format!("k{}", random.random_range(0..1_000));
-                let write = LocalWrite { number: 1, key: key.into(), value: Some(Arc::from([1])) };
+                let write = LocalWrite { request_id: 1, key: key.into(), value: Some(Arc::from([1])) };
                 replication.write(cx, write);
             }
 

@@ -145,7 +145,7 @@ impl Node {
                 }
             }
             Timer::MissingWrites => {
-                self.replication.strategy.request_missing(&mut self.replication.replica, cx)
+                self.replication.strategy.request_missing(&mut self.replication.replica, cx);
             }
             Timer::Election => self.quorum.run_election(cx),
             Timer::Consensus => self.quorum.run_consensus(cx),

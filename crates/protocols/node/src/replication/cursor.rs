@@ -117,7 +117,7 @@ impl Replica {
     }
 
     /// Whether the log covers everything that the peer may be missing.
-    pub(crate) fn has_position(&self, cx: &Context, peer: NodeId) -> bool {
+    pub(crate) fn has_cursor(&self, cx: &Context, peer: NodeId) -> bool {
         self.position(cx, peer).is_some_and(|position| self.log.retains(position))
     }
 

@@ -6,7 +6,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_protocol::{Dot, Event, Key, RejectReason, Time, Value, is_shared};
+use rumormill_protocol::{Dot, Event, Key, RejectReason, Time, Value, is_multi_writer};
 
 use super::{Replication, store::compaction};
 use crate::{node::Context, util::limits::COUNTER_BITS};
@@ -33,7 +33,7 @@ pub(super) struct LocalWrites {
 #[derive(Debug)]
 pub(crate) struct LocalWrite {
     /// The command's sequence number.
-    pub(crate) number: u64,
+    pub(crate) request_id: u64,
     pub(crate) key: Key,
     /// `None` deletes the key.
     pub(crate) value: Option<Value>,
@@ -64,7 +64,10 @@ impl Replication {
         } else if self.replica.local.waiting.len() < MAX_WAITING {
             self.replica.local.waiting.push_back(write);
         } else {
-            cx.emit(Event::Rejected { number: write.number, rejection: RejectReason::TooManyWaiting });
+            cx.emit(Event::Rejected {
+                request_id: write.request_id,
+                rejection: RejectReason::TooManyWaiting,
+            });
         }
     }
 
@@ -98,8 +101,8 @@ impl Replication {
     }
 
     fn write_now(&mut self, cx: &mut Context, write: LocalWrite) {
-        let LocalWrite { number, key, value } = write;
-        let rejected = |rejection| Event::Rejected { number, rejection };
+        let LocalWrite { request_id, key, value } = write;
+        let rejected = |rejection| Event::Rejected { request_id, rejection };
         let me = cx.start.me;
         let generation = cx.start.generation;
         let floor = u64::from(generation) << COUNTER_BITS;
@@ -118,7 +121,7 @@ impl Replication {
         };
         let Some(entry) = entry else { return cx.emit(rejected(RejectReason::TooManyKeys)) };
 
-        cx.emit(Event::Wrote { number, dot: entry.dot });
+        cx.emit(Event::Wrote { request_id, dot: entry.dot });
         self.record_local_write(cx, entry.dot);
         if deletes && generation == 0 && compaction::is_due(self.replica.store.state().view(me).iter()) {
             self.compact(cx);
@@ -139,7 +142,7 @@ impl Replication {
         let me = cx.start.me;
         self.replica.store.has(me, key)
             || cx.start.generation > 0
-                && !is_shared(key)
+                && !is_multi_writer(key)
                 && self.replica.store.state().view(me).iter().all(|entry| entry.key != *key)
     }
 

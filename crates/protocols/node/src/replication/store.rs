@@ -12,7 +12,7 @@ mod writer_log;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use rumormill_protocol::{Dot, Entry, Key, NodeId, Value, WriteMetadata, is_shared};
+use rumormill_protocol::{Dot, Entry, Key, NodeId, Value, WriteMetadata, is_multi_writer};
 
 pub(crate) use self::{
     boot::WarmBootState, journal::are_equal, page_estimate::PageEstimate, siblings::MAX_CONTEXT,
@@ -250,7 +250,7 @@ impl NodeStore {
     fn append(&mut self, writer: NodeId, floor: u64, key: Key, value: Value, deletes: bool) -> Option<Entry> {
         let counter = self.version(writer).max(floor).checked_add(1)?;
         let context =
-            if is_shared(&key) { self.shared.context(writer, &key, &self.state) } else { Vec::new() };
+            if is_multi_writer(&key) { self.shared.context(writer, &key, &self.state) } else { Vec::new() };
         let metadata = WriteMetadata::new(deletes, context);
         let entry = Entry { dot: Dot { writer, counter }, key, value, metadata };
         (self.apply(std::slice::from_ref(&entry)) == [true]).then_some(entry)
@@ -277,7 +277,7 @@ impl NodeStore {
             return self.resolve_write(dot);
         }
         let entry = self.state.entry(dot)?;
-        if !is_shared(&entry.key) {
+        if !is_multi_writer(&entry.key) {
             return None;
         }
         Some(self.shared.handle_local_write(entry, &self.state))
@@ -287,7 +287,7 @@ impl NodeStore {
     /// every new write, in the order they were applied.
     pub(crate) fn resolve_write(&mut self, dot: Dot) -> Option<ApplyResult> {
         let lost_context = self.lost_contexts.extract_if(.., |lost| *lost == dot).count() > 0;
-        let entry = self.state.entry(dot).filter(|entry| is_shared(&entry.key))?;
+        let entry = self.state.entry(dot).filter(|entry| is_multi_writer(&entry.key))?;
         let state = StateAfter::until(dot, &self.state);
         let mut outcome = self.shared.handle_remote_write(entry, state);
         if lost_context {
@@ -304,7 +304,7 @@ impl NodeStore {
     /// Whether a key has a value for `writer`.
     pub(crate) fn has(&self, writer: NodeId, key: &str) -> bool {
         let has_value = |entry: &Entry| *entry.key == *key && !entry.metadata.deletes();
-        if is_shared(key) {
+        if is_multi_writer(key) {
             return self.current_siblings(key).iter().any(|dot| self.entry(*dot).is_some_and(has_value));
         }
         self.state.view(writer).iter().any(has_value)
@@ -349,8 +349,8 @@ impl NodeStore {
             // A journal only appends, whereas any other log can have new writes anywhere.
             let first_new = if log.follows(self.state.changed_log(writer)) { log.version() } else { 0 };
             let [_, candidates] = log.view().split_at(first_new);
-            let new_shared =
-                candidates.filter(|entry| is_shared(&entry.key) && self.state.entry(entry.dot).is_none());
+            let new_shared = candidates
+                .filter(|entry| is_multi_writer(&entry.key) && self.state.entry(entry.dot).is_none());
             self.lost_contexts
                 .extend(new_shared.filter(|entry| loses_context(&self.state, entry)).map(|entry| entry.dot));
         }
@@ -366,7 +366,7 @@ impl NodeStore {
 
 /// Whether a write expires once its writer has left in `generation`. Shared keys have no owner, so never do.
 pub(crate) fn expires(entry: &Entry, generation: u32) -> bool {
-    !is_shared(&entry.key) && entry.dot.counter >> COUNTER_BITS <= u64::from(generation)
+    !is_multi_writer(&entry.key) && entry.dot.counter >> COUNTER_BITS <= u64::from(generation)
 }
 
 /// Whether `mine` becomes `theirs` by applying the later writes of `theirs` one by one.

@@ -33,7 +33,7 @@ pub(super) struct ChangedVersions;
 impl SyncPayload for ChangedVersions {
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         // The peer is new, or has fallen behind the start of the log.
-        if !replica.has_position(cx, peer) {
+        if !replica.has_cursor(cx, peer) {
             return AllVersions.send(replica, cx, peer);
         }
 

@@ -19,7 +19,7 @@ use crate::{
 
 pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "delta-push",
-    description: "In each round, a node pushes the values that have not crossed the link yet, one way.",
+    description: "Each round, a node pushes the values it has not yet exchanged with the peer.",
     warm_up,
     start: periodic::start::<NewValues>,
     ..delta::DEFINITION
@@ -32,7 +32,7 @@ impl SyncPayload for NewValues {
     const IS_PUSH_PULL: bool = false;
 
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
-        if !replica.has_position(cx, peer) {
+        if !replica.has_cursor(cx, peer) {
             cx.send(peer, Channel::Stream, MessageCategory::Digest, Body::DigestRequest);
         } else if let Some(unsent) = replica.unsent(cx, peer) {
             // A neighbor has every write before its cursor, so it is missing exactly these.
@@ -42,7 +42,7 @@ impl SyncPayload for NewValues {
 }
 
 /// Push doubles the informed nodes in each round, and a value then still has to cross the remaining links.
-/// After three rounds per neighbor, 95% of the links have had an exchange.
+/// With one of k neighbors picked per round, 3k rounds cover 95% (1 − e⁻³) of the links.
 fn warm_up(config: &Config, nodes: usize, _writes_per_second: f64) -> Duration {
     config.sync_interval * (nodes.ilog2() + 1 + 3 * config.neighbors.min(nodes - 1) as u32)
 }

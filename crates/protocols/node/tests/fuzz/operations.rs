@@ -116,7 +116,7 @@ impl Rig {
             5 => {
                 let key = Arc::from(format!("k{}", peer.0));
                 self.node
-                    .handle_command(self.now, Command::Put { number: 1, key, value: Arc::from([9; 20]) });
+                    .handle_command(self.now, Command::Put { request_id: 1, key, value: Arc::from([9; 20]) });
                 self.drain(0);
             }
             6 => self.advance(Duration::from_millis(u64::from(peer.0) * 50)),

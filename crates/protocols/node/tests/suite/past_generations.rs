@@ -73,7 +73,7 @@ fn node_restarted_in_isolation_recovers_its_keys_while_writing() {
         world.crash(WRITER);
         isolate(world, WRITER);
         world.restart(WRITER, 1, NodeId(0));
-        world.command(WRITER, Command::Delete { number: 1, key: "k3".into() });
+        world.command(WRITER, Command::Delete { request_id: 1, key: "k3".into() });
 
         for step in 0..300 {
             world.command(WRITER, put("new"));

@@ -18,7 +18,7 @@ fn configs() -> Vec<Config> {
 }
 
 fn delete(key: &str) -> Command {
-    Command::Delete { number: 1, key: Arc::from(key) }
+    Command::Delete { request_id: 1, key: Arc::from(key) }
 }
 
 fn conflicts(world: &World) -> BTreeSet<(Dot, Dot)> {
@@ -206,7 +206,7 @@ fn rejected_writes_are_reported() {
         world.events[from..].iter().map(|(_, _, event)| *event).collect::<Vec<_>>()
     };
     let long = |key: usize, value: usize| Command::Put {
-        number: 1,
+        request_id: 1,
         key: "k".repeat(key).into(),
         value: vec![1; value].into(),
     };
@@ -219,20 +219,20 @@ fn rejected_writes_are_reported() {
         (delete("@none"), RejectReason::Absent),
         (delete(""), RejectReason::KeyLength),
     ] {
-        assert_eq!(rejected(&mut world, command), [Event::Rejected { number: 1, rejection: why }]);
+        assert_eq!(rejected(&mut world, command), [Event::Rejected { request_id: 1, rejection: why }]);
     }
 
     let next = Dot { writer: NodeId(1), counter: 4 };
     assert_eq!(
         rejected(&mut world, long(MAX_KEY_BYTES, MAX_VALUE_BYTES)),
-        [Event::Wrote { number: 1, dot: next }]
+        [Event::Wrote { request_id: 1, dot: next }]
     );
     assert_eq!(
         rejected(&mut world, delete("k1")),
-        [Event::Wrote { number: 1, dot: Dot { counter: 5, ..next } }]
+        [Event::Wrote { request_id: 1, dot: Dot { counter: 5, ..next } }]
     );
     assert_eq!(
         rejected(&mut world, delete("k1")),
-        [Event::Rejected { number: 1, rejection: RejectReason::Absent }]
+        [Event::Rejected { request_id: 1, rejection: RejectReason::Absent }]
     );
 }

@@ -125,7 +125,7 @@ fn each_scheduled_write_is_issued_rejected_or_unissued() {
         &mut recorder,
         &[
             (2_500, 0, wrote(1, dot(0, 1))),
-            (2_500, 0, Event::Rejected { number: 2, rejection: RejectReason::Absent }),
+            (2_500, 0, Event::Rejected { request_id: 2, rejection: RejectReason::Absent }),
             (3_550, 2, wrote(5, dot(2, 1))),
         ],
     );
@@ -170,7 +170,7 @@ fn a_rejected_write_is_not_confused_with_the_next_one() {
     feed(
         &mut recorder,
         &[
-            (2_000, 0, Event::Rejected { number: 1, rejection: RejectReason::Absent }),
+            (2_000, 0, Event::Rejected { request_id: 1, rejection: RejectReason::Absent }),
             (3_000, 0, wrote(2, dot(0, 1))),
             (3_100, 1, Event::Applied(dot(0, 1))),
             (3_100, 2, Event::Applied(dot(0, 1))),

@@ -88,7 +88,7 @@ impl<P: Protocol> World<P> {
     }
 
     pub(crate) fn put(&mut self, node: u32, key: &str) {
-        self.command(node, Command::Put { number: 1, key: Arc::from(key), value: Arc::from([1; 64]) });
+        self.command(node, Command::Put { request_id: 1, key: Arc::from(key), value: Arc::from([1; 64]) });
     }
 
     pub(crate) fn join(&mut self, node: u32, seeds: &[u32]) {

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use rumormill_protocol::{NodeId, WarmBoot, is_shared};
+use rumormill_protocol::{NodeId, WarmBoot, is_multi_writer};
 
 use super::{state_page::WarmBootPage, version_list::WarmBootVersions, writer_log::writes_bytes_max};
 use crate::{
@@ -43,7 +43,7 @@ impl WarmBootState {
             initial_members_hash: mix2(initial_members_hash(warm), state_hash),
             members_hash: members.fold(0, u64::wrapping_add),
             state_hash,
-            has_shared_keys: warm.entries.iter().any(|entry| is_shared(&entry.key)),
+            has_shared_keys: warm.entries.iter().any(|entry| is_multi_writer(&entry.key)),
             pages: OnceLock::new(),
             log_bytes_max: OnceLock::new(),
             digest: OnceLock::new(),

@@ -5,10 +5,11 @@
 //! earlier entries for all other keys. The marker is replicated like any other write and stays until the next
 //! one replaces it. This needs no clocks, and works however long a node has been offline.
 //!
-//! Shared keys are never compacted, because the writes they superseded are in other logs. A restarted writer
-//! can't be sure that it knows all its keys, so it only compacts if its earlier keys have expired.
+//! Multi-writer keys are never compacted, because the values they overwrote are in other writers' logs. A
+//! restarted writer can't be sure that it knows all its keys, so it only compacts if the keys of its earlier
+//! generations have expired.
 
-use rumormill_protocol::{Entry, MAX_VALUE_BYTES, Value, is_shared};
+use rumormill_protocol::{Entry, MAX_VALUE_BYTES, Value, is_multi_writer};
 
 use crate::util::mix_bytes;
 
@@ -27,7 +28,7 @@ pub(crate) fn is_compaction(entry: &Entry) -> bool {
 
 /// Whether a log has too many tombstones.
 pub(crate) fn is_due<'a>(log: impl Iterator<Item = &'a Entry>) -> bool {
-    log.filter(|entry| entry.metadata.deletes() && !is_shared(&entry.key)).count() > MAX_DELETES
+    log.filter(|entry| entry.metadata.deletes() && !is_multi_writer(&entry.key)).count() > MAX_DELETES
 }
 
 /// Builds a marker's value: the sorted hashes of the live keys in `log`.
@@ -37,7 +38,7 @@ pub(crate) fn is_due<'a>(log: impl Iterator<Item = &'a Entry>) -> bool {
 pub(crate) fn value(log: &[Entry]) -> Option<Value> {
     let live = log
         .iter()
-        .filter(|entry| !entry.metadata.deletes() && !is_shared(&entry.key) && !is_compaction(entry));
+        .filter(|entry| !entry.metadata.deletes() && !is_multi_writer(&entry.key) && !is_compaction(entry));
     let mut hashes: Vec<KeyHash> = live.map(|entry| key_hash(&entry.key)).collect();
     hashes.sort_unstable();
     let value = hashes.as_flattened();
@@ -46,7 +47,7 @@ pub(crate) fn value(log: &[Entry]) -> Option<Value> {
 
 /// Whether `entry` survives a compaction marker from the same writer.
 pub(crate) fn keeps(compaction: &Entry, entry: &Entry) -> bool {
-    if entry.dot.counter >= compaction.dot.counter || is_shared(&entry.key) {
+    if entry.dot.counter >= compaction.dot.counter || is_multi_writer(&entry.key) {
         return true;
     }
     let (hashes, _) = compaction.value.as_chunks();

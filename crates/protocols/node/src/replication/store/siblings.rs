@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{Dot, Entry, Key, NodeId, is_shared};
+use rumormill_protocol::{Dot, Entry, Key, NodeId, is_multi_writer};
 
 use super::Snapshot;
 use crate::util::limits::COUNTER_BITS;
@@ -129,7 +129,7 @@ impl SharedKeys {
     /// Loads the shared keys of a warm boot.
     pub(crate) fn load(&mut self, state: &Snapshot) {
         let state = StateAfter { state, last: None };
-        for entry in state.entries().filter(|entry| is_shared(&entry.key)) {
+        for entry in state.entries().filter(|entry| is_multi_writer(&entry.key)) {
             self.keys.entry(entry.key.clone()).or_default().wait(entry.dot);
         }
         for (key, siblings) in &mut self.keys {

@@ -386,7 +386,7 @@ pub(crate) fn entry(writer: u32, counter: u64) -> Entry {
 }
 
 pub(crate) fn put(key: &str) -> Command {
-    Command::Put { number: 1, key: Arc::from(key), value: Arc::from([1; 64]) }
+    Command::Put { request_id: 1, key: Arc::from(key), value: Arc::from([1; 64]) }
 }
 
 /// The default settings with this sync strategy.
