@@ -40,7 +40,11 @@ fn search_is_clean_only_if_all_planned_runs_finish() {
     assert!(early.contains("--budget "), "{early}");
 
     let whole = hunt_text(dir.path(), &format!("{search} {BUDGET}"), 0);
-    expect![[""]].assert_eq(&mask_numbers(&whole));
+    expect![[r#"
+        The search completed and found no violations. In all runs, the cluster healed. Tested: # runs with #
+        distinct faults (slow) lasting up to # s. Each run had at most # of them, affecting up to # nodes.
+    "#]]
+    .assert_eq(&mask_numbers(&whole));
 }
 
 #[test]
@@ -62,7 +66,16 @@ fn permanent_split_outranks_false_positive_and_is_explained() {
     assert_eq!([0, 1].map(|index| &report["findings"][index]["invariant"]), ["agreement", "false-positives"]);
 
     let text = hunt_text(dir.path(), &format!("{options} {BUDGET}"), 1);
-    expect![[""]].assert_eq(&mask_numbers(&text));
+    expect![[r#"
+        If one node is offline for # s, the cluster stays split permanently # of # seeds). duration # s # s
+        # s # s # s # s # s of # seeds # # # # # # # The same happens if one node cannot send for # s, or if
+        one node cannot receive for # s. Also: If one node is offline for # s, healthy nodes declare a
+        healthy node dead for about # ms # of # seeds). Tested: # runs with # distinct faults (partition)
+        lasting up to # min. Each run had at most # of them, affecting up to # nodes. In the saved run: #
+        was up, but # live nodes such as # considered it dead until the end. Rerun: rumormill run
+        text/smallest.toml Explain: rumormill explain text/smallest
+    "#]]
+    .assert_eq(&mask_numbers(&text));
 
     let saved = fs::read_to_string(dir.path().join("found/smallest/finding.json")).expect("a record");
     let saved: Value = serde_json::from_str(&saved).expect("JSON");

@@ -88,7 +88,11 @@ fn the_warning_about_handshakes_has_their_measured_fraction() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) = run(dir.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
     assert_eq!(codes(&variant), ["handshake-overhead"]);
-    expect_test::expect![[""]].assert_eq(&messages(&variant, "handshake-overhead"));
+    expect_test::expect![[r#"
+        QUIC handshakes made up # of the traffic because nodes kept dialing crashed peers # of # attempts
+        failed). Allow for this overhead when comparing with a system that uses plain UDP.
+    "#]]
+    .assert_eq(&messages(&variant, "handshake-overhead"));
 
     let bandwidth: Bandwidth =
         serde_json::from_value(variant["bandwidth"].clone()).expect("a block of metrics");

@@ -144,9 +144,10 @@ fn a_setting_that_no_protocol_has_is_rejected() {
     let (code, message) = rejected("all-to-all,central");
     assert_eq!(code, Some(2), "{message}");
     expect_test::expect![[r#"
-        error: `node.fanout` is not a setting of the protocol all-to-allis not supported by {}central
-        hint: leave it out, or use one of protocol_periodremove it, or use one of: {}probe_timeoutremove it, or use one of: {}suspicion_mult
-    "#]].assert_eq(&message);
+        error: `node.fanout` is not supported by all-to-all or central
+        hint: remove it, or use one of: protocol_period, probe_timeout, suspicion_mult
+    "#]]
+    .assert_eq(&message);
     assert_eq!(rejected("all-to-all,rumormill").0, Some(0));
 }
 
@@ -327,5 +328,10 @@ fn membership_updates_that_delay_writes_cause_a_warning() {
     };
 
     assert_eq!(backlog_warning("network.loss=0"), "");
-    expect_test::expect![[""]].assert_eq(&backlog_warning("network.loss=0.3"));
+    expect_test::expect![[r#"
+        Writes were delayed because membership updates, which take priority, filled the gossip packets.
+        Nodes had # updates queued on average and # at most. Reduce the gossip load from writes, churn or
+        false suspicions.
+    "#]]
+    .assert_eq(&backlog_warning("network.loss=0.3"));
 }

@@ -289,5 +289,14 @@ fn results_from_an_older_version_are_rejected_with_a_hint() {
         fs::write(dir.path().join("old").join(name), content).expect("writable");
         messages += &error_message(&output(dir.path(), line));
     }
-    expect_test::expect![[""]].assert_eq(&messages);
+    expect_test::expect![[r#"
+        error: in old: summary.json was saved by an older version of rumormill (schema version 1)
+        hint: read it with the version that saved it, or repeat the benchmark with a new `--out`
+        error: refusing to overwrite `old/summary.json`: summary.json was saved by an older version of rumormill (schema version 1)
+        hint: choose another directory with `--out`, or move this one away
+        error: old/result.json: invalid result file: saved by an older version of rumormill (schema version 3)
+        hint: read it with the version that saved it, or repeat the benchmark with a new `--out`
+        error: cannot read load test result old/load.json: saved by an older version of rumormill (schema version 1)
+        hint: read it with the version that saved it, or repeat the benchmark with a new `--out`
+    "#]].assert_eq(&messages);
 }
