@@ -22,7 +22,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDERS = r"\.ci|\.github|bench-results|benches|crates|docs|examples|fuzz|scenarios|scripts|tests"
 PATH = re.compile(rf"(?<![\w./$}}-])(?:\.\./)*((?:{FOLDERS})/[\w./=*{{$-]*)(?:#([\w-]+))?")
 # Placeholders such as crates/NAME.rs, and build output.
-NOT_TRACKED = re.compile(r"[*{$]|\b(NAME|FAMILY|FILE|DIR|target|node_modules)\b")
+NOT_TRACKED = re.compile(r"[*{$]|\b(NAME|GROUP|FILE|DIR|target|node_modules)\b")
 DOCUMENT = re.compile(r"(?<![\w/.-])([A-Za-z][\w-]{2,}\.md)\b")
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|\b(?:href|src)=\"([^\"]+)\"|^\[[^\]]+\]: +(\S+)")
 FENCE = re.compile(r"^ *```.*?^ *```", re.M | re.S)
