@@ -51,7 +51,8 @@ impl Registry {
         self.extend([spec::<P>()]);
     }
 
-    /// Registers a hint to show when the user selects an unavailable protocol. See [`Protocols::explain`].
+    /// Registers a hint to show when the user selects an unavailable protocol.
+    /// See [`Protocols::add_hint`].
     pub fn add_unavailable_hint(&mut self, name: &'static str, hint: String) {
         self.protocols.add_hint(name, hint);
     }
