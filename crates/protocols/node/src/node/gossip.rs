@@ -88,11 +88,19 @@ impl Node {
         self.replication.piggyback(&mut self.cx, peer);
     }
 
-    /// Leaves the cluster gracefully, notifying all connected peers.
+    /// Leaves the cluster gracefully, notifying all connected peers, or else a few random members.
     pub(super) fn leave(&mut self) {
         self.replication.replica.send_all_backlogs(&mut self.cx);
         let leave_update = self.membership.leave(&mut self.cx);
-        for peer in self.cx.links.peers().collect::<Vec<_>>() {
+
+        // A new node has no connections between releasing its seed and dialing its neighbors. If it left
+        // unannounced, it would count as crashed, and its keys would never expire.
+        let mut peers: Vec<NodeId> = self.cx.links.peers().collect();
+        if !peers.iter().any(|peer| self.cx.members.state(*peer).is_member()) {
+            peers.extend(self.cx.random_members(Subsystem::Membership, self.cx.config.gossip_fanout));
+        }
+
+        for peer in peers {
             self.cx.send(peer, Channel::Stream, MessageCategory::Leave, Body::Updates(vec![leave_update]));
         }
         self.cx.stage = Stage::Left;

@@ -104,6 +104,22 @@ fn leave_expires_on_time_even_at_a_node_that_joined_later() {
 }
 
 #[test]
+fn a_node_that_leaves_before_it_has_neighbors_expires() {
+    in_each_world(|world| {
+        let newcomer = NodeId(NODES);
+        join(world);
+        world.command(newcomer, put("new"));
+        world.run(Duration::from_millis(500));
+        world.command(newcomer, Command::Leave);
+        world.crash(newcomer);
+
+        world.run(seconds(65));
+        assert!(world.live().all(|node| node.view().status(newcomer) == Status::Left));
+        assert!(world.live().all(|node| node.stored_write_count(newcomer) == 0));
+    });
+}
+
+#[test]
 fn node_that_missed_a_leave_does_not_resurrect_the_member() {
     for outage in [20, 59, 200] {
         in_each_world(|world| {
