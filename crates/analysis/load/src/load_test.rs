@@ -27,7 +27,7 @@ const UNLISTED_SETTINGS: [&str; 4] =
 /// For time estimates: a typical sustained rate in writes per second, and the cost of a whole search in long
 /// steps at that rate.
 const TYPICAL_RATE: f64 = 400.0;
-const TYPICAL_LONG_STEPS: f64 = 7.0;
+const TYPICAL_LONG_STEPS: f64 = 8.0;
 
 /// The load test for one sweep point. The scenario's write rate is the starting rate, and its measured phase
 /// sets the duration of a long step.

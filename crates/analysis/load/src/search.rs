@@ -1,8 +1,12 @@
 //! The search for the maximum sustained write rate.
 //!
 //! Short steps ramp up the rate until one fails, and medium steps then bisect to find the breaking point. A
-//! cluster running right at that point fails sooner or later, so long steps finally confirm a somewhat lower
-//! rate.
+//! cluster running right at that point fails sooner or later, so a long step finally confirms a somewhat
+//! lower rate.
+//!
+//! Capacity can vary during a run, for example with each rebuild of a broadcast tree. Bisection then ends on
+//! a lucky pass, and failures just below it are too rare for a few steps to catch. In virtual time, the
+//! search therefore first finds a rate that passes with several seeds, and applies the margin to that.
 
 use crate::result::LoadStep;
 
@@ -134,12 +138,9 @@ impl RateSearch {
         })
     }
 
-    /// The highest rate confirmed by enough long steps.
+    /// The rate to report, once a long step has passed at it.
     pub(crate) fn sustained(&self) -> Option<f64> {
-        let seeds = if self.is_simulated { SEEDS } else { 1 };
-        self.highest_passed(|tried| {
-            self.at(tried.step.rate).filter(|same| same.has_passed && same.step.is_long()).count() >= seeds
-        })
+        self.candidate().filter(|rate| self.long_passes(*rate) > 0)
     }
 
     /// Brackets the breaking point between the highest pass below all failures and the lowest failure above
@@ -172,6 +173,24 @@ impl RateSearch {
 
     pub(crate) fn lowest_failed(&self) -> Option<f64> {
         self.failed().reduce(f64::min)
+    }
+
+    /// The highest rate that passed a long step with every seed.
+    fn highest_confirmed(&self) -> Option<f64> {
+        let seeds = if self.is_simulated { SEEDS } else { 1 };
+        self.highest_passed(|tried| self.long_passes(tried.step.rate) >= seeds)
+    }
+
+    /// The confirmed rate, less the margin. Real-time steps already include the margin, and a search that
+    /// reached its maximum rate without a failure needs none.
+    fn candidate(&self) -> Option<f64> {
+        let confirmed = self.highest_confirmed()?;
+        let needs_margin = self.is_simulated && self.lowest_failed().is_some();
+        Some(if needs_margin { rounded(confirmed * self.margin).max(RATE_MIN) } else { confirmed })
+    }
+
+    fn long_passes(&self, rate: f64) -> usize {
+        self.at(rate).filter(|tried| tried.has_passed && tried.step.is_long()).count()
     }
 
     fn at(&self, rate: f64) -> impl DoubleEndedIterator<Item = &FinishedStep> {
@@ -210,6 +229,7 @@ impl RateSearch {
         match closer.or(unproven) {
             Some(rate) => Some((rate, StepLength::Medium)),
             None if !is_failure_confirmed => Some((failed, StepLength::Medium)),
+            None if self.is_simulated => Some((passed?, StepLength::Long)),
             None => Some((rounded(passed? * self.margin), StepLength::Long)),
         }
     }
@@ -225,17 +245,22 @@ impl RateSearch {
 
     /// The rate of the next long step.
     fn confirm(&self, last: &FinishedStep, failed: Option<f64>) -> Option<f64> {
-        match self.sustained() {
-            sustained if last.has_passed && sustained != Some(last.step.rate) => Some(last.step.rate),
-            // The backoff may have overshot, so bisect upward again.
-            Some(sustained) => between(sustained, failed? * self.margin / PRECISION),
-            None => {
-                // Back off faster after repeated failures.
-                let failures =
-                    self.tried.iter().filter(|tried| tried.step.is_long() && !tried.has_passed).count();
-                self.below(failed?, self.margin.powi(1 << failures.saturating_sub(2).min(8)))
-            }
+        let confirmed = self.highest_confirmed();
+        if last.has_passed && confirmed.is_none_or(|confirmed| confirmed < last.step.rate) {
+            return Some(last.step.rate);
         }
+
+        let Some(confirmed) = confirmed else {
+            // Back off faster after repeated failures.
+            let failures =
+                self.tried.iter().filter(|tried| tried.step.is_long() && !tried.has_passed).count();
+            return self.below(failed?, self.margin.powi(1 << failures.saturating_sub(2).min(8)));
+        };
+
+        // The backoff may have overshot, so bisect upward again before measuring the rate to report.
+        let ceiling = if self.is_simulated { failed? } else { failed? * self.margin };
+        between(confirmed, ceiling / PRECISION)
+            .or_else(|| self.candidate().filter(|rate| self.long_passes(*rate) == 0))
     }
 }
 
@@ -301,7 +326,33 @@ mod tests {
     fn three_seeds_confirm_the_rate_and_the_worst_one_decides() {
         let found =
             search(1e5, 800.0, |_, step| step.rate <= if step.repetition == 2 { 600.0 } else { 777.0 });
-        assert!(found.sustained().is_some_and(|sustained| (500.0..=600.0).contains(&sustained)), "{found:?}");
+        assert!(found.sustained().is_some_and(|sustained| (450.0..=540.0).contains(&sustained)), "{found:?}");
+    }
+
+    #[test]
+    fn a_lucky_bisection_does_not_use_up_the_margin() {
+        for limit in (600..777).map(f64::from) {
+            let found = search(1e5, 800.0, |_, step| step.rate <= if step.is_long() { limit } else { 777.0 });
+            let sustained = found.sustained().expect("a rate passes");
+            assert!(sustained <= rounded(limit * SIMULATED_MARGIN), "{sustained} for {limit}");
+        }
+    }
+
+    #[test]
+    fn a_sharp_limit_costs_one_long_step_in_real_time_and_four_in_virtual_time() {
+        for (is_simulated, expected) in [(false, vec![64.0]), (true, vec![80.0, 80.0, 80.0, 72.0])] {
+            let mut search = RateSearch::new(10.0, 1e5, is_simulated);
+            let mut long_rates = Vec::new();
+            while let Some(step) = search.next() {
+                search.record(step, &LoadStep { passed: step.rate <= 80.0, ..LoadStep::default() });
+                if step.is_long() {
+                    long_rates.push(step.rate);
+                }
+            }
+
+            assert_eq!(long_rates, expected);
+            assert_eq!(search.sustained(), expected.last().copied());
+        }
     }
 
     #[test]
