@@ -61,7 +61,7 @@ def run(options, config, blocked, duration, interval):
         f'drain_per_packet = "{options.drain_us}us"}}]'
     )
     command = [
-        options.binary, "run", str(ROOT / "scenarios/lifeguard.toml"), "--on", "sim",
+        options.binary, "run", str(ROOT / "scenarios/lifeguard.toml"), "--on=sim", "--fidelity=message",
         "--repetitions", "1", "--quiet", "--seed", str(options.seed),
         # All connections exist before the first block, because the members in the paper need none.
         "--set", "phases.warm_up=300s", "--set", f"node.lifeguard={config}", "--set", fault,

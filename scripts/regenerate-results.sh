@@ -86,7 +86,7 @@ state() {
 }
 
 detection() {
-    run run "$directory/scenario.toml" --on sim ${quick:+--nodes 40 --duration 65s --repetitions 1}
+    run run "$directory/scenario.toml" --on sim --fidelity message ${quick:+--nodes 40 --duration 65s --repetitions 1}
     save_all
 }
 

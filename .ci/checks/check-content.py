@@ -141,7 +141,8 @@ def check(seed):
         file = pathlib.Path(home, "scenario.toml")
         file.write_text(toml(scenario(seed)))
         command = [
-            PROGRAM, "run", file, "--on", "sim", "--repetitions", "1", "--quiet", "--out", f"{home}/result",
+            PROGRAM, "run", file, "--on", "sim", "--fidelity", "message", "--repetitions", "1", "--quiet",
+            "--out", f"{home}/result",
         ]  # fmt: skip
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         # Full state can overload a slow link during boot. That invalidates the result, but the content must

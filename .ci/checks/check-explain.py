@@ -136,6 +136,7 @@ def to_toml(settings):
 
     node = {"preset": settings["preset"]} if settings["preset"] else {}
     return f"""on = "sim"
+fidelity = "message"
 protocol = "{settings["protocol"]}"
 node = {table(node)}
 seed = {settings["seed"]}

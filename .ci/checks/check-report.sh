@@ -28,7 +28,7 @@ main() {
     run run --preset epidemic --nodes 1000 --set repetitions=10 --out "$home/epidemic"
     printf '%s\n' 'name = "many"' 'repetitions = 2' '[workload]' 'writes_per_second = 4.0' '[phases]' 'measure = "5s"' \
         '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
-    run run "$home/many.toml" --on sim --out "$home/many"
+    run run "$home/many.toml" --on sim --fidelity message --out "$home/many"
     run compare --on sim --nodes 20 --seconds 12 --repetitions 3 --threshold 'convergence <= 10s' --out "$home/seeds"
     run compare --on sim --nodes 5,10,20 --rate 1,10 --seconds 12 --repetitions 1 --out "$home/sweep"
     run load --on sim --nodes 3,5 --seconds 10 --set network.rate=300kbit --out "$home/load"

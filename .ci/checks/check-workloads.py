@@ -178,7 +178,7 @@ def measure(command, options, seconds, seed):
     with tempfile.TemporaryDirectory() as home:
         line = [
             PROGRAM, command, *options.split(), "--on", "sim", "--duration", f"{seconds}s",
-            "--seed", str(seed),
+            "--fidelity", "message", "--seed", str(seed),
         ]  # fmt: skip
         line += ["--repetitions", "1", "--set", "phases.crash_rounds=0"]
         done = subprocess.run(

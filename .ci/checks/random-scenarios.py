@@ -416,7 +416,7 @@ def check(seed, home):
 
     # Packet fidelity is several times slower, but a size filter only works on packets.
     has_packets = seed % 3 == 0 or any(fault["kind"] == "filter" for fault in one["fault"])
-    fidelity = ["--fidelity", "quic"] if one.get("protocol") == "rumormill" and has_packets else []
+    fidelity = ["--fidelity", "quic" if one.get("protocol") == "rumormill" and has_packets else "message"]
 
     try:
         measured = run(folder, "--threads", "1", *fidelity)

@@ -50,6 +50,7 @@ class Node extends rumormill.Node {
   }
 
   write() {
+    // Only the ID is gossiped, so hasWrite gets no value and results say "not checked".
     this.writes.push(this.writeId);
   }
 }

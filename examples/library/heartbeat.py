@@ -47,6 +47,7 @@ class Node(rumormill.Node):
                 self.has_write(write)
 
     def write(self, key, value):
+        # Only the ID is gossiped, so has_write gets no value and results say "not checked".
         self.writes.append(list(self.write_id))
 
 

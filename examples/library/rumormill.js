@@ -1,4 +1,4 @@
-// Runs a protocol in JavaScript as nodes of rumormill, in virtual time. Copy this file. It needs only Node.js 20.
+// Runs a protocol in JavaScript as nodes of rumormill, in virtual time. Copy this file. It needs only Node.js 20.15.
 //
 //     const rumormill = require("./rumormill.js"); // before your library
 //
@@ -17,6 +17,7 @@
 
 const crypto = require("node:crypto");
 const { syncBuiltinESMExports } = require("node:module");
+const { crc32 } = require("node:zlib");
 
 const NS_PER_MS = 1e6;
 // Libraries can mistake a time near 0 for a missing one.
@@ -68,9 +69,13 @@ class Node {
     this.say("left", member);
   }
 
-  /** A write of another node has arrived. writeId is the pair that the writer had in this.writeId. */
-  hasWrite(writeId) {
-    this.say("received", ...writeId);
+  /**
+   * Reports that another node's write has arrived. writeId is the writer's this.writeId, and value is the bytes that arrived. Without it,
+   * rumormill can't check that they are the written ones.
+   */
+  hasWrite(writeId, value) {
+    const checksum = value === undefined ? [] : [crc32(value)];
+    this.say("received", ...writeId, ...checksum);
   }
 
   say(what, ...words) {

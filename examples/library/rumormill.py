@@ -19,6 +19,7 @@ import base64
 import heapq
 import random
 import sys
+import zlib
 
 SECOND = 10**9
 
@@ -67,9 +68,13 @@ class Node:
     def left(self, member):
         self._say("left", member)
 
-    def has_write(self, write_id):
-        """Reports that another node's write has arrived. `write_id` is the writer's self.write_id."""
-        self._say("received", *write_id)
+    def has_write(self, write_id, value=None):
+        """Reports that another node's write has arrived. `write_id` is the writer's self.write_id.
+
+        `value` is the bytes that arrived. Without it, rumormill can't check that they are the written ones.
+        """
+        checksum = [] if value is None else [zlib.crc32(value)]
+        self._say("received", *write_id, *checksum)
 
     @property
     def now(self):

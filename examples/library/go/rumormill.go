@@ -17,6 +17,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"math/rand"
 	"net"
@@ -41,7 +42,7 @@ type Member interface {
 	Booted(nodes int)
 	// Leave leaves the cluster gracefully.
 	Leave()
-	// Put writes a value. When it arrives, each peer calls Received with this node's ID and count.
+	// Put writes a value. When it arrives, each peer calls Received with this node's ID, count and value.
 	Put(count uint64, key string, value []byte)
 	// Stop terminates a crashed node's goroutines. The node can no longer send.
 	Stop()
@@ -162,8 +163,11 @@ func (n *Node) Dead(member int) { n.say("dead", member) }
 // Left reports that a member has left gracefully.
 func (n *Node) Left(member int) { n.say("left", member) }
 
-// Received reports that this node has received another node's write.
-func (n *Node) Received(writer int, count uint64) { n.say("received", writer, count) }
+// Received reports that this node has received another node's write. Pass the value as it arrived, because
+// rumormill compares its checksum with that of the written one.
+func (n *Node) Received(writer int, count uint64, value []byte) {
+	n.say("received", writer, count, crc32.ChecksumIEEE(value))
+}
 
 // Lost reports that this node no longer has a write that it had received.
 func (n *Node) Lost(writer int, count uint64) { n.say("lost", writer, count) }

@@ -18,6 +18,8 @@ import { createLibp2p } from "libp2p";
 const TOPIC = "writes";
 // The first bytes of a message name the write: its writer and its count.
 const NAME_BYTES = 12;
+// The bytes of each value that its name overwrote. Receivers put them back, so the checksum verifies the name and everything after it.
+const overwritten = new Map();
 
 const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const keyOf = (node) => generateKeyPairFromSeed("Ed25519", Buffer.alloc(32, `node ${node}.`));
@@ -38,8 +40,10 @@ class Node extends TcpNode {
     });
     const { pubsub } = this.libp2p.services;
     pubsub.addEventListener("message", ({ detail: { data } }) => {
-      const name = Buffer.from(data);
-      this.hasWrite([name.readUInt32LE(0), name.readBigUInt64LE(4)]);
+      const message = Buffer.from(data);
+      const writeId = [message.readUInt32LE(0), message.readBigUInt64LE(4)];
+      const head = overwritten.get(writeId.join()) ?? Buffer.alloc(0);
+      this.hasWrite(writeId, Buffer.concat([head, message.subarray(NAME_BYTES)]));
     });
     pubsub.subscribe(TOPIC);
     this.dial(Number(connections));
@@ -67,6 +71,7 @@ class Node extends TcpNode {
   async write(key, value) {
     const message = Buffer.concat([value, Buffer.alloc(Math.max(0, NAME_BYTES - value.length))]);
     const [writer, count] = this.writeId;
+    overwritten.set(this.writeId.join(), Uint8Array.from(value.subarray(0, NAME_BYTES)));
     message.writeUInt32LE(writer, 0);
     message.writeBigUInt64LE(BigInt(count), 4);
     // Without peers, publish fails. Like a user, the node then tries again.

@@ -103,14 +103,17 @@ impl NodeHandle {
         self.say("left", member, "");
     }
 
-    /// Reports the arrival of another node's write.
-    pub fn received(&self, writer: usize, count: u64) {
-        self.say("received", writer, format_args!(" {count}"));
+    /// Reports the arrival of another node's write. Pass the value as it arrived, because rumormill compares
+    /// its checksum with that of the written one.
+    pub fn received(&self, writer: usize, count: u64, value: &[u8]) {
+        self.say("received", writer, format_args!(" {count} {}", crc32fast::hash(value)));
     }
 
-    /// Reports that this node has a write and all earlier ones from the same writer.
-    pub fn applied(&self, writer: usize, count: u64) {
-        self.say("applied", writer, format_args!(" {count}"));
+    /// Reports that this node has a write and all earlier ones from the same writer. `value` is `None` if a
+    /// later write has superseded it.
+    pub fn applied(&self, writer: usize, count: u64, value: Option<&[u8]>) {
+        let checksum = value.map(|value| format!(" {}", crc32fast::hash(value))).unwrap_or_default();
+        self.say("applied", writer, format_args!(" {count}{checksum}"));
     }
 
     /// Reports that this node no longer has a write. Call `received` if it comes back. Requires

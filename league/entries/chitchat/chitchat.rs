@@ -4,7 +4,7 @@
 mod rumormill;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
     sync::{
         Mutex,
@@ -26,6 +26,9 @@ use tokio::{sync::mpsc, time::interval};
 
 /// In this time, nodes join and learn the interval between heartbeats.
 const BOOT: Duration = Duration::from_secs(120);
+
+/// The writer and count of each binary value. Receivers can't tell its base64 encoding from a text value.
+static BINARY_WRITES: Mutex<BTreeSet<(usize, u64)>> = Mutex::new(BTreeSet::new());
 
 fn main() {
     rumormill::lacks("suspected");
@@ -103,8 +106,10 @@ async fn member(node: NodeHandle) {
             command = node.command() => match command {
                 UserCommand::Put { count, key, value } => {
                     // chitchat carries only text.
-                    let text = String::from_utf8(value)
-                        .unwrap_or_else(|binary| BASE64_STANDARD.encode(binary.as_bytes()));
+                    let text = String::from_utf8(value).unwrap_or_else(|binary| {
+                        BINARY_WRITES.lock().unwrap().insert((node.id, count));
+                        BASE64_STANDARD.encode(binary.as_bytes())
+                    });
                     let mut chitchat = chitchat.lock().await;
                     let state = chitchat.self_node_state();
                     state.set(key, text);
@@ -153,8 +158,22 @@ fn follow(node: &NodeHandle, chitchat: &Chitchat, writer: &ChitchatId, version: 
     let id = member_of(writer).0;
     let before = *version;
     *version = chitchat.node_state(writer).map_or(0, NodeState::max_version);
-    (before + 1..=*version).for_each(|version| node.applied(id, count_of(writer, version)));
+    for version in before + 1..=*version {
+        node.applied(id, count_of(writer, version), stored_value(chitchat, writer, version).as_deref());
+    }
     (*version + 1..=before).for_each(|version| node.lost(id, count_of(writer, version)));
+}
+
+/// The value that this node stores for a write, or `None` if a later write has superseded it.
+fn stored_value(chitchat: &Chitchat, writer: &ChitchatId, version: u64) -> Option<Vec<u8>> {
+    let mut entries = chitchat.node_state(writer)?.key_values_including_deleted();
+    let (_, entry) = entries.find(|(_, entry)| entry.version == version)?;
+
+    if BINARY_WRITES.lock().unwrap().contains(&(member_of(writer).0, count_of(writer, version))) {
+        // Damaged base64 must show up as a wrong checksum.
+        return Some(BASE64_STANDARD.decode(&entry.value).unwrap_or_default());
+    }
+    Some(entry.value.clone().into_bytes())
 }
 
 /// chitchat does not export its encoding, but its `ChannelTransport` encodes and decodes each message, and

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/binary"
 	"io"
 	"log"
@@ -74,7 +75,8 @@ func (m *member) Put(count uint64, key string, value []byte) {
 }
 func (m *member) NotifyMsg(data []byte) {
 	if _, isKnown := m.known.LoadOrStore(string(data[:12]), true); !isKnown {
-		m.Received(int(binary.BigEndian.Uint32(data)), binary.BigEndian.Uint64(data[4:]))
+		_, value, _ := bytes.Cut(data[12:], []byte("="))
+		m.Received(int(binary.BigEndian.Uint32(data)), binary.BigEndian.Uint64(data[4:]), value)
 		m.writes.QueueBroadcast(write(data))
 	}
 }

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/binary"
 	"io"
 	"reflect"
@@ -72,7 +73,8 @@ func (m *member) watch(events chan serf.Event) {
 		switch event := event.(type) {
 		case serf.UserEvent:
 			if writer := int(binary.BigEndian.Uint32(event.Payload)); writer != m.ID {
-				m.Received(writer, binary.BigEndian.Uint64(event.Payload[4:]))
+				_, value, _ := bytes.Cut(event.Payload[12:], []byte("="))
+				m.Received(writer, binary.BigEndian.Uint64(event.Payload[4:]), value)
 			}
 		case serf.MemberEvent:
 			for _, other := range event.Members {

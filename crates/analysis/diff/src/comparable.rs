@@ -141,6 +141,9 @@ impl SettingDifferences {
         let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
         let count_before = self.experiment_settings.len();
 
+        // Only the fidelity that a run actually used matters, and real nodes use none.
+        all.retain(|difference| difference.path != "fidelity");
+
         // A variant's own strategy and warm-up override those in the shared scenario.
         let paired = paired_replication(old, new);
         let has_same_strategies = paired.iter().all(|sides| sides.old.strategy == sides.new.strategy);
@@ -178,6 +181,24 @@ impl SettingDifferences {
         // Differences between the results usually follow from the scenarios, so don't list them twice.
         if self.experiment_settings.len() == count_before {
             self.experiment_settings.extend(run_differences(old, new));
+        }
+        self.add_fidelities(old, new);
+    }
+
+    /// Records differences in fidelity. They are expected between protocols, because not all use QUIC.
+    fn add_fidelities(&mut self, old: &RunResult, new: &RunResult) {
+        for variant in &old.variants {
+            if let Some(other) = new.variants.iter().find(|other| other.name == variant.name)
+                && let (Some(old), Some(new)) = (&variant.fidelity, &other.fidelity)
+                && old != new
+            {
+                let lines = if variant.protocol == other.protocol {
+                    &mut self.experiment_settings
+                } else {
+                    &mut self.node_settings
+                };
+                lines.push(format!("fidelity is {old} in OLD and {new} in NEW"));
+            }
         }
     }
 }
@@ -241,14 +262,13 @@ fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
 }
 
 /// The experimental conditions that must match for metrics to be comparable.
-fn conditions(variant: &VariantResult) -> [(&'static str, String); 7] {
+fn conditions(variant: &VariantResult) -> [(&'static str, String); 6] {
     let interval =
         variant.bandwidth.interval_adjustment.map(|adjustment| adjustment.used_interval_us.to_string());
     [
         ("the number of nodes", variant.nodes.to_string()),
         ("the backend", variant.backend.map_or("none".into(), |backend| backend.to_string())),
         ("the clock", variant.clock.map_or("none".into(), |clock| clock.to_string())),
-        ("the fidelity", variant.fidelity.clone().unwrap_or("none".into())),
         ("the IP version", u8::from(variant.ip).to_string()),
         ("the measured phase in seconds", format!("{:.0}", variant.measured_seconds)),
         ("the full-state sync interval in µs", interval.unwrap_or("none".into())),

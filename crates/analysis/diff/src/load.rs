@@ -131,6 +131,14 @@ fn incomparable(tests: Sides<&LoadResult>, pairs: &[Pair<'_>]) -> Vec<String> {
     ];
 
     facts.extend(pairs.iter().map(|(_, pair)| ("the backend", pair.map(|row| row.backend.to_string()))));
+    // Fidelities may differ between variants, because not all protocols use QUIC.
+    for (_, pair) in pairs.iter().filter(|(_, pair)| pair.old.name == pair.new.name) {
+        let fidelities = pair.map(|row| row.conditions.as_ref()?.fidelity.clone());
+        if let Sides { old: Some(old), new: Some(new) } = fidelities {
+            facts.push(("fidelity", Sides { old, new }));
+        }
+    }
+
     facts.dedup();
     facts.retain(|(_, sides)| sides.old != sides.new);
     let mut reasons: Vec<_> = facts

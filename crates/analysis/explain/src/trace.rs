@@ -119,6 +119,7 @@ impl Trace {
             | Event::Received(dot)
             | Event::Ignored(dot)
             | Event::Dropped(dot)
+            | Event::Corrupted(dot)
             | Event::WriteLost(dot)
             | Event::Wrote { dot, .. } => writes(dot),
             other => event_subject(other).is_some_and(|member| {

@@ -209,6 +209,10 @@ struct TrialLimit {
 }
 
 impl Progress for TrialLimit {
+    fn reports_interrupted_runs(&self) -> bool {
+        false
+    }
+
     fn interrupted(&self) -> bool {
         let has_false_positive = self.watched.as_ref().is_some_and(|trace| trace.has_false_positive());
         has_false_positive || Instant::now() >= self.until || (self.interrupted)()

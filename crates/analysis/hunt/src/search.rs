@@ -11,7 +11,7 @@ use std::{
 use rumormill_harness::{Error, Interrupted, Registry};
 use rumormill_metrics::VariantResult;
 use rumormill_protocol::{NodeKind, RuntimeFailureKind};
-use rumormill_scenario::{FaultKind, Scenario, ScenarioBuilder};
+use rumormill_scenario::{FaultKind, Fidelity, Scenario, ScenarioBuilder};
 use rumormill_sim::simulate_each;
 use tracing::info;
 
@@ -193,6 +193,11 @@ impl Hunt<'_> {
         let mut base = self.conditions.clone();
         base.set("on=sim")?;
         base.set_faults(&[])?;
+
+        // With `auto`, adding or shrinking a fault could change the fidelity too.
+        if scenario.run.fidelity == Fidelity::Auto {
+            base.set("fidelity=message")?;
+        }
 
         if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Threshold(_))) {
             // Measure only healthy nodes, because faulty ones can't be expected to meet a threshold.

@@ -80,6 +80,7 @@ pub(crate) fn conclude(
             && confirmed.is_some()
             && reported.iter().all(|result| is_intact(result)),
         errors: error_counts(&reported),
+        not_checked: reported.iter().find_map(|result| result.consistency.not_checked),
         limited_by: cause.as_ref().map_or(Bottleneck::None, LimitCause::bottleneck),
         cause,
         steps: stepper.steps.clone(),

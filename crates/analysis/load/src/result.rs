@@ -7,6 +7,7 @@ mod layout;
 use std::{collections::BTreeSet, fmt};
 
 use maud::html;
+use rumormill_metrics::NotChecked;
 use rumormill_protocol::units;
 use rumormill_report::{
     Export, HTML, MARKDOWN, SUMMARY_CSV,
@@ -67,6 +68,9 @@ pub struct VariantLoad {
     pub conditions: Option<Cluster>,
     /// The error counts at the reported rate.
     pub errors: ErrorCounts,
+    /// Why some step at the reported rate had no consistency check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_checked: Option<NotChecked>,
     /// Backend in which the nodes ran.
     pub backend: BackendKind,
     /// The sustained rate, a safety margin below the breaking point. 0 if no rate passed.
@@ -75,8 +79,8 @@ pub struct VariantLoad {
     /// bound, and no long step passed above the upper bound. Absent if the test found no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub breaking_point: Option<[f64; 2]>,
-    /// Whether long steps met the thresholds at the sustained rate: one in real time, and three seeds in
-    /// virtual time.
+    /// Whether a long step met the thresholds at the sustained rate. In virtual time, three seeds also met
+    /// them at that rate or a higher one.
     pub confirmed: bool,
     /// The kind of `cause`.
     pub limited_by: Bottleneck,

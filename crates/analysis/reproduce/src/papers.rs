@@ -6,7 +6,7 @@ use anyhow::Context;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::stem;
 use rumormill_report::Summary;
-use rumormill_scenario::{PAPERS, RUMORMILL};
+use rumormill_scenario::{Fidelity, PAPERS, RUMORMILL};
 use rumormill_sweep::{Plan, SweepProgress, files::read_scenario};
 use serde::Deserialize;
 use tracing::info;
@@ -85,7 +85,11 @@ impl PaperFile {
         info!("reproducing {}", self.name);
         builder.overlay(&self.text).with_context(|| self.name.clone()).map_err(Error::bad_input)?;
         let matrix = builder.into_matrix()?;
-        let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
+        let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |mut scenario| {
+            // A published curve shouldn't switch fidelity from one point to the next.
+            if scenario.run.fidelity == Fidelity::Auto {
+                scenario.run.fidelity = Fidelity::Message;
+            }
             rumormill_sim::build_experiment(scenario, registry)
         })?;
 

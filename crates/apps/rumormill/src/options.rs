@@ -4,6 +4,7 @@
 //! `load`.
 
 mod lists;
+mod records;
 mod scenario;
 pub(crate) mod value_file;
 pub(crate) mod values;
@@ -54,8 +55,11 @@ pub(crate) struct BackendOptions {
     /// Run even if this machine looks too slow, or too short of memory for a simulation
     #[arg(long, hide_short_help = true)]
     pub(crate) force: bool,
-    /// Simulate whole messages or individual QUIC packets [default: message]
-    #[arg(long, hide_short_help = true, value_name = "message|quic", help_heading = SIM_HEADING)]
+    /// Simulate whole messages or individual QUIC packets [default: auto]
+    ///
+    /// `auto` uses messages for writes of up to 10 kB on a clean, fast network, and otherwise QUIC packets
+    /// for up to 200 nodes.
+    #[arg(long, hide_short_help = true, value_name = "auto|message|quic", help_heading = SIM_HEADING)]
     pub(crate) fidelity: Option<String>,
     /// Threads per simulation
     ///

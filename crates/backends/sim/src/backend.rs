@@ -11,11 +11,12 @@ use rumormill_harness::{
     Backend, Cluster, Error, MEMORY_FRACTION, MeasuredVariant, Progress, ResourceDemand, Resources, Variant,
     cores, idle_timeout, network,
 };
+use rumormill_metrics::Problem;
 use rumormill_net::{QuicTemplate, tls::null, transport};
 use rumormill_protocol::{IpVersion, MakeNode, NodeId, PoolConfig, Transport};
 use rumormill_scenario::{BackendKind, Fidelity, RunSettings, Scenario};
 
-use crate::{Template, Threads, address, cluster, message::congestion, quic_cluster};
+use crate::{Template, Threads, address, cluster, quic_cluster};
 
 /// Minimum number of nodes per thread. With fewer, synchronizing after every time window costs more
 /// than the extra thread gains.
@@ -26,7 +27,7 @@ const SHARD_LATENCY_MIN: Duration = Duration::from_micros(500);
 /// The `sim` backend, which runs nodes in virtual time.
 #[derive(Clone, Copy, Debug)]
 pub struct Sim {
-    /// The unit of simulation: messages or packets.
+    /// The requested fidelity, which only labels the backend. A run uses the one in its scenario.
     pub fidelity: Fidelity,
     /// Maximum number of threads, or `None` to choose automatically.
     pub shards: Option<usize>,
@@ -105,12 +106,11 @@ impl Backend for Sim {
         let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()));
         let mut measured = variant.drive(cluster, progress)?;
 
-        if self.fidelity == Fidelity::Message && factory.transport() == Transport::Quic {
-            let result = &mut measured.variant;
-            result.limitations = result.limitations.take().or_else(|| congestion::limitation(scenario));
-            if let Some(problem) = congestion::warning(scenario, result) {
-                result.verdict.add(problem);
-            }
+        if factory.transport() == Transport::Quic
+            && scenario.fidelity() == Fidelity::Message
+            && scenario.needs_quic_fidelity()
+        {
+            measured.variant.verdict.add(Problem::NoCongestionControl);
         }
         Ok(measured)
     }
@@ -136,12 +136,12 @@ impl Sim {
         let address_book = address_book(nodes, network.ip);
         tracing::debug!(
             ?transport,
-            fidelity = self.fidelity.name(),
+            fidelity = scenario.fidelity().name(),
             cpu_per_packet = ?network.cpu_per_packet,
             "simulating"
         );
 
-        if transport == Transport::Quic && self.fidelity == Fidelity::Quic {
+        if transport == Transport::Quic && scenario.fidelity() == Fidelity::Quic {
             return quic_cluster(nodes, threads, &network, quic_template(seed, links, make, address_book));
         }
         let idle_timeout = idle_timeout(&links);

@@ -189,6 +189,7 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
                 .external_runtime
                 .as_ref()
                 .is_some_and(|runtime| runtime.reports_lost_writes()),
+            reports_checksums: self.external_runtime.iter().any(|runtime| runtime.reports_checksums()),
             ..Capabilities::default()
         }
     }

@@ -27,6 +27,7 @@ impl EventHasher {
             Event::Ignored(dot) => (16, dot.writer, dot.counter),
             Event::Dropped(dot) => (17, dot.writer, dot.counter),
             Event::WriteLost(dot) => (19, dot.writer, dot.counter),
+            Event::Corrupted(dot) => (20, dot.writer, dot.counter),
             Event::Rejected { rejection, .. } => (11, NodeId(rejection as u32), 0),
             Event::Conflict(first, second) => {
                 let other = rumormill_protocol::mix(u64::from(second.writer.0)) ^ second.counter;

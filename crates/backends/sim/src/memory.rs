@@ -60,7 +60,7 @@ impl Sim {
             if scenario.allows_bundles() { BUNDLED_STATE_BYTE_SECONDS } else { STATE_BYTE_SECONDS };
 
         let deliveries = scenario.random_write_count() * nodes;
-        let factor = if self.fidelity == Fidelity::Quic { QUIC_FACTOR } else { 1.0 };
+        let factor = if factory.fidelity(scenario) == Fidelity::Quic { QUIC_FACTOR } else { 1.0 };
         factor
             * (nodes * seconds * IDLE_NODE_FRACTION
                 + deliveries * TYPICAL_DELIVERY_SECONDS
@@ -70,8 +70,8 @@ impl Sim {
     /// The memory that a cluster of `nodes` nodes needs, in bytes.
     fn memory_bytes_with(&self, scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> f64 {
         let footprint = factory.footprint_at_size(scenario, nodes);
-        let mut bytes_per_node = match self.fidelity {
-            Fidelity::Message => footprint.node_bytes,
+        let mut bytes_per_node = match factory.fidelity(scenario) {
+            Fidelity::Auto | Fidelity::Message => footprint.node_bytes,
             Fidelity::Quic => footprint.quic_node_bytes,
         };
         if scenario.has_writes() || !scenario.plan.faults.is_empty() {

@@ -2,7 +2,6 @@
 //!
 //! Messages sent to the same peer at the same time travel as a single event, called a flight.
 
-pub(crate) mod congestion;
 mod connection_state;
 mod connections;
 mod cost;

@@ -72,6 +72,10 @@ pub fn simulate_each(
 struct InterruptOnly<'a>(&'a Interrupted);
 
 impl Progress for InterruptOnly<'_> {
+    fn reports_interrupted_runs(&self) -> bool {
+        false
+    }
+
     fn interrupted(&self) -> bool {
         (self.0)()
     }

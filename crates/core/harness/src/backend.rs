@@ -30,7 +30,7 @@ pub trait Backend: fmt::Display + Send + Sync {
         Ok(())
     }
 
-    /// Whether messages or QUIC packets are simulated, or `None` for real nodes.
+    /// The requested fidelity, which [`Variant::new`] resolves, or `None` for real nodes.
     fn fidelity(&self) -> Option<Fidelity> {
         None
     }

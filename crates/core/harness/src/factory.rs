@@ -34,6 +34,14 @@ impl NodeFactory {
         self.spec.transport()
     }
 
+    /// The fidelity at which to simulate a scenario. Never [`Fidelity::Auto`].
+    pub fn fidelity(&self, scenario: &Scenario) -> Fidelity {
+        match scenario.run.fidelity {
+            Fidelity::Auto if self.transport() != Transport::Quic => Fidelity::Message,
+            _ => scenario.fidelity(),
+        }
+    }
+
     /// Checks that the protocol can run a scenario on a backend.
     ///
     /// # Errors
@@ -53,7 +61,7 @@ impl NodeFactory {
         }
 
         let filters = scenario.faults.iter().any(|fault| fault.kind == FaultKind::Filter);
-        let has_packets = transport == Transport::UdpAndTcp || scenario.run.fidelity == Fidelity::Quic;
+        let has_packets = transport == Transport::UdpAndTcp || self.fidelity(scenario) == Fidelity::Quic;
         if filters && backend.has_virtual_time() && !has_packets {
             return Err(Error::BadInput(format!(
                 "`fault.kind` is \"filter\", but {protocol} has no packets to filter at message fidelity\n\

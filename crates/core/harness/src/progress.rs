@@ -52,6 +52,11 @@ pub trait Progress {
         false
     }
 
+    /// Whether an interrupted run's metrics are used, which makes it worth waiting for writes in flight.
+    fn reports_interrupted_runs(&self) -> bool {
+        true
+    }
+
     /// Shows a message to the user, such as a warning or a time estimate.
     fn notify(&mut self, _message: &str) {}
 
@@ -224,6 +229,8 @@ pub(crate) struct Ticker<'a> {
     wall: Instant,
     /// How much cluster time to advance between interruption checks.
     step: Duration,
+    /// An interruption takes effect no earlier than this.
+    interruptible_at: Instant,
     /// `None` in virtual time.
     gauge: Option<UsageSampler>,
     /// Remote clusters are sampled on a fixed schedule that includes every whole second.
@@ -256,6 +263,7 @@ impl<'a> Ticker<'a> {
             ip,
             wall: Instant::now(),
             step: STEP_MIN,
+            interruptible_at: Instant::now(),
             gauge: real_time.then(UsageSampler::start),
             is_remote: false,
         }
@@ -272,6 +280,16 @@ impl<'a> Ticker<'a> {
         self.progress.phase(phase, duration);
     }
 
+    /// Sets a new maximum duration for the current phase.
+    pub(crate) const fn extend_phase(&mut self, duration: Duration) {
+        self.duration = Some(duration);
+    }
+
+    /// Lets an interrupted run continue until a wall-clock deadline.
+    pub(crate) const fn defer_interruption(&mut self, until: Instant) {
+        self.interruptible_at = until;
+    }
+
     /// Marks nodes as having joined or left.
     pub(crate) fn set_presence(&mut self, nodes: impl IntoIterator<Item = NodeId>, is_present: bool) {
         for node in nodes {
@@ -285,7 +303,10 @@ impl<'a> Ticker<'a> {
 
     /// Returns [`Abort::Interrupted`] if the user wants the run to end.
     pub(crate) fn check_interruption(&self) -> Result<(), Abort> {
-        if self.progress.interrupted() { Err(Abort::Interrupted) } else { Ok(()) }
+        if self.progress.interrupted() && Instant::now() >= self.interruptible_at {
+            return Err(Abort::Interrupted);
+        }
+        Ok(())
     }
 
     /// Advances the cluster to `until` in steps, checking for interruption after each.

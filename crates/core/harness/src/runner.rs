@@ -1,6 +1,7 @@
 //! Drives a cluster through warm-up, measurement, cool-down and the final consistency checks.
 
 mod crashes;
+mod drain;
 mod send_ahead;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
@@ -54,6 +55,8 @@ pub struct BootedCluster<'a> {
     is_warm: bool,
     /// When the latest warm-up started.
     warm_up_at: Time,
+    /// How long a measurement may wait for writes in flight, beyond its cool-down.
+    pub(crate) drain_max: Duration,
 }
 
 impl<'a> BootedCluster<'a> {
@@ -95,6 +98,7 @@ impl<'a> BootedCluster<'a> {
             is_interrupted,
             is_warm: false,
             warm_up_at: Time::ZERO,
+            drain_max: scenario.drain_duration_max(),
         })
     }
 
@@ -137,7 +141,12 @@ impl<'a> BootedCluster<'a> {
                 self.state = run.recorder.continued_state(run.cluster.now());
                 return self.measure(scenario, name, protocol);
             }
+
+            let is_measured = warm_up.is_ok();
             is_interrupted = was_interrupted(warm_up.and_then(|_| run.run_phases()))?;
+            if is_interrupted && is_measured {
+                was_interrupted(run.drain_after_interruption())?;
+            }
         }
 
         let outcome =
@@ -147,9 +156,7 @@ impl<'a> BootedCluster<'a> {
 
         self.state = state;
         self.is_interrupted = is_interrupted || variant.has_lost_host();
-        if let Some(problem) = self.values.problem() {
-            variant.verdict.add(problem);
-        }
+        self.values.report(scenario, &mut variant, &recording);
         Ok((variant, recording))
     }
 
@@ -163,6 +170,7 @@ impl<'a> BootedCluster<'a> {
             ticker: &mut self.ticker,
             values: &mut self.values,
             formed: &self.formed,
+            drain_max: self.drain_max,
             recorder,
             usage_meter: None,
             machine_usage: MachineUsage::default(),
@@ -231,6 +239,7 @@ struct Run<'run, 'a> {
     formed: &'run StableCluster,
     dispatcher: Dispatcher<'run>,
     measurement_schedule: MeasurementSchedule,
+    drain_max: Duration,
     recorder: Recorder<'run>,
     /// Active during the measured phase.
     usage_meter: Option<UsageMeter>,
@@ -371,7 +380,7 @@ impl Run<'_, '_> {
                         }
                     }
                     RecorderNote::Transition(transition) => {
-                        self.drain();
+                        self.record_events();
                         let now = self.cluster.now();
                         transition.record(now, self.scenario, &mut self.recorder, self.ticker);
                         self.act_on_all(now, actions)?;
@@ -391,7 +400,8 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Waits until nothing is in flight and all replicas have converged, or until `end`.
+    /// Waits until nothing is in flight and all replicas have converged. After `end`, it only waits for
+    /// writes.
     fn cool_down(&mut self, end: Time) -> Result<(), Abort> {
         let mut next_comparison = self.cluster.now();
         while self.cluster.now() < end {
@@ -413,7 +423,7 @@ impl Run<'_, '_> {
             self.advance((self.cluster.now() + COLLECT_INTERVAL).min(end))?;
         }
 
-        Ok(())
+        self.drain_writes()
     }
 
     /// Whether all live nodes have the right member count and know the latest generation of restarted nodes.
@@ -440,7 +450,7 @@ impl Run<'_, '_> {
 
     /// Collects events, and reports progress if it is due.
     fn collect(&mut self) -> Result<(), ClusterError> {
-        self.drain();
+        self.record_events();
         let now = self.cluster.sample_time();
         if self.ticker.is_due(now) {
             let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
@@ -451,7 +461,7 @@ impl Run<'_, '_> {
     }
 
     /// Records new events, interleaved with the steps that were sent ahead.
-    fn drain(&mut self) {
+    fn record_events(&mut self) {
         let now = self.cluster.now();
         // Clock error can make a write appear to precede its request, so record requests slightly early.
         let early = self.cluster.remote().map_or(Duration::ZERO, |remote| remote.latency());
@@ -488,7 +498,7 @@ impl Run<'_, '_> {
 
     /// Takes the final readings. The caller fills in the variant and protocol names.
     fn end(&mut self, is_interrupted: bool) -> Result<RunOutcome, ClusterError> {
-        self.drain();
+        self.record_events();
         self.end_usage();
         Ok(RunOutcome {
             boot: self.formed.boot.clone(),

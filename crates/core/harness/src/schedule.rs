@@ -112,9 +112,6 @@ impl Schedule {
 
         let generator = self.generators.iter_mut().find(|generator| generator.next_at() == Some(at))?;
         let step = generator.next(&mut self.writers, values)?;
-        if let ScheduledStep::Write { writer, key, value } = &step {
-            values.record(*writer, key, value.as_ref());
-        }
         Some((at, step))
     }
 }

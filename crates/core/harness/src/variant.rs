@@ -38,7 +38,12 @@ pub struct Variant {
 
 impl Variant {
     /// Creates a variant, named after its sync strategy if it has one and otherwise after its protocol.
-    pub fn new(scenario: Scenario, factory: &NodeFactory, backend: Arc<dyn Backend>) -> Self {
+    pub fn new(mut scenario: Scenario, factory: &NodeFactory, backend: Arc<dyn Backend>) -> Self {
+        // Resolve `auto` once, so that saved runs, load steps and replays all keep the same choice.
+        if backend.fidelity().is_some() {
+            scenario.run.fidelity = factory.fidelity(&scenario);
+        }
+
         let name = scenario.node.capabilities.sync.map_or(factory.name(), |sync| sync.strategy);
         Self {
             name,
@@ -129,7 +134,8 @@ impl Variant {
         match self.lock_steps() {
             Some(steps) => steps.duration_max(),
             None => {
-                phases.warm_up + phases.measure + phases.cool_down + self.scenario.crash_round_duration_max()
+                let cool_down = phases.cool_down + self.scenario.drain_duration_max();
+                phases.warm_up + phases.measure + cool_down + self.scenario.crash_round_duration_max()
             }
         }
     }
@@ -164,6 +170,8 @@ impl Variant {
             return Ok(measured);
         };
 
+        // A step whose backlog outlasts the cool-down is overloaded, and draining it wouldn't change that.
+        booted.drain_max = Duration::ZERO;
         let mut scenario = steps.first(booted.progress());
         loop {
             let measured = self.measure_scenario(&scenario, &mut booted, &capabilities)?;
@@ -189,7 +197,7 @@ impl Variant {
 
         variant.backend = Some(self.backend.name());
         variant.model_of = self.command().map(str::to_owned).or(variant.model_of.take());
-        variant.fidelity = self.backend.fidelity().map(|fidelity| fidelity.name().to_owned());
+        variant.fidelity = self.backend.fidelity().map(|_| self.scenario.run.fidelity.name().to_owned());
         variant.bandwidth.interval_adjustment = self.interval_adjustment;
         variant.replication = ReplicationResult::new(scenario, &variant);
         for problem in self.warnings.iter().cloned() {

@@ -8,6 +8,7 @@ mod json;
 mod keys;
 mod proposals;
 mod random_writes;
+mod sample;
 mod slots;
 mod values;
 mod writers;

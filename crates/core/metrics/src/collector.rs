@@ -111,8 +111,9 @@ pub(crate) enum DepartureKind {
 
 /// What collectors need to know about a finished run.
 pub(crate) struct End<'a> {
-    /// The end of the cool-down, or the time of the interruption.
+    /// The end of the run, including any drain.
     pub(crate) at: Time,
+    pub(crate) is_interrupted: bool,
     pub(crate) scenario: &'a Scenario,
     pub(crate) capabilities: &'a Capabilities,
     pub(crate) truth: &'a GroundTruth,

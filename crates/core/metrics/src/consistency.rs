@@ -21,6 +21,8 @@ pub(crate) use collector::{ConsistencyCollector, nodes_differ};
 pub struct ConsistencyResult {
     /// Live nodes whose state differs from the most common one, or that missed the last write of a live
     /// writer. `null` if not checked.
+    ///
+    /// For a library, the nodes that ever received a value with a wrong checksum.
     pub diverged: Option<u64>,
     /// Keys of live writers that no live node has, although a node once had them and has been up ever since.
     /// `null` if not checked.
@@ -38,14 +40,14 @@ pub enum NotChecked {
     /// The protocol stores no keys, or a live node didn't report them.
     #[display("the nodes don't report their keys and values")]
     NotReported,
+    /// A library delivered values without checksums, or delivered none.
+    #[display("the library didn't report checksums of received values")]
+    NoChecksums,
     /// A partition, pause or block lasted until the end.
     #[display("a partition or pause lasted until the end")]
     FaultActive,
-    /// Writes were still missing, less than 60 s after the last write or fault.
-    #[display(
-        "writes were still missing, less than {} s after the last write or fault",
-        collector::QUIET_TIME.as_secs()
-    )]
+    /// Writes were missing, but may still have been in flight when the run ended.
+    #[display("writes may still have been in flight")]
     WritesMissing,
 }
 

@@ -6,7 +6,7 @@ use rumormill_scenario::{Scenario, ValueFile};
 
 use crate::{
     mean,
-    traffic::{IntervalCounts, Traffic, changes_traffic},
+    traffic::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic, changes_traffic},
     truth::GroundTruth,
 };
 
@@ -20,6 +20,10 @@ const ERRORS_MIN: f64 = 3.0;
 /// assumes that values make up all of the traffic.
 const SIZE_ERRORS_MIN: f64 = 2.0;
 
+/// Like [`ERRORS_MIN`], for noise estimated from the second half alone. It is higher because that estimate
+/// has only four degrees of freedom, with which noise exceeds it in 0.2% of runs.
+const PLATEAU_ERRORS_MIN: f64 = 6.0;
+
 /// A quantity that grew or shrank during the measured phase.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Drift {
@@ -32,6 +36,11 @@ pub enum Drift {
     },
     /// The bytes on the wire changed.
     Bandwidth {
+        /// The relative change from the first half of the phase to the second.
+        change: f64,
+    },
+    /// The per-node bandwidth changed while nodes joined or left.
+    Churn {
         /// The relative change from the first half of the phase to the second.
         change: f64,
     },
@@ -95,10 +104,10 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
         .then_some(Drift::State { from_bytes, to_bytes })
 }
 
-/// Detects drift in wire bytes, unless faults, stages or churn would explain it.
+/// Detects drift in wire bytes, unless faults, stages or a trace would explain it.
 pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> {
     let scenario = traffic.scenario;
-    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || changes_traffic(scenario) {
+    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || !scenario.trace.is_empty() {
         return None;
     }
 
@@ -107,14 +116,58 @@ pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> 
     let first_half_bytes: f64 = bytes[..bytes.len() / 2].iter().sum();
     let has_events = scenario.node.capabilities.writes_are_events && scenario.has_writes();
     let growth = if has_events { exchange_growth_bytes(&traffic.parts) / first_half_bytes } else { 0.0 };
-    let change = change_between_halves(&bytes).or((growth > CHANGE_MIN).then_some(growth))?;
+
+    let has_churn = changes_traffic(scenario);
+    let trend = if has_churn {
+        change_under_churn(traffic, &bytes)
+    } else {
+        change_between_halves(&bytes, CHANGE_MIN)
+    };
+    let change = trend.or((growth > CHANGE_MIN).then_some(growth))?;
 
     // The two halves write different values from the file. A large value affects several consecutive parts,
     // so the variance between parts underestimates this noise.
     let sizes = file_sizes(scenario);
     let error =
         sizes.mean().map_or(0.0, |mean| (4.0 * sizes.variance() / writes.max(1) as f64).sqrt() / mean);
-    (change.abs() > SIZE_ERRORS_MIN * error).then_some(Drift::Bandwidth { change })
+    let drift = if has_churn { Drift::Churn { change } } else { Drift::Bandwidth { change } };
+    (change.abs() > SIZE_ERRORS_MIN * error).then_some(drift)
+}
+
+/// The relative change in per-node bandwidth, given the cluster's bytes in each part of the phase.
+///
+/// Churn begins with the phase, so departed nodes accumulate until the first ones expire. A short run sees
+/// only the start of that ramp, and a longer one sees the ramp followed by a plateau.
+fn change_under_churn(traffic: &Traffic<'_>, bytes: &[f64]) -> Option<f64> {
+    let rates: Vec<f64> =
+        bytes.iter().zip(&traffic.parts).map(|(bytes, part)| bytes / part.node_seconds).collect();
+
+    // Growth continues for at least the retention time, so a smaller change matters in a shorter run.
+    let scenario = traffic.scenario;
+    let mut change_min = CHANGE_MIN;
+    if let Some(retention) = scenario.node.capabilities.key_expiry.after_leave
+        && !scenario.plan.leaves.is_empty()
+    {
+        change_min *= (traffic.seconds() / 2.0 / retention.as_secs_f64()).min(1.0);
+    }
+
+    change_between_halves(&rates, change_min).or_else(|| rise_to_plateau(&rates))
+}
+
+/// The relative growth between the halves, if it leaves the overall mean well below a steady second half.
+/// [`change_between_halves`] mistakes such a ramp for noise within the first half.
+fn rise_to_plateau(parts: &[f64]) -> Option<f64> {
+    if parts.len() < SNAPSHOT_INTERVALS {
+        return None;
+    }
+
+    let (first, second) = parts.split_at(parts.len() / 2);
+    let (before, _) = mean(first);
+    let (plateau, error) = mean(second);
+    let rise = plateau - before;
+    let is_material = rise / 2.0 > CHANGE_MIN * plateau;
+    let exceeds_noise = rise > PLATEAU_ERRORS_MIN * error.hypot(error);
+    (is_material && exceeds_noise && before > 0.0).then(|| rise / before)
 }
 
 /// Value sizes in the user's file. Empty without a file, since generated values have a fixed size.
@@ -145,8 +198,8 @@ fn exchange_growth_bytes(parts: &[IntervalCounts]) -> f64 {
 }
 
 /// The relative change from the first half of the parts to the second.
-/// `None` if it is small, or if the variation within the halves explains it.
-fn change_between_halves(parts: &[f64]) -> Option<f64> {
+/// `None` if it is below `change_min`, or if the variation within the halves explains it.
+fn change_between_halves(parts: &[f64], change_min: f64) -> Option<f64> {
     if parts.len() < 4 {
         // Each half needs at least two parts for a standard error.
         return None;
@@ -156,7 +209,7 @@ fn change_between_halves(parts: &[f64]) -> Option<f64> {
     let (before, before_error) = mean(first);
     let (after, after_error) = mean(second);
     let change = after - before;
-    let threshold = (CHANGE_MIN * before).max(ERRORS_MIN * before_error.hypot(after_error));
+    let threshold = (change_min * before).max(ERRORS_MIN * before_error.hypot(after_error));
     (change.abs() > threshold && before > 0.0).then(|| change / before)
 }
 
@@ -166,10 +219,19 @@ mod tests {
 
     #[test]
     fn drift_is_a_change_that_exceeds_the_noise() {
-        let change = |bytes: [u32; 8]| change_between_halves(&bytes.map(f64::from));
+        let change = |bytes: [u32; 8]| change_between_halves(&bytes.map(f64::from), CHANGE_MIN);
         assert_eq!(change([100, 102, 98, 100, 150, 152, 148, 150]), Some(0.5));
         assert_eq!(change([100, 400, 0, 100, 150, 0, 600, 150]), None);
         assert_eq!(change([100, 100, 100, 100, 104, 104, 104, 104]), None);
-        assert_eq!((change([0; 8]), change_between_halves(&[])), (None, None));
+        assert_eq!((change([0; 8]), change_between_halves(&[], CHANGE_MIN)), (None, None));
+    }
+
+    #[test]
+    fn a_ramp_is_drift_until_the_plateau_dominates_the_mean() {
+        let rise = |rates: [u32; 10]| rise_to_plateau(&rates.map(f64::from));
+        assert_eq!(rise([40, 65, 95, 100, 100, 101, 99, 100, 102, 98]), Some(0.25));
+        assert_eq!(rise([70, 96, 100, 100, 100, 101, 99, 100, 102, 98]), None);
+        assert_eq!(rise([80, 60, 100, 70, 90, 120, 80, 100, 130, 70]), None);
+        assert_eq!(rise([100, 900, 100, 100, 100, 100, 100, 100, 100, 100]), None);
     }
 }

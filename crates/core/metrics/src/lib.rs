@@ -111,4 +111,4 @@ pub use validity::{
     FAILURE_DETAILS_LIMIT, HandshakeCause, LAG_SATURATED_US, LAG_WARNING_US, MEMORY_STALL_SATURATED_FRACTION,
     MEMORY_STALL_WARNING_FRACTION, ProbeTimeoutTooShort, RealTimeConditions, validate,
 };
-pub use workload::WorkloadResult;
+pub use workload::{ValueFileStats, WorkloadResult};

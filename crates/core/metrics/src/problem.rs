@@ -64,8 +64,8 @@ pub enum Problem {
     UnsteadyTraffic { change: f64 },
     /// The state or the bandwidth grew or shrank during the measured phase.
     Drift(Drift),
-    /// Of the `values` in a state, `repeats` were duplicates.
-    RepeatedValues { repeats: u64, values: u64 },
+    /// The `--values` file has so few distinct values that it distorts the bandwidth.
+    RepeatedValues { distinct: u64, needed: u64 },
     /// The nodes can't store the configured values, so they were given alphanumeric text instead.
     ReplacedValues,
     /// The recipe doesn't specify when its program reaches a steady state.
@@ -102,9 +102,8 @@ pub enum Problem {
     CpuDrops { packets: u64 },
     /// Simulated nodes need no CPU time, but the busiest one would need this fraction of a real core.
     CpuNotModeled { packets_per_second: f64, core_fraction: f64 },
-    /// The simulation has no congestion control, which would limit a connection to about
-    /// `limit_bytes_per_second`.
-    NoCongestionControl { limit_bytes_per_second: f64, sent_bytes_per_second: f64 },
+    /// The scenario may depend on congestion control, but was simulated at message fidelity.
+    NoCongestionControl,
     /// Simulated nodes sent datagrams larger than UDP allows.
     OversizedDatagrams { datagrams: u64 },
     /// Membership updates crowded writes out of gossip packets.
@@ -233,7 +232,7 @@ impl Problem {
             Self::UplinkDrops { .. } | Self::DownlinkDrops { .. } => "link-drops",
             Self::CpuDrops { .. } => "cpu-drops",
             Self::CpuNotModeled { .. } => "cpu-not-modeled",
-            Self::NoCongestionControl { .. } => "no-congestion-control",
+            Self::NoCongestionControl => "no-congestion-control",
             Self::OversizedDatagrams { .. } => "oversized-datagrams",
             Self::WritesBehindMembers { .. } | Self::LongQueues { .. } => "gossip-backlog",
             Self::SendQueueOverflow { .. } => "send-queue-overflow",

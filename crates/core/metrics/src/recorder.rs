@@ -25,7 +25,7 @@ use rumormill_scenario::{FaultKind, MeasuredNodes, Scenario};
 
 use crate::{
     Capabilities, ProgressSample, TimedEvent, TimedSnapshot,
-    collector::{Departure, DepartureKind, Observation},
+    collector::{Collector, Departure, DepartureKind, Observation},
     traffic::Meter,
     truth::{ExpectedKeys, GroundTruth, Pair, WriteRequest, ZoneMap},
 };
@@ -88,6 +88,8 @@ impl<'a> Recorder<'a> {
             GroundTruth::new(initial_nodes, start.nodes - initial_nodes, measured, versions, faults);
 
         truth.keys = ExpectedKeys::new(scenario, start);
+        truth.deliveries.round = scenario.round_duration();
+        truth.deliveries.has_slow_links = scenario.has_slow_links();
         truth.zones = ZoneMap::from_scenario(scenario);
         truth.writes.measures_latency_from_issue = start.capabilities.measures_latency_from_issue;
         if scenario.workload.measured_nodes == MeasuredNodes::Healthy {
@@ -158,6 +160,14 @@ impl<'a> Recorder<'a> {
         self.observe(snapshot.at, Observation::CountersSampled(&snapshot.snapshot));
         if let Some(meter) = &mut self.meter {
             meter.end_snapshot_interval(&self.truth, time, snapshot, self.applied_writes);
+        }
+    }
+
+    /// Ends the measured phase with `snapshot` if it is still in progress, so that rates exclude what follows.
+    pub fn end_measured_phase_early(&mut self, snapshot: TimedSnapshot) {
+        if let Some(meter) = self.meter.as_mut().filter(|meter| meter.is_running()) {
+            self.truth.measured.end = self.truth.measured.end.min(snapshot.at);
+            meter.end_early(snapshot);
         }
     }
 
@@ -233,6 +243,7 @@ impl<'a> Recorder<'a> {
             }
         }
 
+        self.truth.deliveries.unblocked_at = at;
         self.observe(at, Observation::FaultEnded(fault));
         self.check_recovery(at);
     }
@@ -271,6 +282,17 @@ impl<'a> Recorder<'a> {
         self.collectors.are_settled(&self.truth)
     }
 
+    /// Whether live nodes are missing writes, and deliveries haven't stalled.
+    pub fn has_writes_in_flight(&self, now: Time) -> bool {
+        self.collectors.consistency.idle_time(now, &self.truth) < self.truth.deliveries.gap_max()
+            && !self.collectors.convergence.is_settled(&self.truth)
+    }
+
+    /// Whether a fault is in effect that is scheduled to end.
+    pub fn has_temporary_fault(&self) -> bool {
+        self.truth.faults.all().iter().any(|fault| fault.is_active() && fault.planned.duration.is_some())
+    }
+
     fn is_measuring(&self) -> bool {
         self.meter.as_ref().is_some_and(Meter::is_running)
     }
@@ -291,6 +313,7 @@ impl<'a> Recorder<'a> {
     fn record_node_up(&mut self, node: NodeId, at: Time) {
         let needs_data = self.truth.catch_up.begin(node);
         self.truth.generations.begin(node, at, needs_data);
+        self.truth.deliveries.unblocked_at = at;
         self.observe(at, Observation::Up(node));
     }
 

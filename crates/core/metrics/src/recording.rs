@@ -29,6 +29,8 @@ pub struct NodeTraffic {
     pub sent_wire_bytes: u64,
     /// Bytes that it received.
     pub received_wire_bytes: u64,
+    /// Messages that it sent in the `delta` category.
+    pub delta_messages: u64,
 }
 
 /// Changes to the nodes' membership views, in chronological order.

@@ -116,6 +116,8 @@ pub struct Capabilities {
     pub unreported: Vec<UnreportedData>,
     /// Whether the nodes report writes that disappear.
     pub reports_lost_writes: bool,
+    /// Whether the nodes have reported the checksums of the values they received.
+    pub reports_checksums: bool,
     /// The receive buffer that the operating system granted each socket, in bytes.
     pub socket_receive_buffer_bytes: Option<u64>,
     /// The send buffer that the operating system granted each socket, in bytes.

@@ -200,10 +200,10 @@ impl Collector for StagesCollector {
         all.progress_samples.sort_unstable();
 
         let rate = |position: usize| end.scenario.stages.get(position).map(|stage| stage.writes_per_second);
+        let until = end.at.min(end.truth.measured.end);
         let mut results = Vec::new();
-        for (position, stage) in all.stages.iter().enumerate().filter(|(_, stage)| stage.time.start < end.at)
-        {
-            let duration = stage.time.end.min(end.at) - stage.time.start;
+        for (position, stage) in all.stages.iter().enumerate().filter(|(_, stage)| stage.time.start < until) {
+            let duration = stage.time.end.min(until) - stage.time.start;
             let is_spike = rate(position + 1).is_some_and(|next| Some(next) < rate(position))
                 && position.checked_sub(1).and_then(rate) <= rate(position);
             let recovery =

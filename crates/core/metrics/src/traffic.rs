@@ -166,6 +166,7 @@ impl<'a> Traffic<'a> {
                 up_seconds,
                 sent_wire_bytes: traffic_counters.wire_bytes(self.scenario.network.ip),
                 received_wire_bytes: traffic_counters.wire_bytes_received,
+                delta_messages: traffic_counters.messages[MessageCategory::Delta.index()],
             });
         }
         nodes

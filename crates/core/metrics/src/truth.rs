@@ -1,6 +1,7 @@
 //! What actually happened in a run: node uptime, active faults, deliveries and incorrect views.
 
 mod catch_up;
+mod deliveries;
 mod disappeared;
 mod false_alarms;
 mod faults;
@@ -18,6 +19,7 @@ use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::PlannedFault;
 
 use catch_up::CatchUp;
+use deliveries::DeliveryPace;
 use disappeared::Disappeared;
 use false_alarms::FalseAlarms;
 pub(crate) use faults::{ActiveFault, Faults};
@@ -41,12 +43,13 @@ pub(crate) use zones::ZoneMap;
 /// alive. Until then, its reports refer to the previous generation.
 #[derive(Debug)]
 pub(crate) struct GroundTruth {
-    /// The planned time of the measured phase.
+    /// The planned time of the measured phase, which an interruption can cut short.
     pub(crate) measured: Range<Time>,
     pub(crate) generations: Generations,
     pub(crate) joins: Joins,
     pub(crate) faults: Faults,
     pub(crate) writes: Writes,
+    pub(crate) deliveries: DeliveryPace,
     pub(crate) keys: ExpectedKeys,
     pub(crate) disappeared: Disappeared,
     pub(crate) catch_up: CatchUp,
@@ -78,6 +81,7 @@ impl GroundTruth {
             joins: Joins::default(),
             faults: Faults::new(faults),
             writes: Writes::new(measured.clone(), initial_versions),
+            deliveries: DeliveryPace::default(),
             keys: ExpectedKeys::default(),
             disappeared: Disappeared::default(),
             catch_up,

@@ -21,6 +21,9 @@ pub(crate) use collector::WorkloadCollector;
 pub struct WorkloadResult {
     /// The content of the values: `random`, `json` or `file`.
     pub values: String,
+    /// What `--values` read. Absent for generated values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value_file: Option<ValueFileStats>,
     /// The number of nodes that may write. Absent if all may.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writers: Option<u64>,
@@ -37,6 +40,18 @@ pub struct WorkloadResult {
     /// each second. Absent without a state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_fraction_per_second: Option<f64>,
+}
+
+/// The values in the file or directory passed to `--values`.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ValueFileStats {
+    /// The number of values, including duplicates.
+    pub count: u64,
+    /// Their mean size.
+    pub mean_bytes: f64,
+    /// How many times smaller zstd level 1 makes 64 KiB pages of shuffled values. At least 1.
+    pub compression_ratio: f64,
 }
 
 const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Workload, MeasurementKind::Facts);

@@ -71,6 +71,8 @@ pub enum Event {
     WriteLost(Dot),
     /// This node evicted a write from a full queue, so it forwards the write to fewer peers or none.
     Dropped(Dot),
+    /// The value that this node received for a write is not the one that was written.
+    Corrupted(Dot),
 }
 
 impl RejectReason {

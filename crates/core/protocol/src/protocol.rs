@@ -96,6 +96,10 @@ pub trait ExternalRuntime: Send + Sync {
 
     /// Whether the nodes report writes that disappear ([`Event::WriteLost`](crate::Event::WriteLost)).
     fn reports_lost_writes(&self) -> bool;
+
+    /// Whether the values received so far came with checksums, so that a wrong one would have caused an
+    /// [`Event::Corrupted`](crate::Event::Corrupted).
+    fn reports_checksums(&self) -> bool;
 }
 
 /// Why the nodes of an [`ExternalRuntime`] cannot continue.

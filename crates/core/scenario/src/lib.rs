@@ -11,9 +11,11 @@ mod builder;
 mod clock;
 mod crash_rounds;
 mod differences;
+mod drain;
 mod epidemic;
 mod error;
 mod fault;
+mod fidelity;
 mod group;
 mod keys;
 mod limits;
@@ -59,6 +61,7 @@ pub use fault::{
     Direction, Fault, FaultKind, FaultPhrases, FaultSettings, HostState, RecurrenceTiming, RestartAddress,
     Verb,
 };
+pub use fidelity::{AUTO_QUIC_NODES_MAX, Fidelity};
 pub use group::Group;
 pub use keys::{ScenarioKey, keys};
 pub use matrix::{Matrix, MatrixPoint};
@@ -72,8 +75,8 @@ pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;
 pub use search::{MatchingKeys, NoMatchingKey, search};
 pub use settings::{
-    Boot, ClusterSettings, CongestionControl, Fidelity, MeasuredNodes, NetworkSettings, Owners, Phases,
-    RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
+    Boot, ClusterSettings, CongestionControl, MeasuredNodes, NetworkSettings, Owners, Phases, RunSettings,
+    Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
 };
 pub use stages::WriteStage;
 pub use topology::topologies;

@@ -11,8 +11,8 @@ use rumormill_protocol::{
 use toml::{Table, Value};
 
 use crate::{
-    BackendKind, ChurnEvent, Clock, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, NODES_MAX,
-    ProtocolSettings, Protocols, Rate, ScenarioError, Values, WriteStage, Writers, Zone, ZoneLink,
+    BackendKind, ChurnEvent, Clock, EpidemicSettings, Fault, FaultPlan, Fidelity, FixedWrites, Group,
+    NODES_MAX, ProtocolSettings, Protocols, Rate, ScenarioError, Values, WriteStage, Writers, Zone, ZoneLink,
     builder::value_at,
     group,
     limits::WRITE_BYTES_MAX,
@@ -104,21 +104,11 @@ settings! {
         /// Price per GB of cross-zone traffic, in any currency. If set, the result includes the monthly cost.
         price_per_gb: f64 = 0.0, Range::number(0.0, 1_000.0);
         /// Level of detail in a simulation.
-        fidelity: Fidelity = Fidelity::Message, Fidelity::RANGE;
+        fidelity: Fidelity = Fidelity::Auto, Fidelity::RANGE;
         /// Clock that drives real nodes. If unset, `compare` uses the stepped clock, and so does `run` when
         /// this machine can't keep up in real time. `load`, external programs, and multi-host or
         /// multi-process runs always use real time.
         clock: Clock = Clock::Real, Clock::RANGE;
-    }
-}
-
-choices! {
-    /// The level of detail in a simulation.
-    pub enum Fidelity {
-        /// Simulate whole messages, and model the QUIC packets that would carry them.
-        Message = "message",
-        /// Simulate individual packets, running the real QUIC state machine for each connection.
-        Quic = "quic",
     }
 }
 
@@ -277,7 +267,9 @@ settings! {
         /// Duration of the measured phase. The default experiment uses `"auto"`, which is 35 s, or longer if
         /// writes are rare or the sync interval is long.
         measure: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// Maximum time to wait after the measured phase for writes to converge and failures to be detected.
+        /// How long to wait after the measured phase for writes to converge and failures to be detected. The
+        /// wait is extended while writes are still arriving, by up to 300 gossip rounds or an hour, except in
+        /// `load`. A value below the default is a hard limit.
         cool_down: Duration = Duration::from_secs(30), UP_TO_A_DAY;
         /// Set to 1 to measure detection latency after the cool-down, by crashing 10% of the nodes (at most
         /// 30) with no writes running. The default experiment does this, except in a parameter sweep. Ignored
@@ -439,31 +431,6 @@ impl Scenario {
                 (nodes.into_iter().collect(), rates)
             },
         )
-    }
-
-    /// Whether the simulator may deliver several messages as one, because nothing splits, queues or drops
-    /// them in transit.
-    pub fn allows_bundles(&self) -> bool {
-        /// With longer round trips, the congestion window spreads the messages out enough to affect
-        /// convergence.
-        const DELAY_MAX: Duration = Duration::from_millis(5);
-
-        let network = &self.network;
-        let has_queues = network.rate.bits_per_second.or(network.downlink_rate.bits_per_second).is_some()
-            || self.group_link_rates().next().is_some()
-            || !self.cluster.cpu_per_packet.is_zero();
-        let has_special_paths = self
-            .between
-            .iter()
-            .flat_map(|pair| pair.set.keys())
-            .any(|key| key != "latency" && key != "jitter");
-
-        self.run.fidelity == Fidelity::Message
-            && network.loss == 0.0
-            && self.delay_max() <= DELAY_MAX
-            && !has_queues
-            && !has_special_paths
-            && self.faults.iter().all(|fault| fault.kind.stops_nodes())
     }
 
     /// Serializes the scenario as TOML that parses back to an equal scenario.

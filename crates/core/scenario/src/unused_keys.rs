@@ -1,10 +1,10 @@
 //! Detects non-default settings that have no effect, for the `settings-without-effect` warning.
 
-use rumormill_protocol::{DeclaredSettings, Range};
+use rumormill_protocol::{DeclaredSettings, NodeKind, Range};
 use toml::{Table, Value};
 
 use crate::{
-    Boot, DeclaredProtocol, Fault, FaultKind, ProtocolSettings, Protocols, Scenario, builder::join,
+    Boot, DeclaredProtocol, Fault, FaultKind, Fidelity, ProtocolSettings, Protocols, Scenario, builder::join,
     protocols::PRESET, settings::SIMULATED_LATENCY, values, workload::named,
 };
 
@@ -62,8 +62,9 @@ fn is_ignored(
     behave_the_same: impl Fn(&ProtocolSettings, &ProtocolSettings) -> bool,
 ) -> bool {
     let Some(setting) = protocol.settings.iter().find(|setting| setting.name == name) else {
-        // In a comparison, the key may belong to another protocol.
-        return protocol.value_range(name).is_none();
+        // In a comparison, the key may belong to another protocol. A library gets every key without
+        // declaring any, so we can't tell which ones it reads.
+        return node.kind != NodeKind::Library && protocol.value_range(name).is_none();
     };
 
     let default = (setting.default)();
@@ -138,6 +139,8 @@ fn is_used(scenario: &Scenario, table: &str, key: &str) -> bool {
 
     match (table, key) {
         ("", "price_per_gb") => !scenario.zones.is_empty(),
+        // Saved runs and `hunt` findings set this, and are often repeated with real nodes.
+        ("", "fidelity") if scenario.run.fidelity == Fidelity::Message => true,
         ("", "fidelity") | ("cluster", "cpu_per_packet") => scenario.run.on.has_virtual_time(),
         ("cluster", "seeds") => {
             // Programs get a seed node, even if they do not need it.

@@ -30,6 +30,9 @@ use crate::InterruptCheck;
 /// How long the process gets to read its input and respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The same after an interrupt. A responsive library keeps running, so that writes in flight can arrive.
+const INTERRUPTED_RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
+
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
 /// How often to check for a user interrupt while waiting for a response.
@@ -181,7 +184,7 @@ impl ChildProcess {
     /// Blocks until stdout is readable, writing queued input in the meantime.
     fn wait(&mut self) -> Result<(), ReadError> {
         loop {
-            if (self.interrupted)() {
+            if self.waited >= INTERRUPTED_RESPONSE_TIMEOUT && (self.interrupted)() {
                 return Err(ReadError::Interrupted);
             }
 

@@ -5,6 +5,7 @@
 //! stdout (see `docs/guide/library.md`). Each step runs the library until the simulator's next event,
 //! or until a node produces output.
 
+mod checksums;
 mod child;
 mod lines;
 mod node;
@@ -50,7 +51,7 @@ const NAMES: [&str; 4] = [LIBRARY, "library-2", "library-3", "library-4"];
 
 /// Returns a protocol for each of up to four shell commands, named `library`, `library-2` and so on.
 ///
-/// Once `interrupted` returns `true`, the nodes fall silent and the caller must stop the run. Commands
+/// Once `interrupted` returns `true`, a slow library is killed and the caller must stop the run. Commands
 /// are never stored in a scenario, so an untrusted result can't start a program.
 pub fn all(commands: &[String], interrupted: &InterruptCheck) -> Vec<Arc<dyn AnySpec>> {
     let mut libraries: Vec<Arc<dyn AnySpec>> = Vec::new();

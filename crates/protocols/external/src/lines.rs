@@ -24,6 +24,8 @@ pub(crate) enum NodeOutput {
         writer: NodeId,
         count: u64,
         is_ordered: bool,
+        /// The CRC-32 of the value that arrived.
+        checksum: Option<u32>,
     },
     /// The node no longer has a write.
     WriteLost {
@@ -110,7 +112,9 @@ pub(crate) fn parse(line: &str, nodes: usize) -> Option<LibraryLine> {
         "dead" => member_status(ReportedStatus::Dead),
         "left" => member_status(ReportedStatus::Left),
         "applied" | "received" => {
-            NodeOutput::Received { writer: other, count: number(&mut words)?, is_ordered: kind == "applied" }
+            let count = number(&mut words)?;
+            let checksum = words.next().map(str::parse).transpose().ok()?;
+            NodeOutput::Received { writer: other, count, is_ordered: kind == "applied", checksum }
         }
         "lost" => NodeOutput::WriteLost { writer: other, count: number(&mut words)? },
         _ => return None,
@@ -179,6 +183,9 @@ mod tests {
             "packet 1 2 probe !",
             "dead 1 2 3",
             "dead 1",
+            "received 1 2 3 -1",
+            "received 1 2 3 4294967296",
+            "applied 1 2 3 4 5",
         ] {
             assert_eq!(parse(line, 20), None, "{line}");
         }

@@ -84,6 +84,10 @@ impl ExternalRuntime for LibraryConfig {
     fn reports_lost_writes(&self) -> bool {
         self.process().capabilities.reports_lost_writes
     }
+
+    fn reports_checksums(&self) -> bool {
+        self.process().checksums.is_complete()
+    }
 }
 
 /// The status of a member, as the library has reported it.
@@ -165,10 +169,12 @@ impl Protocol for LibraryNode {
             }
             Command::Put { request_id, key, value } => {
                 self.written += 1;
-                let counter = self.written;
+                let dot = Dot { writer: me, counter: self.written };
+                process.checksums.record_write(dot, &value);
+
                 let value = BASE64_STANDARD.encode(value);
-                process.send_line(format_args!("put {} {counter} {key} {value}", me.0));
-                self.events.push_back(Event::Wrote { request_id, dot: Dot { writer: me, counter } });
+                process.send_line(format_args!("put {} {} {key} {value}", me.0, dot.counter));
+                self.events.push_back(Event::Wrote { request_id, dot });
             }
             Command::Delete { request_id, .. } => {
                 self.events.push_back(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
@@ -248,8 +254,11 @@ impl Protocol for LibraryNode {
             NodeOutput::WriteLost { writer, count } => {
                 Output::Event(Event::WriteLost(Dot { writer, counter: count }))
             }
-            NodeOutput::Received { writer, count, is_ordered } => {
+            NodeOutput::Received { writer, count, is_ordered, checksum } => {
                 let dot = Dot { writer, counter: count };
+                if !self.config.process().checksums.verify(dot, checksum, is_ordered) {
+                    self.events.push_back(Event::Corrupted(dot));
+                }
                 if is_ordered {
                     self.applied.insert(writer, count);
                 }

@@ -14,6 +14,7 @@ use tracing::debug;
 
 use crate::{
     InterruptCheck,
+    checksums::Checksums,
     child::{ChildProcess, ExitReport, QUOTED_CHARS_MAX, ReadError},
     lines::{LibraryLine, NodeOutput, parse},
 };
@@ -56,6 +57,7 @@ pub(crate) struct LibraryProcess {
     /// Nodes that have produced output since the simulator last checked.
     pub(crate) ready_nodes: Vec<NodeId>,
     pub(crate) capabilities: LibraryCapabilities,
+    pub(crate) checksums: Checksums,
     pub(crate) failure: Option<RuntimeFailure>,
 }
 
@@ -104,6 +106,7 @@ impl LibraryProcess {
             outputs: vec![VecDeque::new(); nodes],
             ready_nodes: Vec::new(),
             capabilities,
+            checksums: Checksums::default(),
             failure,
         };
 

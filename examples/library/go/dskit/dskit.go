@@ -152,12 +152,17 @@ func (m *member) Put(count uint64, key string, value []byte) {
 	})
 }
 
-func (m *member) received(key string, _ any) bool {
+func (m *member) received(key string, entry any) bool {
 	var writer int
 	var count uint64
 	fmt.Sscanf(key, "writes/%d-%d", &writer, &count)
 	if writer != m.ID {
-		m.Received(writer, count)
+		// Put stores the value as the address of the entry's only ingester.
+		var value []byte
+		for _, ingester := range ring.GetOrCreateRingDesc(entry).Ingesters {
+			value = append(value, ingester.Addr...)
+		}
+		m.Received(writer, count, value)
 	}
 	return true
 }

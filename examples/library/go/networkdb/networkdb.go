@@ -77,7 +77,7 @@ func (m *member) watch() {
 		fmt.Sscanf(event.Key, "%d-%d", &owner, &number)
 		switch {
 		case event.Table == "writes" && event.IsCreate():
-			m.Received(owner, uint64(number))
+			m.Received(owner, uint64(number), event.Value)
 		case event.Table == "writes" && event.IsDelete():
 			m.Lost(owner, uint64(number))
 		case event.Table == "names" && !event.IsDelete():

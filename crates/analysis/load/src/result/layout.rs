@@ -50,6 +50,7 @@ impl LoadResult {
         let rows: Vec<_> =
             self.variants.iter().map(|variant| (&variant.point, variant.name.as_str())).collect();
         let mut table = Table::with_variants(&rows, &self.warnings);
+        table.fidelity_column(self.variants.iter().map(|row| row.conditions.as_ref()));
         let mut add = |heading, cell: fn(&VariantLoad) -> Option<String>| {
             table.column(heading, self.variants.iter().map(cell));
         };
@@ -69,8 +70,10 @@ impl LoadResult {
         add(["lost", "keys"], |row| nonzero(row.errors.lost_keys));
         add(["diverged", "nodes"], |row| nonzero(row.errors.diverged));
         add(["false", "positives"], |row| nonzero(row.errors.false_positives));
+
+        table.caveat_columns(self.variants.iter().map(|row| (row.conditions.as_ref(), row.not_checked)));
         if self.variants.len() > 1 && self.status >= Status::Fail {
-            add(["", "status"], |row| Some(row.status.to_string()));
+            table.column(["", "status"], self.variants.iter().map(|row| Some(row.status.to_string())));
         }
         table
     }
@@ -121,7 +124,8 @@ impl LoadStep {
 fn headline(variant: &VariantLoad) -> String {
     let bottleneck =
         variant.cause.as_ref().map_or_else(|| "none up to --max-rate".to_owned(), LimitCause::to_string);
-    format!("{} sustains {} writes/s; bottleneck: {bottleneck}", variant.name, variant.sustained())
+    let held = units::seconds(variant.sustained_step().map_or(0.0, |step| step.seconds));
+    format!("{} sustains {} writes/s for {held}; bottleneck: {bottleneck}", variant.name, variant.sustained())
 }
 
 /// Why the lowest failing step above the sustained rate failed.

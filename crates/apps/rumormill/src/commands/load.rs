@@ -39,9 +39,9 @@ More examples:
   rumormill diff runs/before runs/after      Compare two load tests
 
 `load` raises the write rate in steps until one fails, finds the limit to within 10%, and confirms a
-rate just below it with a longer step (three seeds when simulated). A step fails if it misses a
-threshold or delivers writes more slowly than they are offered. A delivery is one value reaching
-one node.
+rate just below it with a longer step. When simulated, the limit itself must first pass with three
+seeds. A step fails if it misses a threshold or delivers writes more slowly than they are offered.
+A delivery is one value reaching one node.
 
 By default, 100 real nodes run rumormill's own protocol with 1 kB random values. Simulated nodes get
 network.rate=10mbit and cluster.cpu_per_packet=25us unless you set a link or CPU limit yourself.

@@ -80,7 +80,8 @@ pub(crate) struct ScenarioOptions {
     pub(crate) workload: Option<String>,
     /// Generate JSON or random values, or read your own
     ///
-    /// Pass a file with one value per line, or a directory with one value per file. Sets `workload.values`.
+    /// Pass JSON Lines, text lines or a JSON array of records, optionally compressed with gzip or zstd, or a
+    /// directory with one value per file. Sets `workload.values`.
     #[arg(long, value_name = "json|random|FILE")]
     pub(crate) values: Option<PathBuf>,
     /// Size of each generated value, such as 1kB

@@ -65,7 +65,7 @@ fn bytes_sent_match_the_snapshot() {
 fn measured(arguments: &str) -> String {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let mut lines = String::new();
-    for variant in measure(dir.path(), &format!("{arguments} --on sim --seed 1")) {
+    for variant in measure(dir.path(), &format!("{arguments} --on sim --fidelity message --seed 1")) {
         let name = variant["name"].as_str().expect("a name");
         lines += &format!("{arguments}: {name}\n");
 

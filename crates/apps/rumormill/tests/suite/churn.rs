@@ -40,6 +40,23 @@ kind = "crash"
 nodes = 2
 "#;
 
+/// Full-state sync resends the keys of departed nodes until they expire.
+#[test]
+fn churn_drifts_until_departed_nodes_expire() {
+    const SCENARIO: &str = r#"
+cluster.nodes = 20
+node.sync = "full"
+workload = { joins_per_second = 0.5, leaves_per_second = 0.5, values = "random" }
+"#;
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    for (duration, retention, drifts) in [("30s", "60s", true), ("90s", "30s", true), ("60s", "3s", false)] {
+        let retention = format!("node.expire_after={retention}");
+        let variant = run(dir.path(), SCENARIO, &["--duration", duration, "--set", &retention]);
+        assert_eq!(codes(&variant).contains(&"drift"), drifts, "{duration}, {retention}");
+    }
+}
+
 /// The second group joins before the first group and the old nodes know each other.
 #[test]
 fn two_groups_that_join_shortly_after_each_other_find_each_other() {

@@ -34,16 +34,14 @@ fn stepped_nodes_agree_with_simulated_packets() {
 }
 
 #[test]
-fn simulated_messages_recover_from_loss_like_packets_or_warn() {
+fn simulated_messages_recover_from_loss_like_packets_but_warn() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let lossy = "compare --backends sim-message,sim-quic --preset writes --nodes 40 \
                  --set network.latency=20ms --set network.loss=3%";
     let both = measure(dir.path(), lossy);
     assert!(difference(&both, CONVERGENCE) < 0.05, "{}", difference(&both, CONVERGENCE));
-    assert_eq!(codes(&both[0]), [""; 0]);
-
-    let both = measure(dir.path(), &format!("{lossy} --rate 100 --duration 1s --set phases.warm_up=1s"));
-    assert_eq!([0, 1].map(|index| codes(&both[index]).contains(&"no-congestion-control")), [true, false]);
+    assert_eq!(codes(&both[0]), ["no-congestion-control"]);
+    assert!(!codes(&both[1]).contains(&"no-congestion-control"));
 }
 
 #[test]

@@ -80,6 +80,43 @@ fn writes_in_flight_are_not_reported_as_divergence() {
 }
 
 #[test]
+fn slow_clusters_drain_until_they_converge() {
+    let dir = TempDir::new().expect("a directory");
+    let slow_link = "network.rate = '100kbit'\nworkload = {writes_per_second = 0, values = 'random'}\n\
+        write = [{at = '29s', count = 8, bytes = 60000}]";
+    let mut scenarios = vec![slow_link.to_owned()];
+    for sync in ["full", "digest", "delta", "delta-push"] {
+        scenarios.push(format!(
+            "workload.writes_per_second = 1\nnode = {{sync = '{sync}', sync_interval = '1m'}}"
+        ));
+    }
+
+    for scenario in scenarios {
+        let variant = run(dir.path(), &format!("cluster.nodes = 6\n{scenario}"), &[]);
+        assert_eq!(variant["consistency"], intact(), "{scenario}");
+        assert_eq!(variant["convergence"]["undelivered_writes"], 0, "{scenario}");
+    }
+}
+
+#[test]
+fn writes_that_outlast_the_drain_are_undelivered_but_not_diverged() {
+    let dir = TempDir::new().expect("a directory");
+    let scenario = "cluster.nodes = 3\nworkload.writes_per_second = 1\nphases.warm_up = '1s'\n\
+        node = {sync = 'delta', sync_interval = '1day'}";
+    let variant = run(dir.path(), scenario, &[]);
+    assert_eq!(variant["consistency"]["not_checked"], "writes-missing");
+    assert!(variant["convergence"]["undelivered_writes"].as_u64() > Some(0));
+}
+
+#[test]
+fn congestion_collapse_is_not_divergence() {
+    let dir = TempDir::new().expect("a directory");
+    let options = "--nodes 6 --sync delta-push --set network.rate=20kbit --fidelity message --repetitions 1";
+    output(dir.path(), &format!("run --on sim {options} --out out"));
+    assert_eq!(variant(&dir.path().join("out"))["consistency"]["not_checked"], "writes-missing");
+}
+
+#[test]
 fn consistency_check_works_in_single_and_multi_process_runs() {
     let dir = TempDir::new().expect("a directory");
     for backend in ["--clock stepped", "--on local --processes 2"] {

@@ -135,6 +135,7 @@ fn a_one_way_partition_is_not_described_as_a_full_one() {
         cluster.nodes = 3
         phases.measure = "40s"
         fault = [{ at = "5s", kind = "partition", nodes = [2], for = "20s", direction = "out" }]
+        fidelity = "message"
     "#;
 
     let explanation = explanation(scenario, "");

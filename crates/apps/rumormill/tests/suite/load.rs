@@ -12,13 +12,13 @@ use serde_json::Value;
 use crate::support::{assert_errors, command, measure, output, read_json};
 
 /// A small cluster with a generous threshold, so that only capacity limits the rate.
-const SMALL: &str = "--on sim --nodes 20 --threshold convergence-p99<=5s";
+const SMALL: &str = "--on sim --fidelity message --nodes 20 --threshold convergence-p99<=5s";
 
 /// A cluster that is quick to test.
 const TINY: &str =
     "--on sim --nodes 5 --duration 5s --set network.rate=1mbit --set cluster.keys_per_node=200";
 
-const SLOW_LINK: &str = "--on sim --nodes 10 --set network.rate=500kbit";
+const SLOW_LINK: &str = "--on sim --fidelity message --nodes 10 --set network.rate=500kbit";
 
 fn json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout)
@@ -176,6 +176,19 @@ fn the_sustained_rate_holds_for_minutes_and_only_a_slower_link_is_a_regression()
         load(dir.path(), &options, 0);
         assert_eq!(output(dir.path(), "diff old out").status.code(), Some(exit_code), "{options}");
     }
+}
+
+/// At 14 writes/s, most steps pass, but about one five-minute run in five fails.
+#[test]
+fn the_sustained_rate_holds_for_minutes_on_a_lossy_link() {
+    let dir = dir();
+    let network = "--set network.rate=500kbit --set network.loss=2% --set network.latency=40ms";
+    let variant = load(dir.path(), &format!("--on sim -n 10 {network} --rate 15 --max-rate 15"), 0);
+    let rate = number(&variant["sustained_writes_per_second"]);
+    assert!((10.0..=13.0).contains(&rate), "{variant:#}");
+
+    let long = format!("run out/scenario.toml --rate {rate} -d 5m --seed 11 --threshold convergence-p99<=1s");
+    assert_eq!(output(dir.path(), &long).status.code(), Some(0), "{rate}");
 }
 
 #[test]

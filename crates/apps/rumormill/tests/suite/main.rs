@@ -12,6 +12,7 @@ mod diff;
 mod epidemic;
 mod explain;
 mod faults;
+mod fidelity;
 mod fleet;
 mod full_disk;
 mod hunt;

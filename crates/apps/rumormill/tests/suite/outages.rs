@@ -33,6 +33,7 @@ phases = { measure = "50s", cool_down = "2m" }
 fn a_paused_node_gets_missed_writes_during_other_writes() {
     const ASLEEP: &str = r#"
 fault = [{ at = "1s", kind = "pause", for = "45s", nodes = "10%" }]
+fidelity = "message"
 cluster = { nodes = 100, keys_per_node = 1 }
 workload = { writes_per_second = 3.0 }
 phases = { measure = "75s", cool_down = "10s" }
@@ -238,6 +239,7 @@ phases = { measure = "40s", cool_down = "10s" }
 fn lifeguard_reduces_the_false_positives_of_healthy_nodes() {
     const BLOCKED: &str = r#"
 fault = [{ at = "0s", kind = "block", nodes = 16, for = "16400ms", every = "17408ms", repeat_for = "100s" }]
+fidelity = "message"
 cluster = { nodes = 50, keys_per_node = 1 }
 node = { preset = "memberlist-lan", suspicion_mult = 5 }
 phases = { measure = "100s", cool_down = "30s" }

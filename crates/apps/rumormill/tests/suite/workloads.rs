@@ -2,6 +2,7 @@
 
 use std::{fs, path::Path};
 
+use rand::RngExt;
 use serde_json::Value;
 
 use crate::support::{self, codes, command, measure, normalized_stdout, output, run, run_directory};
@@ -72,7 +73,7 @@ fn values_file_is_not_saved_and_is_required_for_reruns() {
 }
 
 #[test]
-fn unusable_files_are_rejected_and_short_ones_get_a_warning() {
+fn unusable_files_are_rejected() {
     let dir = tempfile::tempdir().expect("a directory");
     let dir = dir.path();
     fs::write(dir.join("empty"), "\n\r\n").expect("writable");
@@ -80,15 +81,45 @@ fn unusable_files_are_rejected_and_short_ones_get_a_warning() {
     let messages = ["empty", "directory", "missing", "/dev/zero", "empty --value-size 1kB"]
         .map(|values| rejection(dir, &format!("run --on sim --values {values}")));
     support::assert_snapshot("errors-values", &messages.join("\n"));
+}
 
+#[test]
+fn the_summary_describes_the_values_of_a_directory() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let dir = dir.path();
+    fs::create_dir(dir.join("directory")).expect("writable");
     for number in 0..30u8 {
         fs::write(dir.join(format!("directory/{number}")), [number; 200]).expect("writable");
     }
-    let with_keys = |keys| {
-        result(dir, &format!("run --on sim --preset idle --nodes 10 --values directory --state-size {keys}"))
+    result(dir, "run --on sim --preset idle --nodes 10 --values directory");
+
+    let summary = support::summary(&dir.join("out"));
+    let file = &summary["rows"][0]["conditions"]["workload"]["value_file"];
+    assert_eq!((number(&file["count"]), number(&file["mean_bytes"])), (30.0, 200.0));
+    assert!(number(&file["compression_ratio"]) > 10.0, "{file}");
+}
+
+#[test]
+fn a_small_sample_gets_a_warning_only_if_it_changes_the_bandwidth() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut random = rumormill_protocol::seeded_rng(1);
+    let lines: Vec<String> =
+        (0..2_000).map(|_| format!("{:032x?}\n", random.random::<[u128; 4]>())).collect();
+    let variants = |count: usize| {
+        fs::write(dir.path().join("values"), lines[..count].concat()).expect("writable");
+        let arguments = "compare --on sim --nodes 10 --rate 30 --duration 10s --values values \
+                         --sync full,delta,delta-tree --set phases.crash_rounds=0";
+        measure(dir.path(), arguments)
     };
-    assert_eq!(codes(&with_keys(600)), [""; 0]);
-    assert_eq!(codes(&with_keys(800)), ["repeated-values"]);
+
+    let reference = variants(lines.len());
+    for count in [3, 50, 400] {
+        for (run, reference) in variants(count).iter().zip(&reference) {
+            let error = 1.0 - bandwidth(run) / bandwidth(reference);
+            let is_right = if codes(run).contains(&"repeated-values") { error > 0.05 } else { error < 0.15 };
+            assert!(is_right, "{} with {count} values is off by {error}", run["name"]);
+        }
+    }
 }
 
 /// An agent with the wrong values would still have the same versions, so compare state sizes.

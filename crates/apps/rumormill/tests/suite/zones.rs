@@ -27,8 +27,9 @@ writes_per_second = 20.0
 "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
-    for options in [&["--seconds", "20"][..], &["--seconds", "20", "--fidelity", "quic"]] {
-        let variant = run(dir.path(), SCENARIO, options);
+    for fidelity in ["message", "quic"] {
+        let options = ["--seconds", "20", "--fidelity", fidelity];
+        let variant = run(dir.path(), SCENARIO, &options);
         for (one, other, latency_us) in LATENCIES_US {
             for (from, to) in [(one, other), (other, one)] {
                 // The fastest write came straight from its writer.

@@ -44,7 +44,8 @@ const CHANGES: [&str; 18] = [
 fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<Diagnostic>) {
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
-    for setting in COMMON.into_iter().chain([&*protocol]).chain(change) {
+    // With `auto`, an ignored key could still change the result by switching the fidelity.
+    for setting in COMMON.into_iter().chain([&*protocol, "fidelity=message"]).chain(change) {
         builder.set(setting).expect("a valid setting");
     }
     let mut result = simulate(builder);

@@ -14,6 +14,7 @@ fn presets_have_no_unused_settings() {
     for preset in presets() {
         let mut builder = registry.builder();
         builder.apply_preset(preset).expect("a preset");
+        builder.set("on=sim").expect("a backend");
         for point in builder.into_matrix().expect("a valid scenario").points {
             let factory = registry.named("protocol", &point.scenario.protocol).expect("a protocol");
             let sim = Arc::new(Sim::from_settings(&point.scenario.run));

@@ -10,7 +10,7 @@ use crate::simulated::registry;
 
 /// The four transports of the simulator.
 const TRANSPORTS: [&[&str]; 4] = [
-    &["protocol=all-to-all"],
+    &["protocol=all-to-all", "fidelity=message"],
     &["protocol=all-to-all", "fidelity=quic"],
     &["protocol=memberlist"],
     &["protocol=cassandra"],

@@ -67,7 +67,8 @@ fn without_workload(scenario: &Scenario) -> Scenario {
     let mut quiet = Scenario { writes: Vec::new(), stages: Vec::new(), ..scenario.clone() };
     quiet.workload.writes_per_second = 0.0;
     quiet.workload.proposals_per_second = 0.0;
-    quiet.phases.measure += scenario.phases.cool_down + scenario.crash_round_duration_max();
+    quiet.phases.measure +=
+        scenario.phases.cool_down + scenario.drain_duration_max() + scenario.crash_round_duration_max();
     quiet
 }
 

@@ -33,8 +33,8 @@ impl Run<'_, '_> {
     pub(super) fn send_ahead_until_reported(&mut self, stop: Time) -> Result<(), Abort> {
         let lead = lead(self.scenario);
         // Limit how far we run ahead of the reports, which bounds the queues on a slow connection.
-        let last =
-            (stop + 2 * lead).min(self.measurement_schedule.measured.end + self.scenario.phases.cool_down);
+        let end = self.measurement_schedule.measured.end + self.scenario.phases.cool_down + self.drain_max;
+        let last = (stop + 2 * lead).min(end);
 
         loop {
             let horizon = (self.cluster.earliest_action() + lead).min(last);

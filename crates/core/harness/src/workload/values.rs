@@ -1,15 +1,16 @@
 //! Value generation from random bytes, synthetic JSON or a user's file.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use rand::{Rng, RngExt};
-use rumormill_metrics::Problem;
-use rumormill_protocol::{
-    Key, NodeId, Random, RandomStream, Value, derive_seed, is_multi_writer, seeded_rng,
-};
+use rumormill_metrics::{Recording, ValueFileStats, VariantResult};
+use rumormill_protocol::{NodeId, Random, RandomStream, Value, derive_seed, seeded_rng};
 use rumormill_scenario::{Scenario, Values};
 
-use super::{json::json, key};
+use super::{
+    json::json,
+    sample::{Sample, compression_ratio},
+};
 
 /// The golden ratio minus 1. Stepping around a circle by this fraction spreads points most evenly (Knuth, The
 /// Art of Computer Programming, vol. 3, section 6.4).
@@ -73,6 +74,20 @@ impl<'a> ShuffledFile<'a> {
         }
     }
 
+    fn cycle(self) -> impl ExactSizeIterator<Item = &'a Value> {
+        (0..self.values.len()).map(move |number| self.nth(number as u64))
+    }
+
+    fn stats(self) -> ValueFileStats {
+        let bytes: usize = self.values.iter().map(|value| value.len()).sum();
+        ValueFileStats {
+            count: self.values.len() as u64,
+            mean_bytes: bytes as f64 / self.values.len() as f64,
+            // A fixed start gives every seed the same ratio.
+            compression_ratio: compression_ratio(Self { first: 0, ..self }.cycle()),
+        }
+    }
+
     fn nth(&self, number: u64) -> &'a Value {
         let count = self.values.len() as u64;
         &self.values[((self.first + number % count * self.stride) % count) as usize]
@@ -95,27 +110,12 @@ pub(crate) fn random_value(random: &mut Random, bytes: usize) -> Value {
 pub(crate) struct WrittenValues<'a> {
     source: ValueSource<'a>,
     next_number: u64,
-    /// Tracked only for files, the one source whose values can repeat.
-    repeats: Option<DuplicateTracker>,
 }
 
 impl<'a> WrittenValues<'a> {
     pub(crate) fn new(scenario: &'a Scenario) -> Self {
-        let source = ValueSource::new(scenario);
-        let keys = scenario.cluster.keys_per_node as u32;
-
-        let mut repeats = None;
-        if let ValueSource::File(file) = source {
-            let repeats = repeats.insert(DuplicateTracker::default());
-            for node in (0..scenario.total_nodes() as u32).map(NodeId) {
-                let Some(first) = first_number(scenario, node) else { continue };
-                for number in 0..keys {
-                    repeats.record(node, &key(number), Some(file.nth(first + u64::from(number))));
-                }
-            }
-        }
-
-        Self { source, next_number: scenario.owner_count() as u64 * u64::from(keys), repeats }
+        let next_number = scenario.owner_count() as u64 * scenario.cluster.keys_per_node as u64;
+        Self { source: ValueSource::new(scenario), next_number }
     }
 
     /// Returns the next value, which is `bytes` long unless it comes from a file.
@@ -125,59 +125,23 @@ impl<'a> WrittenValues<'a> {
         value
     }
 
-    /// Tracks a put, or a delete if `value` is `None`.
-    pub(crate) fn record(&mut self, writer: NodeId, key: &Key, value: Option<&Value>) {
-        if let Some(repeats) = &mut self.repeats {
-            repeats.record(writer, key, value);
-        }
-    }
+    /// Describes the values file in a finished run's result, and warns if the file was too small.
+    pub(crate) fn report(&self, scenario: &Scenario, run: &mut VariantResult, recording: &Recording) {
+        let ValueSource::File(file) = self.source else { return };
+        let Some(workload) = &mut run.workload else { return };
+        workload.value_file = Some(file.stats());
 
-    /// Returns a warning with the peak number of duplicate values in the state, if there ever were any.
-    pub(crate) fn problem(&self) -> Option<Problem> {
-        let DuplicateTracker { peak_repeats: repeats, peak_values: values, .. } = *self.repeats.as_ref()?;
-        (repeats > 0).then_some(Problem::RepeatedValues { repeats: repeats as u64, values: values as u64 })
+        if let Some(sample) = Sample::new(file.cycle(), self.next_number as usize)
+            && let Some(problem) = sample.problem(scenario, run, recording)
+        {
+            run.verdict.add(problem);
+        }
     }
 }
 
 /// The index of a node's first initial value, or `None` if it starts without keys.
 pub(crate) fn first_number(scenario: &Scenario, node: NodeId) -> Option<u64> {
     Some(scenario.owner_index(node)? as u64 * scenario.cluster.keys_per_node as u64)
-}
-
-/// Counts duplicate values in the cluster's state.
-#[derive(Default)]
-struct DuplicateTracker {
-    /// The current value of each `(owner, key)`. Shared keys have no owner.
-    state: BTreeMap<(Option<NodeId>, Key), Value>,
-    /// The number of keys that have each value.
-    copies: BTreeMap<Value, usize>,
-    peak_repeats: usize,
-    /// The number of keys at that peak.
-    peak_values: usize,
-}
-
-impl DuplicateTracker {
-    fn record(&mut self, writer: NodeId, key: &Key, value: Option<&Value>) {
-        let state_key = ((!is_multi_writer(key)).then_some(writer), Arc::clone(key));
-        if let Some(replaced) = self.state.remove(&state_key) {
-            let copies = self.copies.get_mut(&replaced).expect("each value of the state is counted");
-            *copies -= 1;
-            if *copies == 0 {
-                self.copies.remove(&replaced);
-            }
-        }
-
-        if let Some(value) = value {
-            self.state.insert(state_key, Arc::clone(value));
-            *self.copies.entry(Arc::clone(value)).or_default() += 1;
-        }
-
-        let repeats = self.state.len() - self.copies.len();
-        if repeats > self.peak_repeats {
-            self.peak_repeats = repeats;
-            self.peak_values = self.state.len();
-        }
-    }
 }
 
 #[cfg(test)]
@@ -197,19 +161,5 @@ mod tests {
                 assert_eq!(taken.len(), values.len());
             }
         }
-    }
-
-    #[test]
-    fn overwritten_values_are_not_counted_as_duplicates() {
-        let [one, two]: [Value; 2] = [[1].into(), [2].into()];
-        let mut repeats = DuplicateTracker::default();
-        repeats.record(NodeId(0), &key(0), Some(&one));
-        repeats.record(NodeId(0), &key(0), Some(&two));
-        repeats.record(NodeId(1), &key(0), Some(&one));
-        repeats.record(NodeId(0), &key(0), None);
-        repeats.record(NodeId(1), &key(1), Some(&two));
-        assert_eq!(repeats.peak_repeats, 0);
-        repeats.record(NodeId(2), &key(0), Some(&two));
-        assert_eq!((repeats.peak_repeats, repeats.peak_values), (1, 3));
     }
 }

@@ -4,7 +4,7 @@ use std::{cell::Cell, rc::Rc, time::Duration};
 
 use rumormill_harness::{BootedCluster, LiveStatus, Phase, Progress, Stall};
 use rumormill_metrics::{
-    Histograms, MetricGroup, Recording, UnsupportedMetric, VariantResult, VerdictStatus,
+    AnomalyKind, Histograms, MetricGroup, Recording, UnsupportedMetric, VariantResult, VerdictStatus,
 };
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
@@ -388,6 +388,8 @@ fn an_interrupted_run_ends_immediately_and_keeps_its_data() {
         assert!(clock.get() - since <= Duration::from_millis(200), "{phase}: {:?}", clock.get() - since);
         assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
         assert_eq!(variant.verdict.reasons[0].code, "interrupted");
+        assert_eq!(variant.convergence.undelivered_writes, 0);
+        assert!(variant.anomalies.iter().all(|anomaly| anomaly.kind != AnomalyKind::MissingWrite));
 
         assert!((variant.measured_seconds - seconds).abs() <= 1.2, "{phase}: {}", variant.measured_seconds);
         let writes = variant.convergence.writes as f64;
@@ -397,6 +399,20 @@ fn an_interrupted_run_ends_immediately_and_keeps_its_data() {
         assert!(if seconds > 0.0 { (rate - 38.0).abs() < 6.0 } else { rate == 0.0 }, "{phase}: {rate}");
         assert_eq!(variant.faults.len(), usize::from(seconds > 0.0));
     }
+}
+
+#[test]
+fn an_interrupted_run_drains_its_writes_without_diluting_the_rates() {
+    let mut scenario = scenario("warm", "");
+    scenario.workload.writes_per_second = 200.0;
+    let mut seen = Seen { interrupt: Some((Phase::Measure, 3)), ..Seen::default() };
+    let variant = run_with(&scenario, FakeCluster::new(10), &mut seen);
+    assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
+    assert_eq!(variant.convergence.undelivered_writes, 0);
+
+    let throughput = variant.throughput.expect("the run has writes");
+    assert_eq!(throughput.deliveries, 9 * variant.convergence.writes);
+    assert!((throughput.offered_per_second - 200.0).abs() < 8.0, "{throughput:?}");
 }
 
 /// Interrupts the run at this cluster time.

@@ -1,9 +1,12 @@
 //! Checks the nodes' final state for divergence and lost keys.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use rumormill_net::{StateHashes, StateReport};
-use rumormill_protocol::Time;
+use rumormill_protocol::{Event, NodeId, NodeKind, Time};
 
 use super::{ConsistencyResult, NotChecked};
 use crate::{
@@ -11,14 +14,16 @@ use crate::{
     truth::GroundTruth,
 };
 
-/// How long after the last write or fault a missing write may still be in flight.
-pub(super) const QUIET_TIME: Duration = Duration::from_secs(60);
+/// Even in a fast cluster, backoff and repair timers can hold up a write for this long.
+const QUIET_TIME_MIN: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(crate) struct ConsistencyCollector {
     /// The time of the last write, join or leave, or of the last start or end of a fault.
     changed_at: Option<Time>,
     result: ConsistencyResult,
+    /// The nodes that received a value with a wrong checksum.
+    corrupted: BTreeSet<NodeId>,
 }
 
 impl Collector for ConsistencyCollector {
@@ -33,11 +38,22 @@ impl Collector for ConsistencyCollector {
             | Observation::FaultBegan(_)
             | Observation::FaultEnded(_) => self.changed_at = self.changed_at.max(Some(at)),
             Observation::FinalState(report) => self.result = self.validate(at, report, truth),
+            Observation::Reported { node, event: Event::Corrupted(_) } => {
+                self.corrupted.insert(*node);
+            }
             _ => {}
         }
     }
 
-    fn finish(&self, _: &End<'_>, _: &mut Details) -> ConsistencyResult {
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> ConsistencyResult {
+        // A library's values are checked as they arrive, so it doesn't matter how the run ended.
+        if end.capabilities.reports_checksums || !self.corrupted.is_empty() {
+            return ConsistencyResult { diverged: Some(self.corrupted.len() as u64), ..Default::default() };
+        }
+        if end.scenario.node.kind == NodeKind::Library {
+            return ConsistencyResult { not_checked: Some(NotChecked::NoChecksums), ..Default::default() };
+        }
+
         self.result
     }
 }
@@ -59,14 +75,25 @@ impl ConsistencyCollector {
         }
     }
 
-    /// Whether [`QUIET_TIME`] has passed since the last write or fault.
+    /// Whether writes are missing, and only more quiet time is needed to compare the nodes.
+    pub(crate) fn may_still_converge(&self, at: Time, report: &StateReport, truth: &GroundTruth) -> bool {
+        not_checked_reason(report, truth).is_none()
+            && are_writes_missing(report, truth)
+            && !is_impaired(truth)
+            && !self.is_quiet(at, truth)
+    }
+
+    /// Whether the cluster has been idle for so long that missing writes are no longer in flight.
     fn is_quiet(&self, at: Time, truth: &GroundTruth) -> bool {
+        !is_impaired(truth) && self.idle_time(at, truth) >= truth.deliveries.gap_max().max(QUIET_TIME_MIN)
+    }
+
+    /// The time since the last write, delivery, membership change or fault.
+    pub(crate) fn idle_time(&self, at: Time, truth: &GroundTruth) -> Duration {
         let requested_at = truth.writes.pending().map(|request| request.at).max();
         // Initial writes precede the measured phase.
         let changed_at = self.changed_at.max(requested_at).unwrap_or(truth.measured.start);
-        let has_active_fault =
-            truth.faults.all().iter().any(|fault| fault.is_active() && fault.impairs_nodes());
-        !has_active_fault && at >= changed_at + QUIET_TIME
+        at.since(changed_at.max(truth.deliveries.last_at))
     }
 }
 
@@ -86,6 +113,13 @@ fn not_checked_reason(report: &StateReport, truth: &GroundTruth) -> Option<NotCh
     let is_disconnected =
         active.any(|fault| fault.planned.kind.is_partition() || fault.planned.kind.suspends_nodes());
     is_disconnected.then_some(NotChecked::FaultActive)
+}
+
+/// Whether a fault or the network can explain why writes don't arrive.
+fn is_impaired(truth: &GroundTruth) -> bool {
+    // Congestion collapse acts like a partition, in which live nodes consider each other dead.
+    let has_collapsed = truth.deliveries.has_slow_links && truth.false_positives.active_pairs() > 0;
+    has_collapsed || truth.faults.all().iter().any(|fault| fault.is_active() && fault.impairs_nodes())
 }
 
 fn are_writes_missing(report: &StateReport, truth: &GroundTruth) -> bool {

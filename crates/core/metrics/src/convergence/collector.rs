@@ -84,6 +84,11 @@ impl Collector for ConvergenceCollector {
         let mut totals = self.totals.clone();
         writes.for_each(&receivers, |reach| totals.add(reach, reach.was_missing(), end.at, end.truth));
 
+        // An interrupted run can't tell whether its open writes would have arrived, so only finished writes can
+        // be missing. Open ones still contribute lower bounds, because omitting them would flatter the latency.
+        if end.is_interrupted {
+            totals.missing.clone_from(&self.totals.missing);
+        }
         details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
         details.anomalies.extend(totals.slowest.map(|slowest| slowest.anomaly));
         details.anomalies.extend(disappeared.anomaly(measured.start, writes));
@@ -102,6 +107,13 @@ impl Collector for ConvergenceCollector {
                 .then(|| disappeared.count_of_healthy()),
             ..totals.spread.into_report(&mut details.histograms)
         };
+        if end.is_interrupted {
+            convergence.undelivered_writes = self.totals.undelivered_writes;
+            convergence.unissued_writes -= writes.pending().count() as u64;
+            convergence.missed_by_new_nodes = None;
+            convergence.reliability = None;
+            convergence.min_reliability = None;
+        }
         end.traffic.add_messages(&mut convergence.over_time);
         convergence
     }

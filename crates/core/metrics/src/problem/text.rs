@@ -8,7 +8,7 @@ use rumormill_protocol::{
     text::list,
     units::{bytes, bytes_per_second, count, duration_us, percent, seconds},
 };
-use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
+use rumormill_scenario::{AUTO_QUIC_NODES_MAX, TYPICAL_CPU_PER_PACKET};
 
 use super::{
     Direction, LongestStall, MissingEvents, NoLeaderReason, Problem, PropagatedEvent, Remedy, Severity,
@@ -103,14 +103,19 @@ impl fmt::Display for Problem {
                  duration. Use --value-size to make initial and written values the same size. With deletes \
                  or hot keys, increase phases.warm_up.",
                 if to_bytes < from_bytes { "shrank" } else { "grew" }, bytes(*from_bytes), bytes(*to_bytes)),
+            Self::Drift(Drift::Churn { change }) => write!(out,
+                "Per-node bandwidth {} by {} between the two halves of the measured phase, so it depends on \
+                 the duration. Churn starts after the warm-up, and departed nodes accumulate until they \
+                 expire. Use a longer --duration, with equal join and leave rates.",
+                if *change < 0.0 { "shrank" } else { "grew" }, percent(change.abs())),
             Self::Drift(Drift::Bandwidth { change }) => write!(out,
                 "Bandwidth {} by {} between the two halves of the measured phase, so it depends on the \
                  duration. Increase phases.warm_up, unless the cause is overload or writes at fixed times.",
                 if *change < 0.0 { "shrank" } else { "grew" }, percent(change.abs())),
-            Self::RepeatedValues { repeats, values } => write!(out,
-                "Up to {} of {} values in the state were duplicates, which can overstate the gain from \
-                 compression. Pass --values a file with a distinct value for every key and write.",
-                count(*repeats), count(*values)),
+            Self::RepeatedValues { distinct, needed } => write!(out,
+                "The run reused too few distinct values ({}), so its bandwidth may be off by 10% or more. \
+                 Pass --values at least {} distinct records, unless your real data repeats this often.",
+                count(*distinct), count(*needed)),
             Self::ReplacedValues => write!(out,
                 "These nodes can't store the configured values, so each byte was replaced with a letter or \
                  digit. Such text has 25% less entropy than random bytes. Use --values json or a text \
@@ -189,11 +194,10 @@ impl fmt::Display for Problem {
                  cluster.cpu_per_packet={}us to simulate this.",
                 count(*packets_per_second as u64), duration_us(micros(TYPICAL_CPU_PER_PACKET)),
                 percent(*core_fraction), micros(TYPICAL_CPU_PER_PACKET)),
-            Self::NoCongestionControl { limit_bytes_per_second, sent_bytes_per_second } => write!(out,
-                "This simulation has no congestion control, so its latencies may be far too low. At this \
-                 loss and latency, a QUIC connection carries about {}, and a node sent {}. Use --fidelity \
-                 quic.",
-                bytes_per_second(*limit_bytes_per_second), bytes_per_second(*sent_bytes_per_second)),
+            Self::NoCongestionControl => write!(out,
+                "Message fidelity has no congestion control, so real nodes may be much slower in this \
+                 scenario. Use --fidelity quic, which takes longer and is only chosen automatically for up \
+                 to {AUTO_QUIC_NODES_MAX} nodes."),
             Self::OversizedDatagrams { datagrams } => write!(out,
                 "{} datagrams exceeded UDP's limit of 65,507 B and were dropped, as they would be on a real \
                  network. Send smaller datagrams or use TCP.",

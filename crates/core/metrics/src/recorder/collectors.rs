@@ -31,7 +31,7 @@ pub(super) struct Collectors {
     conflicts: ConflictsCollector,
     churn: ChurnCollector,
     membership: MembershipCollector,
-    consistency: ConsistencyCollector,
+    pub(super) consistency: ConsistencyCollector,
     queues: QueuesCollector,
     pub(super) recovery: RecoveryCollector,
     pub(super) detection: DetectionCollector,

@@ -37,7 +37,7 @@ impl Recorder<'_> {
             Event::Alive(member) => self.record_alive(at, Pair { observer: node, member }),
             Event::Left(member) => self.retract_alarms(at, Pair { observer: node, member }),
             // These do not show that a node has caught up, or that a fault has healed.
-            Event::Ignored(_) | Event::Dropped(_) => return,
+            Event::Ignored(_) | Event::Dropped(_) | Event::Corrupted(_) => return,
             // These change no ground truth.
             Event::LeaderChosen { .. } | Event::LeaderLost => {
                 self.leader_events.insert(node, TimedEvent { at, node, event, delivery });
@@ -75,6 +75,7 @@ impl Recorder<'_> {
         }
 
         let progress = self.truth.writes.record_applied(dot, arrival);
+        self.truth.deliveries.record(arrival.at, progress.scheduled_at);
         self.recent.record_arrival(arrival.at, progress, &self.truth);
         self.observe(arrival.at, Observation::Applied { node, dot });
         if !has_earlier {

@@ -88,6 +88,11 @@ impl Recorder<'_> {
         consistency::nodes_differ(report, &self.truth)
     }
 
+    /// Whether writes are missing, and waiting would show if they are late or the nodes have diverged.
+    pub fn may_still_converge(&self, now: Time, report: &StateReport) -> bool {
+        self.collectors.consistency.may_still_converge(now, report, &self.truth)
+    }
+
     /// Records the final keys and values of all live nodes. Call it after the last event.
     pub fn record_final_state(&mut self, at: Time, report: &StateReport) {
         self.observe(at, Observation::FinalState(report));

@@ -77,6 +77,7 @@ impl<'a> Recorder<'a> {
         let capabilities = &scenario.node.capabilities;
         let end = End {
             at: outcome.snapshot.at,
+            is_interrupted: outcome.is_interrupted,
             scenario,
             capabilities: &outcome.capabilities,
             truth: &self.truth,

@@ -92,7 +92,7 @@ impl Collector for ThroughputCollector {
         // Outstanding writes also pile up during faults, and while a high-latency pipeline fills. Neither is
         // a backlog.
         let is_comparable = end.scenario.plan.faults.iter().all(|fault| fault.kind == FaultKind::Crash)
-            && end.at >= measured.end;
+            && !end.is_interrupted;
         let is_slower_or_lossy = backlog.is_rising() || arrived_fraction < ARRIVED_FRACTION_MIN;
         let falls_behind = is_comparable
             && is_slower_or_lossy

@@ -89,7 +89,12 @@ impl Meter {
         }
     }
 
-    /// The traffic of the phase. An interrupted phase ends with `last`, the last snapshot of the run.
+    /// Ends the phase in the middle of a part.
+    pub(crate) fn end_early(&mut self, reading: TimedSnapshot) {
+        self.after = Some(reading);
+    }
+
+    /// The traffic of the phase. An unfinished phase ends with `last`, the last snapshot of the run.
     pub(crate) fn finish<'a>(
         mut self,
         scenario: &'a Scenario,

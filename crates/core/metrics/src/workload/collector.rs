@@ -81,6 +81,7 @@ impl Collector for WorkloadCollector {
         let changed_bytes = self.changed_bytes + self.changed_keys.values().sum::<usize>();
         Some(WorkloadResult {
             values: end.scenario.values.name().to_owned(),
+            value_file: None,
             writers: (writers < end.scenario.cluster.nodes).then_some(writers as u64),
             state_bytes_per_node: state_bytes,
             writes_per_node_per_second: writes as f64 / node_seconds,

@@ -14,7 +14,7 @@ pub(crate) fn write(variant: &VariantResult, raw_data: &RawData) -> Option<Strin
 
     let name = field(&variant.name);
     for (node, traffic) in raw_data.nodes.iter().enumerate() {
-        let NodeTraffic { zone, up_seconds, sent_wire_bytes, received_wire_bytes } = traffic;
+        let NodeTraffic { zone, up_seconds, sent_wire_bytes, received_wire_bytes, .. } = traffic;
         let zone = zone.as_deref().map(field).unwrap_or_default();
         rows += &format!(
             "{name},{node},{zone},{},{sent_wire_bytes},{received_wire_bytes}\n",

@@ -34,7 +34,8 @@ pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
     let Some(nodes) = range(clusters.iter().map(|cluster| cluster.nodes as f64), short_number) else {
         return Vec::new();
     };
-    let kinds = distinct(clusters.iter().map(|cluster| kind_of_nodes(cluster)));
+    let fidelities = distinct(clusters.iter().filter_map(|cluster| cluster.fidelity.clone())).join(" or ");
+    let kinds = distinct(clusters.iter().map(|cluster| kind_of_nodes(cluster, &fidelities)));
     let programs = distinct(clusters.iter().filter_map(|cluster| cluster.program.clone()));
     let models = distinct(clusters.iter().filter_map(|cluster| cluster.model_of.clone()));
 
@@ -42,6 +43,7 @@ pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
         Fact::new("cluster", format!("{nodes} {}", kinds.join("; "))),
         Fact::new("network", network(clusters)),
         Fact::new("workload", workload(clusters)),
+        Fact::new("values", value_files(clusters)),
         Fact::new("events", faults(clusters)),
         Fact::new("settings", common_settings(clusters.iter().map(|cluster| &cluster.settings))),
         Fact::new("program", programs.join(", ")),
@@ -69,9 +71,9 @@ fn is_real_time(cluster: &Cluster) -> bool {
     !cluster.backend.has_virtual_time() && cluster.clock != Some(Clock::Stepped)
 }
 
-fn kind_of_nodes(cluster: &Cluster) -> String {
+fn kind_of_nodes(cluster: &Cluster, fidelities: &str) -> String {
     if cluster.backend.has_virtual_time() {
-        let fidelity = cluster.fidelity.as_ref().map(|name| format!(", {name} fidelity")).unwrap_or_default();
+        let fidelity = if fidelities.is_empty() { String::new() } else { format!(", {fidelities} fidelity") };
         return format!("simulated nodes{fidelity} (bytes and latency modeled)");
     }
 
@@ -150,6 +152,16 @@ fn workload(clusters: &[&Cluster]) -> String {
     let state = nonzero_range(workloads.map(|workload| workload.state_bytes_per_node.unwrap_or(0.0)), bytes);
     parts.extend(state.map(|size| size + " of state per node"));
     parts.join(", ")
+}
+
+fn value_files(clusters: &[&Cluster]) -> String {
+    let files = clusters.iter().filter_map(|cluster| cluster.workload.value_file);
+    let descriptions = files.map(|file| {
+        let count = units::count(file.count);
+        let size = bytes(file.mean_bytes);
+        format!("{count} read, mean size {size}, compression ratio {:.1}× (zstd)", file.compression_ratio)
+    });
+    distinct(descriptions).join("; ")
 }
 
 fn faults(clusters: &[&Cluster]) -> String {

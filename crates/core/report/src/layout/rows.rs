@@ -1,6 +1,6 @@
 //! The table of a comparison or a sweep, with one line per row.
 
-use rumormill_metrics::{Level, Metric, bandwidth::WIRE};
+use rumormill_metrics::{Level, Metric, NotChecked, bandwidth::WIRE};
 use rumormill_protocol::units;
 
 use super::{
@@ -8,7 +8,10 @@ use super::{
     extras::{cell, extras, named},
     with_warning_markers,
 };
-use crate::summary::{Parameter, Point, Status, Summary, Warning};
+use crate::{
+    format::distinct,
+    summary::{Cluster, Parameter, Point, Row, Status, Summary, Warning},
+};
 
 const MAIN_COLUMNS: [(&str, [&str; 2]); 4] = [
     ("bandwidth", ["bandwidth", "per node"]),
@@ -35,12 +38,44 @@ impl Table {
         table.end_key_columns();
         table
     }
+
+    /// Appends each row's simulation fidelity, unless all rows agree or a sweep parameter already shows it.
+    pub fn fidelity_column<'a>(&mut self, rows: impl Iterator<Item = Option<&'a Cluster>>) {
+        let cells: Vec<_> = rows.map(|cluster| cluster?.fidelity.clone()).collect();
+        if distinct(cells.iter().flatten()).len() > 1 && self.headings().all(|heading| heading != "fidelity")
+        {
+            self.column(["", "fidelity"], cells);
+        }
+    }
+
+    /// Marks the rows that may look cheap because they did less work: those without the state that other rows
+    /// carry, and libraries whose deliveries weren't checked.
+    pub fn caveat_columns<'a>(
+        &mut self,
+        rows: impl Iterator<Item = (Option<&'a Cluster>, Option<NotChecked>)>,
+    ) {
+        let mut states = Vec::new();
+        let mut checks = Vec::new();
+        for (cluster, not_checked) in rows {
+            states.push(cluster.map(|cluster| cluster.workload.state_bytes_per_node));
+            let has_writes = cluster.is_some_and(|cluster| cluster.workload.writes_per_second > 0.0);
+            let is_unchecked = has_writes && not_checked == Some(NotChecked::NoChecksums);
+            checks.push(is_unchecked.then(|| "not checked".to_owned()));
+        }
+
+        if states.iter().flatten().any(Option::is_some) && states.iter().flatten().any(Option::is_none) {
+            let cells = states.into_iter().map(|state| Some(state?.map_or("none".to_owned(), units::bytes)));
+            self.column(["state", "per node"], cells);
+        }
+        self.column(["received", "values"], checks);
+    }
 }
 
 pub(super) fn table(summary: &Summary) -> Table {
     let rows = &summary.rows;
     let variants: Vec<_> = rows.iter().map(|row| (&row.point, row.variant.as_str())).collect();
     let mut table = Table::with_variants(&variants, &summary.warnings);
+    table.fidelity_column(rows.iter().map(Row::cluster));
 
     let thresholds = summary.parsed_thresholds();
     let mut columns: Vec<(Metric, [&str; 2])> = if summary.is_epidemic() {
@@ -61,6 +96,7 @@ pub(super) fn table(summary: &Summary) -> Table {
             table.column(["", "relative"], rows.iter().map(|row| row.relative.map(ratio)));
         }
     }
+    table.caveat_columns(rows.iter().map(|row| (row.cluster(), row.not_checked)));
     if rows.iter().any(|row| row.status >= Status::Fail) {
         table.column(["", "status"], rows.iter().map(|row| Some(row.status.to_string())));
     }

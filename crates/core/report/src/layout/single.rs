@@ -80,6 +80,10 @@ fn consistency(row: &Row) -> Option<String> {
     let scope = if counts[0].is_some() { " in every run" } else { "" };
     Some(match (row.not_checked, counts[0]) {
         (Some(reason), _) => format!("not checked{scope}: {reason}"),
+        // Checksums vouch for each delivery, but don't show which keys a library's nodes end up with.
+        (None, Some(count)) if !count.is_lower_bound && counts[1].is_none() => {
+            "all received values match their checksums".to_owned()
+        }
         (None, Some(count)) if !count.is_lower_bound => "all replicas equal".to_owned(),
         (None, _) => format!("not checked{scope}"),
     })

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{EpidemicResult, Measurement, VariantResult};
+use rumormill_metrics::{EpidemicResult, Measurement, ValueFileStats, VariantResult};
 use rumormill_scenario::{BackendKind, Clock, Rate};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
@@ -101,6 +101,9 @@ pub struct Workload {
     pub writers: Option<u64>,
     /// The kind of values written: `json`, `random` or `file`.
     pub values: String,
+    /// What `--values` read. Absent for generated values.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value_file: Option<ValueFileStats>,
     /// The mean size of a written value.
     pub write_bytes: Option<f64>,
     /// The mean size of all values that a node owns.
@@ -183,6 +186,7 @@ impl Cluster {
                 writes_per_second: run.throughput.map_or(0.0, |throughput| throughput.offered_per_second),
                 writers: workload.writers,
                 values: workload.values,
+                value_file: workload.value_file,
                 write_bytes: workload.write_bytes,
                 state_bytes_per_node: workload.state_bytes_per_node,
             },

@@ -72,6 +72,7 @@ fn raw_data(variant: &mut VariantResult, samples: usize) -> RawData {
         up_seconds: 30.0,
         sent_wire_bytes: 9_000,
         received_wire_bytes: 8_000,
+        delta_messages: 0,
     }];
     raw_data
 }

@@ -1,7 +1,8 @@
 //! Which metrics the terminal shows for synthetic runs, and how it marks them.
 
 use rumormill_metrics::{
-    Conflicts, Difference, FailureTimes, FaultReport, FleetResult, Staleness, Throughput, VariantResult,
+    Conflicts, Difference, FailureTimes, FaultReport, FleetResult, NotChecked, Staleness, Throughput,
+    VariantResult,
 };
 use rumormill_report::{Detail, summary::Point};
 use rumormill_scenario::FaultKind;
@@ -45,6 +46,32 @@ fn extra_columns_appear_by_fixed_rules() {
     }
 
     assert_eq!(extras(&|variant| variant.bandwidth.cross_zone_cost_per_month = Some(12.5)), "12.50");
+}
+
+#[test]
+fn rows_without_the_state_of_the_others_are_marked() {
+    let stateful = |name| {
+        run(name, 1.0).with(|variant| {
+            variant.workload.as_mut().expect("a workload").state_bytes_per_node = Some(100_000.0);
+        })
+    };
+
+    let mixed = summary(&[stateful("delta"), run("other", 1.0)]);
+    assert_eq!(row(&mixed, "delta")[2..], ["100 kB"]);
+    assert_eq!(row(&mixed, "other")[2..], ["none"]);
+    assert_eq!(row(&summary(&[stateful("delta"), stateful("other")]), "other").len(), 2);
+}
+
+#[test]
+fn a_library_without_checksums_is_marked() {
+    let unchecked = run("other", 1.0).with(|variant| {
+        variant.throughput = Some(Throughput { offered_per_second: 1.0, ..Throughput::default() });
+        variant.consistency.not_checked = Some(NotChecked::NoChecksums);
+    });
+
+    let text = summary(&[run("delta", 1.0), unchecked]);
+    assert_eq!(row(&text, "delta")[2..], ["–"]);
+    assert_eq!(row(&text, "other")[2..], ["not checked"]);
 }
 
 #[test]

@@ -67,8 +67,17 @@ fn nodes_that_ignore_a_restarted_writer_have_diverged_although_they_agree() {
 #[test]
 fn missing_write_is_reported_only_after_a_minute() {
     let after = |cool_down| consistency(Bug::IgnoresRestartedWriter, &[RESTART, cool_down]);
-    assert_eq!(after("phases.cool_down=49s"), not_checked(NotChecked::WritesMissing));
-    assert_eq!(after("phases.cool_down=51s"), found(6, 0));
+    assert_eq!(after("phases.cool_down=29s"), not_checked(NotChecked::WritesMissing));
+    // This one is extended until the minute is over.
+    assert_eq!(after("phases.cool_down=30s"), found(6, 0));
+}
+
+#[test]
+fn divergence_is_found_in_a_slow_protocol() {
+    let settings = [RESTART, "node.heartbeat_interval=10s"];
+    for result in consistency(Bug::IgnoresRestartedWriter, &settings) {
+        assert!(result.diverged > Some(0), "{result:?}");
+    }
 }
 
 #[test]

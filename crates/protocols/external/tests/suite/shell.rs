@@ -5,7 +5,7 @@ use std::sync::Arc;
 use expect_test::expect;
 use rumormill_explain::{Subject, explain};
 use rumormill_harness::{Error, Experiment, Interrupted, NoProgress, Registry};
-use rumormill_metrics::{AnomalyKind, Metric, MetricGroup, UnsupportedMetric, VariantResult};
+use rumormill_metrics::{AnomalyKind, Metric, MetricGroup, NotChecked, UnsupportedMetric, VariantResult};
 use rumormill_protocol::UnreportedData;
 
 /// Simulates three nodes of a library for 10 s, with one write.
@@ -68,6 +68,12 @@ fn packets_arrive_and_are_counted() {
     let bytes = variant.bandwidth.wire_bytes_per_node_per_second.mean;
     assert!((bytes / expected - 1.0).abs() < 0.11, "{bytes} instead of {expected}");
     assert_eq!(variant.model_of.as_deref(), Some(ONE_PER_SECOND));
+}
+
+#[test]
+fn settings_of_a_library_are_not_reported_as_unused() {
+    let warnings = simulate(ONE_PER_SECOND).expect("the run succeeds").verdict.warnings;
+    assert!(warnings.iter().all(|warning| warning.code != "settings-without-effect"), "{warnings:?}");
 }
 
 /// The first fragment of a 1,800-byte datagram fills a 1,500-byte packet (RFC 791, RFC 8200).
@@ -220,6 +226,41 @@ fn an_anomaly_that_does_not_reproduce_is_not_explained() {
         cannot reproduce the anomaly "write 1 from n0 disappeared from n2"
         hint: rerun the scenario and explain the new result"#]]
     .assert_eq(&problem);
+}
+
+/// A library that prints these comma-separated lines after the write. `$crc` is the value's checksum, taken
+/// from a gzip trailer so that it doesn't depend on our own implementation.
+fn delivering(lines: &str) -> String {
+    let script = r#"
+        while read -r what time count key value; do
+            case $what in
+                put) crc=$(echo "$value" | base64 -d | gzip | tail -c 8 | od -An -N4 -tu4) ;;
+                run) [ -z "$crc" ] || echo "LINES" | tr , "\n"; crc=; echo "at $time" ;;
+            esac
+        done"#;
+    format!("sh -c {}", quoted(&script.replace("LINES", lines)))
+}
+
+#[test]
+fn nodes_that_receive_a_wrong_value_have_diverged() {
+    for (lines, diverged) in [
+        ("received 1 0 1 $crc,applied 2 0 1 $crc", Some(0)),
+        ("received 1 0 1 0,applied 2 0 1 0", Some(2)),
+        // Node 2 never gets the write, which neither is a mismatch nor hides one.
+        ("received 1 0 1 $crc", Some(0)),
+        ("received 1 0 1 0,received 1 0 1 7,received 1 0 1 $crc", Some(1)),
+        // Nobody issued this write.
+        ("received 1 0 1001 $crc", Some(1)),
+        // Only `applied` may omit the checksum without making the run unchecked.
+        ("applied 1 0 1 $crc,applied 2 0 1", Some(0)),
+        ("received 1 0 1 $crc,received 2 0 1", None),
+        ("received 1 0 1 0,received 2 0 1", Some(1)),
+        ("applied 1 0 1,applied 2 0 1", None),
+    ] {
+        let consistency = simulate(&delivering(lines)).expect("the run succeeds").consistency;
+        assert_eq!(consistency.diverged, diverged, "{lines}");
+        assert_eq!(consistency.not_checked, diverged.is_none().then_some(NotChecked::NoChecksums), "{lines}");
+    }
 }
 
 /// Quotes `text` as a single shell word.

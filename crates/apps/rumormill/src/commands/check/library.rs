@@ -101,6 +101,10 @@ fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<Ch
             run.convergence.undelivered_writes == 0,
             "a write reaches all nodes (`received` or `applied`)",
         ));
+        steps.push(match run.consistency.diverged {
+            Some(nodes) => CheckStep::new(nodes == 0, "received values match the written ones (CRC-32)"),
+            None => CheckStep::new(true, "received values are not checked, because they have no checksum"),
+        });
     }
 
     if !run.lacks(UnreportedData::Deaths) {

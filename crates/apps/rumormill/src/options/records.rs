@@ -1,0 +1,223 @@
+//! Splits the text of a `--values` file into records.
+
+use std::fmt;
+
+use rumormill_protocol::Value;
+use rumormill_scenario::ValueFile;
+use serde::{
+    Deserializer as _,
+    de::{self, MapAccess, SeqAccess, Visitor},
+};
+use serde_json::{Deserializer, value::RawValue};
+
+use super::value_file::ValuesError;
+
+/// How deep to search for the array of records. Each level parses its part of the document again.
+const DEPTH_MAX: usize = 8;
+
+/// The fraction of a document's array bytes that one array needs to be the obvious choice.
+const OBVIOUS_FRACTION: f64 = 0.9;
+
+/// Returns the records of a JSON document or stream, or else the lines.
+pub(super) fn split(text: &str) -> Result<Vec<Value>, ValuesError> {
+    let stream = Deserializer::from_str(text).into_iter::<&RawValue>().take(ValueFile::COUNT_MAX + 1);
+    let documents: Vec<&str> = match stream.map(|document| document.map(RawValue::get)).collect() {
+        Ok(documents) => documents,
+        Err(error) if starts_like_json(text) => return Err(ValuesError::InvalidJson(error)),
+        Err(_) if is_nested(text) => return Err(ValuesError::NestedText),
+        Err(_) => Vec::new(),
+    };
+
+    // Text such as `12 34` is a valid JSON stream too, but its records are still lines.
+    let is_json = documents.iter().any(|document| document.contains('\n'))
+        || documents.iter().all(|document| document.starts_with(['{', '[']));
+    match documents[..] {
+        [document] if is_json => split_document(&compact(document)),
+        [first, ..] if is_json && documents.len() != lines(text).count() => {
+            if first.starts_with('[') {
+                return Err(ValuesError::SeveralArrays);
+            }
+            Ok(documents.iter().map(|document| compact(document).as_bytes().into()).collect())
+        }
+        _ => Ok(lines(text).map(|line| line.as_bytes().into()).collect()),
+    }
+}
+
+fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.split(['\n', '\r']).filter(|line| !line.trim().is_empty()).take(ValueFile::COUNT_MAX + 1)
+}
+
+/// Distinguishes broken JSON from log lines such as `[INFO] ready` and `[  0.25] boot`.
+fn starts_like_json(text: &str) -> bool {
+    let text = text.trim_start();
+    let rest = text.trim_start_matches(['{', '[', ' ', '\t']);
+    rest.len() < text.len() && rest.starts_with(['"', '\r', '\n'])
+}
+
+/// Whether most lines are indented below the first, as in YAML and XML.
+fn is_nested(text: &str) -> bool {
+    let indented = lines(text).filter(|line| line.starts_with([' ', '\t'])).count();
+    !text.starts_with([' ', '\t']) && indented * 2 > lines(text).count()
+}
+
+/// Removes the whitespace between tokens. Reserializing would also change key order, numbers and escapes.
+fn compact(json: &str) -> String {
+    let mut compacted = String::with_capacity(json.len());
+    let mut in_string = false;
+    let mut is_escaped = false;
+    for character in json.chars() {
+        if character == '"' && !is_escaped {
+            in_string = !in_string;
+        }
+        is_escaped = character == '\\' && !is_escaped;
+        if in_string || !character.is_ascii_whitespace() {
+            compacted.push(character);
+        }
+    }
+    compacted
+}
+
+/// Returns the elements of the array that makes up most of a compact document.
+fn split_document(document: &str) -> Result<Vec<Value>, ValuesError> {
+    let mut arrays = RecordArrays::default();
+    arrays.search(document, 0)?;
+
+    let bytes = arrays.largest.len();
+    if bytes * 2 <= document.len() || (bytes as f64) < OBVIOUS_FRACTION * arrays.total_bytes as f64 {
+        return Err(ValuesError::AmbiguousJson);
+    }
+
+    let records = children(arrays.largest)?.into_iter().map(unquote);
+    Ok(records.filter(|record| !record.is_empty()).collect())
+}
+
+/// A string's content, as `jq -r` prints it, or any other JSON unchanged.
+fn unquote(json: &str) -> Value {
+    serde_json::from_str::<String>(json).as_deref().unwrap_or(json).as_bytes().into()
+}
+
+/// A document's outermost arrays that hold several objects, arrays or strings.
+#[derive(Default)]
+struct RecordArrays<'a> {
+    largest: &'a str,
+    total_bytes: usize,
+}
+
+impl<'a> RecordArrays<'a> {
+    fn search(&mut self, json: &'a str, depth: usize) -> Result<(), ValuesError> {
+        if depth > DEPTH_MAX || !json.starts_with(['{', '[']) {
+            return Ok(());
+        }
+
+        let children = children(json)?;
+        let is_wrapper = json.starts_with('{') || children.len() == 1;
+        if is_wrapper {
+            for child in children {
+                self.search(child, depth + 1)?;
+            }
+        } else if children.iter().any(|child| child.starts_with(['{', '[', '"'])) {
+            self.total_bytes += json.len();
+            if json.len() > self.largest.len() {
+                self.largest = json;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The text of each value in a valid JSON array or object.
+fn children(json: &str) -> Result<Vec<&str>, ValuesError> {
+    Deserializer::from_str(json)
+        .deserialize_any(BoundedChildren)
+        .map_err(|error| if error.is_data() { ValuesError::TooMany } else { ValuesError::InvalidJson(error) })
+}
+
+/// Stops at [`ValueFile::COUNT_MAX`], since a plain `Vec` or map would let a file allocate gigabytes.
+struct BoundedChildren;
+
+impl BoundedChildren {
+    fn collect<'a, E: de::Error>(
+        mut next: impl FnMut() -> Result<Option<&'a RawValue>, E>,
+    ) -> Result<Vec<&'a str>, E> {
+        let mut children = Vec::new();
+        while let Some(child) = next()? {
+            if children.len() == ValueFile::COUNT_MAX {
+                return Err(E::custom("too many values"));
+            }
+            children.push(child.get());
+        }
+        Ok(children)
+    }
+}
+
+impl<'a> Visitor<'a> for BoundedChildren {
+    type Value = Vec<&'a str>;
+
+    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("an array or object")
+    }
+
+    fn visit_seq<A: SeqAccess<'a>>(self, mut array: A) -> Result<Self::Value, A::Error> {
+        Self::collect(|| array.next_element())
+    }
+
+    fn visit_map<A: MapAccess<'a>>(self, mut object: A) -> Result<Self::Value, A::Error> {
+        Self::collect(|| Ok(object.next_entry()?.map(|(de::IgnoredAny, value)| value)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn records(text: &str) -> Vec<String> {
+        split(text).expect(text).iter().map(|value| String::from_utf8_lossy(value).into_owned()).collect()
+    }
+
+    #[test]
+    fn json_records_keep_their_key_order_numbers_and_strings() {
+        let pretty = "{\r\n  \"z\": 1.50e3,\n  \"a\": [\"x \\\" y\\\\\", \"\\u00e9 é\"]\n}";
+        let record = r#"{"z":1.50e3,"a":["x \" y\\","\u00e9 é"]}"#;
+        for shape in [
+            "[@, @]",
+            "@\n@\n",
+            "@@",
+            r#"{"apiVersion": "v1", "items": [@, @], "metadata": {}}"#,
+            r#"{"type": "FeatureCollection", "bbox": [10, 20, 30, 40], "features": [@, @]}"#,
+            r#"{"results": [{"hits": {"hits": [@, @]}}], "errors": []}"#,
+        ] {
+            for form in [pretty, record] {
+                assert_eq!(records(&shape.replace('@', form)), [record; 2], "{shape}");
+            }
+        }
+        assert_eq!(records(r#"["a b", "", "c\n"]"#), ["a b", "c\n"]);
+    }
+
+    #[test]
+    fn lines_are_unchanged() {
+        let json = [r#"{"a": 1}"#, r#"[{"a":1},{"a":2}]"#, "12 34", "[1] 2"];
+        let text = ["[INFO] up", "[  0.25] boot", "[2026-01-01] up", r#""a","b""#, "  1 a", "12ef"];
+        for line in json.into_iter().chain(text) {
+            assert_eq!(records(&format!("{line}\r\n\n{line}")), [line; 2]);
+        }
+    }
+
+    #[test]
+    fn ambiguous_and_broken_files_are_rejected() {
+        let deep = "[".repeat(10_000) + &"]".repeat(10_000);
+        for text in [
+            r#"{"nodes": [{"id": 1}, {"id": 2}, {"id": 3}, {"id": 4}, {"id": 5}], "edges": ["a", "b"]}"#,
+            r#"{"a": {"id": 1}, "b": {"id": 2}}"#,
+            r#"{"name": "a single record", "tags": ["a", "b"]}"#,
+            "[1, 2, 3]",
+            &deep,
+        ] {
+            assert!(matches!(split(text), Err(ValuesError::AmbiguousJson)), "{text}");
+        }
+        for text in ["[\n  {\"a\": 1},", r#"[{"a":1},{"a"#, "{\"a\":1}\n{\"a\":"] {
+            assert!(matches!(split(text), Err(ValuesError::InvalidJson(_))), "{text}");
+        }
+        assert!(matches!(split("[{},{}][{},{}]"), Err(ValuesError::SeveralArrays)));
+        assert!(matches!(split("- id: 1\n  role: edge\n  port: 7000"), Err(ValuesError::NestedText)));
+    }
+}

@@ -1,0 +1,57 @@
+//! Waits for writes that are still in flight when the cool-down times out or the user interrupts the run.
+
+use std::time::{Duration, Instant};
+
+use super::{COLLECT_INTERVAL, CONSISTENCY_CHECK_INTERVAL, Run};
+use crate::stop::Abort;
+
+/// How long an interrupted run may keep the user waiting, in wall-clock time.
+const INTERRUPTED_DRAIN_MAX: Duration = Duration::from_secs(2);
+
+impl Run<'_, '_> {
+    /// Extends the cool-down until the missing writes have arrived or are evidently stuck.
+    pub(super) fn drain_writes(&mut self) -> Result<(), Abort> {
+        let duration = self.scenario.phases.cool_down + self.drain_max;
+        let end = self.measurement_schedule.measured.end + duration;
+        self.ticker.extend_phase(duration);
+
+        while self.cluster.now() < end {
+            let now = self.cluster.now();
+            if !self.recorder.has_writes_in_flight(now) {
+                let state = self.read_state()?;
+                if !self.recorder.may_still_converge(now, &state) {
+                    break;
+                }
+            }
+            self.advance((now + CONSISTENCY_CHECK_INTERVAL).min(end))?;
+        }
+        Ok(())
+    }
+
+    /// Ends the measured phase now, and briefly runs the cluster without any further writes or faults.
+    pub(super) fn drain_after_interruption(&mut self) -> Result<(), Abort> {
+        // Agents already have their next writes, which only a shutdown stops. And since the schedule no longer
+        // runs, an active fault would last longer than the scenario says.
+        if self.drain_max.is_zero()
+            || self.cluster.remote().is_some()
+            || self.recorder.has_temporary_fault()
+            || !self.ticker.progress().reports_interrupted_runs()
+        {
+            return Ok(());
+        }
+
+        self.record_events();
+        self.end_usage();
+        let snapshot = self.take_snapshot()?;
+        self.recorder.end_measured_phase_early(snapshot);
+
+        self.ticker.defer_interruption(Instant::now() + INTERRUPTED_DRAIN_MAX);
+        let end = self.cluster.now() + self.drain_max;
+        while self.cluster.now() < end && self.recorder.has_writes_in_flight(self.cluster.now()) {
+            let until = self.cluster.now() + COLLECT_INTERVAL;
+            self.ticker.advance_cluster(&mut **self.cluster, until)?;
+            self.record_events();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,190 @@
+//! Estimates whether a `--values` file is too small for a run.
+//!
+//! Reusing a value is harmless unless two copies meet in one compressed message, where the second is almost
+//! free. A few values of very different sizes also have an unreliable mean size.
+
+use std::collections::BTreeSet;
+
+use rumormill_metrics::{Problem, Recording, VariantResult};
+use rumormill_protocol::{MessageCategory, NodeKind, Value};
+use rumormill_scenario::Scenario;
+
+/// The relative error in bandwidth that deserves a warning.
+const ERROR_MAX: f64 = 0.1;
+
+/// How much data a node compresses at once.
+const PAGE_BYTES: usize = 64 * 1024;
+
+/// Roughly what a duplicate still costs: its key, its version and a back-reference.
+const DUPLICATE_BYTES: f64 = 8.0;
+
+/// Limits on the values to inspect, so that a large file doesn't delay the next step of a load test.
+const INSPECTED_VALUES_MAX: usize = 100_000;
+const INSPECTED_PAGES_MAX: usize = 32;
+
+/// How many times smaller zstd makes pages of these values. There must be at least one value.
+pub(super) fn compression_ratio<'a>(mut values: impl Iterator<Item = &'a Value>) -> f64 {
+    let mut plain_bytes = 0;
+    let mut compressed_bytes = 0;
+    for _ in 0..INSPECTED_PAGES_MAX {
+        let mut page = Vec::new();
+        while page.len() < PAGE_BYTES
+            && let Some(value) = values.next()
+        {
+            page.extend_from_slice(value);
+        }
+        plain_bytes += page.len();
+        // Like a node, keep the plain page unless compression shrinks it.
+        compressed_bytes +=
+            zstd::bulk::compress(&page, 1).map_or(page.len(), |zstd| zstd.len().min(page.len()));
+    }
+    plain_bytes as f64 / compressed_bytes as f64
+}
+
+/// The part of a file that a run used.
+pub(super) struct Sample {
+    file_count: f64,
+    /// The number of initial values and writes.
+    used: f64,
+    distinct: f64,
+    mean_bytes: f64,
+    /// The coefficient of variation of the values' sizes.
+    size_variation: f64,
+    /// The fraction of a value's compressed cost that disappears if it is a duplicate.
+    duplicate_saving: f64,
+}
+
+impl Sample {
+    /// Takes the file's values in their order of use. Returns `None` if the run repeated none.
+    pub(super) fn new<'a>(file: impl ExactSizeIterator<Item = &'a Value>, used: usize) -> Option<Self> {
+        let file_count = file.len() as f64;
+        let mut values: Vec<&Value> = file.take(used.min(INSPECTED_VALUES_MAX)).collect();
+        let sizes = values.iter().map(|value| value.len() as f64);
+        let mean_bytes = sizes.clone().sum::<f64>() / values.len() as f64;
+        let variance = sizes.map(|bytes| (bytes - mean_bytes).powi(2)).sum::<f64>() / values.len() as f64;
+
+        let mut seen = BTreeSet::new();
+        values.retain(|&value| seen.insert(value));
+        if values.len() == used {
+            return None;
+        }
+
+        let compressed_bytes = mean_bytes / compression_ratio(values.iter().copied());
+        Some(Self {
+            file_count,
+            used: used as f64,
+            distinct: values.len() as f64,
+            mean_bytes,
+            size_variation: variance.sqrt() / mean_bytes,
+            duplicate_saving: compressed_bytes / (compressed_bytes + DUPLICATE_BYTES),
+        })
+    }
+
+    /// Returns a warning if more values could change this run's bandwidth by [`ERROR_MAX`].
+    pub(super) fn problem(
+        &self,
+        scenario: &Scenario,
+        run: &VariantResult,
+        recording: &Recording,
+    ) -> Option<Problem> {
+        let page = self.page(scenario, run);
+        let batch = Message::batch(run, recording);
+        if self.compression_error(run, &page, &batch).max(self.size_error(self.file_count)) < ERROR_MAX {
+            return None;
+        }
+
+        // Ask for a round number that suits every sync strategy, with a margin so that the warning goes away.
+        let mut round_numbers = (1..9).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
+        let needed = round_numbers.find(|&count| {
+            let count = count as f64;
+            let saving = page.duplicates(count).max(batch.duplicates(count)) * self.duplicate_saving;
+            saving.max(self.size_error(count)) < ERROR_MAX / 2.0
+        })?;
+        Some(Problem::RepeatedValues { distinct: self.distinct as u64, needed })
+    }
+
+    /// A page of the full state, halfway through the measured phase.
+    fn page(&self, scenario: &Scenario, run: &VariantResult) -> Message {
+        let initial = scenario.owner_count() as f64 * scenario.cluster.keys_per_node as f64;
+        let written = (self.used - initial - run.convergence.writes as f64 / 2.0).max(0.0);
+        let keys = (initial + written.min(scenario.workload.hot_keys as f64)).max(1.0);
+
+        // Writes pick keys at random, so a value survives `n` writes with probability `exp(-n / keys)`. Ages
+        // with that distribution coincide as often as uniform ones over twice as many values. A replica
+        // lags behind each writer by a different amount, which widens that window.
+        Message {
+            values: keys.min((PAGE_BYTES as f64 / self.mean_bytes).ceil()),
+            window: (initial + written).min(2.0 * keys + writes_in_flight(run)),
+            consecutive_fraction: (-2.0 * written / keys).exp(),
+        }
+    }
+
+    /// The fraction of the true bandwidth that duplicates saved.
+    fn compression_error(&self, run: &VariantResult, page: &Message, batch: &Message) -> f64 {
+        // The messages of libraries and programs are opaque, so assume the worst.
+        if NodeKind::from_name(&run.protocol) != NodeKind::Protocol {
+            return page.duplicates(self.distinct) * self.duplicate_saving;
+        }
+        let bandwidth = &run.bandwidth;
+        let Some(zstd_saved) = bandwidth.zstd_saved_fraction else { return 0.0 };
+
+        let mut missing = 0.0;
+        for (category, message) in [(MessageCategory::FullState, page), (MessageCategory::Delta, batch)] {
+            let sent = bandwidth.by_category_bytes_per_node_per_second.get(category.name()).unwrap_or(&0.0);
+            let saving = message.duplicates(self.distinct) * self.duplicate_saving;
+            missing += sent * saving / (1.0 - saving);
+        }
+        zstd_saved.min(missing / (bandwidth.wire_bytes_per_node_per_second.mean + missing))
+    }
+
+    /// The relative standard error in mean size that comes from reusing `count` values.
+    fn size_error(&self, count: f64) -> f64 {
+        self.size_variation * (1.0 / count - 1.0 / self.used).max(0.0).sqrt()
+    }
+}
+
+/// The mean number of writes that a node hasn't received yet, by Little's law.
+fn writes_in_flight(run: &VariantResult) -> f64 {
+    let rate = run.throughput.map_or(0.0, |throughput| throughput.offered_per_second);
+    rate * run.convergence.delivery_latency_us.mean as f64 / 1e6
+}
+
+/// A typical message, modeled as a random subset of recently used values.
+struct Message {
+    values: f64,
+    /// The number of consecutively used values that it draws from.
+    window: f64,
+    /// The fraction of its pairs that are still initial values, which are consecutive rather than random.
+    consecutive_fraction: f64,
+}
+
+impl Message {
+    /// A delta, which draws from the writes that its receiver is still missing.
+    fn batch(run: &VariantResult, recording: &Recording) -> Self {
+        let messages: u64 = recording.nodes.iter().map(|node| node.delta_messages).sum();
+        let copies = 1.0 + run.bandwidth.duplicates_per_write.unwrap_or(0.0);
+        let values = run.bandwidth.writes_applied as f64 * copies;
+        Self {
+            values: if messages > 0 { values / messages as f64 } else { 0.0 },
+            window: writes_in_flight(run),
+            consecutive_fraction: 0.0,
+        }
+    }
+
+    /// The expected fraction of its values that are duplicates, if the run cycles through `distinct` values.
+    fn duplicates(&self, distinct: f64) -> f64 {
+        if self.values <= 1.0 {
+            return 0.0;
+        }
+
+        // Each value occurs `copies` times in the window, and is absent if the message picks none of them.
+        let window = self.window.max(self.values);
+        let copies = window / distinct;
+        let picked = self.values / window;
+        let absent = (1.0 - picked).powf(copies.floor()) * (1.0 - picked * copies.fract());
+
+        let if_random = 1.0 - distinct * (1.0 - absent) / self.values;
+        let if_consecutive = (1.0 - distinct / self.values).max(0.0);
+        self.consecutive_fraction * if_consecutive + (1.0 - self.consecutive_fraction) * if_random
+    }
+}

@@ -1,0 +1,41 @@
+//! Tracks the pace of deliveries, to tell a slow cluster from a stuck one.
+
+use std::time::Duration;
+
+use rumormill_protocol::Time;
+
+/// Push gossip misses a straggler with a probability of about 1/e per round, so a healthy cluster practically
+/// never goes this many rounds without a delivery.
+const IDLE_ROUNDS_MAX: u32 = 20;
+
+/// When writes last arrived, and how long they have taken.
+#[derive(Debug, Default)]
+pub(crate) struct DeliveryPace {
+    /// The estimated duration of a gossip round.
+    pub(crate) round: Duration,
+    /// Whether the network has bandwidth limits or a very high latency.
+    pub(crate) has_slow_links: bool,
+    /// The time of the last delivery.
+    pub(crate) last_at: Time,
+    /// When a fault last ended or a node last started. Waiting for that says nothing about the protocol's
+    /// speed, so latencies count from here.
+    pub(crate) unblocked_at: Time,
+    latency_max: Duration,
+}
+
+impl DeliveryPace {
+    /// Records a delivery. `scheduled_at` is `None` for writes that aren't tracked, such as initial ones.
+    #[inline]
+    pub(crate) fn record(&mut self, at: Time, scheduled_at: Option<Time>) {
+        self.last_at = self.last_at.max(at);
+        if let Some(scheduled_at) = scheduled_at {
+            self.latency_max = self.latency_max.max(at.since(scheduled_at.max(self.unblocked_at)));
+        }
+    }
+
+    /// The longest gap between deliveries that slowness can explain. The observed latency covers what the
+    /// scenario doesn't reveal, such as backlogs or a library's intervals.
+    pub(crate) fn gap_max(&self) -> Duration {
+        (self.round * IDLE_ROUNDS_MAX).max(2 * self.latency_max)
+    }
+}

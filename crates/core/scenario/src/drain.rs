@@ -1,0 +1,58 @@
+//! Time limits for the drain, which extends the cool-down while writes are still propagating.
+
+use std::time::Duration;
+
+use crate::{Phases, Scenario};
+
+/// Even a fast protocol relies on retransmission and repair timers of about a second.
+const ROUND_MIN: Duration = Duration::from_secs(1);
+
+const DRAIN_ROUNDS_MAX: u32 = 300;
+const DRAIN_MAX: Duration = Duration::from_secs(60 * 60);
+
+impl Scenario {
+    /// How long a run may continue past `phases.cool_down`. A cool-down shorter than the default is a
+    /// deliberate cutoff, so it is never extended.
+    pub fn drain_duration_max(&self) -> Duration {
+        if self.phases.cool_down < Phases::default().cool_down {
+            return Duration::ZERO;
+        }
+        (self.round_duration() * DRAIN_ROUNDS_MAX).min(DRAIN_MAX)
+    }
+
+    /// A generous estimate of one gossip round: the longest protocol interval of any node, a round trip, and
+    /// the transfer time on the slowest link.
+    pub fn round_duration(&self) -> Duration {
+        let mut interval = ROUND_MIN;
+        for node in self.groups.iter().map(|group| &group.node).chain([&self.node]) {
+            let capabilities = &node.capabilities;
+            let sync_interval = capabilities.sync.as_ref().and_then(|sync| sync.interval);
+            interval =
+                interval.max(capabilities.period).max(sync_interval.unwrap_or(capabilities.gossip_interval));
+        }
+        interval + 2 * self.delay_max() + self.transfer_duration()
+    }
+
+    /// Whether the network alone can keep live nodes apart, by making their handshakes and probes time out.
+    pub fn has_slow_links(&self) -> bool {
+        !self.transfer_duration().is_zero() || 2 * self.delay_max() >= ROUND_MIN
+    }
+
+    /// How long the slowest link needs for the whole cluster's state, plus one copy of a write per node.
+    fn transfer_duration(&self) -> Duration {
+        let mut rates = vec![self.network.rate, self.network.downlink_rate];
+        rates.extend(self.groups.iter().flat_map(|group| [group.uplink_rate, group.downlink_rate]).flatten());
+        for from in 0..self.zones.len() {
+            rates.extend((0..self.zones.len()).map(|to| self.network_between(from, to).rate));
+        }
+        let Some(bits_per_second) = rates.iter().filter_map(|rate| rate.bits_per_second).min() else {
+            return Duration::ZERO;
+        };
+
+        let batches = self.writes.iter().map(|writes| writes.all_bytes(self));
+        let write_bytes = batches.fold(self.workload.write_bytes, usize::max);
+        let state_bytes = self.cluster.keys_per_node * self.cluster.value_bytes + self.cluster.constant_bytes;
+        let bits = 8.0 * self.cluster.nodes as f64 * (state_bytes + write_bytes) as f64;
+        Duration::from_secs_f64(bits / bits_per_second as f64)
+    }
+}
