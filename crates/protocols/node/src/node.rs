@@ -151,7 +151,7 @@ impl Protocol for Node {
         let cx = &mut self.cx;
         match link {
             ConnectionEvent::Up => {
-                self.membership.record_contact(cx);
+                self.membership.record_contact(cx, peer);
                 let replaced = cx.links.open(now, peer);
                 self.replication.replica.open_link(peer, replaced);
                 self.membership.open_link(cx, peer, replaced);
@@ -309,11 +309,15 @@ impl Node {
         self.quorum.begin(cx);
     }
 
-    /// Finishes handling an input: reports departed members to the election and floods any updates that are
-    /// due.
+    /// Finishes handling an input: reports departed members to the election and a healed partition to the sync
+    /// strategy, and floods any updates that are due.
     fn finish(&mut self) {
         while let Some(member) = self.membership.pop_left_or_restarted() {
             self.quorum.forget_leader(&mut self.cx, member);
+        }
+
+        if let Some(peer) = self.membership.take_catch_up_peer() {
+            self.replication.strategy.partition_healed(&mut self.replication.replica, &mut self.cx, peer);
         }
 
         if self.membership.next_flood(&self.cx).is_some_and(|at| at <= self.cx.now)

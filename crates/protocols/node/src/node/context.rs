@@ -28,7 +28,8 @@ const RETAINED_OUTPUT_CAPACITY: usize = 8;
 
 /// Shared state and the output queue, passed to every subsystem.
 ///
-/// By convention, `membership` owns `members`, `neighbors` and `reconnect`, and `node` owns `links`.
+/// By convention, `membership` owns `members`, `neighbors`, `reconnect` and `healing_until`, and `node` owns
+/// `links`.
 #[derive(Debug)]
 pub(crate) struct Context {
     /// Timestamp of the input being handled.
@@ -49,6 +50,8 @@ pub(crate) struct Context {
     pub(crate) state_divergence: Divergence,
     /// Smoothed probe RTT, or zero before the first ack.
     pub(crate) round_trip: Duration,
+    /// Until this time, the cluster is recovering from a partition.
+    pub(crate) healing_until: Time,
     pub(crate) stall: StallDetector,
     /// Offset of this node's gossip rounds within the gossip interval.
     pub(crate) gossip_phase: Duration,
@@ -131,6 +134,7 @@ impl Context {
             members_divergence: Divergence::default(),
             state_divergence: Divergence::default(),
             round_trip: Duration::ZERO,
+            healing_until: Time::ZERO,
             stall: StallDetector::default(),
             gossip_phase: Duration::ZERO,
             next_gossip: None,
@@ -146,6 +150,11 @@ impl Context {
     /// Whether the node has neighbors, or will have them as soon as it knows a member.
     pub(crate) fn has_neighbors(&self) -> bool {
         self.stage == Stage::Running && self.config.has_persistent_neighbors()
+    }
+
+    /// Whether a partition has healed recently.
+    pub(crate) fn is_healing(&self) -> bool {
+        self.now < self.healing_until
     }
 
     /// Queues a message, using the member ID encoding negotiated for the connection.

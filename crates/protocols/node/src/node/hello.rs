@@ -41,7 +41,8 @@ impl Node {
             }
 
             let equal_at = (mine.state_hash == theirs.state_hash).then_some(log_end);
-            let hello_outcome = HelloOutcome { peer: from, equal_at, recent_only };
+            let hello_outcome =
+                HelloOutcome { peer: from, equal_at, recent_only, is_joining: theirs.joining };
             self.replication.strategy.hello_exchanged(
                 &mut self.replication.replica,
                 &mut self.cx,

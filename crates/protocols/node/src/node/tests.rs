@@ -67,7 +67,8 @@ impl Node {
             Body::Hello(theirs) => {
                 if let Some((mine, log_end)) = cx.links.accept_hello(from, &theirs, NODES as usize) {
                     let equal_at = (mine.state_hash == theirs.state_hash).then_some(log_end);
-                    let hello_outcome = HelloOutcome { peer: from, equal_at, recent_only: false };
+                    let hello_outcome =
+                        HelloOutcome { peer: from, equal_at, recent_only: false, is_joining: false };
                     replication.strategy.hello_exchanged(&mut replication.replica, cx, hello_outcome);
                 }
             }

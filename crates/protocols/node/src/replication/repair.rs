@@ -94,6 +94,12 @@ impl Replica {
         cx: &Context,
         repair_timeouts: RepairTimeouts,
     ) -> BTreeMap<NodeId, Vec<NodeId>> {
+        if self.catch_up.is_running(cx.now) {
+            // The peer that this node is catching up from probably sends the same writes.
+            self.missing.postpone(cx.now + cx.config.gossip_interval);
+            return BTreeMap::new();
+        }
+
         let state_of = |peer| match self.cursors.get(peer) {
             None => SourceState::Disconnected,
             Some(cursor) if cursor.has_repaired_within(cx.now, repair_timeouts.for_response) => {

@@ -36,6 +36,9 @@ pub(crate) trait Strategy: Debug + Send {
     /// Both ends of a connection have sent a Hello, so the peer's cursor can be placed.
     fn hello_exchanged(&mut self, replica: &mut Replica, cx: &mut Context, hello_outcome: HelloOutcome);
 
+    /// We were cut off from `peer`, so both ends probably lack writes. It may not be connected yet.
+    fn partition_healed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {}
+
     /// A batch of local or received writes is about to be applied.
     fn before_writes(&mut self, replica: &Replica, cx: &Context) {}
 
@@ -124,6 +127,8 @@ pub(crate) struct HelloOutcome {
     pub(crate) equal_at: Option<u64>,
     /// See [`Strategy::needs_recent_only`].
     pub(crate) recent_only: bool,
+    /// Whether the peer has just started, and is joining through this node.
+    pub(crate) is_joining: bool,
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -115,6 +115,14 @@ impl Strategy for DeltaTree {
         );
     }
 
+    /// An isolated node considers its peers alive again before it sees their Hellos, so it would only offer
+    /// them its recent writes. Dialing isn't worthwhile, because neighbors announce whatever they fetch.
+    fn partition_healed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        if cx.links.is_up(peer) {
+            send_versions(replica, cx, peer);
+        }
+    }
+
     fn before_writes(&mut self, replica: &Replica, cx: &Context) {
         self.recent.record_position(cx.now, recent_since(cx), replica.log_end());
     }
@@ -144,9 +152,7 @@ impl Strategy for DeltaTree {
     /// The mismatch may just be writes in flight, so both ends only announce what they have.
     fn state_differs(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) -> bool {
         cx.begin_state_repair();
-        for digest in shared_digests(replica.store()) {
-            cx.send(peer, Channel::Stream, MessageCategory::Digest, Body::Versions(digest));
-        }
+        send_versions(replica, cx, peer);
         false
     }
 
@@ -175,11 +181,6 @@ impl Strategy for DeltaTree {
     }
 
     fn request_missing(&mut self, replica: &mut Replica, cx: &mut Context) {
-        if replica.catch_up.is_running(cx.now) {
-            // The peer that this node is catching up from probably sends the same writes.
-            return replica.missing.postpone(cx.now + cx.config.gossip_interval);
-        }
-
         for (peer, writers) in replica.take_due_requests(cx, self.repair_timeouts(replica, cx)) {
             // Graft this peer in place of the link that failed to deliver. Under congestion the writes are
             // probably just late, and another eager link would make things worse.
@@ -205,9 +206,12 @@ impl DeltaTree {
         let Some(unsent) = replica.unsent(cx, peer) else { return };
 
         // Nodes that catch up at the same time would otherwise push each other the same old writes.
-        let has_many_old_writes =
-            unsent.end - unsent.start >= ANNOUNCE_BATCH && replica.catch_up.has_repairs_from(unsent.start);
-        if self.role(peer).is_eager(cx, peer) && !has_many_old_writes {
+        let is_catching_up = replica.catch_up.has_repairs_from(unsent.start)
+            && (cx.is_healing() || unsent.end - unsent.start >= ANNOUNCE_BATCH);
+        // Values for an unreachable peer would sit in the stream, and arrive after it has caught up.
+        let pushes = self.role(peer).is_eager(cx, peer) && !cx.members.state(peer).is_suspect_or_dead();
+
+        if pushes && !is_catching_up {
             replica.queue_pushes(cx, peer, unsent, QueueReason::Push);
         } else {
             replica.announce_up_to(cx, peer, unsent.end);
@@ -235,6 +239,13 @@ impl LinkRole {
     /// different times.
     fn is_eager(self, cx: &Context, peer: NodeId) -> bool {
         self == Self::Eager || self == Self::Undecided && cx.neighbors.contains(peer)
+    }
+}
+
+/// Starts a digest exchange, after which both ends request what they lack.
+fn send_versions(replica: &Replica, cx: &mut Context, peer: NodeId) {
+    for digest in shared_digests(replica.store()) {
+        cx.send(peer, Channel::Stream, MessageCategory::Digest, Body::Versions(digest));
     }
 }
 

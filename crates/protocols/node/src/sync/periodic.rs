@@ -116,6 +116,16 @@ impl<O: SyncPayload> Strategy for Periodic<O> {
         if replica.take_sync_pending(hello_outcome.peer) {
             self.send_offer(replica, cx, hello_outcome.peer);
         }
+
+        // A joining node has no neighbors to sync with yet. Its digest is empty, so it gets the whole state.
+        // A seed without state stays silent, or a restarted node would conclude that it never wrote anything.
+        if hello_outcome.is_joining && replica.store().logs().next().is_some() {
+            cx.send(hello_outcome.peer, Channel::Stream, MessageCategory::Digest, Body::DigestRequest);
+        }
+    }
+
+    fn partition_healed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        self.begin_exchange(replica, cx, peer);
     }
 
     fn counter(&self, counter: Counter) -> u64 {

@@ -1,6 +1,7 @@
 //! Integration tests, in a single binary to keep build times down.
 
 mod allocation;
+mod catch_up;
 mod cluster;
 mod consensus;
 mod corpus;

@@ -37,6 +37,7 @@ impl Membership {
             && let Some(liveness) = cx.links.liveness_mut(peer)
         {
             liveness.since = cx.now;
+            self.prober.discard_rtt_sample(peer);
             self.regained_at = Some(cx.now);
         }
     }
@@ -60,7 +61,7 @@ impl Membership {
 
     /// Records that a message arrived from `peer`.
     pub(crate) fn record_message(&mut self, cx: &mut Context, peer: NodeId, body: &Body) {
-        self.record_contact(cx);
+        self.record_contact(cx, peer);
 
         // A node that can send but not receive suspects all its neighbors and pings them every period. Such
         // pings check on a suspect outside the probe cycle, and must not count as contact with their sender.
@@ -98,7 +99,7 @@ impl Membership {
         let follows_partition = was_heard
             || self.is_suspect_or_dead(cx, peer)
             || self.recently_reconnected(cx, peer, shortest)
-            || self.isolation.suspects_partition(cx.now, peer, cx.refutation_timeout())
+            || self.isolation.suspects_partition(cx, peer, cx.refutation_timeout())
             || self.is_premature_death(cx, member, shortest);
         if follows_partition {
             return Some(cx.refutation_timeout());

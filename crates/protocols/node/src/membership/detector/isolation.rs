@@ -33,8 +33,9 @@ pub(crate) struct Isolation {
     accused_members: Vec<NodeId>,
     /// The member that most recently refuted being dead, and when.
     last_return: Option<(NodeId, Time)>,
-    /// `Dead` updates are treated as suspicions until this time.
-    suspects_partition_until: Time,
+    /// A member from the other side of a healed partition, until the node syncs with it.
+    catch_up_peer: Option<NodeId>,
+    next_catch_up: Time,
 }
 
 impl Isolation {
@@ -42,10 +43,18 @@ impl Isolation {
         self.accused_members.push(member);
     }
 
+    /// Picks `peer` to catch up from, unless we just picked one. Any member of the other side has its writes.
+    fn propose_catch_up(&mut self, cx: &Context, peer: NodeId) {
+        if cx.now >= self.next_catch_up {
+            self.catch_up_peer = Some(peer);
+            self.next_catch_up = cx.now + cx.refutation_timeout();
+        }
+    }
+
     /// Whether a partition healed recently, or `peer` refuted being dead within the last `timeout`.
-    pub(super) fn suspects_partition(&self, now: Time, peer: NodeId, timeout: Duration) -> bool {
-        now < self.suspects_partition_until
-            || self.last_return.is_some_and(|(member, at)| member == peer && now.since(at) <= timeout)
+    pub(super) fn suspects_partition(&self, cx: &Context, peer: NodeId, timeout: Duration) -> bool {
+        cx.is_healing()
+            || self.last_return.is_some_and(|(member, at)| member == peer && cx.now.since(at) <= timeout)
     }
 }
 
@@ -66,7 +75,7 @@ impl Membership {
     }
 
     /// Records a message or connection from any peer.
-    pub(crate) fn record_contact(&mut self, cx: &mut Context) {
+    pub(crate) fn record_contact(&mut self, cx: &mut Context, peer: NodeId) {
         if cx.now.since(self.isolation.heard_at) < cx.config.protocol_period {
             // Fast path that avoids the logarithm in `is_isolated`.
             self.isolation.accused_members.clear();
@@ -77,6 +86,7 @@ impl Membership {
         let was_isolated = self.is_isolated(cx);
         let accused = self.end_isolation(cx.now);
         if was_isolated {
+            self.isolation.propose_catch_up(cx, peer);
             self.prober.invalidate_probe();
             for member in self.suspicions.members() {
                 self.clear_local_suspicion(cx, member);
@@ -106,22 +116,33 @@ impl Membership {
     ///
     /// Two members doing so in quick succession suggest a healed partition. A single one is no concern,
     /// because an isolated node doesn't broadcast its `Dead` updates.
-    pub(in crate::membership) fn record_return(&mut self, cx: &Context, member: NodeId) {
+    pub(in crate::membership) fn record_return(&mut self, cx: &mut Context, member: NodeId) {
         let timeout = cx.refutation_timeout();
         let before = self.isolation.last_return.replace((member, cx.now));
         if before.is_none_or(|(other, at)| other == member || cx.now.since(at) > timeout) {
             return;
         }
         self.record_partition_healed(cx);
+
+        // All nodes see the same members return first, so each waits for one of its own future neighbors.
+        // That spreads the load, and the connection is needed anyway.
+        if cx.has_neighbors() && cx.neighbors.would_include(member, cx.start.me, cx.now) {
+            self.isolation.propose_catch_up(cx, member);
+        }
+    }
+
+    /// Returns a member from the other side, once, after an outage or a partition has ended.
+    pub(crate) const fn take_catch_up_peer(&mut self) -> Option<NodeId> {
+        self.isolation.catch_up_peer.take()
     }
 
     /// Gives all suspects more time to refute, and treats `Dead` updates as suspicions for a while.
-    pub(super) fn record_partition_healed(&mut self, cx: &Context) {
+    pub(super) fn record_partition_healed(&mut self, cx: &mut Context) {
         let timeout = cx.refutation_timeout();
-        if cx.now >= self.isolation.suspects_partition_until {
+        if !cx.is_healing() {
             self.suspicions.postpone(cx.now, timeout);
         }
-        self.isolation.suspects_partition_until = cx.now + timeout;
+        cx.healing_until = cx.now + timeout;
     }
 
     /// Applies an entry from a peer's member table. `Dead` entries are treated as suspicions, because after a

@@ -34,7 +34,8 @@ pub(crate) struct Prober {
 pub(crate) struct Probe {
     pub(crate) target: NodeId,
     pub(crate) seq: u16,
-    began_at: Time,
+    /// When the ping was sent, unless its ack would make a bad RTT sample.
+    timed_from: Option<Time>,
     /// When to resend the ping, if that is still pending.
     repeat_at: Option<Time>,
     /// When to probe indirectly, if that is still pending.
@@ -91,7 +92,7 @@ impl Prober {
         self.current = Some(Probe {
             target,
             seq,
-            began_at: now,
+            timed_from: Some(now),
             repeat_at,
             indirect_probe_at,
             fails_at,
@@ -141,6 +142,14 @@ impl Prober {
             probe.repeat_at = None;
             probe.indirect_probe_at = None;
             probe.invalidated = true;
+        }
+    }
+
+    /// Takes no RTT sample from a pending probe of `member`, because its ack would measure an outage. Repair
+    /// timeouts are multiples of the RTT, so one such sample would delay catch-up by seconds.
+    pub(crate) fn discard_rtt_sample(&mut self, member: NodeId) {
+        if let Some(probe) = self.current.as_mut().filter(|probe| probe.target == member) {
+            probe.timed_from = None;
         }
     }
 
@@ -225,8 +234,10 @@ impl Prober {
         if let Some(probe) = self.current.take_if(|probe| probe.seq == seq) {
             // A relayed ack includes the direct probe's timeout. Sampling it would make a node with few
             // direct paths delay its indirect probes more and more, until they came too late.
-            if from == probe.target {
-                let took = now.since(probe.began_at);
+            if from == probe.target
+                && let Some(sent_at) = probe.timed_from
+            {
+                let took = now.since(sent_at);
                 self.round_trip =
                     if self.round_trip.is_zero() { took } else { (self.round_trip * 7 + took) / 8 };
             }
@@ -281,6 +292,17 @@ mod tests {
             let seq = prober.start(Time(100), NodeId(1), None, Time(500), Time(900));
             let round_trip = Duration::from_nanos(mean);
             assert_eq!(prober.handle_ack(Time(100 + took), NodeId(from), seq), AckTarget::Own { round_trip });
+        }
+    }
+
+    #[test]
+    fn smoothed_rtt_ignores_a_probe_that_spans_an_outage() {
+        let mut prober = Prober::default();
+        for (took, returned, mean) in [(80, 7, 80), (700, 1, 80), (160, 7, 90)] {
+            let seq = prober.start(Time(100), NodeId(1), None, Time(500), Time(900));
+            prober.discard_rtt_sample(NodeId(returned));
+            let round_trip = Duration::from_nanos(mean);
+            assert_eq!(prober.handle_ack(Time(100 + took), NodeId(1), seq), AckTarget::Own { round_trip });
         }
     }
 
