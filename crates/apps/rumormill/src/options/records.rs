@@ -23,6 +23,8 @@ pub(super) fn split(text: &str) -> Result<Vec<Value>, ValuesError> {
     let stream = Deserializer::from_str(text).into_iter::<&RawValue>().take(ValueFile::COUNT_MAX + 1);
     let documents: Vec<&str> = match stream.map(|document| document.map(RawValue::get)).collect() {
         Ok(documents) => documents,
+        // JSON Lines with extensions, such as Python's `NaN`.
+        Err(_) if has_one_object_per_line(text) => Vec::new(),
         Err(error) if starts_like_json(text) => return Err(ValuesError::InvalidJson(error)),
         Err(_) if is_nested(text) => return Err(ValuesError::NestedText),
         Err(_) => Vec::new(),
@@ -34,7 +36,7 @@ pub(super) fn split(text: &str) -> Result<Vec<Value>, ValuesError> {
     match documents[..] {
         [document] if is_json => split_document(&compact(document)),
         [first, ..] if is_json && documents.len() != lines(text).count() => {
-            if first.starts_with('[') {
+            if first.starts_with('[') || is_page(&compact(first)) {
                 return Err(ValuesError::SeveralArrays);
             }
             Ok(documents.iter().map(|document| compact(document).as_bytes().into()).collect())
@@ -47,6 +49,15 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.split(['\n', '\r']).filter(|line| !line.trim().is_empty()).take(ValueFile::COUNT_MAX + 1)
 }
 
+fn has_one_object_per_line(text: &str) -> bool {
+    lines(text).count() > 1 && lines(text).all(|line| line.starts_with('{') && line.ends_with('}'))
+}
+
+/// Whether a compact document is mostly a list of objects, like one page of an API response.
+fn is_page(document: &str) -> bool {
+    split_document(document).is_ok_and(|records| records.iter().all(|record| record.starts_with(b"{")))
+}
+
 /// Distinguishes broken JSON from log lines such as `[INFO] ready` and `[  0.25] boot`.
 fn starts_like_json(text: &str) -> bool {
     let text = text.trim_start();
@@ -54,9 +65,11 @@ fn starts_like_json(text: &str) -> bool {
     rest.len() < text.len() && rest.starts_with(['"', '\r', '\n'])
 }
 
-/// Whether most lines are indented below the first, as in YAML and XML.
+/// Whether most lines are indented below the first, as in YAML and XML. Right-aligned numbers don't count.
 fn is_nested(text: &str) -> bool {
-    let indented = lines(text).filter(|line| line.starts_with([' ', '\t'])).count();
+    let indented = lines(text)
+        .filter(|line| line.starts_with([' ', '\t']) && !line.trim_start().starts_with(char::is_numeric))
+        .count();
     !text.starts_with([' ', '\t']) && indented * 2 > lines(text).count()
 }
 
@@ -195,11 +208,12 @@ mod tests {
 
     #[test]
     fn lines_are_unchanged() {
-        let json = [r#"{"a": 1}"#, r#"[{"a":1},{"a":2}]"#, "12 34", "[1] 2"];
+        let json = [r#"{"a": 1}"#, r#"[{"a":1},{"a":2}]"#, "12 34", "[1] 2", r#"{"a": NaN}"#];
         let text = ["[INFO] up", "[  0.25] boot", "[2026-01-01] up", r#""a","b""#, "  1 a", "12ef"];
         for line in json.into_iter().chain(text) {
             assert_eq!(records(&format!("{line}\r\n\n{line}")), [line; 2]);
         }
+        assert_eq!(records("PID CMD\n  1 init\n 20 sh").len(), 3);
     }
 
     #[test]
@@ -217,7 +231,9 @@ mod tests {
         for text in ["[\n  {\"a\": 1},", r#"[{"a":1},{"a"#, "{\"a\":1}\n{\"a\":"] {
             assert!(matches!(split(text), Err(ValuesError::InvalidJson(_))), "{text}");
         }
-        assert!(matches!(split("[{},{}][{},{}]"), Err(ValuesError::SeveralArrays)));
+        for page in ["[{},{}]", r#"{"items": [{"id": 1}, {"id": 2}]}"#] {
+            assert!(matches!(split(&page.repeat(2)), Err(ValuesError::SeveralArrays)), "{page}");
+        }
         assert!(matches!(split("- id: 1\n  role: edge\n  port: 7000"), Err(ValuesError::NestedText)));
     }
 }

@@ -55,8 +55,9 @@ pub(super) enum ValuesError {
     )]
     AmbiguousJson,
     #[error(
-        "the file has several JSON arrays\n\
-         hint: use `jq -c '.[]' FILE` if their elements are the records, or `jq -c . FILE` if the arrays are"
+        "the file has several JSON documents that each hold an array\n\
+         hint: use `jq -c '.[]' FILE` or `jq -c '.NAME[]' FILE` if the elements are the records, or \
+         `jq -c . FILE` if the documents are"
     )]
     SeveralArrays,
     #[error(
