@@ -265,7 +265,7 @@ def scenario(seed):
 
 
 # These parts of the result must not depend on the number of threads.
-SAME = ["event_hash", "bandwidth", "convergence", "staleness", "detection", "membership", "faults", "churn"]
+SAME = ["event_hash", "bandwidth", "convergence", "staleness", "detection", "membership", "faults", "churn", "catch_up"]
 # The counts that should be 0, with their paths in result.json.
 ERROR_COUNTS = {
     "false-positives": ("detection", "false_positives"),

@@ -5,8 +5,8 @@
 //! it is zero in every old run and positive in every new one.
 
 use rumormill_metrics::{
-    Better, EpidemicRun, Metric, MetricGroup, MetricSpec, Statistic, bandwidth, consistency, convergence,
-    detection, metrics, sections,
+    Better, EpidemicRun, Metric, MetricGroup, MetricSpec, Statistic, bandwidth, catch_up, consistency,
+    convergence, detection, metrics, sections,
 };
 
 use crate::{
@@ -15,12 +15,15 @@ use crate::{
     statistics::benjamini_hochberg,
 };
 
-/// The cluster metrics evaluated by default. Latencies are means, because medians jump in whole hops.
-const EVALUATED: [MetricSpec; 9] = [
+/// The cluster metrics evaluated by default. Convergence and detection are means, because their medians jump
+/// in whole hops.
+const EVALUATED: [MetricSpec; 11] = [
     bandwidth::WIRE,
     convergence::TIME_TO_ALL_MEAN,
     detection::ALL_DEAD_MEAN,
     detection::NO_FALSE_POSITIVE,
+    catch_up::TIME.at(Statistic::P50),
+    catch_up::BYTES.at(Statistic::P50),
     convergence::UNDELIVERED,
     detection::UNDETECTED,
     detection::FALSE_POSITIVES,

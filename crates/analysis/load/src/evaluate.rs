@@ -5,7 +5,7 @@
 use std::fmt;
 
 use rumormill_metrics::{FleetResult, Summary, Threshold, Throughput, VariantResult};
-use rumormill_protocol::{Unit, units};
+use rumormill_protocol::{NodeKind, Unit, units};
 use rumormill_report::summary::Value;
 
 use crate::{
@@ -30,13 +30,14 @@ pub(crate) enum StepFailure {
     Missing { arrived_fraction: f64 },
     GeneratorBehind { writes: u64 },
     Superseded { fraction: f64 },
+    Corrupted,
     Unrecorded,
 }
 
 impl StepFailure {
     /// Whether the cluster or the harness was too slow.
     pub(crate) const fn is_overload(&self) -> bool {
-        !matches!(self, Self::Threshold { is_latency: false, .. } | Self::Superseded { .. })
+        !matches!(self, Self::Threshold { is_latency: false, .. } | Self::Superseded { .. } | Self::Corrupted)
     }
 }
 
@@ -56,6 +57,7 @@ impl fmt::Display for StepFailure {
             Self::GeneratorBehind { writes } => {
                 write!(out, "{} writes not offered on time", units::count(*writes))
             }
+            Self::Corrupted => out.write_str("received values have wrong checksums"),
             Self::Unrecorded => out.write_str("coordinator overloaded"),
             Self::Superseded { fraction } => write!(out, "{} superseded", units::percent(*fraction)),
         }
@@ -129,6 +131,9 @@ pub(crate) fn failures(step: NextStep, result: &VariantResult, thresholds: &[Thr
     }
     if superseded_fraction > SUPERSEDED_MAX {
         failures.push(StepFailure::Superseded { fraction: superseded_fraction });
+    }
+    if NodeKind::from_name(&result.protocol) == NodeKind::Library && result.consistency.diverged > Some(0) {
+        failures.push(StepFailure::Corrupted);
     }
     if result.fleet.as_ref().is_some_and(FleetResult::has_slow_coordinator) {
         failures.push(StepFailure::Unrecorded);

@@ -119,11 +119,12 @@ impl LoadTest {
         let first_rate = scenario.workload.writes_per_second;
         let max_rate = self.last_rate();
         let needs_fault = |threshold: &&Threshold| {
-            threshold.metric().unit == Unit::Micros
-                && matches!(
-                    threshold.metric().group,
-                    MetricGroup::Detection | MetricGroup::Faults | MetricGroup::Churn
-                )
+            threshold.metric().group == MetricGroup::CatchUp
+                || threshold.metric().unit == Unit::Micros
+                    && matches!(
+                        threshold.metric().group,
+                        MetricGroup::Detection | MetricGroup::Faults | MetricGroup::Churn
+                    )
         };
 
         let problem = if !scenario.stages.is_empty() {
@@ -145,9 +146,10 @@ impl LoadTest {
         } else if !changes_cluster(scenario)
             && let Some(threshold) = self.thresholds.step.iter().find(needs_fault)
         {
+            let preset = if threshold.metric().group == MetricGroup::CatchUp { "new-node" } else { "crash" };
             format!(
                 "threshold `{threshold}` needs a fault, but the scenario has none\n\
-                 hint: add `--preset crash`, or remove the threshold"
+                 hint: add `--preset {preset}`, or remove the threshold"
             )
         } else if scenario.workload.hot_keys > 0 {
             "`workload.hot_keys` limits the write rate, so `load` cannot raise it\n\

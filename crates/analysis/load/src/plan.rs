@@ -102,7 +102,8 @@ impl StepPlan {
     /// An upper bound on the duration of any step.
     pub(crate) fn step_duration_max(&self) -> Duration {
         let phases = &self.scenario.phases;
-        WARM_UP_MAX.max(phases.fault_lead_time) + phases.measure.max(LONG_MAX) + phases.cool_down
+        let cool_down = phases.cool_down + self.scenario.step_drain_duration_max();
+        WARM_UP_MAX.max(phases.fault_lead_time) + phases.measure.max(LONG_MAX) + cool_down
     }
 
     fn measured_time(&self, next_step: NextStep, latency: Duration) -> Duration {

@@ -17,7 +17,7 @@ use rumormill_harness::{
 };
 use rumormill_metrics::{Histogram, MachineUsage, Optimization};
 use rumormill_net::{
-    Credentials, QuicTemplate, StateQuery, StateReport, TrafficCounters,
+    Credentials, PacketLog, QuicTemplate, StateQuery, StateReport, TrafficCounters,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
     transport,
 };
@@ -112,6 +112,7 @@ impl LocalCluster {
             sockets: sockets.into_iter().map(Arc::new).collect(),
             boot_goal: spec.boot_goal,
             network: Arc::new(spec.network),
+            packet_log: Arc::new(PacketLog::new(address_book.len())),
             node_ids: Arc::new(address_book.iter().copied().zip((0..).map(NodeId)).collect()),
             template: QuicTemplate {
                 seed: spec.seed,
@@ -262,6 +263,10 @@ impl Cluster for LocalCluster {
         for event in events.into_iter().flatten() {
             into(event);
         }
+    }
+
+    fn packet_log(&self) -> Option<&PacketLog> {
+        Some(&self.context.packet_log)
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {

@@ -16,7 +16,7 @@ const PROCESS_BYTES: f64 = 20e6;
 /// Memory of a node without connections.
 const NODE_BYTES: f64 = 35e3;
 
-/// Per-entry overhead on top of the value. Each entry is stored once per process.
+/// Per-write overhead on top of the value. Each write is stored once per process.
 const ENTRY_BYTES: f64 = 120.0;
 /// Memory per node for each writer from which it received writes: an id and a reference.
 const LEARNED_BYTES: f64 = 16.0;
@@ -152,14 +152,13 @@ fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
     let cluster = &scenario.cluster;
     let workload = &scenario.workload;
     let nodes = scenario.total_nodes() as f64;
-    let initial = scenario.initial_data();
-    let entries = initial.keys as f64;
+    let entries = scenario.initial_data().keys as f64;
 
     let random = scenario.random_write_count();
     let rumormill_scenario::WriteTotals { count: fixed, bytes: fixed_bytes } = scenario.fixed_writes();
     let writes = random + fixed as f64;
     let written_bytes = random * workload.write_bytes as f64 + fixed_bytes as f64;
-    let process_bytes = initial.bytes as f64 + written_bytes + (entries + writes) * ENTRY_BYTES;
+    let process_bytes = scenario.state_memory_bytes() + written_bytes + writes * ENTRY_BYTES;
 
     let joins = cluster.boot == Boot::Join || scenario.total_nodes() > cluster.nodes;
     let learned_writers = if joins { nodes } else { writes.min(nodes) };

@@ -121,6 +121,7 @@ impl NetworkPort {
                 self.egress.record_unsent(1, bytes.len());
             }
         } else if self.egress.is_perfect() {
+            self.egress.log_bypass(now, || self.node_ids.get(&destination).copied(), bytes.len());
             self.add_to_gso_batch(destination, bytes, gso_batch);
         } else {
             let to = self.node_ids.get(&destination).copied();

@@ -9,7 +9,7 @@ use std::{
 
 use rumormill_harness::{Action, ClusterError, Stall, TimedEvent};
 use rumormill_metrics::Histogram;
-use rumormill_net::{Egress, NetworkConfig, QuicTemplate};
+use rumormill_net::{Egress, NetworkConfig, PacketLog, QuicTemplate};
 use rumormill_protocol::{NodeId, RandomStream, Time, derive_seed};
 
 use crate::{
@@ -71,6 +71,7 @@ pub(crate) struct ClusterContext {
     pub(crate) template: QuicTemplate,
     pub(crate) boot_goal: Option<BootGoal>,
     pub(crate) network: Arc<NetworkConfig>,
+    pub(crate) packet_log: Arc<PacketLog>,
     pub(crate) node_ids: Arc<NodeIdsByAddress>,
     /// The number of shards. Nodes are assigned to them round-robin.
     pub(crate) shards: usize,
@@ -107,7 +108,8 @@ impl ClusterContext {
             self.network.clone(),
             id,
             derive_seed(self.template.seed, RandomStream::Network, Some(id)),
-        );
+        )
+        .with_log(self.packet_log.clone());
         let port = NetworkPort::new(self.socket(id).clone(), reader, egress, self.node_ids.clone());
         LocalNode::new(self.locate(id).index, port, &self.template, id)
     }

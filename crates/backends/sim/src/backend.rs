@@ -83,7 +83,7 @@ impl Backend for Sim {
         let problem = self.check_memory(&variant.scenario, factory, available as f64 * MEMORY_FRACTION);
         problem.map_err(|why| {
             Error::BadInput(format!(
-                "{why}\nhint: lower `cluster.nodes` or the write rate, free some memory, \
+                "{why}\nhint: lower `cluster.nodes`, the state size or the write rate, free some memory, \
                  or pass `--force` to run anyway"
             ))
         })

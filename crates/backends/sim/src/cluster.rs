@@ -12,7 +12,7 @@ use rumormill_harness::{
 };
 use rumormill_metrics::MachineUsage;
 use rumormill_net::{
-    NetworkConfig, QuicNode, QuicTemplate, StateQuery, StateReader, StateReport, TrafficCounters,
+    NetworkConfig, PacketLog, QuicNode, QuicTemplate, StateQuery, StateReader, StateReport, TrafficCounters,
 };
 use rumormill_protocol::{ExternalRuntime, IpVersion, NodeId, NodeSet, Time, Transport};
 
@@ -73,6 +73,7 @@ pub(crate) struct SimCluster<M: SimTransport> {
     nodes: usize,
     shards: Vec<Shard<M>>,
     lookahead: Duration,
+    packet_log: Arc<PacketLog>,
     /// `None` if the shard count is fixed.
     contention: Option<ContentionDetector>,
     /// The CPU time of all threads but the caller's, since the measured phase began.
@@ -104,10 +105,12 @@ impl<M: SimTransport> SimCluster<M> {
         tracing::debug!(nodes, threads = shards, ?lookahead, "creating simulated nodes");
 
         let shared_network = Arc::new(network.clone());
+        let packet_log = Arc::new(PacketLog::new(nodes));
         let mut all = Vec::new();
         for number in 0..shards {
             let ids = (number..nodes).step_by(shards).map(|id| NodeId(id as u32));
-            let nodes = ids.map(|id| SimNode::new(&template, id, Arc::clone(&shared_network), seed));
+            let nodes =
+                ids.map(|id| SimNode::new(&template, id, Arc::clone(&shared_network), &packet_log, seed));
             let mut shard = Shard::new(number, shards, nodes.collect());
             shard.external_runtime.clone_from(&external_runtime);
             all.push(shard);
@@ -119,6 +122,7 @@ impl<M: SimTransport> SimCluster<M> {
             nodes,
             shards: all,
             lookahead,
+            packet_log,
             contention,
             helper_cpu_time: Duration::ZERO,
             ip,
@@ -260,6 +264,10 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         for transfer in capture.flat_map(|capture| capture.messages.drain(..)) {
             into(transfer);
         }
+    }
+
+    fn packet_log(&self) -> Option<&PacketLog> {
+        Some(&self.packet_log)
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {

@@ -7,8 +7,8 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use rumormill_net::{NetworkConfig, TrafficCounters};
-use rumormill_protocol::NodeId;
+use rumormill_net::{NetworkConfig, TrafficCounters, Uplink};
+use rumormill_protocol::{NodeId, Time};
 
 /// Per-receiver totals of [`ElidedPackets`]. Addition commutes, so thread scheduling can't affect them.
 pub(crate) struct ElidedCounters {
@@ -49,24 +49,36 @@ pub(crate) struct ElidedPackets {
     shared: Arc<ElidedCounters>,
     /// Packet counts by receiver that haven't been charged to a CPU yet. Empty without a CPU model.
     uncharged: Vec<(NodeId, u32)>,
+    /// The receiver, packet count and payload bytes of what has bypassed the uplink since the last transmit.
+    unlogged: Vec<(NodeId, u64, u64)>,
 }
 
 impl ElidedPackets {
     pub(crate) fn new(shared: &Arc<ElidedCounters>) -> Self {
-        Self { shared: Arc::clone(shared), uncharged: Vec::new() }
+        Self { shared: Arc::clone(shared), uncharged: Vec::new(), unlogged: Vec::new() }
     }
 
     /// Counts packets for their sender and their receiver. `bytes` is their total UDP payload.
     pub(crate) fn send(&mut self, sender: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
         self.shared.network.count(sender, to, packets, bytes);
+        self.unlogged.push((to, packets, bytes));
         self.receive(to, packets, bytes);
     }
 
     /// Like [`send`](Self::send), but credits the receiver with only the bytes. It counts the packets
     /// as part of the next flight.
-    pub(crate) fn send_ahead(&self, sender: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
+    pub(crate) fn send_ahead(&mut self, sender: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
         self.shared.network.count(sender, to, packets, bytes);
+        self.unlogged.push((to, packets, bytes));
         self.shared.add_bytes(to, packets, bytes);
+    }
+
+    /// Adds the packets that have bypassed `uplink` to its log.
+    #[inline]
+    pub(crate) fn log(&mut self, now: Time, uplink: &Uplink) {
+        while let Some((to, packets, bytes)) = self.unlogged.pop() {
+            uplink.log(now, Some(to), packets, bytes);
+        }
     }
 
     /// Counts packets at the receiver only, for when the sender's uplink has already counted them.

@@ -77,7 +77,7 @@ impl Sim {
         if scenario.has_writes() || !scenario.plan.faults.is_empty() {
             bytes_per_node += BUSY_BYTES;
         }
-        bytes_per_node += scenario.initial_data().bytes as f64 / scenario.total_nodes() as f64;
+        bytes_per_node += scenario.state_memory_bytes() / scenario.total_nodes() as f64;
 
         let recent_writes = scenario.peak_writes_per_second() * DELIVERY_KEPT_SECONDS;
         let kept_writes = scenario

@@ -4,7 +4,8 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_harness::{Delivery, TransitTimes};
 use rumormill_net::{
-    Action, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, PacketProtocol, TrafficCounters, Uplink,
+    Action, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, PacketLog, PacketProtocol, TrafficCounters,
+    Uplink,
 };
 use rumormill_protocol::{Event, NodeId, RandomStream, Time, derive_seed};
 
@@ -63,7 +64,13 @@ pub(crate) struct ElidedCpuWork {
 
 impl<M: SimTransport> SimNode<M> {
     /// Creates a node that is idle until it gets commands.
-    pub(crate) fn new(template: &M::Template, me: NodeId, network: Arc<NetworkConfig>, seed: u64) -> Self {
+    pub(crate) fn new(
+        template: &M::Template,
+        me: NodeId,
+        network: Arc<NetworkConfig>,
+        log: &Arc<PacketLog>,
+        seed: u64,
+    ) -> Self {
         Self {
             lifecycle: Lifecycle::new(template, me),
             paused: Vec::new(),
@@ -71,7 +78,8 @@ impl<M: SimTransport> SimNode<M> {
             released: Vec::new(),
             downlink: Downlink::for_node(me, &network).map(Box::new),
             cpu: Cpu::new(network.cpu_per_packet).map(Box::new),
-            uplink: Uplink::new(network, me, derive_seed(seed, RandomStream::Network, Some(me))),
+            uplink: Uplink::new(network, me, derive_seed(seed, RandomStream::Network, Some(me)))
+                .with_log(Arc::clone(log)),
             is_killed: false,
             resets: 0,
             sent: 0,
@@ -262,6 +270,9 @@ impl<M: SimTransport> SimNode<M> {
                 local_time,
                 &mut Outbox::new(now, self.cpu.as_deref_mut(), &mut self.uplink, buffers, held),
             );
+            if let Some(elided) = current.elided() {
+                elided.log(now, &self.uplink);
+            }
         }
     }
 

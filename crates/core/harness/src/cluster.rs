@@ -6,6 +6,7 @@ use rumormill_metrics::{
     BootTimes, Capabilities, CounterSnapshot, FleetResult, Histogram, MachineUsage, ProgressSample,
     TimedEvent,
 };
+use rumormill_net::PacketLog;
 use rumormill_protocol::{Contact, IpVersion, NodeId, NodeSet, RuntimeFailure, Time};
 use thiserror::Error;
 
@@ -102,6 +103,11 @@ pub trait Cluster {
 
     /// Drains the traffic captured since the last call, in no particular order.
     fn drain_captured(&mut self, _into: &mut dyn FnMut(CapturedMessage)) {}
+
+    /// The log that all senders report their packets to. Without one, `catch-up-bytes` isn't measured.
+    fn packet_log(&self) -> Option<&PacketLog> {
+        None
+    }
 
     /// Reads every node's counters.
     ///

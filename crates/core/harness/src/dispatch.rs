@@ -84,7 +84,9 @@ enum TransitionKind {
     Leave(NodeId),
     /// A node goes down in the crash round.
     Crash(NodeId),
-    /// A period of a recurring fault begins or ends.
+    /// A period of a recurring fault ends and releases this node.
+    Return(NodeId),
+    /// A period of a recurring fault begins, or ends while another fault still holds its node.
     Period,
 }
 
@@ -171,8 +173,11 @@ impl<'a> Dispatcher<'a> {
                 self.transition(TransitionKind::Period, actions)
             }
             ScheduledStep::EndPeriod(fault, index, since) => {
-                let actions = self.faults.end_period(fault, index, since).into_iter().collect();
-                self.transition(TransitionKind::Period, actions)
+                let release = self.faults.end_period(fault, index, since);
+                let kind = release
+                    .as_ref()
+                    .map_or(TransitionKind::Period, |(node, _)| TransitionKind::Return(*node));
+                self.transition(kind, release.into_iter().collect())
             }
         };
 
@@ -217,7 +222,10 @@ impl<'a> Dispatcher<'a> {
             }
             TransitionKind::Join(node) => self.set_liveness(&[node], true),
             TransitionKind::Leave(node) | TransitionKind::Crash(node) => self.set_liveness(&[node], false),
-            TransitionKind::Begin(_) | TransitionKind::End(_) | TransitionKind::Period => {}
+            TransitionKind::Begin(_)
+            | TransitionKind::End(_)
+            | TransitionKind::Return(_)
+            | TransitionKind::Period => {}
         }
 
         (actions, RecorderNote::Transition(Transition { kind, paused }))
@@ -280,6 +288,7 @@ impl Transition {
                 recorder.node_left(node, at);
             }
             TransitionKind::Crash(node) => recorder.node_crashed(node, at),
+            TransitionKind::Return(node) => recorder.node_returned(node, at),
             TransitionKind::Period => {}
         }
 

@@ -383,6 +383,7 @@ impl Run<'_, '_> {
                         self.record_events();
                         let now = self.cluster.now();
                         transition.record(now, self.scenario, &mut self.recorder, self.ticker);
+                        self.watch_packets();
                         self.act_on_all(now, actions)?;
                     }
                     RecorderNote::Nothing => self.act_on_all(at, actions)?,
@@ -482,6 +483,15 @@ impl Run<'_, '_> {
 
         // A step at the end of a phase belongs to the next one.
         self.record_transitions(Time(now.nanos().saturating_sub(1)));
+
+        self.recorder.end_event_batch(now, self.cluster.packet_log());
+        self.watch_packets();
+    }
+
+    fn watch_packets(&self) {
+        if let Some(log) = self.cluster.packet_log() {
+            log.watch(&self.recorder.nodes_catching_up());
+        }
     }
 
     /// Records the transitions that were sent ahead for `until` or earlier.

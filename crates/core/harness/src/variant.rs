@@ -170,8 +170,7 @@ impl Variant {
             return Ok(measured);
         };
 
-        // A step whose backlog outlasts the cool-down is overloaded, and draining it wouldn't change that.
-        booted.drain_max = Duration::ZERO;
+        booted.drain_max = self.scenario.step_drain_duration_max();
         let mut scenario = steps.first(booted.progress());
         loop {
             let measured = self.measure_scenario(&scenario, &mut booted, &capabilities)?;

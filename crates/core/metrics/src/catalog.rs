@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
-    Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus,
+    Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, catch_up, churn, conflicts, consensus,
     consistency, convergence, detection, election, epidemic, fault, membership, queues, throughput, usage,
     utilization, workload,
 };
@@ -24,6 +24,7 @@ fn catalog(variants: &[VariantResult]) -> Vec<Section> {
         queues::section(),
         detection::section(variants),
         fault::section(variants),
+        catch_up::section(),
         churn::section(),
         membership::section(),
         consistency::section(),

@@ -30,6 +30,12 @@ impl CensoredHistogram {
         self.censored.record(waited);
     }
 
+    /// Records a value in any unit. A censored one was still growing when the run ended.
+    pub(crate) fn record_value(&mut self, value: u64, is_censored: bool) {
+        let histogram = if is_censored { &mut self.censored } else { &mut self.observed };
+        histogram.record_value(value);
+    }
+
     /// The number of events that happened.
     pub fn count(&self) -> u64 {
         self.observed.count()

@@ -34,9 +34,6 @@ pub struct Churn {
     /// For each node that left, the time from its leave message until all nodes that were up for the whole
     /// run knew of it.
     pub leave_propagation_us: Summary,
-    /// Catch-up time: how long each new or restarted node took to receive the data that existed when it
-    /// started. Empty if there was none, or if the protocol doesn't store writes.
-    pub catch_up_us: Summary,
     /// Temporary stops, caused by a `restart` fault or a `leave` fault with `for`.
     pub restarts: u64,
     /// Restarts during which the node was declared dead. Two stops count as one if the node hadn't fully
@@ -52,8 +49,7 @@ pub struct Churn {
 impl Churn {
     /// Whether no node joined, left or restarted.
     pub const fn is_empty(&self) -> bool {
-        let no_data = self.catch_up_us.count == 0 && self.catch_up_us.lower_bounds.is_none();
-        self.joined == 0 && self.left == 0 && self.restarts == 0 && no_data
+        self.joined == 0 && self.left == 0 && self.restarts == 0
     }
 }
 
@@ -92,10 +88,6 @@ pub const JOIN_DISCOVERY: DistributionSpec = DEFAULTS
     .named("join-discovery", "Member discovery time after a join")
     .times(field!(churn.join_discovery_us), Compared, Full);
 
-/// The catalog entry for `churn.catch_up_us`.
-pub const CATCH_UP: DistributionSpec =
-    DEFAULTS.named("data", "Catch-up time").times(field!(churn.catch_up_us), Compared, Compared);
-
 /// The catalog entry for `churn.leave_propagation_us`.
 pub const LEAVE_PROPAGATION: DistributionSpec = DEFAULTS
     .named("leave-propagation", "Leave propagation latency")
@@ -116,6 +108,5 @@ pub(crate) fn section() -> Section {
         .with(RESTART_MISSING)
         .with(JOIN_PROPAGATION)
         .with(JOIN_DISCOVERY)
-        .with(CATCH_UP)
         .with(LEAVE_PROPAGATION)
 }

@@ -1,7 +1,6 @@
 //! Failure detection metrics: latency, false positives and recovery.
 
 mod collector;
-mod crash_cost;
 mod failures;
 mod false_positive_pairs;
 mod false_positives;
@@ -9,7 +8,7 @@ mod wrong_views;
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::Unit::{Bytes, Count, Micros};
+use rumormill_protocol::Unit::{Count, Micros};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -23,7 +22,6 @@ use crate::{
 };
 
 pub(crate) use collector::DetectionCollector;
-pub use crash_cost::TrafficWindow;
 
 /// Failure detection latency and accuracy. Latencies are in microseconds since the failure.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -31,10 +29,6 @@ pub use crash_cost::TrafficWindow;
 pub struct Detection {
     /// Nodes that failed in the measured phase, or in the crash round after it.
     pub failures: u64,
-    /// Extra bytes that each live node sent per crash in the crash round, compared with an idle cluster.
-    /// Absent if traffic didn't increase.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub wire_bytes_per_node_per_crash: Option<u64>,
     /// For each failure, the time until the first live node suspected it.
     pub first_suspect_us: Summary,
     /// For each failure, the time until the first live node declared it dead.
@@ -203,12 +197,6 @@ pub const UNDETECTED: MetricSpec = DEFAULTS
     .named("undetected", "Undetected crashes")
     .one(field!(detection.undetected), Count, Lower, Matrix);
 
-/// The catalog entry for `detection.wire_bytes_per_node_per_crash`.
-pub const CRASH_BYTES: MetricSpec = DEFAULTS
-    .named("crash-bytes", "Bytes per node per crash")
-    .one(field!(detection.wire_bytes_per_node_per_crash), Bytes, Lower, Compared)
-    .basis(MeasurementKind::Bytes);
-
 /// The catalog entry for `detection.partition_detected_50_us`.
 pub const PARTITION_50: MetricSpec = DEFAULTS.named("partition-50", "Partition detection, 50% of views").one(
     field!(detection.partition_detected_50_us),
@@ -253,7 +241,7 @@ pub const FALSE_POSITIVES_OF_HEALTHY: MetricSpec = DEFAULTS
 /// The catalog entry for `detection.recovery_us`.
 #[rustfmt::skip]
 pub const RECOVERY: MetricSpec = DEFAULTS
-    .named("recovery-100", "Recovery time, all views")
+    .named("recovery-100", "Membership recovery, all views")
     .one(field!(detection.recovery_us), Micros, Lower, Validated);
 
 /// The mean of `detection.all_dead_us`.
@@ -265,7 +253,7 @@ pub const ALL_DEAD_MEAN: MetricSpec = DEFAULTS.named("detection-mean", "Detectio
 );
 
 /// The catalog entry for `detection.false_positives_cleared_us`.
-pub const NO_FALSE_POSITIVE: MetricSpec = DEFAULTS.named("recovery", "Recovery time after a fault").one(
+pub const NO_FALSE_POSITIVE: MetricSpec = DEFAULTS.named("recovery", "Membership recovery time").one(
     field!(detection.false_positives_cleared_us).read_by(|variant, _| recovery(variant)),
     Micros,
     Lower,
@@ -285,7 +273,6 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(ALL_DEAD_MEAN)
         .with(PER_OBSERVER)
         .with(each_failure(variants))
-        .with(CRASH_BYTES)
         .with(UNDETECTED)
         .with(PARTITION_50)
         .with(PARTITION_99)
@@ -297,9 +284,9 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(FALSE_POSITIVES_OF_HEALTHY)
         .with(DEFAULTS.named("false-positives-both-healthy", "False positives between healthy nodes")
             .one(field!(detection.false_positives_of_healthy_at_healthy), Count, Lower, Full))
-        .with(DEFAULTS.named("recovery-95", "Recovery time, 95% of views")
+        .with(DEFAULTS.named("recovery-95", "Membership recovery, 95% of views")
             .one(field!(detection.recovery_95_us), Micros, Lower, Validated))
-        .with(DEFAULTS.named("recovery-99", "Recovery time, 99% of views")
+        .with(DEFAULTS.named("recovery-99", "Membership recovery, 99% of views")
             .one(field!(detection.recovery_99_us), Micros, Lower, Validated))
         .with(RECOVERY)
         .with(NO_FALSE_POSITIVE)

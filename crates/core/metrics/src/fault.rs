@@ -64,7 +64,7 @@ pub struct FaultReport {
     pub healed_us: Option<u64>,
     /// Time from the end of the fault until all nodes had the writes that they should have received before
     /// its end. Absent if that was not reached, or if the fault does not end.
-    pub caught_up_us: Option<u64>,
+    pub converged_us: Option<u64>,
 }
 
 impl FaultReport {
@@ -102,7 +102,7 @@ const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Faults, Measur
 
 /// This group's metrics, in display order.
 pub(crate) fn section(variants: &[VariantResult]) -> Section {
-    Section::new("Recovery time by fault").with(each_fault(variants))
+    Section::new("Membership recovery by fault").with(each_fault(variants))
 }
 
 /// Only this many faults get a metric of their own.

@@ -124,7 +124,7 @@ fn is_reliable(metric: &Metric, variant: &VariantResult) -> bool {
         MetricGroup::Convergence => Some(variant.convergence.writes),
         // Nodes that join, leave or recover together aren't independent.
         MetricGroup::Detection if metric.statistic.is_none() => Some(1),
-        MetricGroup::Churn => Some(1),
+        MetricGroup::CatchUp | MetricGroup::Churn => Some(1),
         MetricGroup::Detection => Some(variant.detection.failures),
         MetricGroup::Consensus => variant.consensus.as_ref().map(|consensus| consensus.proposals),
         _ => None,

@@ -28,6 +28,10 @@ pub enum MetricGroup {
     Detection,
     /// The faults of the scenario.
     Faults,
+    /// Joining and returning nodes that fetch the writes they missed.
+    #[display("catch_up")]
+    #[serde(rename = "catch_up")]
+    CatchUp,
     /// Nodes that joined, left or restarted.
     Churn,
     /// The member lists at the end.

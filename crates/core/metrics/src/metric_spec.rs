@@ -189,6 +189,12 @@ impl DistributionSpec {
         self
     }
 
+    /// Makes the samples byte counts.
+    pub(crate) const fn measuring_bytes(mut self) -> Self {
+        self.median.unit = Unit::Bytes;
+        self
+    }
+
     /// Stores the complete distribution alongside a result. The collector passes it to
     /// [`Histograms::insert_and_summarize`](crate::Histograms::insert_and_summarize).
     pub(crate) const fn with_histogram(self) -> Self {

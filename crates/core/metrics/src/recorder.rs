@@ -20,7 +20,8 @@ use std::{
     ops::Range,
 };
 
-use rumormill_protocol::{Key, NodeId, Time};
+use rumormill_net::PacketLog;
+use rumormill_protocol::{Key, NodeId, NodeSet, Time};
 use rumormill_scenario::{FaultKind, MeasuredNodes, Scenario};
 
 use crate::{
@@ -89,7 +90,7 @@ impl<'a> Recorder<'a> {
 
         truth.keys = ExpectedKeys::new(scenario, start);
         truth.deliveries.round = scenario.round_duration();
-        truth.deliveries.has_slow_links = scenario.has_slow_links();
+        truth.deliveries.has_poor_links = scenario.has_poor_links();
         truth.zones = ZoneMap::from_scenario(scenario);
         truth.writes.measures_latency_from_issue = start.capabilities.measures_latency_from_issue;
         if scenario.workload.measured_nodes == MeasuredNodes::Healthy {
@@ -216,7 +217,7 @@ impl<'a> Recorder<'a> {
         let planned = self.truth.faults.begin(fault, at).clone();
         self.observe(at, Observation::FaultBegan(fault));
 
-        for node in planned.nodes {
+        for &node in &planned.nodes {
             match planned.kind {
                 FaultKind::JoinStorm => self.join(node, at),
                 FaultKind::Leave if planned.duration.is_none() => {
@@ -231,6 +232,9 @@ impl<'a> Recorder<'a> {
             }
         }
 
+        if planned.kind == FaultKind::JoinStorm {
+            self.collectors.catch_up.begin(at, &planned.nodes, &self.truth);
+        }
         self.check_recovery(at);
     }
 
@@ -251,7 +255,27 @@ impl<'a> Recorder<'a> {
     /// Records that a new node joined.
     pub fn node_joined(&mut self, node: NodeId, at: Time) {
         self.join(node, at);
+        self.collectors.catch_up.begin(at, &[node], &self.truth);
         self.check_recovery(at);
+    }
+
+    /// Records that one period of a recurring pause or block has ended.
+    pub fn node_returned(&mut self, node: NodeId, at: Time) {
+        self.collectors.catch_up.begin(at, &[node], &self.truth);
+    }
+
+    /// The nodes that the packet log must watch from now on.
+    pub fn nodes_catching_up(&self) -> NodeSet {
+        self.collectors.catch_up.watched_nodes()
+    }
+
+    /// Call this once all events before `now` have been recorded, because only they show which of the logged
+    /// packets belong to a catch-up.
+    pub fn end_event_batch(&mut self, now: Time, log: Option<&PacketLog>) {
+        if let Some(log) = log {
+            self.collectors.catch_up.record_packets(&log.take_before(now));
+        }
+        self.collectors.catch_up.close_episodes(now);
     }
 
     /// Records a graceful leave.
@@ -306,13 +330,18 @@ impl<'a> Recorder<'a> {
         self.truth.keys.record_leave(node);
         if self.scenario.node.capabilities.key_expiry.after_leave.is_some() {
             self.truth.writes.record_leave(node, at);
-            self.truth.catch_up.record_leave(node);
+            self.truth.bootstrap.record_leave(node);
+            self.collectors.catch_up.expire(at, node);
         }
     }
 
     fn record_node_up(&mut self, node: NodeId, at: Time) {
-        let needs_data = self.truth.catch_up.begin(node);
-        self.truth.generations.begin(node, at, needs_data);
+        if self.scenario.node.capabilities.key_expiry.after_restart {
+            self.collectors.catch_up.expire(at, node);
+        }
+
+        self.truth.bootstrap.begin(node);
+        self.truth.generations.begin(node, at);
         self.truth.deliveries.unblocked_at = at;
         self.observe(at, Observation::Up(node));
     }
@@ -331,7 +360,7 @@ impl<'a> Recorder<'a> {
         truth.generations.end(node, at);
         truth.writes.record_down(node);
         truth.keys.record_down(node, at);
-        truth.catch_up.record_down(node);
+        truth.bootstrap.record_down(node);
         truth.false_suspicions.record_down(node);
 
         // A false positive ends when either the member or the observer goes down.

@@ -22,8 +22,8 @@ pub use self::{
     replication::*, staleness::*, summary::*, transport::*, verdict::*, zones::*,
 };
 use crate::{
-    Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ConsistencyResult, Convergence, Detection,
-    ElectionResult, FaultReport, MachineUsage, MembershipResult, Metric, QueueDepths, StageResult,
+    Bandwidth, BootResult, CatchUpResult, Churn, Conflicts, ConsensusResult, ConsistencyResult, Convergence,
+    Detection, ElectionResult, FaultReport, MachineUsage, MembershipResult, Metric, QueueDepths, StageResult,
     Throughput, UnsupportedMetric, Utilization, WorkloadResult,
 };
 
@@ -140,6 +140,9 @@ pub struct VariantResult {
     /// Nodes that joined, left or restarted. Absent if there were none.
     #[serde(default, skip_serializing_if = "Churn::is_empty")]
     pub churn: Churn,
+    /// Catch-up after joins and faults. Absent if no node was behind, or if the protocol keeps no state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub catch_up: Option<CatchUpResult>,
     /// The member lists at the end.
     #[serde(default)]
     pub membership: MembershipResult,

@@ -1,6 +1,6 @@
 //! What actually happened in a run: node uptime, active faults, deliveries and incorrect views.
 
-mod catch_up;
+mod bootstrap;
 mod deliveries;
 mod disappeared;
 mod false_alarms;
@@ -18,7 +18,7 @@ use std::ops::Range;
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::PlannedFault;
 
-use catch_up::CatchUp;
+use bootstrap::Bootstrap;
 use deliveries::DeliveryPace;
 use disappeared::Disappeared;
 use false_alarms::FalseAlarms;
@@ -52,7 +52,7 @@ pub(crate) struct GroundTruth {
     pub(crate) deliveries: DeliveryPace,
     pub(crate) keys: ExpectedKeys,
     pub(crate) disappeared: Disappeared,
-    pub(crate) catch_up: CatchUp,
+    pub(crate) bootstrap: Bootstrap,
     /// Suspicions of live members.
     pub(crate) false_suspicions: FalseAlarms,
     /// Live members that observers consider dead.
@@ -75,7 +75,7 @@ impl GroundTruth {
         faults: Vec<PlannedFault>,
     ) -> Self {
         let owners = (0..initial_nodes as u32).zip(&initial_versions).filter(|(_, version)| **version > 0);
-        let catch_up = CatchUp::new(owners.map(|(node, _)| NodeId(node)).collect());
+        let bootstrap = Bootstrap::new(owners.map(|(node, _)| NodeId(node)).collect());
         Self {
             generations: Generations::new(initial_nodes, newcomers),
             joins: Joins::default(),
@@ -84,7 +84,7 @@ impl GroundTruth {
             deliveries: DeliveryPace::default(),
             keys: ExpectedKeys::default(),
             disappeared: Disappeared::default(),
-            catch_up,
+            bootstrap,
             false_suspicions: FalseAlarms::new(measured.clone()),
             false_positives: FalseAlarms::new(measured.clone()),
             zones: ZoneMap::default(),

@@ -22,6 +22,7 @@ mod lifecycle;
 mod links;
 mod name;
 mod network;
+mod packet_log;
 mod quic_node;
 mod table;
 pub mod tls;
@@ -44,6 +45,7 @@ pub use network::{
     Downlink, Egress, Impairment, LinkCapacity, NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketOutcome,
     PacketProtocol, Path, Uplink, Zones,
 };
+pub use packet_log::{PacketLog, Transmission};
 pub use quic_node::{Credentials, Identify, QuicNode, QuicTemplate, Transmit};
 pub use traffic_counters::TrafficCounters;
 pub use transport::{MAX_PACKET_BYTES, transport};

@@ -45,6 +45,11 @@ impl NodeSet {
         self.0.insert(node.index());
     }
 
+    /// Adds all nodes of another set.
+    pub fn union_with(&mut self, other: &Self) {
+        self.0.union_with(&other.0);
+    }
+
     /// Removes `node`.
     pub fn remove(&mut self, node: NodeId) {
         if node.index() < self.0.len() {

@@ -18,7 +18,7 @@ pub(crate) use self::all_metrics::all_metrics;
 pub use self::{conditions::describe_clusters, table::Table};
 use crate::{
     distribution::Distribution,
-    summary::{Check, Headline, Invocation, Report, Status, Summary, ThresholdResult, Warning},
+    summary::{Check, Headline, Invocation, RatioMetric, Report, Status, Summary, ThresholdResult, Warning},
 };
 
 /// A threshold's line names at most this many failed rows. The table shows the status of all of them.
@@ -93,7 +93,10 @@ impl Layout {
             _ => vec![Block::Table(rows::table(summary))],
         };
 
-        blocks.extend(stages::table(summary).map(Block::Table));
+        // In a catch-up, stages only serve to stop the writes.
+        if summary.ratio_metric == RatioMetric::Bandwidth {
+            blocks.extend(stages::table(summary).map(Block::Table));
+        }
         blocks.extend(differences::table(summary, detail).map(Block::Table));
         if detail == Detail::AllMetrics {
             blocks.extend(all_metrics(report));
@@ -109,7 +112,7 @@ impl Layout {
             invocation: summary.invocation.clone(),
             conditions: conditions::describe(summary),
             blocks: Vec::new(),
-            headlines: summary.headline.iter().map(headline).collect(),
+            headlines: Vec::from_iter(headline(summary)),
             thresholds: summary.thresholds.clone(),
             warnings: summary.warnings.clone(),
             status: summary.status,
@@ -143,12 +146,16 @@ pub fn with_warning_markers(label: &str, rows: &[String], warnings: &[Warning]) 
     if numbers.is_empty() { label.to_owned() } else { format!("{label} [{}]", numbers.join(",")) }
 }
 
-fn headline(Headline { subject, baseline, ratio, changed_fraction_per_second }: &Headline) -> String {
-    format!(
-        "{subject} uses {}× the bandwidth of {baseline} when {} of state changes per second",
-        units::significant(*ratio),
-        units::percent(*changed_fraction_per_second)
-    )
+fn headline(summary: &Summary) -> Option<String> {
+    let Headline { subject, baseline, ratio, changed_fraction_per_second } = summary.headline.as_ref()?;
+    let ratio = units::significant(*ratio);
+    Some(match summary.ratio_metric {
+        RatioMetric::Bandwidth => format!(
+            "{subject} uses {ratio}× the bandwidth of {baseline} when {} of state changes per second",
+            units::percent(*changed_fraction_per_second)
+        ),
+        RatioMetric::CatchUpBytes => format!("{subject} uses {ratio}× the bytes of {baseline} to catch up"),
+    })
 }
 
 /// Formats a threshold with a pass/fail mark, followed by its value or the rows that failed.

@@ -53,6 +53,8 @@ pub struct Summary {
     pub is_diff: bool,
     /// The worst status of any row.
     pub status: Status,
+    /// What the headline and each row's `relative` compare.
+    pub ratio_metric: RatioMetric,
     /// The main ratio, if the result has a single point and both rows are fit for comparison.
     pub headline: Option<Headline>,
     /// The outcome of each threshold.
@@ -65,7 +67,28 @@ pub struct Summary {
     pub runs: Vec<Run>,
 }
 
-/// The bandwidth of one variant as a multiple of another's, with the workload that determines it.
+/// The measure of traffic that a summary's ratios compare.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RatioMetric {
+    /// The mean bandwidth per node.
+    #[default]
+    Bandwidth,
+    /// The median traffic that a node needs to catch up.
+    CatchUpBytes,
+}
+
+impl RatioMetric {
+    /// The metric's name in the catalog.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Bandwidth => "bandwidth",
+            Self::CatchUpBytes => "catch-up-bytes",
+        }
+    }
+}
+
+/// The traffic of one variant as a multiple of another's, with the workload that determines it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Headline {
     /// The numerator's variant.
@@ -94,7 +117,7 @@ pub struct Row {
     pub conditions: Option<Conditions>,
     /// The sample counts, summed over the runs.
     pub samples: Samples,
-    /// The bandwidth as a multiple of the baseline row's.
+    /// The [`Summary::ratio_metric`] as a multiple of the baseline row's.
     pub relative: Option<f64>,
     /// Every named metric that the runs have.
     #[serde(flatten)]

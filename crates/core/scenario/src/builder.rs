@@ -323,7 +323,7 @@ impl ScenarioBuilder {
         };
 
         table.insert(name.to_owned(), value);
-        if list == stages::KEY {
+        if list == stages::KEY && name == "duration" {
             self.remove("phases.measure");
         }
 

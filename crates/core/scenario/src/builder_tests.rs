@@ -270,7 +270,7 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
         "cluster.nodes=many",
         "cluster.nodes=10.0",
         "cluster.value_bytes=0",
-        "cluster.keys_per_node=1025",
+        "cluster.keys_per_node=65537",
         "workload.writes_per_second=nan",
         "workload.writes_per_second=inf",
         "workload.writes_per_second=-1",

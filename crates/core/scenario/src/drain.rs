@@ -10,6 +10,12 @@ const ROUND_MIN: Duration = Duration::from_secs(1);
 const DRAIN_ROUNDS_MAX: u32 = 300;
 const DRAIN_MAX: Duration = Duration::from_secs(60 * 60);
 
+/// How many protocol intervals a load test gives the last writes of a step.
+const STEP_INTERVALS: u32 = 20;
+
+/// At this loss rate, most round trips fail.
+const HEAVY_LOSS: f64 = 0.3;
+
 impl Scenario {
     /// How long a run may continue past `phases.cool_down`. A cool-down shorter than the default is a
     /// deliberate cutoff, so it is never extended.
@@ -20,9 +26,20 @@ impl Scenario {
         (self.round_duration() * DRAIN_ROUNDS_MAX).min(DRAIN_MAX)
     }
 
+    /// Like [`drain_duration_max`](Self::drain_duration_max), for a step of a load test. It allows for slow
+    /// intervals but not for a backlog, because draining wouldn't make an overloaded step pass.
+    pub fn step_drain_duration_max(&self) -> Duration {
+        let needed = self.longest_interval() * STEP_INTERVALS;
+        needed.saturating_sub(self.phases.cool_down).min(self.drain_duration_max())
+    }
+
     /// A generous estimate of one gossip round: the longest protocol interval of any node, a round trip, and
     /// the transfer time on the slowest link.
     pub fn round_duration(&self) -> Duration {
+        self.longest_interval() + 2 * self.delay_max() + self.transfer_duration()
+    }
+
+    fn longest_interval(&self) -> Duration {
         let mut interval = ROUND_MIN;
         for node in self.groups.iter().map(|group| &group.node).chain([&self.node]) {
             let capabilities = &node.capabilities;
@@ -30,12 +47,14 @@ impl Scenario {
             interval =
                 interval.max(capabilities.period).max(sync_interval.unwrap_or(capabilities.gossip_interval));
         }
-        interval + 2 * self.delay_max() + self.transfer_duration()
+        interval
     }
 
     /// Whether the network alone can keep live nodes apart, by making their handshakes and probes time out.
-    pub fn has_slow_links(&self) -> bool {
-        !self.transfer_duration().is_zero() || 2 * self.delay_max() >= ROUND_MIN
+    pub fn has_poor_links(&self) -> bool {
+        !self.transfer_duration().is_zero()
+            || 2 * self.delay_max() >= ROUND_MIN
+            || self.network.loss >= HEAVY_LOSS
     }
 
     /// How long the slowest link needs for the whole cluster's state, plus one copy of a write per node.

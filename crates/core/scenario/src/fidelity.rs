@@ -20,8 +20,8 @@ const SMALL_WRITE_BYTES_MAX: usize = 10_000;
 choices! {
     /// The level of detail in a simulation.
     pub enum Fidelity {
-        /// Use `message` for writes of up to 10 kB on a clean, fast network, and otherwise `quic` for up to
-        /// 200 nodes.
+        /// Use `message` for writes of up to 10 kB on a clean, fast network. Otherwise, and for a single
+        /// catch-up such as `new-node`, use `quic` for up to 200 nodes.
         Auto = "auto",
         /// Simulate whole messages, and model the QUIC packets that would carry them.
         Message = "message",
@@ -47,7 +47,9 @@ impl Scenario {
         !self.is_lossless_lan()
             || self.network.reorder > 0.0
             || self.faults.iter().any(|fault| disrupts_connections(fault.kind))
+            || self.is_single_catch_up()
             || self.longest_write().is_some_and(|(_, bytes)| bytes > SMALL_WRITE_BYTES_MAX)
+            || self.writes.iter().any(|burst| burst.all_bytes(self) > SMALL_WRITE_BYTES_MAX)
     }
 
     /// Whether the simulator may deliver several messages as one, because nothing splits, queues or drops
@@ -101,6 +103,8 @@ mod tests {
             "workload.write_bytes=10000",
             "fault=[{at='1s',kind='crash',nodes=1}]",
             "fault=[{at='1s',kind='join_storm',nodes=5}]",
+            "workload.writes_per_second=0 workload.joins_per_second=1",
+            "workload.writes_per_second=0 fault=[{at='1s',kind='crash',nodes=1}]",
         ] {
             assert_eq!(chosen(settings), Fidelity::Message, "{settings}");
             assert_eq!(chosen(&format!("{settings} fidelity=quic")), Fidelity::Quic, "{settings}");
@@ -119,6 +123,10 @@ mod tests {
             "cluster.cpu_per_packet=25us",
             "topology=aws-6",
             "workload.write_bytes=10001",
+            "write=[{at='1s',count=3,bytes=5000}]",
+            "fault=[{at='1s',kind='join_storm',nodes=1}]",
+            "workload.writes_per_second=0 fault=[{at='1s',kind='join_storm',nodes=5}]",
+            "workload.writes_per_second=0 fault=[{at='1s',kind='restart',nodes=1}]",
             "fault=[{at='1s',kind='partition',nodes=1,for='5s'}]",
             "fault=[{at='1s',kind='pause',nodes=1,for='5s'}]",
         ] {

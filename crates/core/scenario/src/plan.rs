@@ -27,6 +27,26 @@ pub struct FaultPlan {
     pub nodes: usize,
 }
 
+impl Scenario {
+    /// Whether the scenario is about a single catch-up: one node joins, or several join or return once with
+    /// no writes continuing. Its mean bandwidth says little, because it depends on the run's duration.
+    pub fn is_single_catch_up(&self) -> bool {
+        let [fault] = &self.plan.faults[..] else { return false };
+        let nodes_return = fault.duration.is_some() && !fault.kind.affects_clocks();
+        let has_churn = !self.plan.joins.is_empty() || !self.plan.leaves.is_empty();
+        let ends_idle = match self.stages.last() {
+            Some(stage) => stage.is_idle(),
+            None => self.workload.writes_per_second == 0.0,
+        };
+
+        match fault.kind {
+            _ if has_churn => false,
+            FaultKind::JoinStorm => ends_idle || fault.nodes.len() == 1,
+            _ => nodes_return && ends_idle,
+        }
+    }
+}
+
 impl FaultPlan {
     /// Yields a node once for each time it crashes, leaves or restarts.
     pub fn stopped_nodes(&self) -> impl Iterator<Item = NodeId> {

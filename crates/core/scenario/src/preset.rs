@@ -13,7 +13,7 @@ macro_rules! preset {
 }
 
 /// The presets, grouped under their headings in `rumormill presets`.
-pub const PRESETS: [(&str, &[BuiltInScenario]); 5] = [
+pub const PRESETS: [(&str, &[BuiltInScenario]); 6] = [
     ("Basics", &[preset!("idle"), preset!("writes"), preset!("crash"), preset!("join")]),
     (
         "Churn and failures",
@@ -26,6 +26,7 @@ pub const PRESETS: [(&str, &[BuiltInScenario]); 5] = [
             preset!("leader"),
         ],
     ),
+    ("Catch-up", &[preset!("new-node"), preset!("outage"), preset!("partition")]),
     ("Real-world incidents", &[preset!("short-outage"), preset!("semi-detached")]),
     ("Theory and papers", &[preset!("epidemic"), preset!("detection-law"), preset!("lifeguard")]),
     (

@@ -7,6 +7,7 @@ use humantime::format_duration;
 use crate::{
     Boot, FaultKind, NodeSelector, Scenario, ScenarioError, epidemic, group,
     limits::{JOINING_NODES_MAX, NODES_MAX},
+    settings::KEYS_PER_NODE_MAX,
 };
 
 /// The maximum size of all values in a cluster, 1 GiB. Each value is stored once per process.
@@ -70,6 +71,17 @@ fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
     let nodes = scenario.total_nodes();
     if scenario.node.capabilities.writes_are_events {
         return Ok(());
+    }
+
+    // The constant value and the hot keys that a node writes count toward its limit.
+    let hot_keys = scenario.workload.hot_keys.min(HOT_KEY_WRITES_MAX as usize);
+    let keys_max = KEYS_PER_NODE_MAX - hot_keys - usize::from(cluster.constant_bytes > 0);
+    if cluster.keys_per_node > keys_max {
+        let problem = format!(
+            "is {}, but `workload.hot_keys` and `cluster.constant_bytes` leave room for only {keys_max}",
+            cluster.keys_per_node
+        );
+        return conflict("cluster.keys_per_node", problem, "use fewer keys (`--state-size`)");
     }
 
     let growth_bytes = scenario.workload.write_bytes.saturating_sub(cluster.value_bytes);

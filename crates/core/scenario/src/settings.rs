@@ -87,7 +87,7 @@ pub const WRITES_PER_SECOND_MAX: f64 = 100_000.0;
 pub(crate) const WRITE_RATE: Range = Range::number(0.0, WRITES_PER_SECOND_MAX);
 const VALUE_BYTES: Range = Range::integer(1, WRITE_BYTES_MAX as u64);
 /// The highest value of `cluster.keys_per_node`.
-pub(crate) const KEYS_PER_NODE_MAX: usize = 1_024;
+pub(crate) const KEYS_PER_NODE_MAX: usize = 65_536;
 /// 365.25 days.
 const YEAR_SECONDS: u64 = 31_557_600;
 const AGE: Range = Range::Duration { min: Duration::ZERO, max: Duration::from_secs(10 * YEAR_SECONDS) };
@@ -268,8 +268,8 @@ settings! {
         /// writes are rare or the sync interval is long.
         measure: Duration = Duration::from_secs(30), Range::INTERVAL;
         /// How long to wait after the measured phase for writes to converge and failures to be detected. The
-        /// wait is extended while writes are still arriving, by up to 300 gossip rounds or an hour, except in
-        /// `load`. A value below the default is a hard limit.
+        /// wait is extended while writes are still arriving, by up to 300 gossip rounds or an hour (less in
+        /// `load`). A value below the default is a hard limit.
         cool_down: Duration = Duration::from_secs(30), UP_TO_A_DAY;
         /// Set to 1 to measure detection latency after the cool-down, by crashing 10% of the nodes (at most
         /// 30) with no writes running. The default experiment does this, except in a parameter sweep. Ignored

@@ -7,7 +7,7 @@ use rumormill_protocol::{DeclaredSettings, Range, Setting, settings};
 use toml::{Table, Value};
 
 use crate::{
-    Scenario, ScenarioError,
+    Scenario, ScenarioBuilder, ScenarioError,
     builder::value_at,
     settings::{DAY, WRITE_RATE, read_table},
     values, window,
@@ -24,7 +24,8 @@ settings! {
     /// `[[stage]]`: a segment of the measured phase with its own write rate.
     pub struct WriteStage {
         /// Duration of the stage. Stages run in order and together make up the measured phase. The warm-up
-        /// runs at `workload.writes_per_second`.
+        /// runs at `workload.writes_per_second`. A final stage without writes stretches or shrinks to fit
+        /// `phases.measure`.
         duration: Duration = Duration::ZERO, Range::INTERVAL;
         /// Cluster-wide write rate. With `ramp`, this is the target rate at the end of the stage.
         writes_per_second: f64 = 0.0, WRITE_RATE;
@@ -40,6 +41,10 @@ impl WriteStage {
     /// A stage with a constant rate.
     pub const fn constant(duration: Duration, writes_per_second: f64) -> Self {
         Self { duration, writes_per_second, ramp: false }
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.writes_per_second == 0.0 && !self.ramp
     }
 
     pub(crate) fn to_toml(&self) -> String {
@@ -66,13 +71,31 @@ pub(crate) fn check(stage: &Table) -> Result<(), ScenarioError> {
     }
 }
 
+impl ScenarioBuilder {
+    /// The key for the write rate of the only stage that has writes, unless it is a ramp.
+    pub fn single_stage_rate_key(&self) -> Option<String> {
+        let tables = self.explicit.get(KEY)?.as_array()?.iter();
+        let stages = (1..).zip(tables.map(|table| read_table::<WriteStage>(Some(table))));
+        match &stages.filter(|(_, stage)| !stage.is_idle()).collect::<Vec<_>>()[..] {
+            [(number, stage)] if !stage.ramp => Some(format!("{KEY}.{number}.writes_per_second")),
+            _ => None,
+        }
+    }
+}
+
 impl Scenario {
     /// Reads the validated stages and sets the measured phase to their total duration.
     pub(crate) fn read_stages(&mut self, scenario: &Table) -> Result<(), ScenarioError> {
         let tables = scenario.get(KEY).and_then(Value::as_array).into_iter().flatten();
         self.stages = tables.map(|table| read_table(Some(table))).collect();
-        if self.stages.is_empty() {
-            return Ok(());
+        let Some((last, earlier)) = self.stages.split_last_mut() else { return Ok(()) };
+
+        // Resizing an idle final stage doesn't change the writes, so `--duration` may do that.
+        let sets_measure = value_at(scenario, window::KEY).is_some_and(|value| !window::is_auto(value));
+        let last_start: Duration = earlier.iter().map(|stage| stage.duration).sum();
+        let remaining = self.phases.measure.saturating_sub(last_start);
+        if sets_measure && last.is_idle() && remaining >= Duration::from_millis(1) {
+            last.duration = remaining;
         }
 
         let total: Duration = self.stages.iter().map(|stage| stage.duration).sum();
@@ -85,14 +108,13 @@ impl Scenario {
             return Err(ScenarioError::conflict(KEY, problem, "use fewer or shorter stages"));
         }
 
-        let sets_measure = value_at(scenario, window::KEY).is_some_and(|value| !window::is_auto(value));
         if sets_measure && self.phases.measure != total {
             let problem = format!(
                 "is {}, but the stages add up to {}",
                 format_duration(self.phases.measure),
                 format_duration(total)
             );
-            let hint = "remove it, or change `stage.duration`";
+            let hint = "remove it, or change `stage.duration`; only a final stage without writes is resized";
             return Err(ScenarioError::conflict("phases.measure", problem, hint));
         }
 
@@ -155,6 +177,18 @@ mod tests {
         assert_eq!(spike.peak_writes_per_second(), 500.0);
         assert_eq!(spike.random_write_count(), 5.0 * 10.0 + 10.0 * 60.0 + 2.0 * 500.0);
         assert_eq!(scenario(&[&spike.to_toml()]).expect("the file is valid").stages, spike.stages);
+    }
+
+    #[test]
+    fn the_duration_resizes_an_idle_final_stage() {
+        for (measure, expected) in [(120, Some([10, 110])), (25, Some([10, 15])), (10, None)] {
+            let mut builder = testing::preset("outage");
+            builder.set(&format!("phases.measure={measure}s")).expect("a valid setting");
+            builder.set("stage.1.writes_per_second=5").expect("a valid setting");
+
+            let stages = builder.finish().ok().map(|scenario| scenario.stages);
+            assert_eq!(stages.map(|stages| [0, 1].map(|index| stages[index].duration.as_secs())), expected);
+        }
     }
 
     #[test]

@@ -140,7 +140,9 @@ fn is_used(scenario: &Scenario, table: &str, key: &str) -> bool {
     match (table, key) {
         ("", "price_per_gb") => !scenario.zones.is_empty(),
         // Saved runs and `hunt` findings set this, and are often repeated with real nodes.
-        ("", "fidelity") if scenario.run.fidelity == Fidelity::Message => true,
+        ("", "fidelity") if scenario.run.fidelity == Fidelity::Message || scenario.needs_quic_fidelity() => {
+            true
+        }
         ("", "fidelity") | ("cluster", "cpu_per_packet") => scenario.run.on.has_virtual_time(),
         ("cluster", "seeds") => {
             // Programs get a seed node, even if they do not need it.

@@ -2,6 +2,7 @@
 //!
 //! The keys listed here need custom parsing. All others are declared in `settings`.
 
+mod memory;
 pub(crate) mod named;
 pub(crate) mod rate;
 pub(crate) mod sizes;

@@ -4,7 +4,7 @@ use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
 use rumormill_metrics::{EpidemicRun, Threshold};
 use rumormill_report::{
     Collector,
-    summary::{Invocation, Point, RatioVariants, check_selector},
+    summary::{Invocation, Point, RatioMetric, RatioVariants, check_selector},
 };
 use rumormill_scenario::{Matrix, Scenario};
 
@@ -146,6 +146,9 @@ impl<'a> Plan<'a> {
         let mut collector = Collector::new(&self.scenario().name, self.invocation.clone(), runs);
         collector.thresholds.clone_from(&self.thresholds);
         collector.reference = self.reference;
+        if self.points.iter().all(|point| point.scenario().is_single_catch_up()) {
+            collector.ratio_metric = RatioMetric::CatchUpBytes;
+        }
         collector
     }
 }

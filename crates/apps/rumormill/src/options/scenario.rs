@@ -167,6 +167,9 @@ impl ScenarioOptions {
                     builder.remove(key);
                 }
                 Some(value) => {
+                    // With stages, the workload's rate would only apply to the warm-up.
+                    let stage_key = builder.single_stage_rate_key().filter(|_| option == "--rate");
+                    let key = stage_key.as_deref().unwrap_or(key);
                     set_value_or_list(builder, &format!("{option} {value}"), &format!("{key}={value}"))?;
                 }
                 None => {}

@@ -480,12 +480,12 @@ nodes = [1]
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [["--fidelity", "message"], ["--fidelity", "quic"], ["--protocol", "all-to-all"]] {
-        let data = run(dir.path(), SCENARIO, &options)["churn"]["catch_up_us"].clone();
+        let data = run(dir.path(), SCENARIO, &options)["catch_up"]["time_us"].clone();
         assert!((8_000_000..13_000_000).contains(&count(&data["max"])), "{options:?}: {data}");
     }
 
-    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["churn"]["catch_up_us"].clone();
-    assert_eq!(count(&data["count"]), 0, "foca keeps no state: {data}");
+    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["catch_up"].clone();
+    assert!(data.is_null(), "foca keeps no state: {data}");
 }
 
 /// Two nodes cannot reach each other, but a third one reaches both.

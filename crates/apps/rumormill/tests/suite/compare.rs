@@ -170,7 +170,7 @@ fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
 }
 
 #[test]
-fn the_crash_round_changes_only_detection_and_costs_as_much_as_planned_crashes() {
+fn the_crash_round_changes_only_detection() {
     let run = |options: &str| simulated(&format!("--sync delta-tree {options}")).remove(0);
     let with_rounds = run("");
     let without = run("--set phases.crash_rounds=0");
@@ -179,12 +179,6 @@ fn the_crash_round_changes_only_detection_and_costs_as_much_as_planned_crashes()
     }
     assert_eq!(with_rounds["convergence"]["writes"], 350);
     assert_eq!(with_rounds["detection"]["all_dead_us"]["count"], 10);
-
-    let idle = "--rate 0 --duration 13s --set phases.crash_rounds=0";
-    let planned = run(&format!(r#"{idle} --set fault=[{{at="0s",kind="crash",nodes=10}}]"#));
-    let expected = (bandwidth(&planned) - bandwidth(&run(idle))) * 13.0 / 10.0;
-    let stated = number(&with_rounds["detection"]["wire_bytes_per_node_per_crash"]);
-    assert!(is_near(stated, expected, 0.2), "{stated} for {expected}");
 }
 
 #[test]

@@ -111,9 +111,19 @@ fn writes_that_outlast_the_drain_are_undelivered_but_not_diverged() {
 #[test]
 fn congestion_collapse_is_not_divergence() {
     let dir = TempDir::new().expect("a directory");
-    let options = "--nodes 6 --sync delta-push --set network.rate=20kbit --fidelity message --repetitions 1";
-    output(dir.path(), &format!("run --on sim {options} --out out"));
-    assert_eq!(variant(&dir.path().join("out"))["consistency"]["not_checked"], "writes-missing");
+    for (out, cause) in [("slow", "network.rate=20kbit --fidelity message"), ("lossy", "network.loss=80%")] {
+        let options = format!("--nodes 6 --sync delta-push --set {cause} --repetitions 1");
+        output(dir.path(), &format!("run --on sim {options} --out {out}"));
+        assert_eq!(variant(&dir.path().join(out))["consistency"]["not_checked"], "writes-missing", "{cause}");
+    }
+}
+
+#[test]
+fn a_load_test_waits_for_slow_intervals() {
+    let dir = TempDir::new().expect("a directory");
+    let load = "load --on sim --nodes 5 --sync delta --set node.sync_interval=30s \
+        --threshold convergence-p50<=5m --rate 1 --max-rate 2";
+    assert_eq!(output(dir.path(), load).status.code(), Some(0));
 }
 
 #[test]

@@ -3,6 +3,8 @@
 mod bad_input;
 mod bandwidth;
 mod bytes;
+mod catch_up;
+mod catch_up_presets;
 mod churn;
 mod clock;
 mod command_line;

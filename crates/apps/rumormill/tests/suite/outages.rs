@@ -55,7 +55,7 @@ phases = { measure = "60s", cool_down = "10s" }
         let mut times_us = Vec::new();
         for result in results(scenario, &[], seeds) {
             let fault = &result["faults"][0];
-            times_us.push(count(&fault["healed_us"]).max(count(&fault["caught_up_us"])));
+            times_us.push(count(&fault["healed_us"]).max(count(&fault["converged_us"])));
         }
         assert!(times_us.iter().all(|&time_us| time_us < limit_us), "{times_us:?}");
         // About one seed in 50 needs such a sync.

@@ -73,6 +73,10 @@ fn shrunk(text: &str, time_scale: f64) -> String {
         }
     }
 
+    for stage in table.get_mut("stage").and_then(Value::as_array_mut).into_iter().flatten() {
+        stage["duration"] = scaled(&stage["duration"]);
+    }
+
     let section = |table: &mut Table, name: &str| {
         table
             .entry(name)

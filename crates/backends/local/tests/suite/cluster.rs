@@ -337,3 +337,27 @@ fn an_overloaded_shard_sheds_writes_and_stays_responsive() {
     assert!(snapshot(&mut cluster).nodes[0].crashed, "other actions are never lost");
     assert!(begun.elapsed() < BUSY * writes / 10);
 }
+
+#[test]
+fn the_packet_log_agrees_with_the_counters() {
+    for clock in CLOCKS {
+        let mut cluster = launch(clock, 10, &InputLog::default());
+        cluster.packet_log().expect("a log").watch(&(0..10).map(NodeId).collect());
+        warm(&mut cluster);
+        run_until(&mut cluster, |cluster| {
+            snapshot(cluster).nodes.iter().all(|node| node.open_connections > 0)
+        });
+
+        // Silence the nodes, so that both readings cover the same packets.
+        for node in (0..10).map(NodeId) {
+            cluster.act(node, Action::Crash).expect("the cluster runs");
+        }
+        run_until(&mut cluster, |cluster| snapshot(cluster).nodes.iter().all(|node| node.crashed));
+
+        let mut logged = vec![0; 10];
+        for packet in cluster.packet_log().expect("a log").take_before(Time(u64::MAX)) {
+            logged[packet.from.index()] += packet.wire_bytes;
+        }
+        assert_eq!(logged, snapshot(&mut cluster).sent_wire_bytes(IpVersion::V4), "{clock}");
+    }
+}

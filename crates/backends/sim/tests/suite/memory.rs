@@ -38,9 +38,34 @@ fn the_estimate_matches_measurements() {
     }
 }
 
+/// Peak memory in MB, with whichever of `delta` and `delta-tree` needed more.
+#[test]
+fn the_estimate_covers_large_states() {
+    for (preset, nodes, keys, value_bytes, measured) in [
+        ("idle", 10, 65_536, 128, 243.0),
+        ("writes", 100, 1_000, 128, 123.0),
+        ("join", 50, 600, 128, 280.0),
+        ("new-node", 10, 7_812, 128, 147.0),
+        ("new-node", 80, 2_000, 128, 215.0),
+        ("new-node", 20, 500, 8_000, 427.0),
+        ("partition", 40, 2_000, 128, 274.0),
+        ("partition", 100, 1_000, 128, 389.0),
+    ] {
+        let mut builder = registry().builder();
+        builder.apply_preset(preset).expect("a preset");
+        let cluster = format!("nodes = {nodes}, keys_per_node = {keys}, value_bytes = {value_bytes}");
+        builder.overlay(&format!("on = 'sim'\ncluster = {{ {cluster} }}")).expect("valid settings");
+        let scenario = builder.finish().expect("a valid scenario");
+
+        let estimate = Sim::from_settings(&scenario.run).memory_bytes(&scenario, &factory("rumormill"));
+        let ratio = estimate / (measured * 1e6);
+        assert!((0.95..1.7).contains(&ratio), "{preset}, {cluster}: {ratio}");
+    }
+}
+
 #[test]
 fn the_memory_error_suggests_a_cluster_size_that_fits() {
-    for (protocol, fits) in [("memberlist", 34_000), ("rumormill", 690_000)] {
+    for (protocol, fits) in [("memberlist", 34_000), ("rumormill", 640_000)] {
         let (mut scenario, sim) =
             scenario(&[&format!("protocol={protocol}"), "cluster.nodes=1000000", "on=sim"]);
         let message = sim

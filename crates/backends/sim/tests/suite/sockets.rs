@@ -11,7 +11,7 @@ use rumormill_protocol::{
 };
 use rumormill_sim::{Template, Threads, address, cluster};
 
-use crate::support::{act, assert_zone_bytes_add_up, event_hash, run_for, zones};
+use crate::support::{Fidelity, Plan, act, assert_zone_bytes_add_up, event_hash, run_for, zones};
 
 fn boot(nodes: usize, shards: usize, network: &NetworkConfig) -> Box<dyn Cluster> {
     boot_with(MemberlistSettings::default(), nodes, shards, network)
@@ -176,4 +176,36 @@ fn the_run_does_not_depend_on_the_number_of_shards() {
         event_hash(cluster.as_mut())
     };
     assert_eq!(hash(1), hash(3));
+}
+
+#[test]
+fn the_packet_log_agrees_with_the_counters_of_each_transport() {
+    let lossy = NetworkConfig { loss: 0.05, rate_bits_per_second: Some(1_000_000), ..lan() };
+    for network in [lan(), lossy] {
+        let plan = |fidelity| Plan { shards: 2, network: network.clone(), ..Plan::new(10, fidelity) };
+        // At message fidelity, the counters include delayed ACKs that are due but not yet logged.
+        let clusters = [
+            (boot(10, 2, &network), 0.0),
+            (plan(Fidelity::Quic).boot(), 0.0),
+            (plan(Fidelity::Message).boot(), 0.05),
+        ];
+
+        for (mut cluster, tolerance) in clusters {
+            cluster.packet_log().expect("a log").watch(&(0..10).map(NodeId).collect());
+            // Packets that the boot has already queued aren't logged, so let them leave first.
+            run_for(cluster.as_mut(), 1.0);
+            take_logged_bytes(cluster.as_ref());
+            let before = sent(cluster.as_mut());
+
+            run_for(cluster.as_mut(), 120.0);
+            let counted = sent(cluster.as_mut()).since(&before).wire_bytes(network.ip);
+            let logged = take_logged_bytes(cluster.as_ref());
+            assert!(logged.abs_diff(counted) as f64 <= tolerance * counted as f64, "{logged} of {counted}");
+        }
+    }
+}
+
+fn take_logged_bytes(cluster: &dyn Cluster) -> u64 {
+    let packets = cluster.packet_log().expect("a log").take_before(cluster.now());
+    packets.iter().map(|packet| packet.wire_bytes).sum()
 }

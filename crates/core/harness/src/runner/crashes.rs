@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use rumormill_metrics::{RawData, Recorder, TrafficWindow, VariantResult};
-use rumormill_protocol::{NodeId, UnreportedData};
+use rumormill_metrics::{RawData, Recorder, VariantResult};
+use rumormill_protocol::{MessageCategory, NodeId, UnreportedData};
 use rumormill_scenario::Scenario;
 
 use super::{BootedCluster, COLLECT_INTERVAL, Run, was_interrupted};
 use crate::{ClusterError, Phase, dispatch::Dispatcher, stop::Abort};
 
-/// How many protocol periods to measure the idle traffic baseline for.
+/// How many protocol periods without deltas make a cluster idle.
 const IDLE_PERIODS: u32 = 4;
 
-/// How many protocol periods after the last detection still count toward a crash's cost, while nodes gossip
-/// the failure and replace their dead neighbors.
+/// How many protocol periods to keep watching for false positives after the last detection, while nodes
+/// replace their dead neighbors.
 const AFTERMATH_PERIODS: u32 = 2;
 
 /// The interval at which remote clusters report traffic.
@@ -50,14 +50,12 @@ impl BootedCluster<'_> {
             run.begin_usage();
         }
 
-        let outcome = run.run_round(&victims);
-        let bytes_per_crash = outcome.as_ref().ok().copied().flatten();
-        let is_interrupted = was_interrupted(outcome.map(drop))?;
+        let is_interrupted = was_interrupted(run.run_round(&victims))?;
 
         let mut ending = run.end(is_interrupted)?;
         // The failure detector's age is measured from the warm-up.
         ending.timeline.insert(0, (Phase::WarmUp, warm_up_at));
-        run.recorder.finish_crashes(&ending, bytes_per_crash, variant, raw_data);
+        run.recorder.finish_crashes(&ending, variant, raw_data);
         Ok(())
     }
 }
@@ -73,13 +71,13 @@ fn without_workload(scenario: &Scenario) -> Scenario {
 }
 
 impl Run<'_, '_> {
-    /// Runs the round and returns its cost in bytes per crash per live node.
-    fn run_round(&mut self, victims: &[NodeId]) -> Result<Option<u64>, Abort> {
-        let idle = self.idle_traffic()?;
+    fn run_round(&mut self, victims: &[NodeId]) -> Result<(), Abort> {
+        let deadline = self.cluster.now() + self.scenario.phases.cool_down;
+        while self.still_sends_deltas()? && self.cluster.now() < deadline {}
+
         self.catch_up()?;
-        let window = self.traffic_during(self.cluster.nodes() - victims.len(), |run| run.crash(victims))?;
-        self.inspect_members()?;
-        Ok(window.bytes_per_crash(victims.len(), &idle))
+        self.crash(victims)?;
+        self.inspect_members()
     }
 
     /// Crashes `victims` and waits for all other nodes to detect it.
@@ -100,42 +98,21 @@ impl Run<'_, '_> {
         self.advance_periods(AFTERMATH_PERIODS)
     }
 
-    /// Returns the first traffic window in which no values were sent, giving up after `phases.cool_down`.
-    fn idle_traffic(&mut self) -> Result<TrafficWindow, Abort> {
-        let deadline = self.cluster.now() + self.scenario.phases.cool_down;
-        loop {
-            let window =
-                self.traffic_during(self.cluster.nodes(), |run| run.advance_periods(IDLE_PERIODS))?;
-            if !window.has_values() || self.cluster.now() >= deadline {
-                return Ok(window);
-            }
-        }
-    }
-
     fn advance_periods(&mut self, periods: u32) -> Result<(), Abort> {
         self.advance(self.cluster.now() + WINDOW_MIN.max(self.scenario.node.capabilities.period * periods))
     }
 
-    /// Measures the traffic of `nodes` live nodes while `work` runs.
-    fn traffic_during(
-        &mut self,
-        nodes: usize,
-        work: impl FnOnce(&mut Self) -> Result<(), Abort>,
-    ) -> Result<TrafficWindow, Abort> {
+    /// Runs the cluster for [`IDLE_PERIODS`], and returns whether any node sent a delta.
+    fn still_sends_deltas(&mut self) -> Result<bool, Abort> {
         let began = self.cluster.sample_time();
         let before = self.cluster.sample_progress()?.sent;
-        work(self)?;
+        self.advance_periods(IDLE_PERIODS)?;
         // A large remote cluster reports less often.
         while self.cluster.sample_time() == began {
             self.advance(self.cluster.now() + COLLECT_INTERVAL)?;
         }
 
-        let seconds = (self.cluster.sample_time() - began).as_secs_f64();
-        Ok(TrafficWindow::new(
-            &self.cluster.sample_progress()?.sent.since(&before),
-            self.scenario.network.ip,
-            nodes,
-            seconds,
-        ))
+        let sent = self.cluster.sample_progress()?.sent.since(&before);
+        Ok(sent.scaled_to_transmitted().compressed[MessageCategory::Delta.index()] > 0)
     }
 }

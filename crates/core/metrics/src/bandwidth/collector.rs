@@ -110,7 +110,7 @@ fn fault_free_parts<'a>(
         let end = (index + 1) as f64 * length_us;
         let overlaps_fault = faults.iter().any(|fault| {
             // Recovery includes repairing missed writes. For protocols that never do, only membership counts.
-            let healed_us = fault.healed_us.map(|healed| healed.max(fault.caught_up_us.unwrap_or_default()));
+            let healed_us = fault.healed_us.map(|healed| healed.max(fault.converged_us.unwrap_or_default()));
             let recovered = fault.until_us.zip(healed_us).map(|(until, healed)| until as f64 + healed as f64);
             (fault.at_us as f64) < end && recovered.is_none_or(|recovered| recovered > begin)
         });

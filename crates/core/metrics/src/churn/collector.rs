@@ -94,7 +94,6 @@ impl Collector for ChurnCollector {
         churn.join_propagation_us = propagation.summary();
         churn.join_discovery_us = discovery.summary();
         churn.leave_propagation_us = informed.summary();
-        churn.catch_up_us = generations.catch_up_times(end.at).summary();
         self.restarts.report(end.at, &mut churn);
         churn
     }

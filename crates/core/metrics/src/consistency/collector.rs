@@ -117,8 +117,9 @@ fn not_checked_reason(report: &StateReport, truth: &GroundTruth) -> Option<NotCh
 
 /// Whether a fault or the network can explain why writes don't arrive.
 fn is_impaired(truth: &GroundTruth) -> bool {
-    // Congestion collapse acts like a partition, in which live nodes consider each other dead.
-    let has_collapsed = truth.deliveries.has_slow_links && truth.false_positives.active_pairs() > 0;
+    // Congestion collapse acts like a partition, in which live nodes suspect each other.
+    let wrong_views = truth.false_suspicions.active_pairs() + truth.false_positives.active_pairs();
+    let has_collapsed = truth.deliveries.has_poor_links && wrong_views > 0;
     has_collapsed || truth.faults.all().iter().any(|fault| fault.is_active() && fault.impairs_nodes())
 }
 

@@ -75,7 +75,7 @@ impl Collector for ConvergenceCollector {
     }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
-        truth.catch_up.is_settled() && truth.writes.is_settled(&truth.generations.receivers())
+        truth.bootstrap.is_settled() && truth.writes.is_settled(&truth.generations.receivers())
     }
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Convergence {

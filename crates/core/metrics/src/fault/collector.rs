@@ -219,12 +219,7 @@ impl RecoveryCollector {
         let planned = &fault.planned;
 
         // Keys are rotated one node at a time, so recovery starts after the last node.
-        let rekey_continues =
-            planned.kind == FaultKind::Rekey
-                && truth.faults.all().iter().any(|next| {
-                    next.planned.kind == FaultKind::Rekey && Some(next.planned.at) == planned.end()
-                });
-        let ended = if rekey_continues { None } else { fault.ended_at };
+        let ended = if truth.faults.rekey_continues(planned) { None } else { fault.ended_at };
 
         let detected_us = recovery.detected_at.map(|at| at.map(|at| micros(at - began)));
         let mostly_healed =
@@ -262,7 +257,7 @@ impl RecoveryCollector {
             healed_99_us: mostly_healed_us[1],
             false_positives_cleared_us,
             healed_us,
-            caught_up_us: ended.and_then(|ended| {
+            converged_us: ended.and_then(|ended| {
                 let mut agreement = recovery.agreement;
                 truth.writes.for_each(&truth.generations.receivers(), |reach| agreement.add(reach, fault));
                 Some(micros(agreement.0?.max(ended) - ended))

@@ -101,7 +101,7 @@ pub struct MissingEvents {
     pub joins_and_leaves: u64,
     /// Restarted nodes that were still missing.
     pub restarts: u64,
-    /// Restarted or new nodes that had not caught up.
+    /// New or returning nodes that had not caught up.
     pub nodes_without_data: u64,
     /// Slots that some node had not decided.
     pub slots: u64,

@@ -91,7 +91,7 @@ impl fmt::Display for Problem {
                 percent(*fraction)),
             Self::ShortWarmUp { warm_up, needed } => write!(out,
                 "The warm-up was {}, but write traffic takes {} to reach a steady state, so the metrics may \
-                 be too low. Increase phases.warm_up accordingly, or use --on sim.",
+                 be too low. Increase phases.warm_up accordingly.",
                 format_duration(*warm_up), format_duration(*needed)),
             Self::UnsteadyTraffic { change } => write!(out,
                 "Idle traffic still varied by {} between consecutive windows before the warm-up, so rates \
@@ -105,7 +105,7 @@ impl fmt::Display for Problem {
                 if to_bytes < from_bytes { "shrank" } else { "grew" }, bytes(*from_bytes), bytes(*to_bytes)),
             Self::Drift(Drift::Churn { change }) => write!(out,
                 "Per-node bandwidth {} by {} between the two halves of the measured phase, so it depends on \
-                 the duration. Churn starts after the warm-up, and departed nodes accumulate until they \
+                 the duration. Joins add state, and any nodes that leave are remembered until they \
                  expire. Use a longer --duration, with equal join and leave rates.",
                 if *change < 0.0 { "shrank" } else { "grew" }, percent(change.abs())),
             Self::Drift(Drift::Bandwidth { change }) => write!(out,
@@ -196,8 +196,8 @@ impl fmt::Display for Problem {
                 percent(*core_fraction), micros(TYPICAL_CPU_PER_PACKET)),
             Self::NoCongestionControl => write!(out,
                 "Message fidelity has no congestion control, so real nodes may be much slower in this \
-                 scenario. Use --fidelity quic, which takes longer and is only chosen automatically for up \
-                 to {AUTO_QUIC_NODES_MAX} nodes."),
+                 scenario. Use --fidelity quic, which takes longer. If the fidelity isn't set, that is the \
+                 default for up to {AUTO_QUIC_NODES_MAX} nodes."),
             Self::OversizedDatagrams { datagrams } => write!(out,
                 "{} datagrams exceeded UDP's limit of 65,507 B and were dropped, as they would be on a real \
                  network. Send smaller datagrams or use TCP.",
@@ -409,8 +409,8 @@ fn missing_events(events: &MissingEvents) -> Vec<String> {
         (events.restarts, "restarted node was still missing", "restarted nodes were still missing"),
         (
             events.nodes_without_data,
-            "restarted or new node had not caught up",
-            "restarted or new nodes had not caught up",
+            "new or returning node had not caught up",
+            "new or returning nodes had not caught up",
         ),
         (events.slots, "slot had not been decided by all nodes", "slots had not been decided by all nodes"),
         (events.nodes_without_leader, "live node followed no leader", "live nodes followed no leader"),
@@ -446,9 +446,9 @@ fn hint_for_missing_events(events: &MissingEvents) -> Vec<&'static str> {
 
     if events.can_still_arrive() {
         hint.push(if hint.is_empty() {
-            "Increase phases.cool_down, or check whether faults or packet loss prevent convergence."
+            "Increase phases.cool_down, or check whether faults, loss or key expiry prevent convergence."
         } else {
-            "For the rest, increase phases.cool_down, or check whether faults or packet loss prevent \
+            "For the rest, increase phases.cool_down, or check whether faults, loss or key expiry prevent \
              convergence."
         });
     }

@@ -5,6 +5,7 @@ use rumormill_scenario::Scenario;
 
 use crate::{
     Optimization, StatusChanges, VariantResult, bandwidth,
+    catch_up::CatchUpCollector,
     churn::ChurnCollector,
     collector::{Collector, Details, End, Observation},
     conflicts::ConflictsCollector,
@@ -30,6 +31,7 @@ pub(super) struct Collectors {
     consensus: ConsensusCollector,
     conflicts: ConflictsCollector,
     churn: ChurnCollector,
+    pub(super) catch_up: CatchUpCollector,
     membership: MembershipCollector,
     pub(super) consistency: ConsistencyCollector,
     queues: QueuesCollector,
@@ -54,6 +56,7 @@ impl Collectors {
             consensus: ConsensusCollector::default(),
             conflicts: ConflictsCollector::new(scenario.workload.hot_keys > 0, nodes),
             churn: ChurnCollector::default(),
+            catch_up: CatchUpCollector::new(scenario, truth),
             membership: MembershipCollector::default(),
             consistency: ConsistencyCollector::default(),
             queues: QueuesCollector::default(),
@@ -74,6 +77,7 @@ impl Collectors {
         self.consensus.observe(at, observation, truth);
         self.conflicts.observe(at, observation, truth);
         self.churn.observe(at, observation, truth);
+        self.catch_up.observe(at, observation, truth);
         self.membership.observe(at, observation, truth);
         self.consistency.observe(at, observation, truth);
         self.queues.observe(at, observation, truth);
@@ -93,6 +97,7 @@ impl Collectors {
             && self.consensus.is_settled(truth)
             && self.conflicts.is_settled(truth)
             && self.churn.is_settled(truth)
+            && self.catch_up.is_settled(truth)
             && self.membership.is_settled(truth)
             && self.consistency.is_settled(truth)
             && self.queues.is_settled(truth)
@@ -122,6 +127,7 @@ impl Collectors {
             consensus: self.consensus.finish(end, details),
             conflicts: self.conflicts.finish(end, details),
             churn: self.churn.finish(end, details),
+            catch_up: self.catch_up.finish(end, details),
             membership: self.membership.finish(end, details),
             consistency: self.consistency.finish(end, details),
             queues: self.queues.finish(end, details),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rumormill_protocol::{Dot, Key, NodeId, Time};
 
 use super::{InitialState, Recorder};
-use crate::{TimedEvent, truth::WriteHistory};
+use crate::{TimedEvent, catch_up::CatchUpCollector, truth::WriteHistory};
 
 /// The state that earlier runs have left in a cluster.
 #[derive(Clone, Debug, Default)]
@@ -29,7 +29,7 @@ impl Recorder<'_> {
         let pending_deletes = deletes.map(|request| (request.writer, request.key.clone()));
         let earlier_runs = EarlierRuns {
             writes: self.truth.writes.history(),
-            spread_writes: self.truth.catch_up.spread_writes().collect(),
+            spread_writes: self.truth.bootstrap.spread_writes().collect(),
             deleted_keys: self.truth.keys.deleted().chain(pending_deletes).collect(),
             leader_events: self.leader_events.clone(),
         };
@@ -38,8 +38,11 @@ impl Recorder<'_> {
 
     pub(super) fn continue_after(&mut self, earlier: &EarlierRuns) {
         self.truth.writes.continue_after(&earlier.writes);
+        // Earlier writes have become initial ones, which every node starts with.
+        self.collectors.catch_up = CatchUpCollector::new(self.scenario, &self.truth);
+
         for &dot in &earlier.spread_writes {
-            self.truth.catch_up.mark_spread(dot);
+            self.truth.bootstrap.mark_spread(dot);
         }
         for (writer, key) in &earlier.deleted_keys {
             self.truth.keys.record_delete(*writer, key.clone());

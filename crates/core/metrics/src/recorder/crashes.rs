@@ -29,7 +29,6 @@ impl Recorder<'_> {
     pub fn finish_crashes(
         mut self,
         outcome: &RunOutcome,
-        wire_bytes_per_node_per_crash: Option<u64>,
         variant: &mut VariantResult,
         raw_data: &mut RawData,
     ) {
@@ -61,10 +60,7 @@ impl Recorder<'_> {
         round.anomalies.append(&mut variant.anomalies);
         variant.anomalies = self.worst_anomalies(round.anomalies);
 
-        variant.detection = Detection {
-            wire_bytes_per_node_per_crash,
-            ..round.detection.merge_false_alarms(&variant.detection)
-        };
+        variant.detection = round.detection.merge_false_alarms(&variant.detection);
         variant.event_hash = round.event_hash;
         variant.packet_hash = round.packet_hash;
 

@@ -47,7 +47,7 @@ impl Recorder<'_> {
 
         // A new node writes its own keys before it has contact with others.
         if !matches!(event, Event::Wrote { .. } | Event::Rejected { .. })
-            && self.truth.catch_up.try_finish(node)
+            && self.truth.bootstrap.try_finish(node)
         {
             self.truth.generations.record_caught_up(node, at);
         }
@@ -64,7 +64,7 @@ impl Recorder<'_> {
             self.observe(at, Observation::Wrote { node, dot, request: request.as_ref() });
             self.evict_if_due(at);
         }
-        self.record_writes_until(node, dot);
+        self.record_writes_until(at, node, dot);
     }
 
     /// Records a delivery. `has_earlier` is set if the node also has all of the writer's earlier writes.
@@ -79,6 +79,7 @@ impl Recorder<'_> {
         self.recent.record_arrival(arrival.at, progress, &self.truth);
         self.observe(arrival.at, Observation::Applied { node, dot });
         if !has_earlier {
+            self.collectors.catch_up.disable();
             return self.truth.writes.mark_unordered();
         }
 
@@ -86,15 +87,16 @@ impl Recorder<'_> {
         if 2 * progress.count >= self.truth.generations.count_up()
             && !self.truth.writes.may_expire(dot.writer, progress.scheduled_at.unwrap_or(Time::ZERO))
         {
-            self.truth.catch_up.mark_spread(dot);
+            self.truth.bootstrap.mark_spread(dot);
         }
-        self.record_writes_until(node, dot);
+        self.record_writes_until(arrival.at, node, dot);
     }
 
     /// Records that `node` has the writer's writes up to and including `dot`.
-    fn record_writes_until(&mut self, node: NodeId, dot: Dot) {
+    fn record_writes_until(&mut self, at: Time, node: NodeId, dot: Dot) {
         let has_initial = dot.counter >= self.truth.writes.last_initial(dot.writer);
-        self.truth.catch_up.record_applied(node, dot, has_initial);
+        self.truth.bootstrap.record_applied(node, dot, has_initial);
+        self.collectors.catch_up.record_version(at, node, dot, &self.truth);
     }
 
     /// Records that `node` lost a write it once had.

@@ -1,5 +1,6 @@
 //! Helpers for feeding hand-written event sequences to a recorder.
 
+mod catch_up;
 mod churn;
 mod conflicts;
 mod detection;

@@ -13,8 +13,8 @@ const IDLE_ROUNDS_MAX: u32 = 20;
 pub(crate) struct DeliveryPace {
     /// The estimated duration of a gossip round.
     pub(crate) round: Duration,
-    /// Whether the network has bandwidth limits or a very high latency.
-    pub(crate) has_slow_links: bool,
+    /// Whether the network has bandwidth limits, heavy loss or a very high latency.
+    pub(crate) has_poor_links: bool,
     /// The time of the last delivery.
     pub(crate) last_at: Time,
     /// When a fault last ended or a node last started. Waiting for that says nothing about the protocol's

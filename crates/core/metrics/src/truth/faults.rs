@@ -51,6 +51,12 @@ impl Faults {
         })
     }
 
+    /// Whether `fault` is one step of a key rotation, and another follows.
+    pub(crate) fn rekey_continues(&self, fault: &PlannedFault) -> bool {
+        let mut steps = self.all().iter().filter(|next| next.planned.kind == FaultKind::Rekey);
+        fault.kind == FaultKind::Rekey && steps.any(|next| Some(next.planned.at) == fault.end())
+    }
+
     /// Whether a fault impairs `node` from `observer`'s point of view, or did so within [`RECOVERY_TIME`].
     pub(crate) fn impairs(&self, node: NodeId, observer: NodeId, at: Time) -> bool {
         self.all.iter().any(|fault| {

@@ -8,7 +8,6 @@ use super::{
     pending::Pending,
     receivers::{Receiver, Receivers},
 };
-use crate::CensoredHistogram;
 
 /// When each node was up. Initial nodes can restart any number of times, while late joiners have a single
 /// generation.
@@ -45,8 +44,6 @@ impl TransientNode {
 struct Generation {
     at: Time,
     until: Option<Time>,
-    /// Whether others had data at the beginning of this generation.
-    needs_data: bool,
     /// When the node caught up with data that others had before this generation.
     caught_up: Option<Time>,
     /// Observers that have reported the member alive in this generation. Awaits all that were up before it
@@ -113,8 +110,8 @@ impl Generations {
         }
     }
 
-    /// Starts a generation after a restart or join. `needs_data` is set if there is data to catch up on.
-    pub(crate) fn begin(&mut self, node: NodeId, at: Time, needs_data: bool) {
+    /// Starts a generation after a restart or join.
+    pub(crate) fn begin(&mut self, node: NodeId, at: Time) {
         self.end(node, at);
 
         // Nodes that begin together need not know each other.
@@ -125,8 +122,7 @@ impl Generations {
         if let Some(transient) = self.transient.get_mut(&node) {
             self.up += 1;
             transient.middle_generations.extend(transient.latest.take());
-            transient.latest =
-                Some(Generation { at, until: None, needs_data, caught_up: None, informed_observers });
+            transient.latest = Some(Generation { at, until: None, caught_up: None, informed_observers });
         }
     }
 
@@ -278,20 +274,6 @@ impl Generations {
         Receiver { node, up, caught_up: Some(Time::ZERO) }
     }
 
-    /// Catch-up times for a run that ended at `end`, excluding nodes that went down before catching up.
-    pub(crate) fn catch_up_times(&self, end: Time) -> CensoredHistogram {
-        let mut times = CensoredHistogram::default();
-        let later = self.transient.values().flat_map(TransientNode::later_generations);
-        for generation in later.filter(|generation| generation.needs_data) {
-            match generation.caught_up {
-                Some(at) => times.record_observed(at - generation.at),
-                None if generation.until.is_none() => times.record_censored(end - generation.at),
-                None => {}
-            }
-        }
-        times
-    }
-
     /// Indexed by node ID: the time since which the node has been up. `None` if it is down.
     pub(crate) fn up_since(&self) -> Vec<Option<Time>> {
         self.ids().map(|node| self.generation_began_at(node)).collect()
@@ -336,8 +318,8 @@ mod tests {
         let mut generations = Generations::new(3, 2);
         generations.end(NodeId(1), at(4));
         generations.end(NodeId(2), at(6));
-        generations.begin(NodeId(1), at(7), true);
-        generations.begin(NodeId(3), at(3), true);
+        generations.begin(NodeId(1), at(7));
+        generations.begin(NodeId(3), at(3));
         generations.end(NodeId(3), at(8));
 
         let up =
@@ -393,10 +375,10 @@ mod tests {
     fn a_generation_is_known_once_all_earlier_nodes_have_seen_it() {
         let [a, b, c, d, late] = [0, 1, 2, 3, 4].map(NodeId);
         let mut generations = Generations::new(4, 1);
-        generations.begin(late, at(1), true);
+        generations.begin(late, at(1));
         generations.end(d, at(1));
         generations.record_alive(at(1), a, d);
-        generations.begin(d, at(2), true);
+        generations.begin(d, at(2));
         assert!(!generations.knows_generation(a, d), "that report was about the previous generation");
 
         generations.record_alive(at(2), a, d);
@@ -421,7 +403,7 @@ mod tests {
     fn a_short_lived_generation_never_becomes_known() {
         let mut generations = Generations::new(2, 1);
         let [a, b, late] = [0, 1, 2].map(NodeId);
-        generations.begin(late, at(1), true);
+        generations.begin(late, at(1));
         generations.record_alive(at(2), a, late);
         generations.end(late, at(3));
         generations.end(b, at(9));

@@ -450,14 +450,14 @@ fn a_longer_cool_down_is_only_suggested_if_it_can_help() {
     expect![[r#"
         When the run ended, 3 writes had not reached all nodes.
           The affected latencies are lower bounds (marked >).
-          Increase phases.cool_down, or check whether faults or packet loss prevent convergence.
+          Increase phases.cool_down, or check whether faults, loss or key expiry prevent convergence.
         When the run ended, 3 writes had not reached all nodes.
           The affected latencies are lower bounds (marked >).
           This protocol may never deliver writes that a node missed.
         When the run ended, 3 writes had not reached all nodes, one failure had not been detected by all nodes.
           The affected latencies are lower bounds (marked >).
           This protocol may never deliver writes that a node missed.
-          For the rest, increase phases.cool_down, or check whether faults or packet loss prevent convergence.
+          For the rest, increase phases.cool_down, or check whether faults, loss or key expiry prevent convergence.
         When the run ended, 2 scheduled writes had not been issued.
           The writers were down or stalled.
     "#]].assert_eq(&texts(&verdicts));

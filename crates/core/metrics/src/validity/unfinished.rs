@@ -14,7 +14,7 @@ pub(super) fn validate(verdict: &mut Verdict, variant: &VariantResult, condition
         joins_and_leaves: missing(&churn.join_propagation_us).max(missing(&churn.join_discovery_us))
             + missing(&churn.leave_propagation_us),
         restarts: missing(&churn.perceived_downtime_us),
-        nodes_without_data: missing(&churn.catch_up_us),
+        nodes_without_data: variant.catch_up.map_or(0, |catch_up| catch_up.nodes_still_behind),
         slots: consensus.as_ref().map_or(0, |consensus| missing(&consensus.agreement_us)),
         slots_without_majority: consensus.as_ref().map_or(0, without_majority),
         nodes_without_leader: if has_led { election.map_or(0, |election| election.not_following) } else { 0 },

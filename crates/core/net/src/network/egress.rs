@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{Impairment, NetworkConfig, PacketProtocol, Uplink};
-use crate::TrafficCounters;
+use crate::{PacketLog, TrafficCounters};
 
 /// Maximum number of packets in flight per sender, including duplicates, which amounts to about 20 MB. Any
 /// more are lost.
@@ -28,6 +28,19 @@ impl<P: Clone> Egress<P> {
     /// See [`Uplink::new`].
     pub fn new(config: impl Into<Arc<NetworkConfig>>, sender: NodeId, seed: u64) -> Self {
         Self { uplink: Uplink::new(config, sender, seed), in_flight: BTreeMap::new(), sent: 0 }
+    }
+
+    /// See [`Uplink::with_log`].
+    #[must_use]
+    pub fn with_log(self, log: Arc<PacketLog>) -> Self {
+        Self { uplink: self.uplink.with_log(log), ..self }
+    }
+
+    /// Logs a packet that bypasses the queue. The receiver is only looked up if the log is active.
+    pub fn log_bypass(&self, now: Time, to: impl FnOnce() -> Option<NodeId>, bytes: usize) {
+        if self.uplink.is_logging() {
+            self.uplink.log(now, to(), 1, bytes as u64);
+        }
     }
 
     /// See [`Uplink::impair`].

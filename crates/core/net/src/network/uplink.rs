@@ -12,7 +12,7 @@ use super::{
     loss::{BurstLoss, chance},
     rate_limit::RateLimit,
 };
-use crate::TrafficCounters;
+use crate::{PacketLog, TrafficCounters, Transmission};
 
 /// Minimum extra delay of a reordered packet.
 const REORDER_DELAY_MIN: Duration = Duration::from_millis(1);
@@ -38,6 +38,8 @@ pub struct Uplink {
     /// See [`delay_until`](Self::delay_until).
     ready_at: Time,
     counters: LossCounters,
+    sender: NodeId,
+    log: Option<Arc<PacketLog>>,
 }
 
 /// A sender's state for one destination zone.
@@ -148,6 +150,32 @@ impl Uplink {
             arrival_order: ArrivalOrder::default(),
             ready_at: Time::ZERO,
             counters: LossCounters::default(),
+            sender,
+            log: None,
+        }
+    }
+
+    /// Reports all packets to `log`.
+    #[must_use]
+    pub fn with_log(self, log: Arc<PacketLog>) -> Self {
+        Self { log: Some(log), ..self }
+    }
+
+    /// Whether [`log`](Self::log) can have any effect right now.
+    #[inline]
+    pub(super) fn is_logging(&self) -> bool {
+        self.log.as_ref().is_some_and(|log| log.is_active())
+    }
+
+    /// Logs packets with `bytes` of total UDP payload. Only needed for those that bypass the uplink.
+    #[inline]
+    pub fn log(&self, at: Time, to: Option<NodeId>, packets: u64, bytes: u64) {
+        if let Some(log) = &self.log
+            && log.is_active()
+            && let Some(to) = to
+        {
+            let wire_bytes = bytes + packets * self.config.ip.header_bytes();
+            log.record(Transmission { at, from: self.sender, to, wire_bytes });
         }
     }
 
@@ -202,17 +230,10 @@ impl Uplink {
         bytes: usize,
     ) -> PacketOutcome {
         let zone = self.zone_of(to);
-        let ready_at = now.max(self.ready_at);
-        let departure = match self.rate_limit_mut(zone) {
-            Some(limiter) => limiter.enqueue(ready_at, zone, bytes),
-            None => Some(ready_at),
-        };
-        let Some(departure) = departure else {
-            self.counters.uplink_drops += 1;
+        let Some(departure) = self.enqueue(now, to, zone, bytes) else {
             self.record_unsent(1, bytes);
             return PacketOutcome::default();
         };
-        self.count(zone, 1, bytes);
 
         if self.draw_loss(zone, to, protocol, bytes) {
             self.record_loss(bytes);
@@ -249,6 +270,7 @@ impl Uplink {
         let is_uniform = path.jitter.is_zero() && self.config.reorder == 0.0 && self.config.duplicate == 0.0;
         if never_lost && is_uniform && self.rate_limit_mut(zone).is_none() {
             self.count(zone, packets - 1, 0);
+            self.log(now.max(self.ready_at), to, packets as u64 - 1, 0);
             return (self.send(now, to, protocol, bytes).arrival, 0);
         }
 
@@ -278,17 +300,25 @@ impl Uplink {
     /// Consumes uplink capacity for a packet without modeling its delivery. Returns `false` if the queue is
     /// full.
     pub fn consume_capacity(&mut self, now: Time, to: Option<NodeId>, bytes: usize) -> bool {
-        let zone = self.zone_of(to);
-        let ready_at = now.max(self.ready_at);
-        let fits =
-            self.rate_limit_mut(zone).is_none_or(|limiter| limiter.enqueue(ready_at, zone, bytes).is_some());
+        self.enqueue(now, to, self.zone_of(to), bytes).is_some()
+    }
 
-        if fits {
+    /// Queues and counts a packet. Returns its departure time, or `None` if the queue is full.
+    #[inline]
+    fn enqueue(&mut self, now: Time, to: Option<NodeId>, zone: usize, bytes: usize) -> Option<Time> {
+        let ready_at = now.max(self.ready_at);
+        let departure = match self.rate_limit_mut(zone) {
+            Some(limiter) => limiter.enqueue(ready_at, zone, bytes),
+            None => Some(ready_at),
+        };
+
+        if let Some(departure) = departure {
             self.count(zone, 1, bytes);
+            self.log(departure, to, 1, bytes as u64);
         } else {
             self.counters.uplink_drops += 1;
         }
-        fits
+        departure
     }
 
     /// The number of packets dropped because the queue was full.

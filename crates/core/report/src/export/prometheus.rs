@@ -116,8 +116,8 @@ fn add_verdict(exposition: &mut Exposition, labels: &[(&str, &str)], verdict: Ve
     }
 }
 
-/// Converts a metric to a Prometheus name and base units, so `catch_up_us.mean` becomes
-/// `catch_up_mean_seconds`.
+/// Converts a metric to a Prometheus name and base units, so `all_dead_us.mean` becomes
+/// `all_dead_mean_seconds`.
 fn name_and_value(path: &str, value: f64) -> (String, f64) {
     let mut words: Vec<_> = path.split(['.', '_']).collect();
     let is_time = words.contains(&"us");

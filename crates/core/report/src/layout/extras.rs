@@ -16,7 +16,9 @@ enum Rule {
 const NONZERO: Rule = Rule::Above(0.0);
 
 /// The name of each metric, the two lines of its heading, and its rule.
-const EXTRAS: [(&str, [&str; 2], Rule); 22] = [
+const EXTRAS: [(&str, [&str; 2], Rule); 23] = [
+    ("catch-up", ["catch-up", "time p50"], Rule::Measured),
+    ("catch-up-bytes", ["catch-up", "bytes p50"], Rule::Measured),
     ("superseded", ["superseded", "writes"], Rule::Above(0.05)),
     ("undelivered", ["undelivered", "writes"], NONZERO),
     ("undelivered-new", ["undelivered", "to new nodes"], NONZERO),
@@ -32,7 +34,6 @@ const EXTRAS: [(&str, [&str; 2], Rule); 22] = [
     ("cost-cross-zone", ["cross-zone", "cost/month"], Rule::Measured),
     ("join-propagation", ["join known", "to all p50"], Rule::Measured),
     ("join-discovery", ["joiner knows", "all p50"], Rule::Measured),
-    ("data", ["data synced", "p50"], Rule::Measured),
     ("leave-propagation", ["leave known", "to all p50"], Rule::Measured),
     ("restart-missing", ["restart", "downtime p50"], Rule::Measured),
     ("partition", ["partition", "detected"], Rule::Measured),

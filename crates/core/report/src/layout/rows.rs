@@ -1,6 +1,6 @@
 //! The table of a comparison or a sweep, with one line per row.
 
-use rumormill_metrics::{Level, Metric, NotChecked, bandwidth::WIRE};
+use rumormill_metrics::{Level, Metric, NotChecked};
 use rumormill_protocol::units;
 
 use super::{
@@ -92,7 +92,7 @@ pub(super) fn table(summary: &Summary) -> Table {
 
     for (metric, heading) in &columns {
         table.column(*heading, rows.iter().map(|row| cell(row, metric)));
-        if metric.is(WIRE) {
+        if metric.name == summary.ratio_metric.name() {
             table.column(["", "relative"], rows.iter().map(|row| row.relative.map(ratio)));
         }
     }

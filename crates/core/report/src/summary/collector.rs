@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_metrics::{
-    Difference, Histograms, Level, Measurement, Metric, Problem, Threshold, Verdict, bandwidth::WIRE, mean,
-    metrics, workload::STATE_CHANGE_RATE,
+    Difference, Histograms, Level, Measurement, Metric, Problem, Threshold, Verdict, mean, metrics,
+    workload::STATE_CHANGE_RATE,
 };
 
 use super::{
-    Conditions, Headline, Invocation, Point, Report, Row, Run, Status, Summary, Values,
+    Conditions, Headline, Invocation, Point, RatioMetric, Report, Row, Run, Status, Summary, Values,
     aggregate::{MergedHistograms, aggregate},
     is_sync_behind, merge_warnings, thresholds,
 };
@@ -33,6 +33,8 @@ pub struct Collector {
     pub thresholds: Vec<Threshold>,
     /// The rows to compare with. Without them, the summary has no ratios.
     pub reference: Option<RatioVariants>,
+    /// What the ratios compare. They fall back to bandwidth if no row has this metric.
+    pub ratio_metric: RatioMetric,
     /// Metrics to list for each run in addition to the default columns.
     pub extra_metrics: Vec<Metric>,
     /// The summary without aggregates and run metrics.
@@ -99,6 +101,7 @@ impl Collector {
         Self {
             thresholds: Vec::new(),
             reference: None,
+            ratio_metric: RatioMetric::default(),
             extra_metrics: Vec::new(),
             is_sweep: outline.is_sweep(),
             outline,
@@ -227,11 +230,14 @@ impl Collector {
             .collect();
         summary.status = summary.rows.iter().map(|row| row.status).max().unwrap_or(Status::Invalid);
 
+        if summary.rows.iter().any(|row| row.values.metrics.contains_key(self.ratio_metric.name())) {
+            summary.ratio_metric = self.ratio_metric;
+        }
         if let Some(reference) = self.reference
             && summary.rows.len() > 1
         {
             self.add_ratios(&mut summary, reference.baseline);
-            summary.headline = self.headline(&summary.rows, reference.headline);
+            summary.headline = self.headline(&summary, reference.headline);
         }
         summary
     }
@@ -240,10 +246,15 @@ impl Collector {
     /// first.
     fn add_ratios(&self, summary: &mut Summary, baseline: &str) {
         let has_variants = summary.has_variants();
+        let metric = summary.ratio_metric;
         let rows = &mut summary.rows;
 
         let mut groups = BTreeMap::<String, Vec<usize>>::new();
         for (index, row) in rows.iter().enumerate() {
+            // Not every protocol can catch up.
+            if metric == RatioMetric::CatchUpBytes && !row.values.metrics.contains_key(metric.name()) {
+                continue;
+            }
             groups
                 .entry(if has_variants { row.point.to_string() } else { String::new() })
                 .or_default()
@@ -254,38 +265,37 @@ impl Collector {
             let baseline =
                 group.iter().copied().find(|&index| rows[index].variant == baseline).unwrap_or(group[0]);
             for index in group {
-                rows[index].relative = self.ratio(rows, index, baseline);
+                rows[index].relative = self.ratio(metric, rows, index, baseline);
             }
         }
     }
 
-    fn headline(&self, rows: &[Row], [subject, baseline]: [&str; 2]) -> Option<Headline> {
+    fn headline(&self, summary: &Summary, [subject, baseline]: [&str; 2]) -> Option<Headline> {
         if self.is_sweep {
             return None;
         }
+        let rows = &summary.rows;
         let numerator = rows.iter().position(|row| row.variant == subject)?;
         let denominator = rows.iter().position(|row| row.variant == baseline)?;
 
         Some(Headline {
             subject: subject.to_owned(),
             baseline: baseline.to_owned(),
-            ratio: self.ratio(rows, numerator, denominator)?,
+            ratio: self.ratio(summary.ratio_metric, rows, numerator, denominator)?,
             changed_fraction_per_second: rows[denominator].values.valid(&STATE_CHANGE_RATE.metric())?.number,
         })
     }
 
-    /// The mean of the per-seed bandwidth ratios, or `None` if either row's bandwidth can't be taken at face
-    /// value.
-    fn ratio(&self, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
+    /// The mean of the per-seed ratios, or `None` if either row's traffic can't be taken at face value.
+    fn ratio(&self, metric: RatioMetric, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
         if !is_comparable(&rows[numerator]) || !is_comparable(&rows[denominator]) {
             return None;
         }
 
-        let wire = WIRE.metric();
-        let bandwidth = |run: &usize| Some(self.runs[*run].values.as_ref()?.valid(&wire)?.number);
+        let traffic = |run: &usize| self.runs[*run].values.as_ref()?.exact(metric.name());
         let pairs = self.rows[numerator].runs.iter().zip(&self.rows[denominator].runs);
         let ratios: Vec<f64> =
-            pairs.map(|(above, below)| Some(bandwidth(above)? / bandwidth(below)?)).collect::<Option<_>>()?;
+            pairs.map(|(above, below)| Some(traffic(above)? / traffic(below)?)).collect::<Option<_>>()?;
         Some(mean(&ratios).0).filter(|ratio| ratio.is_finite())
     }
 }

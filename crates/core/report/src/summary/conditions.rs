@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{EpidemicResult, Measurement, ValueFileStats, VariantResult};
-use rumormill_scenario::{BackendKind, Clock, Rate};
+use rumormill_scenario::{BackendKind, Clock, FaultKind, Rate};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
@@ -158,6 +158,8 @@ impl Cluster {
             let nodes: &mut u64 = faults.entry(fault.kind.name().to_owned()).or_default();
             *nodes = nodes.saturating_add(fault.nodes);
         }
+        // The number of joins includes join storms.
+        faults.remove(FaultKind::JoinStorm.name());
         for (kind, count) in [("join", run.churn.joined), ("leave", run.churn.left)] {
             if count > 0 {
                 faults.insert(kind.to_owned(), count);

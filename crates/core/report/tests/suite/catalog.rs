@@ -67,6 +67,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     let mut cluster = VariantResult {
         name: "delta".into(),
         staleness: Some(Staleness::default()),
+        catch_up: Some(rumormill_metrics::CatchUpResult::default()),
         conflicts: Some(Conflicts::default()),
         election: Some(ElectionResult::default()),
         consensus: Some(ConsensusResult::default()),

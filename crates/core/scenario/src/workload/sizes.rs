@@ -159,7 +159,11 @@ impl ScenarioBuilder {
         Err(match scenario.values.file() {
             Some(_) => {
                 let problem = format!("contains values of up to {bytes} bytes, but {limit}");
-                ScenarioError::conflict(key, problem, "remove the oversized values from the file")
+                ScenarioError::conflict(
+                    key,
+                    problem,
+                    "remove the oversized values, or split them into records with `jq -c '.NAME[]' FILE`",
+                )
             }
             None => ScenarioError::conflict(
                 key,

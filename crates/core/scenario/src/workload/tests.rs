@@ -51,9 +51,9 @@ fn the_state_size_sets_the_key_count() {
     assert_eq!(keys(&["workload.name=heartbeats", "cluster.state_bytes=832"]), 10);
 
     expect![[r#"
-        `cluster.state_bytes` is 1000000, which requires 7813 values of 128 B per node (the maximum is 1024)
+        `cluster.state_bytes` is 10000000, which requires 78125 values of 128 B per node (the maximum is 65536)
         hint: lower it, or use larger values"#]]
-    .assert_eq(&problem(&["cluster.state_bytes=1MB"]));
+    .assert_eq(&problem(&["cluster.state_bytes=10MB"]));
     expect![[r#"
         `cluster.state_bytes` is 10, which is too small for one value of 128 B
         hint: raise it, or use smaller values"#]]
@@ -162,4 +162,17 @@ fn random_crashes_spare_the_only_writer() {
         `workload.writers` is 101, but there are only 100 nodes
         hint: lower it, or raise `cluster.nodes`"#]]
     .assert_eq(&problem(&["workload.writers=101"]));
+}
+
+#[test]
+fn all_keys_that_a_node_writes_count_toward_its_limit() {
+    for (setting, keys_max) in
+        [("seed=1", 65_536), ("cluster.constant_bytes=1", 65_535), ("workload.hot_keys=36", 65_500)]
+    {
+        for keys in [keys_max, keys_max + 1] {
+            let mut builder = testing::builder();
+            let applied = builder.overlay(&format!("{setting}\ncluster.keys_per_node={keys}"));
+            assert_eq!(applied.is_ok() && builder.finish().is_ok(), keys == keys_max, "{setting}: {keys}");
+        }
+    }
 }

@@ -204,7 +204,7 @@ mod tests {
         assert!(with_descriptors(20_000).insufficient_resources().is_empty());
 
         let table = check.table();
-        for part in ["10,000", "10,064", "1,024", "--nofile=10064:10064", "2.07 GB", "0.930", "31s"] {
+        for part in ["10,000", "10,064", "1,024", "--nofile=10064:10064", "2.08 GB", "0.930", "31s"] {
             assert!(table.contains(part), "{part} not found in {table}");
         }
         expect_test::expect![[r#"
@@ -214,7 +214,7 @@ mod tests {
               file descriptors   10,064      1,024  insufficient
               UDP ports          10,000    unknown  unknown
               IPv6                   no    unknown  unknown
-              memory            2.07 GB    unknown  unknown
+              memory            2.08 GB    unknown  unknown
               swapped out           0 B    unknown  unknown
               cores               0.930          2  fits
               receive buffer    1.05 MB    unknown  unknown
@@ -224,7 +224,7 @@ mod tests {
             Suggested fixes:
               file descriptors  sudo prlimit --pid $$ --nofile=10064:10064
 
-            The nodes don't fit. Estimate: 2.07 GB of memory, 0.930 of 2 cores, 31s to boot, and about 1m 16s per variant.
+            The nodes don't fit. Estimate: 2.08 GB of memory, 0.930 of 2 cores, 31s to boot, and about 1m 16s per variant.
         "#]].assert_eq(&table);
         expect_test::expect![[r#"
             10,000 real nodes on this machine, scenario idle
@@ -233,14 +233,14 @@ mod tests {
               file descriptors   10,064     20,000  fits
               UDP ports          10,000    unknown  unknown
               IPv6                   no    unknown  unknown
-              memory            2.07 GB    unknown  unknown
+              memory            2.08 GB    unknown  unknown
               swapped out           0 B    unknown  unknown
               cores               0.930          2  fits
               receive buffer    1.05 MB    unknown  unknown
               send buffer       1.05 MB    unknown  unknown
               clock                fast    unknown  unknown
 
-            The nodes fit. Estimate: 2.07 GB of memory, 0.930 of 2 cores, 31s to boot, and about 1m 16s per variant.
+            The nodes fit. Estimate: 2.08 GB of memory, 0.930 of 2 cores, 31s to boot, and about 1m 16s per variant.
         "#]].assert_eq(&with_descriptors(20_000).table());
     }
 

@@ -32,7 +32,7 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
 
     let report = &result(&recorder).faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("join_storm", 2, 1_000_000));
-    assert_eq!((report.until_us, report.healed_us, report.caught_up_us), (None, Some(1_000_000), None));
+    assert_eq!((report.until_us, report.healed_us, report.converged_us), (None, Some(1_000_000), None));
 
     let churn = result(&recorder).churn;
     assert_eq!((churn.joined, churn.left, churn.join_propagation_us.count), (2, 0, 2));
@@ -40,8 +40,9 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
     assert!(near(churn.join_propagation_us.max, 1_000_000));
     assert!(near(churn.join_discovery_us.min, 200_000));
     assert!(near(churn.join_discovery_us.max, 400_000));
-    assert!(near(churn.catch_up_us.min, 800_000));
-    assert!(near(churn.catch_up_us.max, 900_000));
+    let catch_up = result(&recorder).catch_up.expect("the new nodes were behind").time_us;
+    assert_eq!(catch_up.count, 1);
+    assert!(near(catch_up.p50, 900_000));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0, 9.0]);
 
     // The node is up and known, so a suspicion of it is false.

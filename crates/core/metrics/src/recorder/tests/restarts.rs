@@ -87,13 +87,15 @@ fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
     feed(&mut recorder, &[sees_alive(5_010, 2, 0), sees_alive(5_010, 2, 1)]);
     apply_initial_writes(&mut recorder, 7_000, 2, 3);
     assert!(!recorder.is_settled());
-    let bound =
-        result(&recorder).churn.catch_up_us.lower_bounds.expect("the node should still be missing a write");
+    let bound = crate::catch_up::TIME
+        .summary(&result(&recorder))
+        .lower_bounds
+        .expect("the node should still be missing a write");
     assert_eq!(bound.missing, 1, "{bound:?}");
     assert!(near(bound.p50, micros(END - ms(5_000))), "{bound:?}");
 
     feed(&mut recorder, &[(9_000, 2, Event::Applied(dot(0, 1)))]);
-    let data = result(&recorder).churn.catch_up_us;
+    let data = crate::catch_up::TIME.summary(&result(&recorder));
     assert_eq!(data.count, 1, "{data:?}");
     assert!(near(data.max, 4_000_000), "{data:?}");
 }

@@ -1,4 +1,4 @@
-//! Tracks when new and restarted nodes have caught up.
+//! Decides when new and restarted nodes start to count toward convergence.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use rumormill_protocol::{Dot, NodeId, NodeSet};
 
 /// Tracks restarted and new nodes until they have the data that most nodes had when they started.
 #[derive(Debug)]
-pub(crate) struct CatchUp {
+pub(crate) struct Bootstrap {
     /// The initial nodes that started with data.
     owners: NodeSet,
     /// Each writer's latest write held by at least half of the nodes, excluding initial writes.
@@ -25,7 +25,7 @@ struct MissingData {
     missing_writers: usize,
 }
 
-impl CatchUp {
+impl Bootstrap {
     pub(crate) const fn new(owners: NodeSet) -> Self {
         Self { owners, spread: BTreeMap::new(), lagging_nodes: BTreeMap::new() }
     }
@@ -41,14 +41,12 @@ impl CatchUp {
         self.spread.iter().map(|(&writer, &counter)| Dot { writer, counter })
     }
 
-    /// Starts tracking an empty node, and returns whether it has anything to catch up on.
-    pub(crate) fn begin(&mut self, node: NodeId) -> bool {
+    /// Starts tracking an empty node.
+    pub(crate) fn begin(&mut self, node: NodeId) {
         let missing_writers = self.owners.count();
         let missing_data =
             MissingData { writes: self.spread.clone(), arrived_writers: NodeSet::default(), missing_writers };
-        let needs_data = !missing_data.is_caught_up();
         self.lagging_nodes.insert(node, missing_data);
-        needs_data
     }
 
     pub(crate) fn record_down(&mut self, node: NodeId) {

@@ -1,0 +1,52 @@
+//! Estimates the memory that the nodes' keys and values occupy. `docs/design/method.md` has the formula.
+
+use crate::{Boot, Scenario};
+
+/// Memory per key on top of its value. All nodes in a process share the initial state.
+const KEY_BYTES: f64 = 200.0;
+
+/// With this many keys per node, replicas that are out of step no longer share one index of the keys.
+const COPIED_KEYS_MIN: usize = 128;
+/// Memory per key in each copy of that index.
+const COPIED_KEY_BYTES: f64 = 160.0;
+/// The most copies that writes keep alive, as measured after partitions.
+const WRITE_COPIES_MAX: f64 = 20.0;
+
+/// A joining node receives the state from several neighbors at once.
+const TRANSFER_COPIES: f64 = 5.0;
+
+impl Scenario {
+    /// The peak memory of the initial state and its copies in one process, in bytes.
+    pub fn state_memory_bytes(&self) -> f64 {
+        let data = self.initial_data();
+        let value_copies = if self.empty_starts() > 0 { TRANSFER_COPIES } else { 1.0 };
+        let key_bytes = KEY_BYTES + self.index_copies() * COPIED_KEY_BYTES;
+        data.bytes as f64 * value_copies + data.keys as f64 * key_bytes
+    }
+
+    fn index_copies(&self) -> f64 {
+        if self.cluster.keys_per_node < COPIED_KEYS_MIN {
+            return 0.0;
+        }
+
+        let writes = self.random_write_count() + self.fixed_writes().count as f64;
+        let for_writes = if writes > 0.0 && !self.is_stable() {
+            WRITE_COPIES_MAX
+        } else {
+            (writes / self.owner_count().max(1) as f64).min(WRITE_COPIES_MAX)
+        };
+        let for_joins = match self.empty_starts() {
+            0 => 0.0,
+            starts => starts as f64 + TRANSFER_COPIES,
+        };
+        (for_writes + for_joins).min(self.total_nodes() as f64)
+    }
+
+    /// How many nodes have to fetch the whole state, because they join or restart.
+    fn empty_starts(&self) -> usize {
+        let warm_nodes = if self.cluster.boot == Boot::Warm { self.cluster.nodes } else { 0 };
+        let restarts = self.faults.iter().filter(|fault| fault.restarts());
+        let restarted: usize = restarts.map(|fault| fault.nodes.count(self.cluster.nodes)).sum();
+        self.total_nodes().saturating_sub(warm_nodes) + restarted
+    }
+}
