@@ -307,6 +307,9 @@ def check_load(out):
         ]
         runs = [replay(out, row, step) for step in steps]
         codes = (warning_codes(runs) - NOT_REPLAYABLE) | (set(row["warnings"]) & NOT_REPLAYABLE)
+        # If only some replays overflow a queue, the steps, which are shorter, may not have.
+        if "link-drops" not in row["warnings"] and any("link-drops" not in warning_codes([r]) for r in runs):
+            codes.discard("link-drops")
         if any(step["undelivered_writes"] for step in steps):
             codes.add("not-converged")
         same("a row's JSON warnings", set(row["warnings"]), codes)

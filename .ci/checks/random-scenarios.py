@@ -265,7 +265,10 @@ def scenario(seed):
 
 
 # These parts of the result must not depend on the number of threads.
-SAME = ["event_hash", "bandwidth", "convergence", "staleness", "detection", "membership", "faults", "churn", "catch_up"]
+SAME = [
+    "event_hash", "bandwidth", "convergence", "staleness", "detection", "membership", "faults", "churn",
+    "catch_up",
+]  # fmt: skip
 # The counts that should be 0, with their paths in result.json.
 ERROR_COUNTS = {
     "false-positives": ("detection", "false_positives"),
