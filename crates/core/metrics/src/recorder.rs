@@ -381,7 +381,9 @@ impl<'a> Recorder<'a> {
 
     /// Call this after each event and each action that changes the truth.
     fn check_recovery(&mut self, at: Time) {
-        self.collectors.recovery.update_healed(at, &self.truth);
+        if !self.truth.faults.all().is_empty() {
+            self.collectors.recovery.update_healed(at, &self.truth);
+        }
     }
 }
 
