@@ -34,8 +34,8 @@ pub(crate) struct Members {
     hash: u64,
     /// Hash of the generations of all members that ever restarted. 0 if there are none.
     generations: u64,
-    /// Every node ID below this is either known to us or has expired at a peer.
-    known_prefix: u32,
+    /// The highest `indexed_count` adopted from a peer.
+    peer_indexed_count: u32,
     /// Hash of the set of listed members.
     member_set_hash: u64,
 }
@@ -54,7 +54,6 @@ impl Members {
             self.electorate = initial_count;
             self.hash = boot.members_hash;
             self.member_set_hash = boot.members_hash;
-            self.known_prefix = initial_count as u32;
         } else {
             for contact in &boot.warm.members {
                 self.merge(contact.id, MemberState::first_of_generation(0));
@@ -96,9 +95,6 @@ impl Members {
         match after.status() {
             Status::Left => self.left_members.insert(member),
             _ => self.left_members.remove(member),
-        }
-        if before == MemberState::UNKNOWN {
-            self.raise_indexed_count(0);
         }
 
         self.count = self.count + usize::from(after.is_member()) - usize::from(before.is_member());
@@ -158,23 +154,20 @@ impl Members {
         ended
     }
 
-    /// Adopts the [`indexed_count`](Self::indexed_count) count of a peer that lists the same members. Any
-    /// nodes in that range that we don't know expired before we joined.
+    /// Adopts the [`indexed_count`](Self::indexed_count) of a peer that lists the same members. It exceeds
+    /// ours if the highest IDs expired before we joined.
     pub(crate) fn raise_indexed_count(&mut self, indexed_count: u32) {
-        self.known_prefix = self.known_prefix.max(indexed_count.min(MAX_MEMBERS as u32));
-        while self.state(NodeId(self.known_prefix)) != MemberState::UNKNOWN {
-            self.known_prefix += 1;
-        }
+        self.peer_indexed_count = self.peer_indexed_count.max(indexed_count.min(MAX_MEMBERS as u32));
     }
 
-    /// Hash of the set of listed members. Nodes with equal hashes can refer to members by rank on the wire.
+    /// Hash of the set of listed members. Nodes with equal hashes can refer to members by index on the wire.
     pub(crate) const fn member_set_hash(&self) -> u64 {
         self.member_set_hash
     }
 
-    /// Length of the gap-free prefix of known node IDs, within which a member's rank equals its ID.
-    pub(crate) const fn indexed_count(&self) -> u32 {
-        self.known_prefix
+    /// The number of node IDs that can be sent as indexes, including any unused ones below the highest.
+    pub(crate) fn indexed_count(&self) -> u32 {
+        self.peer_indexed_count.max(self.id_limit())
     }
 
     pub(crate) fn state(&self, member: NodeId) -> MemberState {

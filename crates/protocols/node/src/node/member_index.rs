@@ -1,6 +1,6 @@
 //! Negotiates compact indexes for members outside a shared initial member list.
 //!
-//! Two nodes that know the same set of members can refer to each by its rank in that set. One end offers the
+//! Two nodes that know the same set of members can refer to each by its numeric ID. One end offers the
 //! hash of its set, and the other accepts if its own hash matches. Offers are piggybacked on other traffic.
 
 use rumormill_protocol::{Channel, MessageCategory, NodeId};
