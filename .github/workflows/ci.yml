@@ -18,7 +18,7 @@ jobs:
           - steps: format lints structure workflows rustdoc
           - steps: tests real-run
           - steps: instructions benchmarks
-          - steps: slow-tests laws guides
+          - steps: slow-tests laws guides node
           - steps: programs libraries
           - steps: report watch prometheus
           - steps: hosts slurm

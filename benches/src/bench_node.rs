@@ -24,6 +24,7 @@ pub(crate) struct BenchNode {
     last_probe: Option<(NodeId, Body)>,
     /// Set if messages are encoded and decoded, as on a real connection.
     wire_buffer: Option<Vec<u8>>,
+    encoded_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -50,7 +51,26 @@ impl BenchNode {
         Self { wire_buffer: Some(Vec::new()), ..Self::start(config, members, entries) }
     }
 
+    /// Like [`syncing`](Self::syncing), but the node learns its state from messages, as a standalone node
+    /// does. A warm boot's state is more compact and has precomputed pages and digests.
+    pub(crate) fn from_deltas(config: Config, members: u32, deltas: impl Iterator<Item = Message>) -> Self {
+        let mut bench_node = Self::boot(config, members, Vec::new());
+        // No neighbor is connected yet, so none of them falls behind.
+        for delta in deltas {
+            bench_node.node.handle_message(Time::ZERO, NodeId(1), delta);
+        }
+
+        bench_node.run_for(SETTLED_AFTER);
+        Self { wire_buffer: Some(Vec::new()), ..bench_node }
+    }
+
     fn start(config: Config, members: u32, entries: Vec<Entry>) -> Self {
+        let mut bench_node = Self::boot(config, members, entries);
+        bench_node.run_for(SETTLED_AFTER);
+        bench_node
+    }
+
+    fn boot(config: Config, members: u32, entries: Vec<Entry>) -> Self {
         let warm = Arc::new(WarmBoot::new((0..members).map(contact).collect(), entries));
         let start = StartParams { me: NodeId(0), address: contact(0).address, generation: 0, seed: 1 };
         let node = Node::new(&Arc::new(config), &start, Time::ZERO);
@@ -61,10 +81,10 @@ impl BenchNode {
             applied_writes: 0,
             last_probe: None,
             wire_buffer: None,
+            encoded_bytes: 0,
         };
 
         bench_node.node.handle_command(Time::ZERO, Command::WarmBoot(warm));
-        bench_node.run_for(SETTLED_AFTER);
         bench_node
     }
 
@@ -120,6 +140,11 @@ impl BenchNode {
         self.applied_writes
     }
 
+    /// The total size of the messages that the node has encoded.
+    pub(crate) const fn encoded_bytes(&self) -> usize {
+        self.encoded_bytes
+    }
+
     /// The counter of the last write that the node has from this member.
     pub(crate) fn version(&self, writer: NodeId) -> u64 {
         self.node.view().version(writer)
@@ -154,6 +179,7 @@ impl BenchNode {
         let Some(bytes) = &mut self.wire_buffer else { return };
         bytes.clear();
         message.encode(bytes);
+        self.encoded_bytes += bytes.len();
 
         if matches!(message.body, Body::FullState(_) | Body::Versions(_) | Body::ChangedVersions(_)) {
             let reply = Message::decode(bytes).expect("the node reads its own messages");

@@ -9,6 +9,8 @@ mod messages;
 mod pair;
 mod scenario;
 pub mod suites;
+mod unshared_node;
 
 pub use benchmark::{Benchmark, Operation};
 pub use scenario::{registry, scenario};
+pub use unshared_node::UnsharedNode;

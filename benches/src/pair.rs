@@ -41,10 +41,11 @@ impl Default for PairTemplate {
             transport: transport(IDLE_TIMEOUT, links.ack_delay),
             links,
             epoch: Instant::now(),
-            endpoint: authority.endpoint_config(),
+            endpoint: authority.endpoint_config(NodeId(0)),
             credentials: Box::new(move |node| credentials[node.index()].clone()),
             identify,
             address_book: roster.map(|contact| contact.address).into(),
+            is_exposed: false,
         };
         Self { quic, warm: Arc::new(WarmBoot::new(roster.to_vec(), Vec::new())) }
     }

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// A rotation interval that effectively disables neighbor rotation.
-const NEVER: Duration = Duration::from_secs(1_000_000_000);
+pub(crate) const NEVER: Duration = Duration::from_secs(1_000_000_000);
 
 /// The benchmarks of this suite.
 pub fn all() -> Vec<Benchmark> {

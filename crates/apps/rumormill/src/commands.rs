@@ -9,6 +9,7 @@ mod help;
 mod hunt;
 mod keys;
 mod load;
+mod node;
 mod presets;
 mod report;
 mod reproduce;
@@ -55,7 +56,7 @@ at least one second to exit immediately.";
 const GROUPS: [(&str, &[&str]); 3] = [
     ("Measure", &["run", "compare", "load", "reproduce"]),
     ("Analyze", &["diff", "report", "hunt", "explain"]),
-    ("Utilities", &["keys", "check", "completions"]),
+    ("Utilities", &["node", "keys", "check", "completions"]),
 ];
 
 const TEMPLATE: &str = "\
@@ -140,6 +141,9 @@ pub(crate) enum CliCommand {
     /// Reproduce results from published papers
     #[command(after_help = reproduce::EXAMPLES)]
     Reproduce(reproduce::ReproduceArgs),
+    /// Run a standalone gossip node with an HTTP API
+    #[command(after_help = node::EXAMPLES, after_long_help = long_help(node::EXAMPLES, node::DETAILS))]
+    Node(node::NodeArgs),
     /// List and describe scenario keys and metrics
     #[command(after_help = keys::EXAMPLES)]
     Keys(keys::KeysArgs),
@@ -199,6 +203,7 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
 
     match &command {
         CliCommand::Agent(agent::AgentArgs { log: Some(filter), .. }) => log::start(filter),
+        CliCommand::Node(_) if log::filter(verbose).is_empty() => log::start(node::LOG_FILTER),
         _ => log::start(&log::filter(verbose)),
     }
     tracing::info!(version = VERSION, arguments = ?&line[1..], "starting");
@@ -217,6 +222,7 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
         CliCommand::Explain(args) => explain::run(&args, registry),
         CliCommand::Report(args) => report::run(&args),
         CliCommand::Reproduce(args) => reproduce::run(&args, registry),
+        CliCommand::Node(args) => node::run(args, registry),
         CliCommand::Agent(args) => agent::run(&args, registry),
         CliCommand::Keys(args) => output::print(&keys::text(&args, registry.protocols())?).map(|()| SUCCESS),
         CliCommand::Completions(args) => output::print(&completions(args.shell, registry)).map(|()| SUCCESS),

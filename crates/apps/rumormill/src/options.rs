@@ -228,14 +228,6 @@ impl RunOptions {
     /// scenario.
     fn apply_sync(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         let Some(first) = self.sync.first() else { return Ok(()) };
-        if self.scenario.sets("node.sync") {
-            return Err(Error::BadInput(
-                "`--sync` cannot be used with `--set node.sync`\n\
-                 hint: they set the same key, so remove one of them"
-                    .to_owned(),
-            ));
-        }
-
         let protocols = builder.protocol_names();
         if !protocols.is_empty() && protocols.iter().all(|name| name != RUMORMILL) {
             return Err(Error::BadInput(format!(
@@ -244,7 +236,7 @@ impl RunOptions {
                 protocols[0]
             )));
         }
-        set_if_given(builder, "--sync", "node.sync", Some(first.name()))
+        self.scenario.apply_sync(builder, *first)
     }
 
     /// Catches values that were meant for another option, which scenario validation couldn't point to.

@@ -3,7 +3,7 @@
 use std::{
     convert::Infallible,
     io::{self, IsTerminal},
-    net::{Ipv4Addr, TcpListener},
+    net::{IpAddr, Ipv4Addr, TcpListener},
     thread::{self, JoinHandle},
     time::Duration,
 };
@@ -12,7 +12,7 @@ use axum::{
     Router,
     body::Body,
     extract::{Path, Request},
-    http::{HeaderMap, HeaderValue, StatusCode, header},
+    http::{HeaderMap, HeaderValue, StatusCode, header, uri::Authority},
     middleware::{self, Next},
     response::{IntoResponse, Response},
     routing::get,
@@ -120,7 +120,7 @@ async fn file(Path(name): Path<String>) -> Response {
 }
 
 /// Rejects cross-origin requests and forbids framing.
-async fn guard(request: Request, next: Next) -> Response {
+pub(crate) async fn guard(request: Request, next: Next) -> Response {
     let mut response = if is_local_origin(request.headers()) {
         next.run(request).await
     } else {
@@ -138,9 +138,12 @@ async fn guard(request: Request, next: Next) -> Response {
 fn is_local_origin(headers: &HeaderMap) -> bool {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
     let host = text(header::HOST).unwrap_or_default();
-    let name = host.split_once(':').map_or(host, |(name, _)| name);
+    let Ok(authority) = host.parse::<Authority>() else { return false };
+    let name = authority.host().trim_matches(['[', ']']);
+
+    let is_loopback = name == "localhost" || name.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
     let is_same_origin = text(header::ORIGIN).is_none_or(|origin| origin == format!("http://{host}"));
-    ["127.0.0.1", "localhost"].contains(&name) && is_same_origin
+    is_loopback && is_same_origin
 }
 
 /// Streams JSON Lines to a browser, where `Replay` in `crates/apps/web/site/replay.js` consumes them.
@@ -181,6 +184,8 @@ mod tests {
         assert!(!is_allowed(&[(header::HOST, "localhost:80"), (header::ORIGIN, "https://example.com")]));
         assert!(!is_allowed(&[(header::HOST, "localhost:80"), (header::ORIGIN, "http://localhost:81")]));
         assert!(!is_allowed(&[(header::HOST, "example.com:9464")]));
+        assert!(is_allowed(&[(header::HOST, "[::1]:9464")]));
+        assert!(!is_allowed(&[(header::HOST, "127.0.0.1.example.com")]));
         assert!(!is_allowed(&[]));
     }
 }

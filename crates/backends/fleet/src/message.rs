@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use rumormill_harness::{BootTimes, Capabilities, StateQuery, StateReport};
 use rumormill_metrics::{HostEnvironment, MachineUsage};
-use rumormill_net::tls::real::SerializedAuthority;
+use rumormill_net::tls::real::ClusterKey;
 use rumormill_protocol::{IpVersion, NodeId, Time, Value};
 use serde::{Deserialize, Serialize};
 
@@ -53,7 +53,7 @@ pub(crate) enum AgentRequest {
     /// Starts the nodes. Answered by [`Reply::Launched`], followed by a stream of reports.
     Launch {
         address_book: Vec<SocketAddr>,
-        authority: SerializedAuthority,
+        authority: ClusterKey,
     },
     Act(EncodedActions),
     /// Answered at `due_ns` on the reference clock, or on the agent's own if it has no reference. 0 means

@@ -124,6 +124,7 @@ impl LocalCluster {
                 credentials: Box::new(move |node| credentials[node.index() - first.index()].clone()),
                 identify,
                 address_book: address_book.into(),
+                is_exposed: false,
             },
         });
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_harness::{Error, NodeFactory, cores, idle_timeout, network};
+use rumormill_harness::{Error, NodeFactory, cores, network};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{MakeNode, PoolConfig, ProtocolCapabilities};
 use rumormill_scenario::{BackendKind, Clock, Scenario};
@@ -92,7 +92,7 @@ impl LocalSpec {
             clock,
             shards: if clock == Clock::Stepped { stepped_threads(nodes, cores()) } else { defaults.shards },
             network: network(scenario),
-            idle_timeout: idle_timeout(&links),
+            idle_timeout: links.quic_idle_timeout(),
             links,
             boot_goal,
             ..defaults

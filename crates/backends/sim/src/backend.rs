@@ -9,7 +9,7 @@ use std::{
 
 use rumormill_harness::{
     Backend, Cluster, Error, MEMORY_FRACTION, MeasuredVariant, Progress, ResourceDemand, Resources, Variant,
-    cores, idle_timeout, network,
+    cores, network,
 };
 use rumormill_metrics::Problem;
 use rumormill_net::{QuicTemplate, tls::null, transport};
@@ -144,7 +144,7 @@ impl Sim {
         if transport == Transport::Quic && scenario.fidelity() == Fidelity::Quic {
             return quic_cluster(nodes, threads, &network, quic_template(seed, links, make, address_book));
         }
-        let idle_timeout = idle_timeout(&links);
+        let idle_timeout = links.quic_idle_timeout();
         cluster(nodes, threads, Template::new(seed, make, address_book, links, idle_timeout, network))
     }
 }
@@ -165,13 +165,14 @@ fn quic_template(
     QuicTemplate {
         seed,
         make,
-        transport: transport(idle_timeout(&links), links.ack_delay),
+        transport: transport(links.quic_idle_timeout(), links.ack_delay),
         links,
         epoch: Instant::now(),
         endpoint: null::endpoint_config(),
         credentials: Box::new(null::credentials),
         identify: null::identify,
         address_book,
+        is_exposed: false,
     }
 }
 

@@ -46,7 +46,7 @@ pub use machine::{
     UsageSampler, busy_fraction, cores, environment, interface_counters, max_parallel_runs,
     raise_descriptor_limit, set_jobs, thread_cpu_time, usable_cores,
 };
-pub use network::{idle_timeout, network};
+pub use network::network;
 pub use observer::Observer;
 pub use pool::{parallel_map, pool, repeat};
 pub use progress::{

@@ -1,18 +1,9 @@
 //! Builds the network model's configuration from a scenario.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use rumormill_net::{LinkCapacity, NetworkConfig, Path, Zones};
-use rumormill_protocol::PoolConfig;
 use rumormill_scenario::{NetworkSettings, Scenario};
-
-/// The minimum QUIC idle timeout.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Returns a QUIC idle timeout that is at least as long as the connection pool's own.
-pub fn idle_timeout(links: &PoolConfig) -> Duration {
-    IDLE_TIMEOUT.max(links.idle_timeout)
-}
 
 /// Returns the network model configuration for `scenario`.
 pub fn network(scenario: &Scenario) -> NetworkConfig {

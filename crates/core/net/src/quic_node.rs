@@ -58,6 +58,9 @@ pub struct QuicTemplate {
     pub identify: Identify,
     /// Initial addresses, indexed by node ID.
     pub address_book: Arc<[SocketAddr]>,
+    /// Whether strangers' packets can reach the node. If so, its connection IDs and tokens don't derive from
+    /// `seed`, and under load it validates a client's address before it starts a handshake.
+    pub is_exposed: bool,
 }
 
 /// A node's TLS configuration.
@@ -105,6 +108,7 @@ pub struct QuicNode {
     connections_max: usize,
     /// The node refuses connections until it has been started.
     is_started: bool,
+    is_exposed: bool,
     links: ConnectionPool<ConnectionHandle, QueuedMessage<Box<[u8]>>>,
     directory: PeerAddresses,
     connections: ConnectionTable,
@@ -189,6 +193,11 @@ impl QuicNode {
         self.address
     }
 
+    /// The last known address of any member, including this node.
+    pub fn address_of(&self, member: NodeId) -> Option<SocketAddr> {
+        if member == self.me { Some(self.address) } else { self.directory.address(member) }
+    }
+
     /// The number of dials in progress.
     pub const fn dials(&self) -> usize {
         self.links.dials()
@@ -247,6 +256,13 @@ impl QuicNode {
             return;
         }
 
+        // A Retry needs no state, so handshakes from forged addresses can't take the slots that peers need.
+        if self.is_exposed && self.connections.len() >= self.connections_max / 2 && incoming.may_retry() {
+            let transmit = self.endpoint.retry(incoming, &mut response).expect("`may_retry` allows it");
+            self.respond(&transmit, PacketClass::Handshake, response);
+            return;
+        }
+
         match self.endpoint.accept(incoming, self.clock.instant(now), &mut response, None) {
             Ok((handle, quic)) => {
                 let stage = Stage::Accepting(now + self.accept_timeout);
@@ -273,7 +289,7 @@ impl NodeGeneration for QuicNode {
 
     fn new(template: &QuicTemplate, generation: Generation, now: Time) -> Self {
         let start = generation.start(template.seed, &template.address_book);
-        let seed = generation.seed(template.seed, RandomStream::Network);
+        let seed = (!template.is_exposed).then(|| generation.seed(template.seed, RandomStream::Network));
         let Credentials { server, client } = (template.credentials)(start.me);
         let transport = template.transport.clone();
         let links = template.links.clone();
@@ -295,6 +311,7 @@ impl NodeGeneration for QuicNode {
             accept_timeout: links.dial_timeout,
             connections_max: links.connections,
             is_started: false,
+            is_exposed: template.is_exposed,
             links: ConnectionPool::new(start.me, links),
             directory: PeerAddresses::new(template.address_book.clone()),
             connections: ConnectionTable::default(),

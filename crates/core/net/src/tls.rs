@@ -5,5 +5,8 @@
 //! [`Credentials`](crate::Credentials) and a function that identifies a connection's peer.
 
 mod certificate_checks;
+mod name_reader;
 pub mod null;
 pub mod real;
+
+pub use name_reader::{NameReader, WrongKey};

@@ -10,7 +10,7 @@ use std::{
 
 use quinn_proto::{
     AckFrequencyConfig, ClientConfig, ConnectionId, ConnectionIdGenerator, EndpointConfig, IdleTimeout,
-    NoneTokenStore, ServerConfig, TransportConfig, VarInt, crypto,
+    NoneTokenStore, RandomConnectionIdGenerator, ServerConfig, TransportConfig, VarInt, crypto,
 };
 use rumormill_protocol::{PoolConfig, RandomStream, derive_seed};
 
@@ -60,14 +60,18 @@ pub fn transport(idle: Duration, ack_delay: Duration) -> Arc<TransportConfig> {
     Arc::new(config)
 }
 
-/// Configures an endpoint, taking the stateless reset key from `base`.
-pub(crate) fn endpoint(base: &EndpointConfig, seed: u64) -> Arc<EndpointConfig> {
+/// Configures an endpoint, taking the stateless reset key from `base`. Without a seed, its randomness comes
+/// from the operating system.
+pub(crate) fn endpoint(base: &EndpointConfig, seed: Option<u64>) -> Arc<EndpointConfig> {
     let mut config = base.clone();
     config
         .max_udp_payload_size(MAX_PACKET_BYTES)
         .expect("QUIC allows a payload size of 1200")
-        .cid_generator(move || Box::new(SeededCidGenerator::new(seed)))
-        .rng_seed(Some(endpoint_seed(seed)));
+        .cid_generator(move || match seed {
+            Some(seed) => Box::new(SeededCidGenerator::new(seed)),
+            None => Box::new(RandomConnectionIdGenerator::new(SeededCidGenerator::BYTES)),
+        })
+        .rng_seed(seed.map(endpoint_seed));
     Arc::new(config)
 }
 
@@ -82,14 +86,14 @@ pub(crate) fn server(mut base: ServerConfig, transport: Arc<TransportConfig>) ->
 pub(crate) fn client(
     crypto: Arc<dyn crypto::ClientConfig>,
     transport: Arc<TransportConfig>,
-    seed: u64,
+    seed: Option<u64>,
 ) -> ClientConfig {
     let mut config = ClientConfig::new(crypto);
-    let ids = SeededCidGenerator::new(derive_seed(seed, RandomStream::Network, None));
-    config
-        .transport_config(transport)
-        .token_store(Arc::new(NoneTokenStore))
-        .initial_dst_cid_provider(Arc::new(move || ids.next()));
+    config.transport_config(transport).token_store(Arc::new(NoneTokenStore));
+    if let Some(seed) = seed {
+        let ids = SeededCidGenerator::new(derive_seed(seed, RandomStream::Network, None));
+        config.initial_dst_cid_provider(Arc::new(move || ids.next()));
+    }
     config
 }
 

@@ -15,6 +15,8 @@ const CACHED_FOR: Duration = Duration::from_secs(600);
 /// Concurrent dial limit with random peer selection. Under packet loss, each dial can take seconds.
 const RANDOM_PEER_DIALS: usize = 32;
 
+const QUIC_IDLE_TIMEOUT_MIN: Duration = Duration::from_secs(30);
+
 /// Limits and timeouts for a node's connection pool.
 ///
 /// A connection is *pinned* while the protocol holds it open with
@@ -105,6 +107,11 @@ impl PoolConfig {
     pub fn full_mesh(nodes: usize, pause: Duration) -> Self {
         let connections = 2 * nodes + Self::SPARE_CONNECTIONS;
         Self { connections, peers: connections, unpinned: connections, ..Self::with_idle_gap(pause) }
+    }
+
+    /// Returns a QUIC idle timeout that is at least as long as the pool's own.
+    pub fn quic_idle_timeout(&self) -> Duration {
+        QUIC_IDLE_TIMEOUT_MIN.max(self.idle_timeout)
     }
 
     /// Returns the retry delay after `failures` failed dials.

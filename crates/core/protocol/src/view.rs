@@ -19,6 +19,19 @@ pub enum Status {
     Left,
 }
 
+impl Status {
+    /// The status in lowercase.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Unknown => "unknown",
+            Self::Alive => "alive",
+            Self::Suspect => "suspect",
+            Self::Dead => "dead",
+            Self::Left => "left",
+        }
+    }
+}
+
 /// A node's view of membership and replicated state, which the harness compares with the ground truth.
 pub trait View {
     /// The status of a member. A node considers itself alive.

@@ -40,7 +40,10 @@ pub use config::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrate
 pub use membership::MemberState;
 pub use node::Node;
 pub use quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes};
-pub use replication::store::{StatePage, VersionList};
+pub use replication::{
+    RECOVERY_TIMEOUT,
+    store::{StatePage, VersionList, generation_of},
+};
 pub use settings::{Election, LifeguardMode, NodeSettings, PeersMode};
 pub use shared_cache::SharedCache;
 pub use wire::{Body, Digest, Hello, IdEncoding, Message, StateChecksum, Update, Wave};

@@ -217,7 +217,8 @@ impl Protocol for Node {
                 self.choose_neighbors();
             }
             (Command::Join { seeds }, Stage::Idle) => self.join(&seeds),
-            (_, Stage::Idle | Stage::Left) | (Command::WarmBoot(_) | Command::Join { .. }, _) => {}
+            (_, Stage::Idle | Stage::Left) | (Command::WarmBoot(_), _) => {}
+            (Command::Join { seeds }, _) => self.add_seeds(&seeds),
             (Command::Leave, _) => self.leave(),
             (Command::Put { request_id, key, value }, _) => {
                 self.replication.write(&mut self.cx, LocalWrite { request_id, key, value: Some(value) });

@@ -21,6 +21,7 @@ use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 
 use rumormill_protocol::{Dot, Entry, Event, NodeId, Time};
 
+pub use self::local_writes::RECOVERY_TIMEOUT;
 use self::{
     applied_log::AppliedLog,
     catch_up::CatchUp,

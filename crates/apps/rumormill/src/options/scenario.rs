@@ -186,6 +186,18 @@ impl ScenarioOptions {
         Ok(())
     }
 
+    /// Applies `--sync`, unless it conflicts with `--set`.
+    pub(crate) fn apply_sync(&self, builder: &mut ScenarioBuilder, sync: SyncStrategy) -> Result<(), Error> {
+        if self.sets("node.sync") {
+            return Err(Error::BadInput(
+                "`--sync` cannot be used with `--set node.sync`\n\
+                 hint: they set the same key, so remove one of them"
+                    .to_owned(),
+            ));
+        }
+        set_if_given(builder, "--sync", "node.sync", Some(sync.name()))
+    }
+
     /// Whether `--set` gives this key a value.
     pub(crate) fn sets(&self, key: &str) -> bool {
         self.set.iter().any(|setting| has_key(setting, key))

@@ -73,7 +73,7 @@ fn ends_process(first_at: Instant, now: Instant) -> bool {
 }
 
 /// Spawns a thread that calls `handle` for each termination signal.
-fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<(), Error> {
+pub(crate) fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<(), Error> {
     start(handle).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => ClusterError::NoThread(error).into(),
         _ => Error::Failed(format!("failed to install signal handlers: {error}")),

@@ -76,6 +76,7 @@ fn may_use(user: &str, used: &str) -> bool {
         "protocols" => used == "core/protocol",
         "backends" => core_rank(used).is_some() || user == "backends/fleet" && used == "backends/local",
         "analysis" => !used.starts_with("apps/"),
+        _ if user == "apps/standalone" => ["core/protocol", "core/net", "protocols/node"].contains(&used),
         _ => folder == "apps",
     }
 }
@@ -111,6 +112,7 @@ fn each_kind_of_wrong_dependency_is_found() {
         ("backends/local", "protocols/node"),
         ("analysis/load", "apps/rumormill"),
         ("analysis/hunt", "clap"),
+        ("apps/standalone", "core/harness"),
     ] {
         let mut wrong = graph.clone();
         wrong.get_mut(user).expect("the crate exists").insert(used.to_owned());

@@ -34,6 +34,7 @@ mod rate_limits;
 mod report;
 mod reproduce;
 mod scenarios;
+mod standalone;
 mod summary;
 mod support;
 mod sweep;

@@ -10,7 +10,7 @@ use anyhow::{Context, ensure};
 use rumormill_harness::{contacts, environment, raise_descriptor_limit, warm_boot};
 use rumormill_local::{BoundSockets, SpareSockets};
 use rumormill_metrics::{Environment, HostEnvironment};
-use rumormill_net::tls::real::{Authority, SerializedAuthority};
+use rumormill_net::tls::real::{Authority, ClusterKey};
 use rumormill_protocol::Value;
 use rumormill_scenario::{Scenario, ScenarioBuilder, ValueFile};
 use tracing::info;
@@ -184,14 +184,10 @@ impl<'a> AgentServer<'a> {
         Ok(())
     }
 
-    fn launch(
-        &mut self,
-        address_book: Vec<SocketAddr>,
-        authority: &SerializedAuthority,
-    ) -> anyhow::Result<()> {
+    fn launch(&mut self, address_book: Vec<SocketAddr>, authority: &ClusterKey) -> anyhow::Result<()> {
         let (setup, scenario) =
             self.assignment.as_ref().context("nodes must be prepared before they are launched")?;
-        let authority = Authority::from_serialized(authority)?;
+        let authority = Authority::from_key(authority)?;
         let warm = Arc::new(warm_boot(scenario, &contacts(address_book.iter().copied())));
 
         let cluster = self.hosting.launch(LaunchParams { address_book, authority })?;

@@ -96,7 +96,7 @@ impl FleetCluster {
         }
         fleet.synchronize()?;
 
-        let authority = real::Authority::generate_serialized()
+        let authority = real::ClusterKey::generate()
             .map_err(|error| ClusterError::system("cannot create the nodes' certificate authority", error))?;
         let replies = fleet.request(|_, _| AgentRequest::Launch {
             address_book: fleet.addresses.clone(),

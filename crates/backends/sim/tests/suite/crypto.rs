@@ -29,7 +29,8 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
     let latency = Duration::from_millis(20);
     let jitter = Duration::from_millis(10);
     let network = NetworkConfig { latency, jitter, loss, ..NetworkConfig::default() };
-    let authority = Authority::seeded(seed).expect("TLS setup should succeed");
+    let authority =
+        Authority::from_key(&real::ClusterKey([seed as u8; 32])).expect("TLS setup should succeed");
 
     let template = QuicTemplate {
         seed,
@@ -39,7 +40,7 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
         epoch: Instant::now(),
         endpoint: match crypto {
             Crypto::Null => null::endpoint_config(),
-            Crypto::Real => authority.endpoint_config(),
+            Crypto::Real => authority.endpoint_config(NodeId(0)),
         },
         credentials: match crypto {
             Crypto::Null => Box::new(null::credentials),
@@ -52,6 +53,7 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
             Crypto::Real => real::identify,
         },
         address_book: (0..NODES as u32).map(|number| address(network.ip, NodeId(number))).collect(),
+        is_exposed: false,
     };
     quic_cluster(NODES, Threads::Exactly(shards), &network, template)
 }

@@ -74,6 +74,7 @@ impl Plan {
                     credentials: Box::new(null::credentials),
                     identify: null::identify,
                     address_book,
+                    is_exposed: false,
                 };
                 quic_cluster(nodes, threads, &network, template)
             }

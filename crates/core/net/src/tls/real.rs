@@ -2,16 +2,19 @@
 
 use std::sync::Arc;
 
-use super::certificate_checks::caching_verifier;
-use crate::{Credentials, parse_server_name, server_name};
+use super::{
+    certificate_checks::caching_verifier,
+    name_reader::{NameReader, named_node},
+};
+use crate::{Credentials, server_name};
 use ::ring::{hkdf, hmac};
 use quinn_proto::{
     EndpointConfig, ServerConfig,
     crypto::rustls::{NoInitialCipherSuite, QuicClientConfig, QuicServerConfig},
 };
 use rcgen::{
-    BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-    PKCS_ED25519, SerialNumber,
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PKCS_ED25519, SerialNumber,
 };
 use rumormill_protocol::{NodeId, WIRE_ID_BYTES};
 use rustls::{
@@ -33,7 +36,13 @@ pub const ALPN: &[u8] = b"rumormill/1";
 /// The name of this crypto provider.
 pub const CRYPTO_PROVIDER: &str = "rustls/ring";
 
-/// A run's certificate authority (CA), which signs every node's certificate and is their only trust anchor.
+/// OpenSSL considers a certificate self-signed if its issuer has the same name, so the CA needs its own.
+const AUTHORITY_NAME: &str = "rumormill cluster root";
+
+/// What precedes an Ed25519 private key in PKCS #8 (RFC 8410, section 10.3).
+const PKCS8_PREFIX: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
+
+/// A cluster's certificate authority (CA), which signs all node certificates and is their only trust anchor.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     provider: Arc<CryptoProvider>,
@@ -43,15 +52,20 @@ pub struct Authority {
     secret: hkdf::Prk,
 }
 
-/// An [`Authority`] that can be sent to the run's other processes.
+/// The secret from which an [`Authority`] is derived. Whoever has it can act as any node of the cluster.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct SerializedAuthority {
-    /// The secret from which token and stateless reset keys are derived.
-    pub secret: [u8; 32],
-    /// The CA's private key, in PKCS #8 format.
-    pub key: Vec<u8>,
-    /// The CA's DER-encoded certificate.
-    pub certificate: Vec<u8>,
+pub struct ClusterKey(pub [u8; 32]);
+
+impl ClusterKey {
+    /// Generates a key from the operating system's randomness.
+    ///
+    /// # Errors
+    /// Fails if none is available.
+    pub fn generate() -> Result<Self, IdentityError> {
+        let mut secret = [0; 32];
+        provider().secure_random.fill(&mut secret).map_err(rustls::Error::from)?;
+        Ok(Self(secret))
+    }
 }
 
 /// An error while creating TLS credentials.
@@ -77,80 +91,55 @@ impl Authority {
     /// # Errors
     /// Fails if the key or certificate cannot be generated.
     pub fn new() -> Result<Self, IdentityError> {
-        let mut secret = [0; 32];
-        provider().secure_random.fill(&mut secret).map_err(rustls::Error::from)?;
-        Self::with_secret(&secret)
+        Self::from_key(&ClusterKey::generate()?)
     }
 
-    /// Creates an authority for simulations. Token and stateless reset keys are derived from `seed`, which
-    /// makes them reproducible but not secret.
+    /// Derives the authority that all holders of `key` share.
     ///
     /// # Errors
-    /// Fails if the key or certificate cannot be generated.
-    pub fn seeded(seed: u64) -> Result<Self, IdentityError> {
-        Self::with_secret(&seed.to_be_bytes())
-    }
+    /// Fails if the certificate cannot be generated.
+    pub fn from_key(key: &ClusterKey) -> Result<Self, IdentityError> {
+        let secret = hkdf::Salt::new(hkdf::HKDF_SHA256, b"rumormill").extract(&key.0);
+        let pkcs8 = [PKCS8_PREFIX, &derive_key(&secret, &[b"certificate authority"])].concat();
+        let key = KeyPair::from_pkcs8_der_and_sign_algo(&pkcs8.into(), &PKCS_ED25519)?;
 
-    fn with_secret(secret: &[u8]) -> Result<Self, IdentityError> {
-        let key = KeyPair::generate_for(&PKCS_ED25519)?;
-        let params = Self::params();
-        let certificate = params.self_signed(&key)?.der().clone();
-        Self::assemble(secret, key, certificate)
-    }
-
-    fn params() -> CertificateParams {
         let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, AUTHORITY_NAME);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-        params
-    }
 
-    /// Generates an authority to share between processes. It can issue valid certificates for the run, so it
-    /// must be kept secret.
-    ///
-    /// # Errors
-    /// Fails if the key or certificate cannot be generated.
-    pub fn generate_serialized() -> Result<SerializedAuthority, IdentityError> {
-        let mut secret = [0; 32];
-        provider().secure_random.fill(&mut secret).map_err(rustls::Error::from)?;
-        let key = KeyPair::generate_for(&PKCS_ED25519)?;
-        let certificate = Self::params().self_signed(&key)?.der().to_vec();
-        Ok(SerializedAuthority { secret, key: key.serialize_der(), certificate })
-    }
-
-    /// Loads an authority created by [`generate_serialized`](Self::generate_serialized).
-    ///
-    /// # Errors
-    /// Fails if the key or certificate is invalid.
-    pub fn from_serialized(serialized: &SerializedAuthority) -> Result<Self, IdentityError> {
-        let key = PrivatePkcs8KeyDer::from(serialized.key.as_slice());
-        let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &PKCS_ED25519)?;
-        Self::assemble(&serialized.secret, key, serialized.certificate.clone().into())
-    }
-
-    fn assemble(
-        secret: &[u8],
-        key: KeyPair,
-        certificate: CertificateDer<'static>,
-    ) -> Result<Self, IdentityError> {
         let mut roots = RootCertStore::empty();
-        roots.add(certificate)?;
+        roots.add(params.self_signed(&key)?.der().clone())?;
         let roots = Arc::new(roots);
         let provider = Arc::new(provider());
         let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
         let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build()?;
 
-        let secret = hkdf::Salt::new(hkdf::HKDF_SHA256, b"rumormill").extract(secret);
-        Ok(Self { issuer: Issuer::new(Self::params(), key), provider, servers, clients, secret })
+        Ok(Self { issuer: Issuer::new(params, key), provider, servers, clients, secret })
     }
 
-    /// Returns the base endpoint configuration. All endpoints share a stateless reset key, so a restarted
-    /// node can reset its previous generation's connections.
-    pub fn endpoint_config(&self) -> EndpointConfig {
-        let info: [&[u8]; 1] = [b"stateless reset"];
-        let key =
-            self.secret.expand(&info, hmac::HMAC_SHA256).expect("one hash length is within HKDF's limit");
-        EndpointConfig::new(Arc::new(hmac::Key::from(key)))
+    /// Returns the base configuration for `node`'s endpoint.
+    ///
+    /// The stateless reset key survives restarts, so that a node can reset its previous generation's
+    /// connections. It differs between nodes, or one would reveal another's tokens (RFC 9000, section 21.11).
+    pub fn endpoint_config(&self, node: NodeId) -> EndpointConfig {
+        let key = derive_key(&self.secret, &[b"stateless reset", &node.to_wire()]);
+        EndpointConfig::new(Arc::new(hmac::Key::new(hmac::HMAC_SHA256, &key)))
+    }
+
+    /// Returns the TLS configuration for a single handshake that only finds out who the server is.
+    ///
+    /// # Errors
+    /// Fails if rustls rejects the configuration.
+    pub fn name_reader(&self) -> Result<(Arc<QuicClientConfig>, Arc<NameReader>), IdentityError> {
+        let reader = Arc::new(NameReader::new(self.servers.clone()));
+        let mut config = ClientConfig::builder_with_provider(self.provider.clone())
+            .with_protocol_versions(&[&TLS13])?
+            .dangerous()
+            .with_custom_certificate_verifier(reader.clone())
+            .with_no_client_auth();
+        config.alpn_protocols = vec![ALPN.to_vec()];
+        Ok((Arc::new(config.try_into()?), reader))
     }
 
     /// Issues a key and certificate for `node`.
@@ -215,10 +204,14 @@ impl Authority {
 pub fn identify(connection: &quinn_proto::Connection) -> Option<NodeId> {
     let chain = connection.crypto_session().peer_identity()?;
     let chain = chain.downcast::<Vec<CertificateDer<'static>>>().ok()?;
-    let certificate = webpki::EndEntityCert::try_from(chain.first()?).ok()?;
-    let mut names = certificate.valid_dns_names();
-    let node = parse_server_name(names.next()?)?;
-    names.next().is_none().then_some(node)
+    named_node(chain.first()?)
+}
+
+fn derive_key(secret: &hkdf::Prk, info: &[&[u8]]) -> [u8; 32] {
+    let mut key = [0; 32];
+    let expanded = secret.expand(info, hkdf::HKDF_SHA256).and_then(|output| output.fill(&mut key));
+    expanded.expect("one hash length is within HKDF's limit");
+    key
 }
 
 /// Returns a fixed-length serial number. Random ones vary in length because DER strips leading zeros.
@@ -236,5 +229,18 @@ fn provider() -> CryptoProvider {
         cipher_suites: vec![ring::cipher_suite::TLS13_AES_128_GCM_SHA256],
         kx_groups: vec![ring::kx_group::X25519],
         ..defaults
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn authority_key_matches_the_vector_in_the_wire_format() {
+        let key = ClusterKey(std::array::from_fn(|index| index as u8));
+        let pkcs8 = Authority::from_key(&key).expect("a valid key").issuer.key().serialize_der();
+        let hex: String = pkcs8[PKCS8_PREFIX.len()..].iter().map(|byte| format!("{byte:02x}")).collect();
+        assert_eq!(hex, "c5b5ed56f89fd301175c5498f83ad0e45557990e2f7c89976cc55e1503d71f07");
     }
 }

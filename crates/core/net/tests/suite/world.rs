@@ -11,8 +11,10 @@ use std::{
 use bytes::BytesMut;
 use quinn_proto::EndpointConfig;
 use rumormill_net::{
-    Credentials, Generation, Identify, NodeGeneration, QuicNode, QuicTemplate, tls::null,
-    tls::real::Authority, transport,
+    Credentials, Generation, Identify, NodeGeneration, QuicNode, QuicTemplate,
+    tls::null,
+    tls::real::{Authority, ClusterKey},
+    transport,
 };
 use rumormill_protocol::{
     Channel, Command, Configs, ConnectionEvent, Contact, MessageCategory, NodeId, Output, PoolConfig, Time,
@@ -32,8 +34,8 @@ pub(crate) struct Crypto {
 
 impl Crypto {
     pub(crate) fn real() -> Self {
-        let authority = Authority::seeded(1).expect("key generation succeeds");
-        let endpoint = authority.endpoint_config();
+        let authority = Authority::from_key(&ClusterKey([1; 32])).expect("key generation succeeds");
+        let endpoint = authority.endpoint_config(NodeId(0));
         let credentials = move |node| authority.credentials(node).expect("key generation succeeds");
         Self { credentials: Box::new(credentials), endpoint, identify: rumormill_net::tls::real::identify }
     }
@@ -112,6 +114,7 @@ impl World {
             credentials: crypto.credentials,
             identify: crypto.identify,
             address_book: (0..nodes).map(address).collect(),
+            is_exposed: false,
         };
 
         let ids = (0..nodes as u32).map(NodeId);

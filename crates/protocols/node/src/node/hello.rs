@@ -174,6 +174,24 @@ impl Node {
         }
     }
 
+    /// Contacts seeds that were discovered after the node had started.
+    pub(super) fn add_seeds(&mut self, seeds: &[Contact]) {
+        let cx = &mut self.cx;
+        let me = cx.start.me;
+        for seed in seeds.iter().filter(|seed| seed.id != me) {
+            cx.reconnect.add_seed(seed.id);
+            cx.output(Output::SetAddress { id: seed.id, address: seed.address });
+
+            if cx.stage == Stage::Joining && !self.seeds.contains(&seed.id) {
+                self.seeds.push(seed.id);
+                cx.output(Output::Pin(seed.id));
+            } else if !cx.members.state(seed.id).is_member() {
+                // Any message opens a connection, whose Hello exchange merges the member tables.
+                cx.send(seed.id, Channel::Datagram, MessageCategory::Reconnect, Body::Updates(Vec::new()));
+            }
+        }
+    }
+
     pub(super) fn dial_seeds(&mut self) {
         self.seeds_due = None;
         for &seed in &self.seeds {

@@ -47,14 +47,7 @@ impl ProtocolSpec for Node {
     }
 
     fn limits(node: &NodeSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
-        Ok(match node.peer_selection() {
-            // Neighbors are probed round-robin, so a connection can be idle for a full cycle.
-            Peers::Sticky => PoolConfig {
-                ack_delay: ACK_DELAY,
-                ..PoolConfig::with_idle_gap(node.neighbors as u32 * PERIODS_PER_PROBE * node.protocol_period)
-            },
-            Peers::Uniform => PoolConfig::for_random_peers(cluster.total_nodes),
-        })
+        Ok(node.pool_config(cluster.total_nodes))
     }
 
     fn footprint(node: &NodeSettings, cluster: &ClusterShape) -> Footprint {
@@ -67,6 +60,20 @@ impl ProtocolSpec for Node {
             packet_rates: Some(packet_rates(node, cluster, &cost)),
             state_exchange: cost.state_exchange,
             ..Footprint::typical(cluster)
+        }
+    }
+}
+
+impl NodeSettings {
+    /// Returns the connection limits of a node that shares its memory budget with `nodes - 1` others.
+    pub fn pool_config(&self, nodes: usize) -> PoolConfig {
+        match self.peer_selection() {
+            // Neighbors are probed round-robin, so a connection can be idle for a full cycle.
+            Peers::Sticky => PoolConfig {
+                ack_delay: ACK_DELAY,
+                ..PoolConfig::with_idle_gap(self.neighbors as u32 * PERIODS_PER_PROBE * self.protocol_period)
+            },
+            Peers::Uniform => PoolConfig::for_random_peers(nodes),
         }
     }
 }

@@ -12,7 +12,7 @@ use super::{Replication, store::compaction};
 use crate::{node::Context, util::limits::COUNTER_BITS};
 
 /// How long a restarted node holds back new writes while it recovers its earlier ones.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
+pub const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum number of writes queued during recovery. Any more are rejected.
 const MAX_WAITING: usize = 1024;

@@ -364,9 +364,14 @@ impl NodeStore {
     }
 }
 
+/// Returns the generation in which a write's node made it.
+pub const fn generation_of(write: Dot) -> u32 {
+    (write.counter >> COUNTER_BITS) as u32
+}
+
 /// Whether a write expires once its writer has left in `generation`. Shared keys have no owner, so never do.
 pub(crate) fn expires(entry: &Entry, generation: u32) -> bool {
-    !is_multi_writer(&entry.key) && entry.dot.counter >> COUNTER_BITS <= u64::from(generation)
+    !is_multi_writer(&entry.key) && generation_of(entry.dot) <= generation
 }
 
 /// Whether `mine` becomes `theirs` by applying the later writes of `theirs` one by one.

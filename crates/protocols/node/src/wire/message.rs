@@ -196,7 +196,7 @@ pub struct StateChecksum {
 }
 
 /// A summary of a node's data, exchanged when a connection opens and again if the nodes diverge.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Hello {
     /// Whether this replies to the receiver's Hello, and so needs no reply itself.
     pub is_reply: bool,

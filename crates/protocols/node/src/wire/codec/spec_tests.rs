@@ -2,12 +2,16 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use rumormill_protocol::{DecodeError, Dot, Entry, NodeId, Status, Wire, WriteMetadata};
+use rumormill_protocol::{
+    Contact, DecodeError, Dot, Entry, NodeId, StartParams, Status, Time, WarmBoot, Wire, WriteMetadata,
+};
 
 use crate::{
-    config::Compression,
-    membership::MemberState,
+    config::{Compression, Config},
+    membership::{MemberState, state_hash},
+    node::Context,
     quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes},
+    replication::store::{NodeStore, WarmBootState},
     wire::{Body, Digest, Hello, IdEncoding, Message, StateChecksum, Update, Wave},
 };
 
@@ -165,5 +169,77 @@ fn spec_examples_match_the_encoder() {
             "kind {number}: {:02x?}",
             written.get(&number)
         );
+    }
+}
+
+/// Returns the bytes in the table row with this label.
+fn vector(label: &str) -> Vec<u8> {
+    let row = SPEC.split(&format!("\n| {label} | `")).nth(1).expect("a row with this label");
+    bytes(row.split('`').next().expect("a test vector"))
+}
+
+fn contact(id: u16) -> Contact {
+    Contact { id: NodeId(id.into()), address: ([127, 0, 0, 1], 7000 + id).into() }
+}
+
+fn first_write(writer: NodeId) -> Entry {
+    Entry {
+        dot: Dot { writer, counter: 1 },
+        key: Arc::from("color"),
+        value: Arc::from(*b"blue"),
+        metadata: WriteMetadata::default(),
+    }
+}
+
+#[test]
+fn spec_vectors_match_the_identities_and_hashes() {
+    assert_eq!(vector("identity of node 1"), NodeId(1).to_wire());
+    assert_eq!(vector("identity of node 65,535"), NodeId(65_535).to_wire());
+
+    let warm = WarmBoot::new(vec![contact(0), contact(1)], vec![first_write(NodeId(1))]);
+    let boot = Arc::new(WarmBootState::new(&Arc::new(warm)));
+    let mut store = NodeStore::default();
+    store.load(Arc::clone(&boot));
+    let start = StartParams { me: NodeId(0), address: contact(0).address, generation: 0, seed: 1 };
+    let mut cx = Context::new(&Arc::new(Config::default()), &start, Time::ZERO);
+    cx.members.load(boot);
+    cx.summary.state = store.hash();
+
+    assert_eq!(vector("members hash"), cx.members.hash().to_le_bytes());
+    assert_eq!(vector("member set hash"), cx.members.member_set_hash().to_le_bytes());
+    assert_eq!(vector("state hash"), store.hash().to_le_bytes());
+    assert_eq!(vector("initial members hash"), cx.members.initial_members_hash().to_le_bytes());
+    assert_eq!(vector("membership checksum of ping 7"), cx.checksum(7).members.to_le_bytes());
+    assert_eq!(vector("state checksum of ping 7"), cx.checksum(7).state.to_le_bytes());
+
+    let marker = store.compact(NodeId(1), 0).expect("a compaction marker");
+    assert_eq!(vector(r#"key hash of "color""#), marker.value.to_vec());
+}
+
+#[test]
+fn minimal_peer_messages_match_the_encoder() {
+    let Contact { id, address } = contact(9);
+    let alive = MemberState::first_of_generation(0);
+    let hello = Hello {
+        is_reply: false,
+        joining: true,
+        initial_members_hash: 0,
+        members_hash: state_hash(id, alive),
+        state_hash: 0,
+        generation: 0,
+        decisions_hash: 0,
+    };
+    let updates = vec![Update { address: Some(address), ..Update::new(id, alive) }];
+
+    let steps = [
+        ("join", Body::Hello(hello)),
+        ("introduce yourself", Body::Members { first: 0, more: false, dense: Vec::new(), updates }),
+        (r#"set "color" to "blue""#, Body::Delta { complete: false, entries: vec![first_write(id)] }),
+        ("leave", Body::Updates(vec![Update::new(id, alive.with(Status::Left))])),
+    ];
+    for (label, body) in steps {
+        let mut bytes = Vec::new();
+        Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body }.encode(&mut bytes);
+        assert_eq!(vector(label), bytes, "{label}");
     }
 }

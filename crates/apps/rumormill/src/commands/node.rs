@@ -1,0 +1,169 @@
+//! `rumormill node`: runs one gossip node with an HTTP API.
+
+mod http;
+
+use std::{net::SocketAddr, path::PathBuf, sync::Arc};
+
+use clap::Args;
+use rumormill_harness::{Error, Registry};
+use rumormill_standalone::{self as standalone, Node, NodeSettings, Options, SyncStrategy};
+use rumormill_sweep::files::failed;
+use tokio::{net::TcpListener, runtime, select, sync::Notify};
+
+use crate::{
+    exit_code::SUCCESS,
+    options::{ScenarioOptions, new_builder, values},
+    terminal::interruption,
+};
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  rumormill node --id 1 --listen 127.0.0.1:7001 --http 127.0.0.1:8001 --data-dir n1 \\
+      --key-file cluster.key --new-cluster
+  rumormill node --id 2 --listen 127.0.0.1:7002 --http 127.0.0.1:8002 --data-dir n2 \\
+      --key-file cluster.key --join 127.0.0.1:7001
+  curl -X PUT -d blue localhost:8001/kv/color
+  curl localhost:8002/kv/1/color";
+
+pub(super) const DETAILS: &str = "\
+HTTP API:
+  PUT /kv/KEY     Set one of this node's keys to the request body
+  DELETE /kv/KEY  Delete it
+  GET /kv/ID/KEY  Read a key of node ID
+  GET /kv         List all keys and values
+  GET /members    List the members and their states
+
+This is a reference node, not a database: values live in memory, clocks must be within minutes of
+each other, and anyone who has the key file is fully trusted. SIGINT and SIGTERM leave gracefully.";
+
+/// What the node logs without `-v` or `RUST_LOG`.
+pub(super) const LOG_FILTER: &str = "rumormill_standalone=info,rumormill::commands::node=info";
+
+#[derive(Debug, Args)]
+pub(crate) struct NodeArgs {
+    /// Unique node ID, from 0 to 65535
+    ///
+    /// Assign IDs in consecutive blocks, because scattered IDs make digests larger.
+    #[arg(long, allow_negative_numbers = true)]
+    id: u16,
+    /// UDP address for gossip
+    #[arg(long, value_name = "IP:PORT")]
+    listen: SocketAddr,
+    /// Address that peers dial, required if --listen is a wildcard
+    #[arg(long, value_name = "IP:PORT")]
+    advertise: Option<SocketAddr>,
+    /// Serve the HTTP API on this loopback address
+    #[arg(long, value_name = "IP:PORT")]
+    http: Option<SocketAddr>,
+    /// Directory for the node's restart counter (its generation)
+    #[arg(long, value_name = "DIR")]
+    data_dir: PathBuf,
+    /// The cluster's secret key
+    #[arg(long, value_name = "FILE")]
+    key_file: PathBuf,
+    /// Found a cluster, creating the key file if it is missing
+    #[arg(long)]
+    new_cluster: bool,
+    /// Nodes to join through, retried until they respond
+    ///
+    /// Takes IP addresses or DNS names. May be repeated or separated by commas.
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', num_args = 1..)]
+    join: Vec<String>,
+    /// Sync strategy, which must be the same on all nodes
+    #[arg(long, value_name = "NAME", value_parser = values::sync_strategy)]
+    sync: Option<SyncStrategy>,
+    /// Set a `node.*` key (see `rumormill keys node`)
+    #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Protocol")]
+    settings: Vec<String>,
+}
+
+pub(crate) fn run(args: NodeArgs, registry: &Registry) -> Result<u8, Error> {
+    let settings = settings(&args, registry)?;
+    let NodeArgs { id, listen, advertise, http, data_dir, key_file, new_cluster, join, .. } = args;
+    let options = Options { id, listen, advertise, data_dir, key_file, new_cluster, join, settings };
+
+    let stop = Arc::new(Notify::new());
+    let notifier = Arc::clone(&stop);
+    interruption::on_signal(move || notifier.notify_one())?;
+
+    let runtime = runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| failed("failed to start the async runtime", &error))?;
+    let served = runtime.block_on(serve(options, http, &stop));
+    // Don't wait for a DNS lookup that hangs.
+    runtime.shutdown_background();
+    served.map(|()| SUCCESS)
+}
+
+/// Parses `--sync` and `--set` as a scenario would.
+fn settings(args: &NodeArgs, registry: &Registry) -> Result<NodeSettings, Error> {
+    if let Some(setting) = args.settings.iter().find(|setting| !setting.starts_with("node.")) {
+        return Err(Error::BadInput(format!(
+            "--set {setting}: only `node.*` keys apply to a standalone node\n\
+             hint: see `rumormill keys node`"
+        )));
+    }
+
+    let options = ScenarioOptions { set: args.settings.clone(), ..ScenarioOptions::default() };
+    let mut builder = new_builder(registry);
+    options.apply(&mut builder)?;
+    if let Some(sync) = args.sync {
+        options.apply_sync(&mut builder, sync)?;
+    }
+    Ok(builder.finish()?.node.read())
+}
+
+async fn serve(options: Options, http: Option<SocketAddr>, stop: &Notify) -> Result<(), Error> {
+    // Bind first, so that a taken port doesn't look like a crash to the cluster.
+    let listener = match http {
+        Some(address) => Some(listen(address).await?),
+        None => None,
+    };
+    let node = Node::start(options).await.map_err(|error| Error::BadInput(with_hint(&error)))?;
+    if let Some(listener) = listener {
+        tracing::info!(address = listener.local_addr().ok().map(tracing::field::display), "serving HTTP");
+        tokio::spawn(axum::serve(listener, http::routes(node.clone())).into_future());
+    }
+
+    let outcome = select! {
+        outcome = node.stopped() => outcome,
+        () = stop.notified() => {
+            tracing::info!("leaving the cluster");
+            node.leave().await
+        }
+    };
+    outcome.map_err(|error| Error::Failed(with_hint(&error)))
+}
+
+async fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
+    if !address.ip().is_loopback() {
+        return Err(Error::BadInput(format!(
+            "--http {address}: the HTTP API has no authentication, so it only listens on loopback\n\
+             hint: use `--http 127.0.0.1:{}`",
+            address.port()
+        )));
+    }
+    let bound = TcpListener::bind(address).await;
+    bound.map_err(|error| Error::BadInput(format!("failed to listen on {address}: {error}")))
+}
+
+fn with_hint(error: &standalone::Error) -> String {
+    use standalone::Error::*;
+
+    let hint = match error {
+        Wildcard(_) | Advertise { .. } => {
+            "pass this host's address and port to `--advertise`, with the same IP version as `--listen`"
+        }
+        MissingKey(_) | InvalidKey(_) => {
+            "copy the key file from another node, or let `--new-cluster` create a new one"
+        }
+        Locked(_) => "give each node its own `--data-dir`",
+        InvalidGeneration(_) => "delete it and start with `--join`, so that the node asks its seeds",
+        UnknownGeneration => "pass `--join HOST:PORT`, or `--new-cluster` for the first node",
+        GenerationsExhausted => "choose another `--id`",
+        Superseded(_) | GenerationReused(_) => {
+            "if no other node has this `--id`, delete the data directory and restart with `--join`"
+        }
+        _ => return error.to_string(),
+    };
+    format!("{error}\nhint: {hint}")
+}

@@ -1,0 +1,97 @@
+//! The node's HTTP API.
+
+use std::convert::Infallible;
+
+use axum::{
+    Router,
+    body::{Body, Bytes},
+    extract::{DefaultBodyLimit, Path, State},
+    http::{StatusCode, header},
+    middleware,
+    response::{IntoResponse, Response},
+    routing::get,
+};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use rumormill_protocol::MAX_VALUE_BYTES;
+use rumormill_standalone::{Error, KeyValue, Node, WriteError};
+use serde_json::{Value, json};
+
+use crate::server::guard;
+
+/// An error status and its message.
+type Rejection = (StatusCode, String);
+
+pub(super) fn routes(node: Node) -> Router {
+    Router::new()
+        .route("/members", get(members))
+        .route("/kv", get(entries))
+        .route("/kv/{*path}", get(value).put(put).delete(delete))
+        .layer(DefaultBodyLimit::max(MAX_VALUE_BYTES))
+        .layer(middleware::from_fn(guard))
+        .with_state(node)
+}
+
+async fn members(State(node): State<Node>) -> Result<Response, Rejection> {
+    let members = node.members().await.map_err(unavailable)?;
+    Ok(json_array(
+        members,
+        |member| json!({ "id": member.id, "address": member.address, "state": member.status.name() }),
+    ))
+}
+
+async fn entries(State(node): State<Node>) -> Result<Response, Rejection> {
+    let entries = node.entries().await.map_err(unavailable)?;
+    Ok(json_array(entries, |KeyValue { node, key, value }| match str::from_utf8(&value) {
+        Ok(text) => json!({ "node": node, "key": key, "value": text }),
+        Err(_) => json!({ "node": node, "key": key, "value_base64": BASE64_STANDARD.encode(&value) }),
+    }))
+}
+
+async fn value(State(node): State<Node>, Path(path): Path<String>) -> Result<Vec<u8>, Rejection> {
+    let Some((Ok(owner), key)) = path.split_once('/').map(|(owner, key)| (owner.parse(), key)) else {
+        return Err((
+            StatusCode::NOT_FOUND,
+            "expected /kv/ID/KEY, with the ID of the key's node\n".to_owned(),
+        ));
+    };
+    match node.get(owner, key).await.map_err(unavailable)? {
+        Some(value) => Ok(value.to_vec()),
+        None => Err((StatusCode::NOT_FOUND, "no such key\n".to_owned())),
+    }
+}
+
+async fn put(State(node): State<Node>, Path(key): Path<String>, value: Bytes) -> Response {
+    write_response(node.put(&key, &value).await)
+}
+
+async fn delete(State(node): State<Node>, Path(key): Path<String>) -> Response {
+    write_response(node.delete(&key).await)
+}
+
+fn write_response(outcome: Result<(), WriteError>) -> Response {
+    let Err(error) = outcome else { return StatusCode::NO_CONTENT.into_response() };
+    let status = match error {
+        WriteError::InvalidKey => StatusCode::BAD_REQUEST,
+        WriteError::ValueTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+        WriteError::NotFound => StatusCode::NOT_FOUND,
+        WriteError::Full => StatusCode::INSUFFICIENT_STORAGE,
+        WriteError::NotReady | WriteError::Stopped => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    (status, format!("{error}\n")).into_response()
+}
+
+fn unavailable(error: Error) -> Rejection {
+    (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n"))
+}
+
+/// Streams an array with one element per line, so that a slow client doesn't hold a copy of every value.
+fn json_array<T: Send + 'static>(items: Vec<T>, to_json: fn(T) -> Value) -> Response {
+    let elements = items.into_iter().enumerate().map(move |(index, item)| {
+        let separator = if index == 0 { "" } else { "," };
+        format!("{separator}\n  {}", to_json(item))
+    });
+    let chunks = ["[".to_owned()].into_iter().chain(elements).chain(["\n]\n".to_owned()]);
+
+    let body = Body::from_stream(tokio_stream::iter(chunks.map(Ok::<_, Infallible>)));
+    ([(header::CONTENT_TYPE, "application/json")], body).into_response()
+}

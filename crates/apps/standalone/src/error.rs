@@ -1,0 +1,90 @@
+//! Why a node stopped or rejected a write.
+
+use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
+
+use rumormill_protocol::{MAX_KEY_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX, SettingConflict};
+use thiserror::Error;
+
+/// Why a node failed to start, or is no longer running.
+#[derive(Clone, Debug, Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The node listens on a wildcard address and advertises none.
+    #[error("peers can't dial the wildcard address {0}")]
+    Wildcard(SocketAddr),
+    /// The advertised address is a wildcard, has no port or uses the wrong IP version.
+    #[error("peers can't reach {listen} at {advertise}")]
+    Advertise {
+        /// The address to advertise.
+        advertise: SocketAddr,
+        /// The address to bind.
+        listen: SocketAddr,
+    },
+    /// A seed's address is malformed.
+    #[error("invalid seed address `{0}`: expected HOST:PORT")]
+    SeedAddress(String),
+    /// Two protocol settings conflict.
+    #[error("`node.{}` {}", .0.setting, .0.problem)]
+    Settings(SettingConflict),
+    /// The key file doesn't exist, and the node may not found a cluster.
+    #[error("key file {0} doesn't exist")]
+    MissingKey(PathBuf),
+    /// The key file has the wrong format.
+    #[error("invalid key file {0}: expected 64 hexadecimal digits")]
+    InvalidKey(PathBuf),
+    /// Another node holds the data directory's lock.
+    #[error("data directory {0} is in use by another node")]
+    Locked(PathBuf),
+    /// The generation file has the wrong format.
+    #[error("invalid generation file {0}")]
+    InvalidGeneration(PathBuf),
+    /// The node has no stored generation and no seeds to ask, and may not found a cluster.
+    #[error("this node has no stored generation, and no seeds to ask for it")]
+    UnknownGeneration,
+    /// The ID has been restarted so often that the wire format can't represent another generation.
+    #[error("this ID has used up its generations")]
+    GenerationsExhausted,
+    /// Another process has taken over the ID, or the data directory is out of date. Peers would ignore this
+    /// node's writes.
+    #[error("the cluster knows this ID with a higher generation than this node's ({0})")]
+    Superseded(u32),
+    /// An earlier process wrote in the same generation, so peers would ignore some of this node's writes.
+    #[error("another process has already written with this ID in generation {0}")]
+    GenerationReused(u32),
+    /// An operation on a file, a socket or the TLS library failed.
+    #[error("failed to {0}: {1}")]
+    Io(String, Arc<io::Error>),
+    /// The node is no longer running. [`Node::stopped`](crate::Node::stopped) has the reason.
+    #[error("the node has stopped")]
+    Stopped,
+}
+
+impl Error {
+    /// Returns an adapter for `map_err`. `action` follows "failed to".
+    pub(crate) fn failed_to(action: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
+        |error| Self::Io(action.into(), Arc::new(error))
+    }
+}
+
+/// Why a write was rejected. A rejected write has no effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum WriteError {
+    /// The key is empty, too long or reserved.
+    #[error("a key must have 1 to {MAX_KEY_BYTES} bytes and not start with `{SHARED_KEY_PREFIX}`")]
+    InvalidKey,
+    /// The value is too long.
+    #[error("a value can have at most {MAX_VALUE_BYTES} bytes")]
+    ValueTooLarge,
+    /// The key to delete doesn't exist.
+    #[error("no such key")]
+    NotFound,
+    /// The node already owns 65,536 keys or 8 MiB of values.
+    #[error("this node has reached its storage limit")]
+    Full,
+    /// The node is still asking for its generation or recovering its earlier writes. Try again later.
+    #[error("the node is waiting for its seeds")]
+    NotReady,
+    /// The node is leaving or has stopped.
+    #[error("the node is shutting down")]
+    Stopped,
+}

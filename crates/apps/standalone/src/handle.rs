@@ -1,0 +1,173 @@
+//! The async handle to a running node.
+
+use std::{net::SocketAddr, time::Duration};
+
+use rumormill_net::QuicNode;
+use rumormill_protocol::{Key, NodeId, RejectReason, Value, is_multi_writer};
+use tokio::{
+    sync::{broadcast, mpsc, oneshot, watch},
+    task::JoinSet,
+    time::timeout,
+};
+
+use crate::{
+    Error, Event, KeyValue, Member, Options, WriteError,
+    driver::{Call, Driver, write_error},
+    host::Host,
+    join::Joiner,
+    state,
+};
+
+const QUEUED_CALLS_MAX: usize = 64;
+const QUEUED_EVENTS_MAX: usize = 1024;
+
+/// How long a write waits for the seeds to supply the generation.
+const GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A handle to a running node, which is cheap to clone.
+///
+/// Dropping the last handle stops the node as if it had crashed. Once it has stopped, reads fail with
+/// [`Error::Stopped`].
+#[derive(Clone, Debug)]
+pub struct Node {
+    address: SocketAddr,
+    calls: mpsc::Sender<Call>,
+    events: broadcast::WeakSender<Event>,
+    generation: watch::Receiver<Option<u32>>,
+    outcome: watch::Receiver<Option<Result<(), Error>>>,
+}
+
+impl Node {
+    /// Starts a node on the current tokio runtime. It joins the cluster in the background and retries for as
+    /// long as it takes, logging its progress through `tracing`.
+    ///
+    /// # Errors
+    /// Fails if the options are invalid, or if the address, key file or data directory can't be used.
+    pub async fn start(options: Options) -> Result<Self, Error> {
+        let host = Host::open(&options).await?;
+        let last_generation = host.data_dir.last_generation()?;
+        if last_generation.is_none() && options.join.is_empty() && !options.new_cluster {
+            return Err(Error::UnknownGeneration);
+        }
+
+        let seeds = host.seeds.clone();
+        let events = broadcast::Sender::new(QUEUED_EVENTS_MAX);
+        let mut driver = Driver::new(host, events.clone());
+        let needs_generation = last_generation.is_none() && !options.join.is_empty();
+        if !needs_generation {
+            driver.begin_generation(last_generation)?;
+        }
+
+        let (discoveries, discovery_queue) = mpsc::channel(1);
+        let joiner = Joiner {
+            seeds,
+            names: options.join.into_iter().collect(),
+            may_found: options.new_cluster,
+            discoveries,
+            is_alone: driver.is_alone.subscribe(),
+        };
+
+        let (calls, call_queue) = mpsc::channel(QUEUED_CALLS_MAX);
+        let (report_outcome, outcome) = watch::channel(None);
+        let address = driver.node.address();
+        let generation = driver.generation.subscribe();
+        tokio::spawn(async move {
+            // Dropping the set cancels the task.
+            let _joining = JoinSet::from_iter([joiner.run(needs_generation)]);
+            report_outcome.send_replace(Some(driver.run(call_queue, discovery_queue).await));
+        });
+
+        Ok(Self { address, calls, events: events.downgrade(), generation, outcome })
+    }
+
+    /// The address that this node advertises to its peers.
+    pub const fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Sets one of this node's keys.
+    ///
+    /// Success means that the write is in local memory, so it is lost if the node stops before it spreads.
+    /// After a restart, this waits up to 10 s for peers to send back the node's earlier writes.
+    ///
+    /// # Errors
+    /// See [`WriteError`].
+    pub async fn put(&self, key: &str, value: &[u8]) -> Result<(), WriteError> {
+        self.write(key.into(), Some(value.into())).await
+    }
+
+    /// Deletes one of this node's keys, with the same guarantees as [`put`](Self::put).
+    ///
+    /// # Errors
+    /// See [`WriteError`].
+    pub async fn delete(&self, key: &str) -> Result<(), WriteError> {
+        self.write(key.into(), None).await
+    }
+
+    /// Reads a key of any node from the local replica.
+    pub async fn get(&self, node: u16, key: &str) -> Result<Option<Value>, Error> {
+        let key = Key::from(key);
+        self.read(move |local| state::value(local, NodeId(node.into()), &key)).await
+    }
+
+    /// Returns the whole local replica, sorted by node and then from oldest write to newest.
+    pub async fn entries(&self) -> Result<Vec<KeyValue>, Error> {
+        self.read(state::entries).await
+    }
+
+    /// Returns all known members including this node, sorted by ID. The list is empty while the node is
+    /// asking its seeds for its generation.
+    pub async fn members(&self) -> Result<Vec<Member>, Error> {
+        self.read(state::members).await
+    }
+
+    /// Returns the events from now until the node stops. A receiver that falls 1,024 events behind is told
+    /// that it has lagged, and skips ahead.
+    pub fn subscribe(&self) -> broadcast::Receiver<Event> {
+        self.events.upgrade().unwrap_or_else(|| broadcast::Sender::new(1)).subscribe()
+    }
+
+    /// Tells the cluster that this node is leaving and stops it. That takes a second, plus up to three if
+    /// there are recent writes to spread. Peers drop the node's keys after `node.expire_after`.
+    ///
+    /// # Errors
+    /// Returns the reason if the node had already failed.
+    pub async fn leave(&self) -> Result<(), Error> {
+        let _ = self.calls.send(Box::new(Driver::leave)).await;
+        self.stopped().await
+    }
+
+    /// Waits until the node has stopped and released its socket and data directory.
+    ///
+    /// # Errors
+    /// Returns the reason unless the node left gracefully, for example [`Error::Superseded`].
+    pub async fn stopped(&self) -> Result<(), Error> {
+        let mut outcome = self.outcome.clone();
+        let _ = outcome.wait_for(Option::is_some).await;
+        outcome.borrow().clone().unwrap_or(Err(Error::Stopped))
+    }
+
+    async fn write(&self, key: Key, value: Option<Value>) -> Result<(), WriteError> {
+        if let Some(rejection) = RejectReason::check(&key, value.as_deref().unwrap_or_default()) {
+            return Err(write_error(rejection));
+        }
+        // Shared keys can have concurrent values, which this API has no way to return.
+        if is_multi_writer(&key) {
+            return Err(WriteError::InvalidKey);
+        }
+
+        let _ = timeout(GENERATION_TIMEOUT, self.generation.clone().wait_for(Option::is_some)).await;
+        let (reply, response) = oneshot::channel();
+        let _ = self.calls.send(Box::new(|driver| driver.write(key, value, reply))).await;
+        response.await.unwrap_or(Err(WriteError::Stopped))
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&QuicNode) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let (reply, response) = oneshot::channel();
+        let _ = self.calls.send(Box::new(|driver| drop(reply.send(read(&driver.node))))).await;
+        response.await.map_err(|_| Error::Stopped)
+    }
+}

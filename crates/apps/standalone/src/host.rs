@@ -1,0 +1,119 @@
+//! What the harness would otherwise provide: a socket, credentials, a clock and a generation counter.
+
+use std::{
+    io,
+    net::SocketAddr,
+    sync::Arc,
+    time::{Instant, UNIX_EPOCH},
+};
+
+use ring::rand::{SystemRandom, generate};
+use rumormill_net::{
+    Credentials, Generation, NodeGeneration, QuicNode, QuicTemplate,
+    tls::real::{Authority, identify},
+    transport,
+};
+use rumormill_node::Config;
+use rumormill_protocol::{NodeId, Time, make_nodes};
+use tokio::net::UdpSocket;
+
+use crate::{
+    Error, Options,
+    files::{self, DataDir},
+    seeds::Seeds,
+};
+
+/// A node's environment.
+pub(crate) struct Host {
+    pub(crate) me: NodeId,
+    pub(crate) socket: UdpSocket,
+    pub(crate) data_dir: DataDir,
+    pub(crate) clock: Clock,
+    pub(crate) seeds: Seeds,
+    template: QuicTemplate,
+}
+
+impl Host {
+    pub(crate) async fn open(options: &Options) -> Result<Self, Error> {
+        options.check()?;
+        let me = NodeId(options.id.into());
+
+        let bind_failed = || Error::failed_to(format!("listen on {}", options.listen));
+        let socket = UdpSocket::bind(options.listen).await.map_err(bind_failed())?;
+        let address = options.advertise.unwrap_or(socket.local_addr().map_err(bind_failed())?);
+
+        if options.new_cluster {
+            files::create_key(&options.key_file)
+                .map_err(Error::failed_to(format!("create {}", options.key_file.display())))?;
+        }
+        let key = files::read_key(&options.key_file)?;
+        let data_dir = DataDir::lock(&options.data_dir, options.id)?;
+
+        let tls_failed = |error| Error::failed_to("set up TLS")(io::Error::other(error));
+        let authority = Authority::from_key(&key).map_err(tls_failed)?;
+        let credentials = authority.credentials(me).map_err(tls_failed)?;
+        let template = template(options, address, &authority, credentials.clone());
+        let seeds = Seeds::new(options, address, authority, credentials);
+
+        Ok(Self { me, socket, data_dir, clock: Clock::start(), seeds, template })
+    }
+
+    /// Creates a node, which refuses connections until it is told to join.
+    pub(crate) fn new_node(&self, generation: u32) -> QuicNode {
+        let generation = Generation { node: self.me, number: generation, address_changes: 0 };
+        QuicNode::new(&self.template, generation, self.clock.now())
+    }
+}
+
+fn template(
+    options: &Options,
+    address: SocketAddr,
+    authority: &Authority,
+    credentials: Credentials,
+) -> QuicTemplate {
+    let me = NodeId(options.id.into());
+    let links = options.settings.pool_config(1);
+
+    QuicTemplate {
+        seed: random(),
+        make: make_nodes::<rumormill_node::Node>(Arc::new(Config::from(&options.settings))),
+        transport: transport(links.quic_idle_timeout(), links.ack_delay),
+        links,
+        epoch: Instant::now(),
+        endpoint: authority.endpoint_config(me),
+        credentials: Box::new(move |_| credentials.clone()),
+        identify,
+        // A node only takes its own address from the book, and learns the others by gossip.
+        address_book: vec![address; me.index() + 1].into(),
+        is_exposed: true,
+    }
+}
+
+/// Returns a number from the operating system's random source.
+pub(crate) fn random() -> u64 {
+    let bytes = generate(&SystemRandom::new()).expect("the OS has already supplied the TLS key's randomness");
+    u64::from_le_bytes(bytes.expose())
+}
+
+/// A monotonic clock that starts at the Unix time.
+///
+/// Ring positions are a function of time. Nodes that counted from their own start would disagree about who
+/// monitors whom, which more than doubles the detection latency.
+pub(crate) struct Clock {
+    started: Instant,
+    started_at: Time,
+}
+
+impl Clock {
+    fn start() -> Self {
+        Self { started: Instant::now(), started_at: Time::ZERO + UNIX_EPOCH.elapsed().unwrap_or_default() }
+    }
+
+    pub(crate) fn now(&self) -> Time {
+        self.started_at + self.started.elapsed()
+    }
+
+    pub(crate) async fn sleep_until(&self, time: Time) {
+        tokio::time::sleep_until((self.started + time.since(self.started_at)).into()).await;
+    }
+}

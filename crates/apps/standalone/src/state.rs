@@ -1,0 +1,94 @@
+//! Read access to a node's members and values.
+
+use std::net::SocketAddr;
+
+use rumormill_net::{NodeGeneration, QuicNode};
+use rumormill_protocol::{Dot, Entry, Key, NodeId, Status, Value};
+
+/// A member of the cluster, as this node sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Member {
+    /// The member's ID.
+    pub id: u16,
+    /// Its advertised address, or `None` if it was already gone when this node heard of it.
+    pub address: Option<SocketAddr>,
+    /// Whether it is alive, suspect or dead, or has left.
+    pub status: Status,
+    /// Increases with each restart.
+    pub generation: u32,
+}
+
+/// A key and its current value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyValue {
+    /// The node that owns the key.
+    pub node: u16,
+    /// The key, which is unique within `node`.
+    pub key: Key,
+    /// The value.
+    pub value: Value,
+}
+
+/// A change that a node has learned of from its peers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Event {
+    /// A member joined, restarted or changed its status.
+    Member(Member),
+    /// A write or delete arrived. Gossip skips superseded writes, and keys expire without an event.
+    Changed {
+        /// The node that owns the key.
+        node: u16,
+        /// The key that changed.
+        key: Key,
+    },
+}
+
+pub(crate) fn member(node: &QuicNode, id: NodeId, status: Status) -> Option<Member> {
+    if status == Status::Unknown {
+        return None;
+    }
+    let generation = node.view().generation_of(id);
+    Some(Member { id: id.0.try_into().ok()?, address: node.address_of(id), status, generation })
+}
+
+pub(crate) fn members(node: &QuicNode) -> Vec<Member> {
+    let ids = (0..=u16::MAX).map(|id| NodeId(id.into()));
+    ids.filter_map(|id| member(node, id, node.view().status(id))).collect()
+}
+
+pub(crate) fn value(node: &QuicNode, writer: NodeId, key: &str) -> Option<Value> {
+    search_log(node, writer, |log| {
+        log.iter().find(|entry| *entry.key == *key && has_value(entry)).map(|entry| entry.value.clone())
+    })
+}
+
+/// Returns the event for a write, unless it is internal or has been superseded.
+pub(crate) fn change(node: &QuicNode, dot: Dot) -> Option<Event> {
+    let key = search_log(node, dot.writer, |log| {
+        let index = log.binary_search_by_key(&dot, |entry| entry.dot).ok()?;
+        Some(log[index].key.clone()).filter(|key| !key.is_empty())
+    })?;
+    Some(Event::Changed { node: dot.writer.0.try_into().ok()?, key })
+}
+
+pub(crate) fn entries(node: &QuicNode) -> Vec<KeyValue> {
+    let mut entries = Vec::new();
+    for (writer, log) in node.view().stored_state().into_iter().flat_map(|state| state.logs) {
+        let Ok(node) = writer.0.try_into() else { continue };
+        for Entry { key, value, .. } in log.iter().filter(|entry| has_value(entry)) {
+            entries.push(KeyValue { node, key: key.clone(), value: value.clone() });
+        }
+    }
+    entries
+}
+
+fn search_log<T>(node: &QuicNode, writer: NodeId, search: impl FnOnce(&[Entry]) -> Option<T>) -> Option<T> {
+    let state = node.view().stored_state()?;
+    let (_, log) = state.logs.iter().find(|(owner, _)| *owner == writer)?;
+    search(log)
+}
+
+/// Whether an entry is neither a tombstone nor a compaction marker.
+fn has_value(entry: &Entry) -> bool {
+    !entry.key.is_empty() && !entry.metadata.deletes()
+}
