@@ -176,7 +176,7 @@ pub struct VariantResult {
     /// The busiest links and CPUs.
     #[serde(default)]
     pub utilization: Utilization,
-    /// User and system CPU time per real node per second of node time. Absent for simulated nodes.
+    /// Harness CPU time (user and system) per real node per second of node time. Absent for simulated nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_us_per_node_per_second: Option<f64>,
     /// Machine load during the measured phase, flattened into this object.

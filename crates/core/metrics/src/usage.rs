@@ -37,7 +37,7 @@ pub struct MachineUsage {
     /// Memory that this process could still allocate, at the beginning or end of the phase, whichever was
     /// less. Absent if it cannot be read.
     pub memory_available_bytes: Option<u64>,
-    /// Peak memory of this process in the phase, including any runs in parallel. 0 if it cannot be read.
+    /// Peak memory of the whole harness in the phase, including any runs in parallel. 0 if it cannot be read.
     pub peak_rss_bytes: u64,
     /// The container's CPU limit. Absent if there is none, and in virtual time.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -79,9 +79,9 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
     let shares_state_memory =
         variants.iter().any(|variant| variant.optimizations.contains(&Optimization::SharedStores));
     let cpu_label = if shares_state_memory {
-        "CPU per node per second (shared stores)"
+        "Harness CPU per node/s (shared stores)"
     } else {
-        "CPU per node per second"
+        "Harness CPU per node/s"
     };
     let busy = field!(@ [machine_busy_fraction], |variant| variant.load.machine_busy_fraction);
     let other_cpu = field!(@ [other_cpu_fraction], |variant| variant.load.other_cpu_fraction);
@@ -100,6 +100,6 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
             .one(busy, Fraction, Neither, Full))
         .with(DEFAULTS.named("other-cpu", "Cores busy with other programs")
             .one(other_cpu, Fraction, Neither, Full))
-        .with(DEFAULTS.named("memory", "Peak memory")
+        .with(DEFAULTS.named("memory", "Peak memory (harness)")
             .one(field!(@ [peak_rss_bytes], |variant| variant.load.peak_rss_bytes), Bytes, Lower, Compared))
 }

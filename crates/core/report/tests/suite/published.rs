@@ -183,7 +183,7 @@ fn the_table_of_10_000_real_nodes_equals_the_saved_results() {
         ])
     });
 
-    is_shown(&table(&["scenario", "clock", "verdict", "bandwidth", "memory", "wall clock"], rows));
+    is_shown(&table(&["scenario", "clock", "verdict", "bandwidth", "harness memory", "wall clock"], rows));
 }
 
 /// Bytes and times differ by at most 10%.
