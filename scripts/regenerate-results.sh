@@ -24,6 +24,8 @@ detection 1 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 10 10,000 real nodes: idle, with writes and with crashes (needs 10,100 open files)
+hosts-10000 3 10,000 idle nodes on four test hosts vs. the simulation (needs root and sshd)
+hosts-compare 7 compare with 40 nodes on four test hosts vs. one process (needs root and sshd)
 cassandra 1 simulated Cassandra nodes
 cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
 real-load 8 load tests of real nodes (needs the programs of serf, chitchat and libp2p-gossipsub)
@@ -113,6 +115,41 @@ idle --clock real
 writes
 crash
 END
+}
+
+hosts_10000() {
+    local nodes=10000
+    [[ -z $quick ]] || nodes=20
+    hosts_versus sim run --preset idle --nodes "$nodes" --duration 30s
+}
+
+hosts_compare() {
+    local duration=20s
+    [[ -z $quick ]] || duration=5s
+    hosts_versus local compare --nodes 40 --duration "$duration" --clock real
+}
+
+# hosts_versus BACKEND ARGUMENT...: runs a command on four sshd hosts in network namespaces and on BACKEND.
+# Fails unless all runs are valid and their bandwidths agree within 5%.
+hosts_versus() {
+    local results=$directory backend=$1 program
+    shift
+    program=$(realpath "$(command -v "$RUMORMILL")")
+
+    RUMORMILL=on_test_hosts run "$@" --repetitions 1
+    directory=$results/hosts
+    save_all
+
+    run "$@" --repetitions 1 --on "$backend"
+    directory=$results/$backend
+    save_all
+    [[ -n $quick ]] || scripts/compare-bandwidth.py "$results/$backend" "$results/hosts"
+}
+
+# on_test_hosts ARGUMENT...: runs $program as the coordinator of four temporary hosts.
+on_test_hosts() {
+    # shellcheck disable=SC2016
+    .ci/checks/hosts.sh run 4 sh -c 'exec "$@" --hosts "$HOSTS" --ssh-config "$SSH_CONFIG"' sh "$program" "$@"
 }
 
 # Real nodes have separate results, so a change to the model only needs the quick simulated runs.

@@ -17,6 +17,7 @@ import hashlib
 import json
 import os
 import pathlib
+import random
 import re
 import signal
 import subprocess
@@ -44,6 +45,20 @@ SMALL = [
     "--set", "node.protocol_period=500ms", "--set", "node.probe_timeout=200ms",
     "--set", "node.suspicion_max_mult=2", "--set", "phases.warm_up=1s",
 ]  # fmt: skip
+# Each write takes several full-sized packets.
+BURSTS = [
+    "--rate", "5", "--seconds", "5", "--values", "random", "--set", "workload.write_bytes=8000",
+    "--set", "phases.cool_down=1s",
+]  # fmt: skip
+# The pause outlasts the run.
+FAULTS = """cluster.nodes = 24
+phases.warm_up = "1s"
+network = { loss = 0.05, duplicate = 0.02, latency = "10ms" }
+fault = [
+    { at = "1s", kind = "crash", nodes = 3 },
+    { at = "1s", kind = "restart", nodes = 3, for = "2s" },
+    { at = "2s", kind = "pause", nodes = 2, for = "1m" },
+]"""
 CLOCK_AHEAD_US = 250_000
 # The agents' own test packets begin with these four bytes, and do not count.
 UDP_COUNTER = """table ip count {
@@ -196,6 +211,11 @@ def udp_bytes():
 def nft(host, *words, rules=None):
     command = ["ip", "netns", "exec", f"{os.environ['HOSTS_NAME']}-{host}", "nft", *words]
     return subprocess.run(command, input=rules, check=True, capture_output=True, text=True, timeout=10).stdout
+
+
+def on_host(host, command):
+    namespace = f"{os.environ['HOSTS_NAME']}-{host}"
+    subprocess.run(["ip", "netns", "exec", namespace, *command.split()], check=True, timeout=10)
 
 
 def drop_input(host, match):
@@ -475,6 +495,67 @@ def loss(args):
     expect(max(fractions[0], *fractions[2:]) < 0.02 < fractions[1] < 0.35, "the loss rates are wrong")
 
 
+def large_packets(args):
+    """Drops UDP packets above 600 B to one host, once the preflight check has passed."""
+    run = Run(args, ["run", *SMALL, *BURSTS, *ssh_options(args.program)])
+    run.wait_for_phase("warm-up")
+    drop_input(2, "iif eth0 udp length > 600")
+    expect_loss(run, f"to {addresses()[1]} ")
+
+
+def shallow_queue(args):
+    """Gives one host a link that is fast enough on average, but drops bursts."""
+    on_host(2, "tc qdisc add dev eth0 root tbf rate 20mbit burst 3000 limit 3000")
+    run = Run(args, ["run", *SMALL, *BURSTS, *ssh_options(args.program)])
+    expect_loss(run, f"from {addresses()[1]} ")
+
+
+def expect_loss(run, where):
+    code, variant = run.wait()
+    expect(code == 3, f"exit code {code}: {run.stderr_lines[-3:]}")
+    texts = [reason["text"] for reason in variant["verdict"]["reasons"] if reason["code"] == "network-loss"]
+    print(*texts)
+    expect(any(where in text for text in texts), f"the verdict is {variant['verdict']}")
+
+
+def no_loss(args):
+    """Injects faults and modeled loss on a healthy network. No packet may count as really lost."""
+    pathlib.Path("faults.toml").write_text(FAULTS)
+    seed = random.randrange(1 << 32)
+    run = Run(args, ["run", "faults.toml", "--seed", str(seed), *BURSTS, *ssh_options(args.program)])
+    packets = run.measured()["fleet"]["loss"]
+    print(f"seed {seed}: {packets}")
+    expect(packets["sent"] > 0 and packets["lost"] == 0, "the packet counts are wrong")
+
+
+def small_mtu(args):
+    """Lowers one host's MTU. The preflight check must not get through by fragmenting its packets."""
+    on_host(2, "ip link set eth0 mtu 1000")
+    expect_preflight_error(args, "MTU", "6 of 12")
+
+
+def nat(args):
+    """Rewrites the source ports of one host's UDP packets."""
+    rule = "oif eth0 ip protocol udp masquerade to :20000-21000"
+    nft(
+        2,
+        "-f",
+        "-",
+        rules=f"table ip nat {{ chain out {{ type nat hook postrouting priority 100; {rule}; }}; }}",
+    )
+    expect_preflight_error(args, "NAT", "3 of 12")
+
+
+def expect_preflight_error(args, *parts):
+    run = Run(args, ["run", *SMALL, "--seconds", "2", *ssh_options(args.program)])
+    code, _ = run.wait()
+    message = "\n".join(run.stderr_lines)
+    print(message)
+    expect(code == 5, f"exit code {code}")
+    error = message.partition("error:")[2]
+    expect(names_host(error, 2) and all(part in error for part in parts), f"expected the host and {parts}")
+
+
 def distance(args):
     """Puts one host far from the coordinator. The round trip must not leak into any measured latency."""
     program = with_other_second_host(
@@ -607,6 +688,11 @@ CHECKS = {
     "unprepared": unprepared,
     "firewall": firewall,
     "loss": loss,
+    "large-packets": large_packets,
+    "shallow-queue": shallow_queue,
+    "no-loss": no_loss,
+    "small-mtu": small_mtu,
+    "nat": nat,
     "distance": distance,
     "outage": outage,
     "jump-host": jump_host,

@@ -7,10 +7,12 @@ mod bench_node;
 mod benchmark;
 mod messages;
 mod pair;
+mod replay;
 mod scenario;
 pub mod suites;
 mod unshared_node;
 
 pub use benchmark::{Benchmark, Operation};
+pub use replay::Replay;
 pub use scenario::{registry, scenario};
 pub use unshared_node::UnsharedNode;

@@ -6,9 +6,10 @@ use rumormill_metrics::{Delivery, Histogram, InitialState, Recorder, TimedEvent,
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, mix};
 use rumormill_scenario::Scenario;
 
-use crate::{Benchmark, messages::VALUE_BYTES, scenario};
+use crate::{Benchmark, Replay, messages::VALUE_BYTES, scenario};
 
 const NODES: u32 = 1_000;
+const AGENTS: usize = 5;
 const WRITES: u32 = 100;
 const CRASHES: u32 = 10;
 const EVENT_INTERVAL: Duration = Duration::from_micros(20);
@@ -30,6 +31,7 @@ pub fn all() -> Vec<Benchmark> {
             move || record_crashes(&scenario)
         })
         .counted_once(),
+        Benchmark::new("coordinator/200 writes to 1000 nodes", replay_reports).counted_once(),
         Benchmark::new("histogram/record 1000", record_latencies),
         Benchmark::new("histogram/merge", merge_histograms),
     ]
@@ -92,6 +94,12 @@ fn record_crashes(scenario: &Scenario) {
     }
 
     assert!(recorder.is_settled(), "all nodes have detected all crashes");
+}
+
+fn replay_reports() -> impl FnMut() -> u64 {
+    let settings = [&format!("cluster.nodes={NODES}"), "workload.writes_per_second=20", "phases.measure=10s"];
+    let replay = Replay::new(scenario("writes", &settings), AGENTS);
+    move || replay.run()
 }
 
 fn record_latencies() -> impl FnMut() {

@@ -43,6 +43,8 @@ pub enum Conclusion {
     NotComparable,
     /// The results differ, but there are too few runs to tell a change from noise.
     TooFewRuns,
+    /// Nothing regressed, but a threshold or `--only` refers to a value that is marked with `!`.
+    Marked,
 }
 
 impl Conclusion {
@@ -55,7 +57,7 @@ impl Conclusion {
             Self::NoRegression if has_thresholds => Status::Pass,
             Self::NoRegression | Self::NotEvaluated => Status::Ok,
             Self::Regression => Status::Fail,
-            Self::NotComparable | Self::TooFewRuns => Status::Invalid,
+            Self::NotComparable | Self::TooFewRuns | Self::Marked => Status::Invalid,
         }
     }
 }
@@ -139,8 +141,15 @@ impl Comparison {
 
         let is_undecided =
             thresholds.is_empty() && diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns);
-        let conclusion =
-            if is_undecided { Conclusion::TooFewRuns } else { Conclusion::from_thresholds(&thresholds) };
+        let mut failed =
+            thresholds.iter().flat_map(|result| &result.checks).filter(|check| !check.passed).peekable();
+        let conclusion = if is_undecided {
+            Conclusion::TooFewRuns
+        } else if failed.peek().is_some() && failed.all(|check| check.is_invalid) {
+            Conclusion::Marked
+        } else {
+            Conclusion::from_thresholds(&thresholds)
+        };
         let status = conclusion.status(criteria.is_explicit());
         Ok(Self { conclusion, diff, thresholds, status, settings, sides, both_sides })
     }

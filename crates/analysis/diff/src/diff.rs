@@ -41,6 +41,10 @@ pub struct ComparedMetric {
     pub old_is_bound: bool,
     /// Whether `new` is only a lower bound.
     pub new_is_bound: bool,
+    /// Whether `old` is marked with `!`, because it depends on the machine.
+    pub old_is_marked: bool,
+    /// Whether `new` is marked with `!`.
+    pub new_is_marked: bool,
     /// The change relative to the old value. `None` if the old value is 0.
     pub change: Option<f64>,
     /// The two-sided p-value after the Benjamini-Hochberg correction, if the metric was tested.
@@ -71,7 +75,7 @@ pub enum Finding {
     /// Different, but a test needs more runs.
     #[display("too few runs")]
     TooFewRuns,
-    /// Listed for information only, or inconclusive because one side is a lower bound.
+    /// Listed for information only, or inconclusive because one side is a lower bound or is marked.
     #[display("not evaluated")]
     NotEvaluated,
 }
@@ -96,23 +100,31 @@ impl ComparedMetric {
             new_stddev: new.stddev,
             old_is_bound: old.is_lower_bound,
             new_is_bound: new.is_lower_bound,
+            old_is_marked: old.is_invalid,
+            new_is_marked: new.is_invalid,
             change: Some((new.number - old.number) / old.number.abs()).filter(|change| change.is_finite()),
             p_value: None,
             finding: Finding::NotEvaluated,
         }
     }
 
-    pub(crate) fn means(&self) -> Sides<Value> {
+    pub(crate) const fn is_marked(&self) -> bool {
+        self.old_is_marked || self.new_is_marked
+    }
+
+    pub(crate) const fn means(&self) -> Sides<Value> {
         Sides {
             old: Value {
                 stddev: self.old_stddev,
                 is_lower_bound: self.old_is_bound,
-                ..Value::exact(self.old)
+                is_invalid: self.old_is_marked,
+                number: self.old,
             },
             new: Value {
                 stddev: self.new_stddev,
                 is_lower_bound: self.new_is_bound,
-                ..Value::exact(self.new)
+                is_invalid: self.new_is_marked,
+                number: self.new,
             },
         }
     }

@@ -132,6 +132,7 @@ impl Conclusion {
             Self::Regression => "regression or failed threshold",
             Self::NotEvaluated => "not evaluated: --across needs --threshold or --only to pass or fail",
             Self::TooFewRuns => "undecided: too few runs to tell a change from noise",
+            Self::Marked => "undecided: values marked with ! depend on the machine",
             Self::NotComparable => "not comparable: the cluster, network or workload differs",
         };
         Fact::new("result", text)

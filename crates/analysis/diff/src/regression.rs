@@ -140,7 +140,7 @@ impl Diff {
     /// Adds a row with a provisional finding. Significance is decided later, once all p-values are known.
     fn add_row(&mut self, mut row: ComparedMetric, samples: &Samples, evaluated: &[Metric]) {
         row.finding = match samples.p_value {
-            _ if !evaluated.contains(&row.metric) => Finding::NotEvaluated,
+            _ if !evaluated.contains(&row.metric) || row.is_marked() => Finding::NotEvaluated,
             _ if row.old == row.new => Finding::Same,
             None => Finding::TooFewRuns,
             Some(_) if samples.is_order_unknown => Finding::NotEvaluated,

@@ -112,7 +112,8 @@ impl Samples {
 
 fn mean(metric: &Metric, numbers: &[f64], runs: &SeededRuns<'_>) -> Value {
     let is_lower_bound = runs.iter().any(|(_, run)| is_lower_bound(metric, run));
-    Value { is_lower_bound, ..Value::mean(numbers) }
+    let is_invalid = runs.iter().any(|(_, run)| !run.trusts(metric));
+    Value { is_lower_bound, is_invalid, ..Value::mean(numbers) }
 }
 
 fn is_lower_bound(metric: &Metric, run: &VariantResult) -> bool {

@@ -34,8 +34,8 @@ pub(crate) fn evaluate(
     results
 }
 
-/// Returns a failure if a metric selected with `--only` has disappeared from a row, or can't be compared in
-/// any.
+/// Returns a failure if a metric selected with `--only` is marked, has disappeared from a row, or can't be
+/// compared in any.
 fn unmeasured(
     metric: &Metric,
     diff: &Diff,
@@ -45,6 +45,11 @@ fn unmeasured(
     let compared: Vec<_> = diff.rows.iter().filter(|row| row.metric == *metric).collect();
 
     let mut checks = Vec::new();
+    for row in compared.iter().filter(|row| row.is_marked()) {
+        let value = Value { is_invalid: true, ..row.means().new };
+        checks.push(Check::new(row_name(&row.point, &row.variant), false, Some(value), metric.unit));
+    }
+
     for point in &sides.old {
         for variant in point.variant_names() {
             let was_measured = find_row(summary, "old", point, variant)
@@ -100,7 +105,9 @@ fn check(
                 _ => before.and_then(|old| Some(change(aggregate("old", old)?, aggregate("new", point)?))),
             };
             let unit = if threshold.is_change() { Unit::Fraction } else { metric.unit };
-            let passed = value.is_some_and(|value| threshold.accepts(value.number, value.is_lower_bound));
+            let passed = value.is_some_and(|value| {
+                !value.is_invalid && threshold.accepts(value.number, value.is_lower_bound)
+            });
             checks.push(Check::new(row_name(&point.name, variant), passed, value, unit));
         }
     }
@@ -109,9 +116,10 @@ fn check(
 
 /// The relative change. Equal values haven't changed, even if they are 0 or lower bounds.
 fn change(old: Value, new: Value) -> Value {
+    let is_invalid = old.is_invalid || new.is_invalid;
     if old.number == new.number {
-        Value::exact(0.0)
+        Value { is_invalid, ..Value::exact(0.0) }
     } else {
-        Value { number: new.number / old.number - 1.0, stddev: None, ..new }
+        Value { number: new.number / old.number - 1.0, stddev: None, is_invalid, ..new }
     }
 }

@@ -9,6 +9,7 @@ use std::{
 
 use rumormill_harness::{Cluster, ClusterError};
 use rumormill_local::BoundSockets;
+use rumormill_protocol::NodeId;
 use rumormill_scenario::{Protocols, Scenario};
 use thiserror::Error;
 use tracing::{debug, info};
@@ -22,6 +23,7 @@ use crate::{
 
 mod address;
 mod hosting;
+mod packet_round;
 mod probes;
 mod running;
 mod server;
@@ -84,6 +86,8 @@ pub struct LaunchParams {
     pub address_book: Vec<SocketAddr>,
     /// The certificate authority that all nodes trust.
     pub authority: Authority,
+    /// Each agent's first node, or `None` if there is no real network between the agents.
+    pub first_nodes: Option<Vec<NodeId>>,
 }
 
 /// Why an agent exited before the end of the run.

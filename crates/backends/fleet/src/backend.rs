@@ -5,8 +5,8 @@
 use std::{env, fmt, rc::Rc, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Error, MeasuredVariant, Progress, Resources, Variant, cores, raise_descriptor_limit,
-    usable_cores,
+    Backend, DeliveryBatch, Error, MeasuredVariant, Progress, Resources, Variant, cores,
+    raise_descriptor_limit, usable_cores,
 };
 use rumormill_local::{Capacity, PortRange, SpareSockets, check_processes, threads};
 use rumormill_metrics::IntervalAdjustment;
@@ -33,6 +33,8 @@ const OWN_DESCRIPTORS: u64 = 24;
 const SECONDS_PER_WRITE: f64 = 4e-6;
 /// The additional time for each delivery of the write.
 const SECONDS_PER_DELIVERY: f64 = 1e-6;
+/// The same for a batched delivery, scaled by the speedup in `cargo bench --bench coordinator`.
+const SECONDS_PER_BATCHED_DELIVERY: f64 = 9e-8;
 
 /// The options that each agent applies to its host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -190,7 +192,9 @@ impl Fleet {
 }
 
 fn recordable_writes_per_second(scenario: &Scenario) -> f64 {
-    usable_cores().min(1.0) / (SECONDS_PER_WRITE + SECONDS_PER_DELIVERY * scenario.cluster.nodes as f64)
+    let delivery_seconds =
+        if DeliveryBatch::is_allowed(scenario) { SECONDS_PER_BATCHED_DELIVERY } else { SECONDS_PER_DELIVERY };
+    usable_cores().min(1.0) / (SECONDS_PER_WRITE + delivery_seconds * scenario.cluster.nodes as f64)
 }
 
 fn recording_limit(scenario: &Scenario) -> String {

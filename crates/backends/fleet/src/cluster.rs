@@ -262,7 +262,7 @@ impl Cluster for FleetCluster {
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         for link in &mut self.agents {
-            link.events.extract_if(.., |event| event.at < self.now).for_each(&mut *into);
+            link.events.drain_events(self.now).for_each(&mut *into);
         }
     }
 

@@ -3,9 +3,11 @@
 mod actions;
 mod events;
 mod inspections;
+mod report;
 mod snapshot;
 
 pub(crate) use actions::{ActionBatch, EncodedActions};
-pub(crate) use events::{EVENTS_MAX, EncodedEvents};
 pub(crate) use inspections::EncodedInspections;
+pub(crate) use report::EncodedReport;
+pub use report::encode_report;
 pub(crate) use snapshot::{EncodedSnapshot, SnapshotReader, SnapshotWriter};

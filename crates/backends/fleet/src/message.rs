@@ -75,6 +75,19 @@ pub(crate) struct ProbePlan {
     /// The recipient's index in `listeners`.
     pub(crate) own_index: usize,
     pub(crate) listeners: Vec<ProbeAddresses>,
+    /// Each agent's first node.
+    pub(crate) first_nodes: Vec<NodeId>,
+}
+
+/// Why nodes can't use the network path from one agent to another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum PathError {
+    /// Nothing arrives on this port.
+    Blocked { port: u16 },
+    /// Small packets arrive, but full-sized ones don't.
+    SmallMtu,
+    /// Packets arrive with this source address instead of the sender's.
+    Nat { source: SocketAddr },
 }
 
 /// The addresses on which an agent receives probes: its lowest and highest ports.
@@ -103,10 +116,10 @@ pub(crate) enum Query {
         writers: Vec<NodeId>,
     },
     State(StateQuery),
-    /// Ends a measurement. Later probes and delays count toward the next one.
+    /// Ends a measurement. Later packets and delays count toward the next one.
     EndRound,
-    /// Requests the number of probes received in the round that just ended.
-    ProbesReceived,
+    /// Requests the number of packets received in the round that just ended.
+    PacketsReceived,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -127,11 +140,11 @@ pub(crate) enum QueryResponse {
         /// Histogram entries for how late commands ran.
         commands_late_us: Vec<(u64, u64)>,
         faults_late_us_max: u64,
-        /// Probes sent to each agent. Empty if probing is off.
-        probes_sent: Vec<u64>,
+        /// Packets sent to each node in the cluster. Empty if there is no real network between the agents.
+        packets_sent: Vec<u64>,
     },
-    /// Probes received from each agent.
-    ProbesReceived(Vec<u64>),
+    /// For each of the agent's nodes, the packets received from each agent. Empty where unknown.
+    PacketsReceived(Vec<Vec<u64>>),
 }
 
 /// A [`MachineUsage`] as JSON, because it skips absent fields, which postcard doesn't support.
@@ -163,13 +176,13 @@ pub(crate) enum Reply {
         listeners: Option<ProbeAddresses>,
     },
     Probed {
-        /// The agents whose packets did not arrive, each with the port to which it sent them.
-        unreachable_agents: Vec<(usize, u16)>,
+        /// The agents whose packets did not arrive intact, each with the reason.
+        unreachable_agents: Vec<(usize, PathError)>,
         reference: Option<OffsetEstimate>,
     },
     Launched(Capabilities),
     Report {
-        /// A serialized [`EncodedEvents`](crate::encoding::EncodedEvents), decoded lazily to save memory.
+        /// A part from [`encode_report`](crate::encode_report), decoded lazily to save memory.
         events: Vec<u8>,
         /// All events until this time of the agent's clock have been sent. `None` if more parts follow.
         until_ns: Option<u64>,

@@ -22,7 +22,7 @@ pub struct SpareSockets {
     pub lowest: UdpSocket,
     /// Bound above all node ports.
     pub highest: UdpSocket,
-    /// Bound between the other two.
+    /// Bound between the other two. Like a node's socket, it doesn't allow fragmentation.
     pub inner: UdpSocket,
 }
 
@@ -55,15 +55,13 @@ impl BoundSockets {
         let (mut sockets, buffers) = open(nodes + SpareSockets::COUNT, address, ports)?;
         let lowest = remove_least(&mut sockets, i32::from);
         let highest = remove_least(&mut sockets, |port| -i32::from(port));
-        let inner = remove_least(&mut sockets, i32::from);
+        let inner = node_socket(remove_least(&mut sockets, i32::from))?.socket;
         Ok((Self::from_sockets(sockets, buffers)?, SpareSockets { lowest, highest, inner }))
     }
 
     fn from_sockets(sockets: Vec<PlainSocket>, buffers: BufferSizes) -> Result<Self, ClusterError> {
         let addresses = sockets.iter().map(|plain| plain.address).collect();
-        let sockets: Result<_, _> = sockets.into_iter().map(|plain| NodeSocket::new(plain.socket)).collect();
-        let sockets =
-            sockets.map_err(|error| ClusterError::system("cannot set UDP socket options", error))?;
+        let sockets = sockets.into_iter().map(|plain| node_socket(plain.socket)).collect::<Result<_, _>>()?;
         Ok(Self { sockets, addresses, buffers })
     }
 
@@ -71,6 +69,10 @@ impl BoundSockets {
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }
+}
+
+fn node_socket(socket: UdpSocket) -> Result<NodeSocket, ClusterError> {
+    NodeSocket::new(socket).map_err(|error| ClusterError::system("cannot set UDP socket options", error))
 }
 
 /// A socket without offloads.

@@ -13,7 +13,7 @@ use std::{
 use quinn_proto::EndpointConfig;
 use rumormill_harness::{
     Action, BootTimes, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter,
-    NodeProgress, ProgressSample, TimedEvent,
+    NodeProgress, PacketCounts, ProgressSample, TimedEvent,
 };
 use rumormill_metrics::{Histogram, MachineUsage, Optimization};
 use rumormill_net::{
@@ -28,6 +28,7 @@ use crate::{
     bound_sockets::BoundSockets,
     kernel::{KernelCounterReader, ledger},
     node::LocalNode,
+    packet_counter::PacketCounter,
     query::Fold,
     real_time::RealTimeShards,
     shards::{ClusterContext, NodeLocation, ShardCounters, ShardRequest, Shards, shard_panicked},
@@ -70,6 +71,8 @@ pub struct NodeAssignment {
     pub authority: Authority,
     /// The address of every node in the cluster, indexed by node ID.
     pub address_book: Vec<SocketAddr>,
+    /// Each agent's first node, in ascending order. `None` turns off [`Cluster::packet_counts`].
+    pub first_nodes: Option<Vec<NodeId>>,
 }
 
 impl LocalCluster {
@@ -83,7 +86,10 @@ impl LocalCluster {
             .map_err(|error| ClusterError::system("cannot create the certificate authority", error))?;
         let sockets = BoundSockets::bind(spec.nodes, spec.network.ip.loopback(), None)?;
         let address_book = sockets.addresses.clone();
-        Self::launch_assigned(spec, NodeAssignment { first: NodeId(0), sockets, authority, address_book })
+        Self::launch_assigned(
+            spec,
+            NodeAssignment { first: NodeId(0), sockets, authority, address_book, first_nodes: None },
+        )
     }
 
     /// Starts `spec.nodes` nodes as part of a larger cluster. The stepped clock requires the assignment to
@@ -92,7 +98,7 @@ impl LocalCluster {
     /// # Errors
     /// Fails if a thread or certificate cannot be created.
     pub fn launch_assigned(spec: LocalSpec, assignment: NodeAssignment) -> Result<Self, ClusterError> {
-        let NodeAssignment { first, sockets, authority, address_book } = assignment;
+        let NodeAssignment { first, sockets, authority, address_book, first_nodes } = assignment;
         let BoundSockets { sockets, addresses, buffers } = sockets;
         let shards = spec.shards.clamp(1, spec.nodes.max(1));
         let credentials = credentials(&authority, first, spec.nodes, shards)?;
@@ -114,6 +120,7 @@ impl LocalCluster {
             network: Arc::new(spec.network),
             packet_log: Arc::new(PacketLog::new(address_book.len())),
             node_ids: Arc::new(address_book.iter().copied().zip((0..).map(NodeId)).collect()),
+            packet_counter: first_nodes.map(|first| PacketCounter::new(first, address_book.len())),
             template: QuicTemplate {
                 seed: spec.seed,
                 make: spec.make,
@@ -322,6 +329,19 @@ impl Cluster for LocalCluster {
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
         self.read_nodes(move |now, node| node.snapshot(now).traffic_counters.wire_bytes(ip))
+    }
+
+    fn packet_counts(&mut self) -> Result<PacketCounts, ClusterError> {
+        let Some(counter) = &self.context.packet_counter else { return Ok(PacketCounts::default()) };
+        // Visiting the nodes afterward ensures that every counted packet has left its shard.
+        let sent = counter.sent();
+        let mut sockets = self.read_nodes(|_, node| node.port.socket_counts())?;
+
+        let drops = self.watch.drops_by_socket();
+        for (socket, address) in sockets.iter_mut().zip(&self.addresses) {
+            socket.drops = drops.get(address).copied().unwrap_or(0);
+        }
+        Ok(PacketCounts { sent, sockets })
     }
 
     fn boot_times(&mut self) -> Result<Vec<BootTimes>, ClusterError> {

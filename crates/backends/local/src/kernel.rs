@@ -5,7 +5,7 @@ pub(crate) mod ledger;
 mod sockets;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs,
     net::{IpAddr, SocketAddr},
 };
@@ -18,9 +18,9 @@ pub(crate) struct KernelCounterReader {
     device: Option<String>,
     cluster_addresses: BTreeSet<SocketAddr>,
     drops_at_start: u64,
-    /// Cached drop count of the cluster's sockets. Listing 10,000 sockets takes 50 ms, so it is refreshed
+    /// Cached drop counts of the cluster's sockets. Listing 10,000 sockets takes 50 ms, so they are refreshed
     /// only when `receive_errors` changes.
-    socket_drops: u64,
+    socket_drops: BTreeMap<SocketAddr, u64>,
     receive_errors: Option<u64>,
 }
 
@@ -32,7 +32,13 @@ impl KernelCounterReader {
     }
 
     const fn new(device: Option<String>, cluster_addresses: BTreeSet<SocketAddr>) -> Self {
-        Self { device, cluster_addresses, drops_at_start: 0, socket_drops: 0, receive_errors: None }
+        Self {
+            device,
+            cluster_addresses,
+            drops_at_start: 0,
+            socket_drops: BTreeMap::new(),
+            receive_errors: None,
+        }
     }
 
     /// The bytes that the cluster's interface has sent since it came up, with IP and UDP headers. `None` if
@@ -46,6 +52,12 @@ impl KernelCounterReader {
         self.read_drops(table).saturating_sub(self.drops_at_start)
     }
 
+    /// The drop count of each socket that has overflowed.
+    pub(crate) fn drops_by_socket(&mut self) -> &BTreeMap<SocketAddr, u64> {
+        self.read_drops(table);
+        &self.socket_drops
+    }
+
     fn read_drops(&mut self, table: impl Fn(&str) -> String) -> u64 {
         let snmp = table("snmp");
         let receive_errors =
@@ -54,7 +66,8 @@ impl KernelCounterReader {
             self.socket_drops = sockets::drops(&table("udp"), &table("udp6"), &self.cluster_addresses);
         }
 
-        self.socket_drops + self.device(&table("dev")).map_or(0, |device| device.dropped)
+        self.socket_drops.values().sum::<u64>()
+            + self.device(&table("dev")).map_or(0, |device| device.dropped)
     }
 
     /// Returns the counters of the cluster's interface plus loopback, which carries traffic within the host.

@@ -15,6 +15,7 @@ mod host_capacity;
 mod kernel;
 mod node;
 mod packet_cost;
+mod packet_counter;
 mod port;
 mod query;
 mod real_time;

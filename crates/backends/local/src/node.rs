@@ -92,7 +92,7 @@ impl LocalNode {
             Action::Restart { address_changes } => {
                 self.crash(now, shard);
                 // Packets that were sent to the previous generation are discarded.
-                self.port.discard();
+                self.port.discard(&mut shard.inbox);
                 self.lifecycle.restart(now, template, address_changes);
                 self.awake_since = now;
             }

@@ -9,11 +9,15 @@ use std::{
 };
 
 use bytes::BytesMut;
+use rumormill_harness::SocketCounts;
 use rumormill_net::{Egress, TrafficCounters};
 use rumormill_protocol::{NodeId, Time};
 use tokio::io::{Interest, unix::AsyncFd};
 
-use crate::batch::{GsoBatch, NodeSocket, RECEIVE_BATCH_SIZE, ReceiveBuffers, SendOutcome};
+use crate::{
+    batch::{GsoBatch, NodeSocket, RECEIVE_BATCH_SIZE, ReceiveBuffers, SendOutcome},
+    packet_counter::PacketCounter,
+};
 
 /// Maximum receive batches per wakeup. Reading several lets one acknowledgment cover many packets, while the
 /// limit keeps a busy node from starving its shard.
@@ -35,6 +39,7 @@ pub(crate) struct NetworkPort {
     /// Outgoing packets held back while the node is blocked. `None` if it isn't.
     held: Option<VecDeque<QueuedPacket>>,
     node_ids: Arc<NodeIdsByAddress>,
+    counter: Option<PacketCounter>,
     offloaded_packets: u64,
     foreign_packets: u64,
 }
@@ -73,8 +78,18 @@ impl NetworkPort {
         reader: ReceiveMode,
         egress: Egress<QueuedPacket>,
         node_ids: Arc<NodeIdsByAddress>,
+        counter: Option<PacketCounter>,
     ) -> Self {
-        Self { socket, reader, egress, held: None, node_ids, offloaded_packets: 0, foreign_packets: 0 }
+        Self {
+            socket,
+            reader,
+            egress,
+            held: None,
+            node_ids,
+            counter,
+            offloaded_packets: 0,
+            foreign_packets: 0,
+        }
     }
 
     /// Stops incoming packets, and queues outgoing ones.
@@ -152,6 +167,13 @@ impl NetworkPort {
 
     /// Appends a packet, sending the batch first if it has no room.
     fn add_to_gso_batch(&mut self, destination: SocketAddr, bytes: &[u8], gso_batch: &mut GsoBatch) {
+        // A packet that this host's own firewall rejects is lost like any other, so count it up front.
+        if let Some(counter) = &self.counter
+            && let Some(&to) = self.node_ids.get(&destination)
+        {
+            counter.count_sent(to);
+        }
+
         if !gso_batch.has_room(&self.socket, destination, bytes) {
             self.send_gso_batch(gso_batch);
         }
@@ -198,7 +220,10 @@ impl NetworkPort {
     ) {
         // Drop packets from outside the cluster, or QUIC's responses would count toward bandwidth.
         let mut deliver = |source, packet| {
-            if self.node_ids.contains_key(&source) {
+            if let Some(&from) = self.node_ids.get(&source) {
+                if let Some(counter) = &mut self.counter {
+                    counter.count_received(from);
+                }
                 deliver(source, packet);
             } else {
                 self.foreign_packets += 1;
@@ -229,14 +254,25 @@ impl NetworkPort {
     }
 
     /// Discards all unread packets.
-    pub(crate) fn discard(&mut self) {
+    pub(crate) fn discard(&mut self, inbox: &mut ReceiveBuffers) {
         if let ReceiveMode::FedByShard(packets) = &mut self.reader {
             packets.clear();
         }
-        for _ in 0..BUFFERED_PACKETS_MAX {
-            if self.socket.socket.recv(&mut [0; 1]).is_err() {
-                return;
+        inbox.read(&self.socket, BUFFERED_PACKETS_MAX / RECEIVE_BATCH_SIZE, |source, _| {
+            if let Some(counter) = &mut self.counter
+                && let Some(&from) = self.node_ids.get(&source)
+            {
+                counter.count_received(from);
             }
+        });
+    }
+
+    /// The caller fills in the kernel's drops.
+    pub(crate) fn socket_counts(&self) -> SocketCounts {
+        SocketCounts {
+            received: self.counter.as_ref().map(|counter| counter.received.clone()).unwrap_or_default(),
+            drops: 0,
+            has_unread: self.socket.socket.peek(&mut [0; 1]).is_ok(),
         }
     }
 

@@ -16,6 +16,7 @@ use crate::{
     BootGoal,
     batch::NodeSocket,
     node::LocalNode,
+    packet_counter::PacketCounter,
     port::{NetworkPort, NodeIdsByAddress, ReceiveMode},
     query::NodeQuery,
 };
@@ -73,6 +74,8 @@ pub(crate) struct ClusterContext {
     pub(crate) network: Arc<NetworkConfig>,
     pub(crate) packet_log: Arc<PacketLog>,
     pub(crate) node_ids: Arc<NodeIdsByAddress>,
+    /// `None` unless the cluster spans several hosts.
+    pub(crate) packet_counter: Option<PacketCounter>,
     /// The number of shards. Nodes are assigned to them round-robin.
     pub(crate) shards: usize,
     /// The first node in this process, which owns `sockets[0]`.
@@ -110,7 +113,13 @@ impl ClusterContext {
             derive_seed(self.template.seed, RandomStream::Network, Some(id)),
         )
         .with_log(self.packet_log.clone());
-        let port = NetworkPort::new(self.socket(id).clone(), reader, egress, self.node_ids.clone());
+        let port = NetworkPort::new(
+            self.socket(id).clone(),
+            reader,
+            egress,
+            self.node_ids.clone(),
+            self.packet_counter.clone(),
+        );
         LocalNode::new(self.locate(id).index, port, &self.template, id)
     }
 }

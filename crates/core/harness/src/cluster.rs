@@ -10,7 +10,7 @@ use rumormill_net::PacketLog;
 use rumormill_protocol::{Contact, IpVersion, NodeId, NodeSet, RuntimeFailure, Time};
 use thiserror::Error;
 
-use crate::{Action, Inspection, RemoteCluster, StateQuery, StateReport};
+use crate::{Action, Inspection, PacketCounts, RemoteCluster, StateQuery, StateReport};
 
 /// A running cluster. This is the runner's only interface to a backend's nodes.
 ///
@@ -139,6 +139,14 @@ pub trait Cluster {
     /// If the cluster cannot continue.
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
         Ok(self.snapshot()?.sent_wire_bytes(ip))
+    }
+
+    /// Reads the counters from which a fleet derives real packet loss. Empty unless an agent runs the nodes.
+    ///
+    /// # Errors
+    /// If the cluster cannot continue.
+    fn packet_counts(&mut self) -> Result<PacketCounts, ClusterError> {
+        Ok(PacketCounts::default())
     }
 
     /// Queries every live node for the status of `members` and the versions of `writers`.

@@ -53,14 +53,14 @@ pub use progress::{
     IN_PROGRESS_LOGS_DIR, LiveStatus, LiveWrites, LoadLevel, MachineLoad, NoProgress, Progress,
 };
 pub use registry::{Registry, SpecialNodes};
-pub use remote::{MeasurementSchedule, OUTAGE_MAX, RemoteCluster};
+pub use remote::{MeasurementSchedule, OUTAGE_MAX, PacketCounts, RemoteCluster, SocketCounts};
 pub use runner::BootedCluster;
 pub use steps::Steps;
 pub use variant::{MeasuredVariant, Variant};
 
 pub use rumormill_metrics::{
-    BootTimes, Capabilities, CounterSnapshot, Delivery, InterfaceCounter, Phase, ProgressSample, Stall,
-    TimedEvent, TransitTimes,
+    BootTimes, Capabilities, CounterSnapshot, Delivery, DeliveryBatch, InterfaceCounter, Phase,
+    ProgressSample, Stall, TimedEvent, TransitTimes,
 };
 pub use rumormill_net::{
     Action, ClockRate, Impairment, Inspection, NodeProgress, NodeSnapshot, StateQuery, StateReport,

@@ -8,7 +8,7 @@ use std::{
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
 
-use crate::{Action, Cluster, ClusterError, TimedEvent};
+use crate::{Action, Cluster, ClusterError, DeliveryBatch, RemoteCluster, TimedEvent};
 
 /// Receives every action and event in a cluster.
 pub trait Observer: Send + Sync {
@@ -18,7 +18,8 @@ pub trait Observer: Send + Sync {
     /// Called for each action, with the time at which it takes effect.
     fn on_action(&self, _at: Time, _node: NodeId, _action: &Action) {}
 
-    /// Called for each event. Events are ordered per node, but not across nodes.
+    /// Called for each event. Events are ordered per node, but not across nodes. A remote cluster's batched
+    /// deliveries follow its other events.
     fn on_event(&self, _event: &TimedEvent) {}
 
     /// Called once all events up to `now` have been reported.
@@ -75,17 +76,23 @@ impl<'a> ObservedCluster<'a> {
         self.cluster.schedule_action(at, node, action)
     }
 
-    /// See [`Cluster::drain_events`].
-    pub(crate) fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
+    /// See [`Cluster::drain_events`]. Returns a remote cluster's batched deliveries.
+    pub(crate) fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) -> Vec<DeliveryBatch> {
         self.cluster.drain_events(&mut |event| {
             for observer in self.observers {
                 observer.on_event(&event);
             }
             into(event);
         });
+
+        let batches = self.cluster.remote().map(RemoteCluster::drain_batches).unwrap_or_default();
         for observer in self.observers {
+            for event in batches.iter().flat_map(DeliveryBatch::events) {
+                observer.on_event(&event);
+            }
             observer.on_advance(self.cluster.now(), self.cluster);
         }
+        batches
     }
 }
 

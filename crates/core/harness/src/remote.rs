@@ -3,6 +3,7 @@
 
 use std::{ops::Range, time::Duration};
 
+use rumormill_metrics::DeliveryBatch;
 use rumormill_protocol::{IpVersion, Time};
 
 /// The longest tolerated control connection outage, and hence how far ahead actions are sent.
@@ -30,6 +31,10 @@ pub trait RemoteCluster {
     /// arrived.
     fn poll_reports(&mut self, until: Time) -> bool;
 
+    /// Drains the batched deliveries before the watermark, which
+    /// [`Cluster::drain_events`](crate::Cluster::drain_events) omits.
+    fn drain_batches(&mut self) -> Vec<DeliveryBatch>;
+
     /// Waits for a round trip on every control connection. Call this before actions that can't be sent in
     /// advance.
     fn await_connections(&mut self);
@@ -54,4 +59,24 @@ pub struct MeasurementSchedule {
     pub part_ends: Vec<Time>,
     /// The IP version, which determines the header overhead.
     pub ip: IpVersion,
+}
+
+/// The packets that one agent's nodes have exchanged with the real network since they started.
+#[derive(Clone, Debug, Default)]
+pub struct PacketCounts {
+    /// Packets that left the modeled network, indexed by the receiver's node ID.
+    pub sent: Vec<u64>,
+    /// The sockets of the agent's nodes, in node order.
+    pub sockets: Vec<SocketCounts>,
+}
+
+/// The packets that have reached one node's socket.
+#[derive(Clone, Debug, Default)]
+pub struct SocketCounts {
+    /// Packets read, even while the node was down, indexed by the sender's agent.
+    pub received: Vec<u64>,
+    /// Datagrams that the kernel dropped because the buffer was full.
+    pub drops: u64,
+    /// Whether more packets are waiting in the buffer.
+    pub has_unread: bool,
 }

@@ -14,7 +14,8 @@ use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Action, Cluster, ClusterError, MeasurementSchedule, Observer, Phase, Progress, StateReport, UsageMeter,
+    Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Observer, Phase, Progress,
+    StateReport, UsageMeter,
     dispatch::{Dispatch, Dispatcher, RecorderNote, Request, Transition},
     observer::ObservedCluster,
     progress::Ticker,
@@ -472,17 +473,17 @@ impl Run<'_, '_> {
         }
 
         let mut events = Vec::new();
-        self.cluster.drain_events(&mut |event| events.push(event));
-        // The stable sort preserves each node's event order. Breaking ties by node makes the result
-        // independent of the thread count.
-        events.sort_by_key(|event| (event.at, event.node));
-        for event in events {
-            self.record_transitions(event.at);
-            self.recorder.record_event(event);
-        }
+        let mut batches = self.cluster.drain_events(&mut |event| events.push(event));
 
-        // A step at the end of a phase belongs to the next one.
-        self.record_transitions(Time(now.nanos().saturating_sub(1)));
+        // A step at the end of a phase belongs to the next one, unless events have already followed it.
+        let until = events.iter().map(|event| event.at).fold(Time(now.nanos().saturating_sub(1)), Time::max);
+        let count = self.sent_transitions.partition_point(|(at, _)| *at <= until);
+        for (at, transition) in self.sent_transitions.drain(..count) {
+            let earlier = events.extract_if(.., |event| event.at < at).collect();
+            self.recorder.record_events(earlier, DeliveryBatch::take_before(&mut batches, at));
+            transition.record(at, self.scenario, &mut self.recorder, self.ticker);
+        }
+        self.recorder.record_events(events, batches);
 
         self.recorder.end_event_batch(now, self.cluster.packet_log());
         self.watch_packets();
@@ -491,14 +492,6 @@ impl Run<'_, '_> {
     fn watch_packets(&self) {
         if let Some(log) = self.cluster.packet_log() {
             log.watch(&self.recorder.nodes_catching_up());
-        }
-    }
-
-    /// Records the transitions that were sent ahead for `until` or earlier.
-    fn record_transitions(&mut self, until: Time) {
-        let count = self.sent_transitions.partition_point(|(at, _)| *at <= until);
-        for (at, transition) in self.sent_transitions.drain(..count) {
-            transition.record(at, self.scenario, &mut self.recorder, self.ticker);
         }
     }
 

@@ -15,7 +15,7 @@ const PRECISION: f64 = 0.01;
 /// Dropping those would make a slow protocol look fast, because only its quickest events would be recorded.
 #[derive(Clone, Debug, Default)]
 pub struct CensoredHistogram {
-    observed: Histogram,
+    pub(crate) observed: Histogram,
     censored: Histogram,
 }
 

@@ -39,8 +39,9 @@ pub(crate) enum Observation<'a> {
     Reported { node: NodeId, event: Event },
     /// A node issued a write other than an initial one. `request` is `None` if the harness didn't request it.
     Wrote { node: NodeId, dot: Dot, request: Option<&'a WriteRequest> },
-    /// A node applied or received a write, and had not lost this write before.
-    Applied { node: NodeId, dot: Dot },
+    /// Nodes applied or received a write that they had not lost before. A
+    /// [`DeliveryBatch`](crate::DeliveryBatch) can be observed after events that followed it.
+    Applied { dot: Dot, arrivals: &'a [(NodeId, Time)] },
     /// The load generator dropped a write after the warm-up.
     WriteDropped,
     /// A write is about to be evicted from the ground truth. Each writer's writes arrive newest first. Writes

@@ -5,6 +5,7 @@ mod critical_path;
 mod over_time;
 mod spread;
 mod staleness;
+mod tally;
 
 use std::collections::BTreeMap;
 

@@ -127,7 +127,7 @@ pub enum Problem {
     Lag { severity: Severity, p99_us: u64, changes_bytes: bool, remedy: Remedy },
     /// Scheduling may have added up to `delay_us` to end-to-end latency, which is a large part of some
     /// measured latency.
-    DelayedTimes { delay_us: u64, lag_p99_us: u64, remedy: Remedy },
+    DelayedTimes { severity: Severity, delay_us: u64, lag_p99_us: u64, remedy: Remedy },
     /// A process stalled after the warm-up began. Only a fleet has a `host`.
     Stall { stall: LongestStall, host: Option<String> },
     /// A process stalled before the warm-up.
@@ -162,7 +162,7 @@ pub enum Problem {
     // The hosts of a fleet.
     /// Writes or faults reached the nodes of a host late.
     LateActions { severity: Severity, host: String, late_us: u64 },
-    /// The real network lost test packets to or from one host, or between all.
+    /// The real network lost packets to or from one host, or between all.
     NetworkLoss { severity: Severity, host: Option<(Direction, String)>, packets: LostPackets },
     /// The coordinator lost contact with an agent, which last reported `at_us` into the run.
     LostHost { host: String, at_us: u64, why: String },
@@ -237,6 +237,7 @@ impl Problem {
             Self::WritesBehindMembers { .. } | Self::LongQueues { .. } => "gossip-backlog",
             Self::SendQueueOverflow { .. } => "send-queue-overflow",
             Self::DialsToDeadNodes { .. } | Self::RepeatedHandshakes { .. } => "handshake-overhead",
+            Self::DelayedTimes { severity: Severity::Warning, .. } => "scheduling-delay",
             Self::Lag { .. } | Self::DelayedTimes { .. } | Self::BusyCores { .. } => "cpu-overload",
             Self::Stall { .. } | Self::BootStall(_) | Self::ShortStalls(_) => "stall",
             Self::DisturbedSteps { .. } | Self::OtherPrograms { .. } => "background-load",
@@ -269,8 +270,9 @@ impl Problem {
             | Self::NoWriteScheduled
             | Self::NoWriteIssued { .. } => Severity::Invalid,
             Self::Stall { .. } => Severity::Saturated,
-            Self::Swap { .. } | Self::DelayedTimes { .. } => Severity::Delayed,
+            Self::Swap { .. } => Severity::Delayed,
             Self::Lag { severity, .. }
+            | Self::DelayedTimes { severity, .. }
             | Self::BusyCores { severity, .. }
             | Self::Throttled { severity, .. }
             | Self::MemoryWaits { severity, .. }

@@ -19,9 +19,13 @@ impl<T> Default for WriteSample<T> {
 impl<T> WriteSample<T> {
     /// Adds the value of the write with this number, if it belongs to the sample.
     pub(crate) fn add(&mut self, number: u64, value: T) {
-        if number.is_multiple_of(self.stride) {
+        if self.includes(number) {
             self.values.push((number, value));
         }
+    }
+
+    pub(crate) const fn includes(&self, number: u64) -> bool {
+        number.is_multiple_of(self.stride)
     }
 
     pub(crate) const fn len(&self) -> usize {

@@ -40,6 +40,7 @@ impl NodeId {
     }
 
     /// Returns the ID as an index into per-node tables.
+    #[inline]
     pub const fn index(self) -> usize {
         self.0 as usize
     }

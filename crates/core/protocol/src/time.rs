@@ -17,6 +17,7 @@ impl Time {
     pub const ZERO: Self = Self(0);
 
     /// Nanoseconds since the run began.
+    #[inline]
     pub const fn nanos(self) -> u64 {
         self.0
     }

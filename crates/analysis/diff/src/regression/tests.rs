@@ -104,6 +104,30 @@ fn different_experiments_and_invalid_results_are_not_evaluated() {
 }
 
 #[test]
+fn a_marked_latency_is_not_judged() {
+    let side = |latency_us, machine_delay_us| {
+        let mut runs = runs(1, &[600.0; 3]);
+        for variant in runs.iter_mut().flat_map(|run| &mut run.variants) {
+            variant.convergence.writes = 60;
+            variant.convergence.reach_all_us.count = 60;
+            variant.convergence.reach_all_us.mean = latency_us;
+            variant.verdict.machine_delay_us = machine_delay_us;
+        }
+        single_point(runs)
+    };
+    let conclusion = |machine_delay_us, criteria: &Criteria| {
+        let sides = Sides { old: side(30_000, None), new: side(90_000, machine_delay_us) };
+        Comparison::of_results(&sides, criteria, &Protocols::default()).expect("both are valid").conclusion
+    };
+
+    assert_eq!(conclusion(None, &Criteria::default()), Conclusion::Regression);
+    assert_eq!(conclusion(Some(70_000), &Criteria::default()), Conclusion::NoRegression);
+
+    let only = Criteria { only: vec![convergence::TIME_TO_ALL_MEAN.metric()], ..Criteria::default() };
+    assert_eq!(conclusion(Some(70_000), &only), Conclusion::Marked);
+}
+
+#[test]
 fn a_fault_that_does_not_heal_is_a_regression() {
     let measured_run = |seed, healed_us| {
         let mut result = run(seed, 600.0);

@@ -254,7 +254,7 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
 const fn exit_code(conclusion: Conclusion) -> u8 {
     match conclusion {
         Conclusion::Regression => CHECK_FAILED,
-        Conclusion::NotComparable | Conclusion::TooFewRuns => NOT_COMPARABLE,
+        Conclusion::NotComparable | Conclusion::TooFewRuns | Conclusion::Marked => NOT_COMPARABLE,
         Conclusion::NoRegression | Conclusion::NotEvaluated => SUCCESS,
     }
 }

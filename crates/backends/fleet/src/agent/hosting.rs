@@ -60,10 +60,10 @@ impl NodeHost for LocalNodeHost<'_> {
     }
 
     fn launch(&mut self, launch: LaunchParams) -> anyhow::Result<Box<dyn Cluster>> {
-        let LaunchParams { address_book, authority } = launch;
+        let LaunchParams { address_book, authority, first_nodes } = launch;
         let prepared = self.prepared.take().context("nodes must be prepared before they are launched")?;
         let Prepared { factory, scenario, shards, first, sockets } = prepared;
-        let assignment = NodeAssignment { first, sockets, authority, address_book };
+        let assignment = NodeAssignment { first, sockets, authority, address_book, first_nodes };
 
         let mut spec = LocalSpec::from_scenario(&scenario, factory, assignment.sockets.addresses().len())?;
         spec.shards = shards.unwrap_or(spec.shards);

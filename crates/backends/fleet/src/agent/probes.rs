@@ -1,38 +1,36 @@
 //! Network probes between agents. They use separate sockets, so injected faults don't affect them.
 //!
-//! Before the cluster boots, `Hello` packets detect firewalls. After that, `LossProbe` packets measure packet
-//! loss. Throughout the run, each agent also measures its clock offset from the first agent, which is more
-//! precise than pinging the coordinator because the hosts are usually much closer to each other.
+//! Before the cluster boots, hellos detect firewalls, NAT and a small MTU. Throughout the run, each agent
+//! also measures its clock offset from the first agent, which is more precise than pinging the coordinator
+//! because the hosts are usually much closer to each other.
 
 use std::{
     io,
     net::{SocketAddr, UdpSocket},
-    os::fd::{AsRawFd, RawFd},
     sync::{Arc, Mutex, Weak},
     time::{Duration, Instant},
 };
 
 use anyhow::ensure;
-use nix::sys::socket::{MsgFlags, recv};
 use rumormill_local::SpareSockets;
 use rumormill_net::MAX_PACKET_BYTES;
+use rumormill_protocol::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{AgentClock, REPORT_INTERVAL_NS};
 use crate::{
     clock::{OffsetEstimate, OffsetEstimator},
     cluster::lock,
-    message::{ProbeAddresses, ProbePlan},
+    message::{PathError, ProbeAddresses, ProbePlan},
     spawn,
 };
 
 /// Prefix that lets a packet filter identify probes.
 const PREFIX: [u8; 4] = *b"\0rmp";
 
-/// Interval between loss probes, which go to the other agents round-robin.
 const TICK: Duration = Duration::from_millis(25);
 
-const HELLOS_PER_TICK: usize = 32;
+const HELLOS_PER_TICK: usize = 96;
 
 /// The clock offset is sampled on every tick until there are this many samples.
 const FIRST_CLOCK_SAMPLES: usize = 10;
@@ -54,18 +52,41 @@ struct Packet {
 
 #[derive(Serialize, Deserialize)]
 enum Body {
-    /// Carries the destination's index in [`ProbeAddresses`]. Padded to the size of a full node packet.
-    Hello(usize),
-    LossProbe {
-        round: u64,
-    },
-    ClockRequest {
-        sent_ns: u64,
-    },
-    ClockResponse {
-        sent_ns: u64,
-        clock_ns: u64,
-    },
+    Hello { kind: HelloKind, source_port: u16 },
+    ClockRequest { sent_ns: u64 },
+    ClockResponse { sent_ns: u64, clock_ns: u64 },
+}
+
+/// All but `Small` are padded to the size of a full node packet.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+enum HelloKind {
+    Small,
+    LowestPort,
+    HighestPort,
+}
+
+const HELLO_KINDS: [HelloKind; 3] = [HelloKind::Small, HelloKind::LowestPort, HelloKind::HighestPort];
+
+/// The hellos that have arrived from one agent.
+#[derive(Clone, Copy, Default)]
+struct Hellos {
+    /// Indexed by [`HelloKind`].
+    arrived: [bool; HELLO_KINDS.len()],
+    translated_source: Option<SocketAddr>,
+}
+
+impl Hellos {
+    fn error(&self, [lowest, highest]: ProbeAddresses) -> Option<PathError> {
+        if let Some(source) = self.translated_source {
+            return Some(PathError::Nat { source });
+        }
+        match self.arrived {
+            [_, true, true] => None,
+            [true, false, false] => Some(PathError::SmallMtu),
+            [_, false, _] => Some(PathError::Blocked { port: lowest.port() }),
+            [_, true, false] => Some(PathError::Blocked { port: highest.port() }),
+        }
+    }
 }
 
 /// Handle to an agent's probe thread, which stops when this is dropped.
@@ -76,22 +97,15 @@ struct ProbeState {
     clock: AgentClock,
     /// Send-only, so that a stateful firewall never mistakes a probe for a reply.
     sender: UdpSocket,
-    /// The listener that the probe thread blocks on.
-    lowest: Arc<UdpSocket>,
+    source_port: u16,
     /// The second listener, closed after the hello exchange.
     highest: Option<UdpSocket>,
-    /// For each agent, whether its hello has reached each listener.
-    heard: Vec<[bool; 2]>,
+    /// Indexed by agent.
+    hellos: Vec<Hellos>,
     reference: OffsetEstimator,
     ticks: u64,
-    /// Round-robin cursor over the agents.
-    last_receiver: usize,
-    /// The current measurement. `sent` counts its loss probes by destination.
-    round: u64,
-    sent: Vec<u64>,
-    /// The oldest round still being counted. `received` counts its probes and the next round's, by sender.
-    received_round: u64,
-    received: [Vec<u64>; 2],
+    /// Round-robin cursor over all pairs of a hello kind and an agent.
+    hello_cursor: usize,
 }
 
 /// Returns the addresses on which this agent receives probes.
@@ -107,24 +121,17 @@ impl ProbeThread {
 
         let SpareSockets { lowest, highest, inner } = sockets;
         lowest.set_nonblocking(false)?;
-        let lowest = Arc::new(lowest);
-        let mut heard = vec![[false; 2]; agents];
-        heard[plan.own_index] = [true; 2];
 
         let state = Arc::new(Mutex::new(ProbeState {
-            last_receiver: plan.own_index,
+            hello_cursor: plan.own_index,
             plan,
             clock,
+            source_port: inner.local_addr()?.port(),
             sender: inner,
-            lowest: lowest.clone(),
             highest: Some(highest),
-            heard,
+            hellos: vec![Hellos::default(); agents],
             reference: OffsetEstimator::default(),
             ticks: 0,
-            round: 0,
-            sent: vec![0; agents],
-            received_round: 0,
-            received: [vec![0; agents], vec![0; agents]],
         }));
 
         let shared = Arc::downgrade(&state);
@@ -134,22 +141,19 @@ impl ProbeThread {
 
     /// Whether all hellos have arrived and the clock offset is known.
     pub(super) fn is_ready(&self) -> bool {
-        let state = lock(&self.0);
-        !state.needs_first_samples() && state.heard.iter().all(|ports| *ports == [true; 2])
+        self.unreachable_agents().is_empty() && !lock(&self.0).needs_first_samples()
     }
 
-    /// Returns the agents whose hellos are missing, each with a local port that it failed to reach.
-    pub(super) fn unreachable_agents(&self) -> Vec<(usize, u16)> {
+    /// Returns the agents whose hellos have not all arrived intact.
+    pub(super) fn unreachable_agents(&self) -> Vec<(usize, PathError)> {
         let state = lock(&self.0);
         let own = state.plan.listeners[state.plan.own_index];
-        let missing_port =
-            |heard: &[bool; 2]| heard.iter().position(|heard| !heard).map(|index| own[index].port());
-        state
-            .heard
-            .iter()
-            .enumerate()
-            .filter_map(|(agent, heard)| Some((agent, missing_port(heard)?)))
-            .collect()
+        let others = state.hellos.iter().enumerate().filter(|(agent, _)| *agent != state.plan.own_index);
+        others.filter_map(|(agent, hellos)| Some((agent, hellos.error(own)?))).collect()
+    }
+
+    pub(super) fn first_nodes(&self) -> Vec<NodeId> {
+        lock(&self.0).plan.first_nodes.clone()
     }
 
     /// Returns the reference clock minus this agent's, with an error bound that holds until the next report,
@@ -162,30 +166,8 @@ impl ProbeThread {
         state.reference.estimate(state.clock.now_ns() + REPORT_INTERVAL_NS)
     }
 
-    /// Ends the hello exchange and starts measuring loss.
-    pub(super) fn start_measuring_loss(&self) {
+    pub(super) fn stop_hellos(&self) {
         lock(&self.0).highest = None;
-    }
-
-    /// Starts the next round and returns how many probes this one sent to each agent.
-    pub(super) fn end_round(&self) -> Vec<u64> {
-        let mut state = lock(&self.0);
-        state.round += 1;
-        let zeros = vec![0; state.sent.len()];
-        std::mem::replace(&mut state.sent, zeros)
-    }
-
-    /// Returns the finished round's probe count from each agent. Later arrivals count as lost.
-    pub(super) fn take_received(&self) -> Vec<u64> {
-        let mut state = lock(&self.0);
-        // Drain the socket first, so that a lagging probe thread doesn't look like loss.
-        let lowest = state.lowest.as_raw_fd();
-        state.receive_waiting(lowest);
-
-        state.received_round += 1;
-        state.received.swap(0, 1);
-        let zeros = vec![0; state.sent.len()];
-        std::mem::replace(&mut state.received[1], zeros)
     }
 }
 
@@ -198,10 +180,10 @@ fn serve(listener: &UdpSocket, state: &Weak<Mutex<ProbeState>>) {
         if left.is_zero() {
             lock(&state).tick();
             next_tick = Instant::now() + TICK;
-        } else if let Ok(length) =
-            listener.set_read_timeout(Some(left)).and_then(|()| listener.recv(&mut buffer))
+        } else if let Ok((length, source)) =
+            listener.set_read_timeout(Some(left)).and_then(|()| listener.recv_from(&mut buffer))
         {
-            lock(&state).receive(&buffer[..length]);
+            lock(&state).receive(source, &buffer[..length]);
         }
     }
 }
@@ -220,49 +202,41 @@ impl ProbeState {
 
         if self.highest.is_some() {
             self.send_hellos();
-        } else {
-            let receiver = self.next_receiver();
-            self.sent[receiver] += 1;
-            self.send(self.plan.listeners[receiver][0], Body::LossProbe { round: self.round });
+            self.receive_on_highest_port();
         }
     }
 
+    /// Each burst begins with a different agent, so that a shallow queue can't always drop the same hello.
     fn send_hellos(&mut self) {
-        for _ in 0..HELLOS_PER_TICK.min(self.sent.len() - 1) {
-            let receiver = self.next_receiver();
-            for (index, address) in self.plan.listeners[receiver].into_iter().enumerate() {
-                self.send(address, Body::Hello(index));
+        let agents = self.hellos.len();
+        for _ in 0..HELLOS_PER_TICK.min(agents - 1) {
+            self.hello_cursor += 1;
+            let receiver = self.hello_cursor % agents;
+            let kind = HELLO_KINDS[self.hello_cursor / agents % HELLO_KINDS.len()];
+
+            if receiver != self.plan.own_index {
+                let [lowest, highest] = self.plan.listeners[receiver];
+                let address = if kind == HelloKind::HighestPort { highest } else { lowest };
+                self.send(address, Body::Hello { kind, source_port: self.source_port });
             }
         }
-
-        if let Some(highest) = self.highest.as_ref().map(AsRawFd::as_raw_fd) {
-            self.receive_waiting(highest);
-        }
     }
 
-    fn receive_waiting(&mut self, listener: RawFd) {
+    fn receive_on_highest_port(&mut self) {
         let mut buffer = [0; MAX_PACKET_BYTES as usize];
         for _ in 0..BUFFERED_PACKETS_MAX {
-            let Ok(length) = recv(listener, &mut buffer, MsgFlags::MSG_DONTWAIT) else { return };
-            self.receive(&buffer[..length]);
-        }
-    }
-
-    fn next_receiver(&mut self) -> usize {
-        loop {
-            self.last_receiver = (self.last_receiver + 1) % self.sent.len();
-            if self.last_receiver != self.plan.own_index {
-                return self.last_receiver;
-            }
+            let Some(listener) = &self.highest else { return };
+            let Ok((length, source)) = listener.recv_from(&mut buffer) else { return };
+            self.receive(source, &buffer[..length]);
         }
     }
 
     fn send(&self, address: SocketAddr, body: Body) {
-        let is_hello = matches!(body, Body::Hello(_));
+        let is_padded = matches!(body, Body::Hello { kind, .. } if kind != HelloKind::Small);
         let packet = Packet { token: self.plan.token, sender: self.plan.own_index, body };
         let mut bytes =
             postcard::to_extend(&packet, PREFIX.to_vec()).expect("probe packets always serialize");
-        if is_hello {
+        if is_padded {
             bytes.resize(MAX_PACKET_BYTES as usize, 0);
         }
 
@@ -270,23 +244,20 @@ impl ProbeState {
         let _ = self.sender.send_to(&bytes, address);
     }
 
-    fn receive(&mut self, bytes: &[u8]) {
+    fn receive(&mut self, source: SocketAddr, bytes: &[u8]) {
         let packet = bytes.strip_prefix(&PREFIX).and_then(|bytes| postcard::from_bytes::<Packet>(bytes).ok());
         let Some(Packet { token, sender, body }) = packet else { return };
-        if token != self.plan.token || sender >= self.sent.len() {
+        if token != self.plan.token || sender >= self.hellos.len() {
             return;
         }
 
         let now_ns = self.clock.now_ns();
         match body {
-            Body::Hello(index) => {
-                if let Some(heard) = self.heard[sender].get_mut(index) {
-                    *heard = true;
-                }
-            }
-            Body::LossProbe { round } => {
-                if let Some(age @ 0..=1) = round.checked_sub(self.received_round) {
-                    self.received[age as usize][sender] += 1;
+            Body::Hello { kind, source_port } => {
+                let hellos = &mut self.hellos[sender];
+                hellos.arrived[kind as usize] = true;
+                if source.ip() != self.plan.listeners[sender][0].ip() || source.port() != source_port {
+                    hellos.translated_source = Some(source);
                 }
             }
             Body::ClockRequest { sent_ns } => {

@@ -14,12 +14,10 @@ use rumormill_metrics::{Histogram, MachineUsage};
 use rumormill_protocol::{NodeId, Time, WarmBoot};
 use tracing::{debug, trace};
 
-use super::{AgentClock, REPORT_INTERVAL_NS, probes::ProbeThread};
+use super::{AgentClock, REPORT_INTERVAL_NS, packet_round::PacketRound, probes::ProbeThread};
 use crate::{
     clock::OffsetEstimate,
-    encoding::{
-        EVENTS_MAX, EncodedActions, EncodedEvents, EncodedInspections, EncodedSnapshot, SnapshotWriter,
-    },
+    encoding::{EncodedActions, EncodedInspections, EncodedSnapshot, SnapshotWriter, encode_report},
     message::{Query, QueryId, QueryResponse, Reply, UsageJson},
 };
 
@@ -39,6 +37,7 @@ pub(super) struct RunningAgent {
     cluster: Box<dyn Cluster>,
     nodes: Range<u32>,
     warm: Arc<WarmBoot>,
+    uses_batches: bool,
     clock: AgentClock,
     /// The cluster's time zero on the agent's clock.
     origin: Duration,
@@ -54,6 +53,7 @@ pub(super) struct RunningAgent {
     /// How late writes, joins and leaves have run in the measured phase, in microseconds.
     commands_late: Histogram,
     faults_late_us_max: u64,
+    packet_round: PacketRound,
     snapshot: SnapshotWriter,
     usage_meter: Option<UsageMeter>,
     usage: MachineUsage,
@@ -73,6 +73,7 @@ impl RunningAgent {
         cluster: Box<dyn Cluster>,
         nodes: Range<u32>,
         warm: Arc<WarmBoot>,
+        uses_batches: bool,
         clock: AgentClock,
         probes: Option<ProbeThread>,
         replies: Sender<Reply>,
@@ -82,6 +83,7 @@ impl RunningAgent {
             cluster,
             nodes,
             warm,
+            uses_batches,
             clock,
             reference: probes.as_ref().and_then(ProbeThread::reference),
             probes,
@@ -91,6 +93,7 @@ impl RunningAgent {
             next_report_ns: 0,
             commands_late: Histogram::default(),
             faults_late_us_max: 0,
+            packet_round: PacketRound::default(),
             snapshot: SnapshotWriter::default(),
             usage_meter: None,
             usage: MachineUsage::default(),
@@ -216,11 +219,11 @@ impl RunningAgent {
             Query::EndRound => QueryResponse::EndRound {
                 commands_late_us: std::mem::take(&mut self.commands_late).entries(),
                 faults_late_us_max: std::mem::take(&mut self.faults_late_us_max),
-                probes_sent: self.probes.as_ref().map(ProbeThread::end_round).unwrap_or_default(),
+                packets_sent: self.packet_round.end_sending(self.cluster.packet_counts()?),
             },
-            Query::ProbesReceived => QueryResponse::ProbesReceived(
-                self.probes.as_ref().map(ProbeThread::take_received).unwrap_or_default(),
-            ),
+            Query::PacketsReceived => {
+                QueryResponse::PacketsReceived(self.packet_round.end_receiving(self.cluster.packet_counts()?))
+            }
         })
     }
 
@@ -246,19 +249,11 @@ impl RunningAgent {
 
         let reference =
             std::mem::replace(&mut self.reference, self.probes.as_ref().and_then(ProbeThread::reference));
-        loop {
-            let rest = events.split_off(events.len().min(EVENTS_MAX));
-            let encoding = postcard::to_stdvec(&EncodedEvents::from_events(events))?;
-            self.send(Reply::Report {
-                events: encoding,
-                until_ns: rest.is_empty().then_some(until_ns),
-                reference,
-            });
-            if rest.is_empty() {
-                return Ok(());
-            }
-            events = rest;
+        let parts = encode_report(&events, self.uses_batches)?;
+        for (remaining, events) in (0..parts.len()).rev().zip(parts) {
+            self.send(Reply::Report { events, until_ns: (remaining == 0).then_some(until_ns), reference });
         }
+        Ok(())
     }
 
     fn send(&self, reply: Reply) {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use rumormill_harness::{contacts, environment, raise_descriptor_limit, warm_boot};
+use rumormill_harness::{DeliveryBatch, contacts, environment, raise_descriptor_limit, warm_boot};
 use rumormill_local::{BoundSockets, SpareSockets};
 use rumormill_metrics::{Environment, HostEnvironment};
 use rumormill_net::tls::real::{Authority, ClusterKey};
@@ -190,14 +190,23 @@ impl<'a> AgentServer<'a> {
         let authority = Authority::from_key(authority)?;
         let warm = Arc::new(warm_boot(scenario, &contacts(address_book.iter().copied())));
 
-        let cluster = self.hosting.launch(LaunchParams { address_book, authority })?;
+        let first_nodes = self.probes.as_ref().map(ProbeThread::first_nodes);
+        let cluster = self.hosting.launch(LaunchParams { address_book, authority, first_nodes })?;
         info!(nodes = setup.nodes, "started the nodes");
         self.reply(Reply::Launched(cluster.capabilities()));
 
+        let uses_batches = DeliveryBatch::is_allowed(scenario);
         let nodes = setup.first..setup.first.saturating_add(setup.nodes);
-        let probes = self.probes.take().inspect(ProbeThread::start_measuring_loss);
-        self.running =
-            Some(RunningAgent::new(cluster, nodes, warm, self.clock, probes, self.replies.clone()));
+        let probes = self.probes.take().inspect(ProbeThread::stop_hellos);
+        self.running = Some(RunningAgent::new(
+            cluster,
+            nodes,
+            warm,
+            uses_batches,
+            self.clock,
+            probes,
+            self.replies.clone(),
+        ));
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, CounterSnapshot, TimedEvent};
+use rumormill_harness::{Action, CounterSnapshot};
 use rumormill_metrics::{AgentResult, Histogram, MachineUsage};
 use rumormill_protocol::{NodeId, Time};
 
@@ -15,14 +15,12 @@ use super::{
     connection::{Connection, ConnectionError},
 };
 use crate::{
+    EventQueue,
     clock::OffsetEstimate,
-    encoding::{ActionBatch, EncodedEvents, SnapshotReader},
+    encoding::{ActionBatch, SnapshotReader},
     location::ProcessLocation,
     message::{AgentRequest, Query, QueryId, QueryResponse, Reply},
 };
-
-/// Limit on one agent's events queued for the recorder. Normally there are about 200 ms worth.
-const UNDRAINED_EVENTS_MAX: usize = 1 << 22;
 
 /// Base size limit for a response to a scheduled query. Hundreds of them can be queued at once.
 const SCHEDULED_RESPONSE_BYTES: usize = 256 << 10;
@@ -43,7 +41,7 @@ pub(super) struct AgentHandle {
     awaited: BTreeMap<QueryId, usize>,
     pub(super) responses: BTreeMap<QueryId, PendingResponse>,
     /// Events not yet drained by the recorder.
-    pub(super) events: Vec<TimedEvent>,
+    pub(super) events: EventQueue,
     /// All events until this time have arrived.
     pub(super) reported_until: Time,
     /// When the current wait for reports began.
@@ -88,12 +86,12 @@ impl AgentHandle {
             },
             current_snapshot: SnapshotReader::new(nodes.len()).last,
             snapshot: SnapshotReader::new(nodes.len()),
+            events: EventQueue::new(nodes.clone()),
             nodes,
             actions: ActionBatch::default(),
             schedule_offset_ns: None,
             awaited: BTreeMap::new(),
             responses: BTreeMap::new(),
-            events: Vec::new(),
             reported_until: Time::ZERO,
             waits_since: None,
             recent_usage: MachineUsage::default(),
@@ -175,14 +173,7 @@ impl AgentHandle {
 
     /// Returns `None` if the report is not valid.
     fn take_report(&mut self, encoding: &[u8], until_ns: Option<u64>) -> Option<()> {
-        for event in postcard::from_bytes::<EncodedEvents>(encoding).ok()?.read()? {
-            if !self.nodes.contains(&event.node.index()) || self.events.len() >= UNDRAINED_EVENTS_MAX {
-                return None;
-            }
-            // Clamp, so that a new clock estimate can't move an event before those already recorded.
-            self.events.push(TimedEvent { at: self.run_time(event.at).max(self.reported_until), ..event });
-        }
-
+        self.events.push(encoding, self.offset_ns, self.reported_until)?;
         if let Some(until_ns) = until_ns {
             self.reported_until = self.reported_until.max(self.run_time(Time(until_ns)));
         }

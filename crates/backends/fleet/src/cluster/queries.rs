@@ -8,7 +8,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Cluster, ClusterError, CounterSnapshot, MeasurementSchedule, OUTAGE_MAX, ProgressSample, RemoteCluster,
+    Cluster, ClusterError, CounterSnapshot, DeliveryBatch, MeasurementSchedule, OUTAGE_MAX, ProgressSample,
+    RemoteCluster,
 };
 use rumormill_protocol::Time;
 
@@ -150,6 +151,10 @@ impl RemoteCluster for FleetCluster {
             self.slept += begun.elapsed();
         }
         is_complete
+    }
+
+    fn drain_batches(&mut self) -> Vec<DeliveryBatch> {
+        self.agents.iter_mut().flat_map(|link| link.events.drain_batches(self.now)).collect()
     }
 
     fn sampled_at(&self) -> Time {

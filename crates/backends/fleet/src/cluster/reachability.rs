@@ -2,10 +2,12 @@
 
 use rumormill_harness::ClusterError;
 use rumormill_local::PortRange;
+use rumormill_net::MAX_PACKET_BYTES;
+use rumormill_protocol::NodeId;
 
 use super::{FleetCluster, launch::invalid_reply};
 use crate::{
-    message::{AgentRequest, ProbeAddresses, ProbePlan, Reply},
+    message::{AgentRequest, PathError, ProbeAddresses, ProbePlan, Reply},
     random_number,
 };
 
@@ -21,7 +23,8 @@ impl FleetCluster {
     ) -> Result<(), ClusterError> {
         let token = random_number();
         let replies = self.request(|own_index, _| {
-            AgentRequest::Probe(ProbePlan { token, own_index, listeners: listeners.to_vec() })
+            let first_nodes = self.agents.iter().map(|link| NodeId(link.nodes.start as u32)).collect();
+            AgentRequest::Probe(ProbePlan { token, own_index, listeners: listeners.to_vec(), first_nodes })
         })?;
 
         let agents = self.agents.len();
@@ -39,32 +42,49 @@ impl FleetCluster {
 
             link.reference = reference;
             if reference.is_none() && unreachable_agents.is_empty() {
-                without_clock = Some((receiver, 0, listeners[0][0].port()));
+                without_clock = Some((receiver, 0, PathError::Blocked { port: listeners[0][0].port() }));
             }
-            blocked.extend(unreachable_agents.into_iter().map(|(sender, port)| (sender, receiver, port)));
+            blocked.extend(unreachable_agents.into_iter().map(|(sender, error)| (sender, receiver, error)));
         }
 
         if blocked.is_empty() {
             blocked.extend(without_clock);
         }
-        let Some(&(sender, receiver, port)) = blocked.iter().min() else { return Ok(()) };
+        let Some(&(sender, receiver, error)) = blocked.iter().min() else { return Ok(()) };
 
         let from = &self.agents[sender].result;
         let to = &self.agents[receiver].result;
-        let range = ports.unwrap_or(SUGGESTED_PORTS);
-        let option = if ports.is_some() { String::new() } else { format!(", and pass `--ports {range}`") };
+        let how = match error {
+            PathError::Blocked { port } => format!("on UDP port {port}"),
+            PathError::SmallMtu => {
+                format!("with {MAX_PACKET_BYTES} B UDP payloads, although small ones arrive")
+            }
+            PathError::Nat { source } => format!("without NAT, which changes the source address to {source}"),
+        };
         Err(ClusterError::Fleet(format!(
-            "{} cannot reach {} on UDP port {port} (from {} to {}); {} of {} paths between hosts \
-             are blocked\n\
-             hint: allow UDP ports {range} between the hosts in every firewall{option} (see \
-             docs/guide/hosts.md)\n\
+            "{} cannot reach {} {how} (from {} to {}); {} of {} paths between hosts are blocked\n\
+             hint: {} (see docs/guide/hosts.md)\n\
              hint: if the hosts have several networks, select one with `--interface`",
             from.name,
             to.name,
             from.address,
             to.address,
             blocked.len(),
-            agents * (agents - 1)
+            agents * (agents - 1),
+            hint(error, ports)
         )))
+    }
+}
+
+fn hint(error: PathError, ports: Option<PortRange>) -> String {
+    match error {
+        PathError::Blocked { .. } => {
+            let range = ports.unwrap_or(SUGGESTED_PORTS);
+            let option =
+                if ports.is_some() { String::new() } else { format!(", and pass `--ports {range}`") };
+            format!("allow UDP ports {range} between the hosts in every firewall{option}")
+        }
+        PathError::SmallMtu => "raise the path MTU to 1280 B, and remove any filter on packet size".into(),
+        PathError::Nat { .. } => "connect the hosts directly or through a VPN".into(),
     }
 }

@@ -1,4 +1,4 @@
-//! Encoding of event reports.
+//! Encoding of individual events.
 
 use std::collections::BTreeMap;
 

@@ -1,3 +1,4 @@
 //! Integration tests, combined into one binary to save link time.
 
 mod control;
+mod reports;

@@ -1,14 +1,14 @@
 //! Parses per-socket drop counts from `/proc/net/udp` and `/proc/net/udp6`.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 
-/// Sums the drops of the sockets bound to `ours`.
-pub(super) fn drops(udp: &str, udp6: &str, ours: &BTreeSet<SocketAddr>) -> u64 {
+/// Returns the nonzero drop counts of the sockets bound to `ours`.
+pub(super) fn drops(udp: &str, udp6: &str, ours: &BTreeSet<SocketAddr>) -> BTreeMap<SocketAddr, u64> {
     let lines = udp.lines().skip(1).chain(udp6.lines().skip(1));
-    lines.filter_map(parse_line).filter(|(local, _)| ours.contains(local)).map(|(_, drops)| drops).sum()
+    lines.filter_map(parse_line).filter(|(local, drops)| *drops > 0 && ours.contains(local)).collect()
 }
 
 /// The local address of a socket, and its drops.

@@ -272,6 +272,29 @@ fn an_unknown_address_is_ignored_even_with_a_certificate() {
     assert_eq!((counters.packets, counters.packets_received), (0, 0));
 }
 
+#[test]
+fn packets_count_as_received_even_if_a_fault_discards_them() {
+    let (mut cluster, peers) = started(&InputLog::default());
+    let address = cluster.addresses()[0];
+    let socket =
+        |cluster: &mut LocalCluster| cluster.packet_counts().expect("the cluster runs").sockets.remove(0);
+
+    cluster.act(NodeId(0), Action::Pause).expect("the cluster runs");
+    assert!(!socket(&mut cluster).has_unread);
+    for peer in &peers {
+        peer.send_to(b"packet", address).expect("loopback works");
+    }
+    run_until(&mut cluster, |cluster| socket(cluster).has_unread);
+
+    cluster.act(NodeId(0), Action::Restart { address_changes: 0 }).expect("the cluster runs");
+    run_until(&mut cluster, |cluster| socket(cluster).received == [0, 3, 4]);
+
+    cluster.act(NodeId(0), Action::Crash).expect("the cluster runs");
+    snapshot(&mut cluster);
+    peers[0].send_to(b"packet", address).expect("loopback works");
+    run_until(&mut cluster, |cluster| socket(cluster).received == [0, 4, 4]);
+}
+
 /// Launches node 0 of a cluster in which nodes 1 to 7 are plain sockets.
 fn node_with_raw_peers(inputs: &InputLog) -> (LocalCluster, [UdpSocket; 7]) {
     let others = [(); 7].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a free port"));
@@ -283,6 +306,7 @@ fn node_with_raw_peers(inputs: &InputLog) -> (LocalCluster, [UdpSocket; 7]) {
         sockets,
         authority: Authority::new().expect("TLS setup should succeed"),
         address_book,
+        first_nodes: Some(vec![NodeId(0), NodeId(1), NodeId(4)]),
     };
 
     (

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, net::SocketAddr, time::Duration};
 
 use rumormill_harness::{
-    Action, BootedCluster, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection,
+    Action, BootedCluster, Capabilities, Cluster, ClusterError, CounterSnapshot, DeliveryBatch, Inspection,
     MeasurementSchedule, NoProgress, RemoteCluster, TimedEvent,
 };
 use rumormill_metrics::VariantResult;
@@ -42,6 +42,10 @@ impl RemoteCluster for FakeRemote {
 
     fn schedule_queries(&mut self, measurement_schedule: &MeasurementSchedule) {
         self.stall_at = measurement_schedule.measured.start + STALL_AT;
+    }
+
+    fn drain_batches(&mut self) -> Vec<DeliveryBatch> {
+        Vec::new()
     }
 
     fn await_connections(&mut self) {}

@@ -157,9 +157,9 @@ impl CatchUpCollector {
         }
     }
 
-    /// Records that `node` has the writer's writes up to and including `dot`.
+    /// Records that these nodes have the writer's writes up to and including `dot`.
     #[inline]
-    pub(crate) fn record_version(&mut self, at: Time, node: NodeId, dot: Dot, truth: &GroundTruth) {
+    pub(crate) fn record_version(&mut self, dot: Dot, arrivals: &[(NodeId, Time)], truth: &GroundTruth) {
         let writer = dot.writer;
         if !self.is_enabled || writer.index() >= truth.generations.nodes() {
             return;
@@ -175,7 +175,8 @@ impl CatchUpCollector {
             self.expired.remove(writer);
         }
 
-        for holder in is_new_write.then_some(writer).into_iter().chain([node]) {
+        let origin = if is_new_write { arrivals.first().map(|&(_, at)| (writer, at)) } else { None };
+        for &(holder, at) in origin.iter().chain(arrivals) {
             let Some(previous) = versions.advance(holder, version) else { continue };
             for episode in self.open.iter_mut().filter(|episode| episode.behind.contains(holder)) {
                 if (previous + 1..=version).contains(&episode.targets[writer.index()]) {

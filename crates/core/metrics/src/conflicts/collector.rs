@@ -60,7 +60,11 @@ impl Collector for ConflictsCollector {
                     self.record_write(at, dot, request.key.clone(), truth.writes.counts(request.at));
                 }
             }
-            Observation::Applied { node, dot } => self.record_applied(node, dot),
+            Observation::Applied { dot, arrivals } => {
+                for &(node, _) in arrivals {
+                    self.record_applied(node, dot);
+                }
+            }
             Observation::Reported { event: Event::Conflict(first, second), .. }
                 if !truth.writes.is_from_earlier_run(first) && !truth.writes.is_from_earlier_run(second) =>
             {

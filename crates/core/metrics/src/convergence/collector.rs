@@ -161,9 +161,11 @@ impl ConvergenceTotals {
         if is_missing {
             self.undelivered_writes += 1;
         }
-        let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_still_up());
-        let due = new.filter(|(receiver, _)| receiver.up.start <= reach.scheduled_at);
-        self.missed_by_new_nodes += due.filter(|(_, received_at)| received_at.is_none()).count() as u64;
+        if truth.generations.transient_nodes().next().is_some() {
+            let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_still_up());
+            let due = new.filter(|(receiver, _)| receiver.up.start <= reach.scheduled_at);
+            self.missed_by_new_nodes += due.filter(|(_, received_at)| received_at.is_none()).count() as u64;
+        }
 
         self.spread.add(reach, now);
         self.add_anomaly(reach, truth.measured.start);
@@ -182,15 +184,12 @@ impl ConvergenceTotals {
         };
 
         let dot = reach.dot;
-        let mut undelivered = reach.awaited().filter(|pair| pair.received_at.is_none());
-        if let Some(first) = undelivered.next() {
-            self.missing
-                .push((dot, anomaly(AnomalyKind::MissingWrite, first.node, 1 + undelivered.count() as u64)));
+        let missing_nodes = &reach.deliveries().missing_nodes;
+        if let Some(&first) = missing_nodes.first() {
+            self.missing.push((dot, anomaly(AnomalyKind::MissingWrite, first, missing_nodes.len() as u64)));
             self.missing.sort_by_key(|(dot, anomaly)| (anomaly.at_us, Reverse(*dot)));
             self.missing.truncate(MISSING_MAX);
-        } else if let Some((at, last)) =
-            reach.awaited().filter_map(|pair| Some((pair.received_at?, pair.node))).max()
-        {
+        } else if let Some((at, last)) = reach.deliveries().last {
             let took = at.since(reach.scheduled_at);
             if self.slowest.as_ref().is_none_or(|slowest| (took, dot) > (slowest.took, slowest.dot)) {
                 self.slowest =
@@ -202,9 +201,9 @@ impl ConvergenceTotals {
 
 impl ClockEffects {
     fn add(&mut self, reach: &WriteCoverage<'_>) {
-        let times = reach.awaited().filter_map(|pair| pair.received_at);
-        self.negative_latencies += times.filter(|&at| at < reach.scheduled_at).count() as u64;
-        if reach.awaited().next().is_some()
+        let times = &reach.deliveries().times;
+        self.negative_latencies += times.iter().filter(|&&at| at < reach.scheduled_at).count() as u64;
+        if !times.is_empty()
             && let Some(last) = reach.completed()
         {
             self.completions.add(reach.number(), reach.scheduled_at..last.max(reach.scheduled_at));

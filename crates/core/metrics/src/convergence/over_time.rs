@@ -37,16 +37,9 @@ impl OverTime {
         Self { start: measured.start, length, windows: vec![Window::default(); WINDOWS] }
     }
 
-    /// Adds a write scheduled for `at`. `times` holds its sorted delivery latencies, and `awaited` is the
-    /// number of expected receivers.
-    pub(super) fn add(
-        &mut self,
-        number: u64,
-        at: Time,
-        times: &[Duration],
-        awaited: usize,
-        hops: Option<u32>,
-    ) {
+    /// Adds a write scheduled for `at`. `awaited` is the number of expected receivers, and `times` holds the
+    /// arrivals, with the one that completes 95% of them in its sorted position.
+    pub(super) fn add(&mut self, number: u64, at: Time, times: &[Time], awaited: usize, hops: Option<u32>) {
         if awaited == 0 {
             return;
         }
@@ -56,7 +49,7 @@ impl OverTime {
         window.writes += 1;
         window.fractions += times.len() as f64 / awaited as f64;
         let reach_95 = times.get((awaited * 95).div_ceil(100) - 1);
-        window.reach_95.add(number, reach_95.copied().unwrap_or(Duration::MAX));
+        window.reach_95.add(number, reach_95.map_or(Duration::MAX, |&arrival| arrival - at));
         if let Some(hops) = hops {
             window.traced_writes += 1;
             window.hops += u64::from(hops);
@@ -111,8 +104,8 @@ mod tests {
         let mut over_time = OverTime::new(&(second(10)..second(60)));
         let time = Duration::from_millis(7);
         // All 4 nodes get the first write, and half of them the write of the 31st second.
-        over_time.add(1, second(10), &[time; 4], 4, Some(3));
-        over_time.add(2, second(40), &[time; 2], 4, None);
+        over_time.add(1, second(10), &[second(10) + time; 4], 4, Some(3));
+        over_time.add(2, second(40), &[second(40) + time; 2], 4, None);
 
         assert_eq!(over_time.reliability(), Some(0.75));
         let [before, outage] = &over_time.report()[..] else { panic!("two windows have writes") };

@@ -7,6 +7,7 @@ use super::{
     TIME_TO_ALL,
     critical_path::{LastDeliveries, Route},
     over_time::OverTime,
+    tally::Tally,
 };
 use crate::{
     CensoredHistogram, Histograms,
@@ -41,7 +42,9 @@ impl CoverageTimes {
 #[derive(Clone, Debug)]
 pub(super) struct WriteSpread {
     expected_deliveries: u64,
+    /// Only has the missing deliveries until the report adds `latencies_us`.
     pairs: CensoredHistogram,
+    latencies_us: Tally,
     coverage: CoverageTimes,
     last: LastDeliveries,
     over_time: OverTime,
@@ -53,6 +56,7 @@ impl WriteSpread {
         Self {
             expected_deliveries: 0,
             pairs: CensoredHistogram::default(),
+            latencies_us: Tally::default(),
             coverage: CoverageTimes::default(),
             last: LastDeliveries::default(),
             over_time: OverTime::new(truth.writes.counted_period()),
@@ -63,30 +67,41 @@ impl WriteSpread {
     /// Adds a measured write. Outstanding deliveries are censored at `now`.
     pub(super) fn add(&mut self, reach: &WriteCoverage<'_>, now: Time) {
         let waited = now - reach.scheduled_at;
-        let mut times = Vec::new();
-        let mut missing = 0;
-        let mut last = None;
-        for pair in reach.awaited() {
-            match pair.received_at {
-                Some(at) => times.push(at - reach.scheduled_at),
-                None => missing += 1,
-            }
-            last = last.max(pair.received_at.map(|at| (at, pair.node)));
-        }
+        let deliveries = reach.deliveries();
+        let missing = deliveries.missing_nodes.len();
+        let awaited = deliveries.times.len() + missing;
+        self.expected_deliveries += awaited as u64;
 
         let by_node =
             reach.awaited().map(|pair| (pair.node, pair.received_at.map(|at| at - reach.scheduled_at)));
         self.by_zone.add_all(reach.dot.writer, by_node, waited);
 
-        times.sort_unstable();
-        let awaited = times.len() + missing;
-        self.expected_deliveries += awaited as u64;
+        let route = deliveries.last.and_then(|(at, node)| Route::trace_back(reach, node, at));
+        if let Some((route, at)) = route.as_ref().zip(reach.completed()) {
+            self.last.add(at - reach.scheduled_at, route);
+        }
 
-        let route = last.and_then(|(at, node)| Route::trace_back(reach, node, at));
-        if let Some((route, time)) = route.as_ref().zip(times.last())
-            && missing == 0
-        {
-            self.last.add(*time, route);
+        for &at in &deliveries.times {
+            self.latencies_us.record(at.nanos().saturating_sub(reach.scheduled_at.nanos()) / 1_000);
+        }
+        for _ in 0..missing {
+            self.pairs.record_censored(waited);
+        }
+
+        // Selecting a few ranks is several times as fast as sorting.
+        let mut times = deliveries.times.clone();
+        let mut start = 0;
+        for (percent, histogram) in self.coverage.by_percent_mut() {
+            let Some(index) = (awaited * percent).div_ceil(100).checked_sub(1) else { continue };
+            if index < times.len() {
+                if index >= start {
+                    times[start..].select_nth_unstable(index - start);
+                }
+                start = index + 1;
+                histogram.record_observed(times[index] - reach.scheduled_at);
+            } else {
+                histogram.record_censored(waited);
+            }
         }
         self.over_time.add(
             reach.number(),
@@ -95,26 +110,11 @@ impl WriteSpread {
             awaited,
             route.map(|route| route.hops),
         );
-
-        for &time in &times {
-            self.pairs.record_observed(time);
-        }
-        for _ in 0..missing {
-            self.pairs.record_censored(waited);
-        }
-
-        for (percent, histogram) in self.coverage.by_percent_mut() {
-            let rank = (awaited * percent).div_ceil(100);
-            match times.get(rank.wrapping_sub(1)) {
-                Some(&time) => histogram.record_observed(time),
-                None if rank > 0 => histogram.record_censored(waited),
-                None => {}
-            }
-        }
     }
 
     /// Builds the result and saves the full distributions in `histograms`.
-    pub(super) fn into_report(self, histograms: &mut Histograms) -> Convergence {
+    pub(super) fn into_report(mut self, histograms: &mut Histograms) -> Convergence {
+        self.latencies_us.add_to(&mut self.pairs.observed);
         let CoverageTimes { reach_50, reach_90, reach_95, reach_99, reach_all } = self.coverage;
         let reliability = self.over_time.reliability();
         let over_time = self.over_time.report();

@@ -100,11 +100,10 @@ impl StalenessCollector {
     fn add(&mut self, reach: &WriteCoverage<'_>, truth: &GroundTruth) -> bool {
         self.has_writes |= reach.counts();
         let mut until = vec![Time::ZERO; truth.generations.nodes()];
-        for (receiver, received_at) in
-            reach.everyone().filter(|(receiver, _)| receiver.must_receive(reach.scheduled_at))
-        {
+        let readers = reach.everyone().filter(|(receiver, _)| receiver.must_receive(reach.scheduled_at));
+        readers.for_each(|(receiver, received_at)| {
             until[receiver.node.index()] = received_at.unwrap_or(Receiver::NEVER).min(receiver.up.end);
-        }
+        });
         let write = StaleWrite { dot: reach.dot, scheduled_at: reach.scheduled_at, until };
 
         let successor =
@@ -131,14 +130,14 @@ impl StalenessCollector {
     /// Adds the staleness due to a write.
     fn count(&mut self, write: &StaleWrite, predecessor: Option<&StaleWrite>) {
         let since = write.scheduled_at.max(self.measured.start);
+        let mut stale_ns = 0_u64;
         for (node, &until) in write.until.iter().enumerate() {
             // While a node is missing the previous write, that write accounts for the staleness.
             let from = predecessor.map_or(since, |predecessor| predecessor.until[node].max(since));
-            let until = until.min(self.measured.end);
-            if from < until {
-                self.stale_time += until - from;
-            }
+            stale_ns =
+                stale_ns.saturating_add(until.min(self.measured.end).nanos().saturating_sub(from.nanos()));
         }
+        self.stale_time += Duration::from_nanos(stale_ns);
     }
 
     /// The receiver's measured uptime in seconds, multiplied by the number of other writers.

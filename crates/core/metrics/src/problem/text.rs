@@ -246,7 +246,7 @@ impl fmt::Display for Problem {
             Self::Lag { p99_us, remedy, .. } => write!(out,
                 "Scheduler lag was {} (p99), so both latency and bandwidth depend on this machine. {}.",
                 duration_us(*p99_us), overload_hint(*remedy)),
-            Self::DelayedTimes { delay_us, lag_p99_us, remedy } => write!(out,
+            Self::DelayedTimes { delay_us, lag_p99_us, remedy, .. } => write!(out,
                 "Scheduler lag was {} (p99) and adds up at every hop, so this machine may account for up to \
                  {}, more than a quarter of each marked latency. {}.",
                 duration_us(*lag_p99_us), duration_us(*delay_us), overload_hint(*remedy)),
@@ -320,7 +320,7 @@ impl fmt::Display for Problem {
                  Check its connection to the coordinator and the load on both, or lower the write rate.",
                 duration_us(*late_us)),
             Self::NetworkLoss { severity, host, packets } => write!(out,
-                "The network lost {} of the UDP packets {} ({} of {} test packets). {}",
+                "The network lost {} of the UDP packets {} ({} of {}). {}",
                 percent(packets.fraction),
                 match host {
                     Some((Direction::Outgoing, host)) => format!("from {host}"),

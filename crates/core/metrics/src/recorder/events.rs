@@ -3,13 +3,47 @@
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 
 use super::Recorder;
-use crate::{
-    INITIAL_WRITE, TimedEvent,
-    collector::Observation,
-    truth::{Arrival, Pair},
-};
+use crate::{Delivery, DeliveryBatch, INITIAL_WRITE, TimedEvent, collector::Observation, truth::Pair};
 
 impl Recorder<'_> {
+    /// Records everything that nodes reported in a period in which no fault, join or leave began or ended.
+    /// Only each node's own events need to be in order.
+    pub fn record_events(&mut self, mut events: Vec<TimedEvent>, mut batches: Vec<DeliveryBatch>) {
+        if !batches.is_empty() {
+            self.unbatch_lagging_nodes(&mut batches, &mut events);
+        }
+
+        // The stable sort preserves each node's event order. Breaking ties by node makes the result
+        // independent of the thread count.
+        events.sort_by_key(|event| (event.at, event.node));
+        for event in events {
+            self.record_event(event);
+        }
+
+        for batch in batches.iter().filter(|batch| !batch.arrivals.is_empty()) {
+            self.applied_writes += batch.arrivals.len() as u64;
+            self.record_arrivals(batch.dot, &batch.arrivals, None, batch.has_earlier);
+        }
+    }
+
+    /// Moves the deliveries to nodes that are down or catching up into `events`. For all other nodes, it
+    /// doesn't matter in which order deliveries are recorded.
+    fn unbatch_lagging_nodes(&self, batches: &mut [DeliveryBatch], events: &mut Vec<TimedEvent>) {
+        let mut lagging = self.nodes_catching_up();
+        for node in self.truth.generations.transient_nodes() {
+            if !self.is_up(node) || self.truth.bootstrap.is_lagging(node) {
+                lagging.insert(node);
+            }
+        }
+
+        if lagging.count() > 0 {
+            for batch in batches {
+                let arrivals = batch.arrivals.extract_if(.., |(node, _)| lagging.contains(*node)).collect();
+                events.extend(DeliveryBatch { arrivals, ..*batch }.events());
+            }
+        }
+    }
+
     /// Records an event. Events of one node must be in order, and events of different nodes roughly in order.
     /// Events of a node that is down do not count.
     pub fn record_event(&mut self, TimedEvent { at, node, event, delivery }: TimedEvent) {
@@ -29,8 +63,13 @@ impl Recorder<'_> {
             Event::Rejected { request_id, rejection } => {
                 self.truth.writes.record_rejection(request_id, rejection);
             }
-            Event::Applied(dot) => self.record_arrival(dot, Arrival { node, at, delivery }, true),
-            Event::Received(dot) => self.record_arrival(dot, Arrival { node, at, delivery }, false),
+            Event::Applied(dot) | Event::Received(dot) if self.truth.disappeared.record_return(node, dot) => {
+            }
+            Event::Applied(dot) => {
+                self.record_arrivals(dot, &[(node, at)], delivery, true);
+                self.advance_bootstrap(node, dot);
+            }
+            Event::Received(dot) => self.record_arrivals(dot, &[(node, at)], delivery, false),
             Event::WriteLost(dot) => self.record_lost_write(at, node, dot),
             Event::Suspected(member) => self.record_suspicion(at, Pair { observer: node, member }),
             Event::DeclaredDead(member) => self.record_declared_dead(at, Pair { observer: node, member }),
@@ -64,39 +103,44 @@ impl Recorder<'_> {
             self.observe(at, Observation::Wrote { node, dot, request: request.as_ref() });
             self.evict_if_due(at);
         }
-        self.record_writes_until(at, node, dot);
+        self.advance_bootstrap(node, dot);
+        self.collectors.catch_up.record_version(dot, &[(node, at)], &self.truth);
     }
 
-    /// Records a delivery. `has_earlier` is set if the node also has all of the writer's earlier writes.
-    fn record_arrival(&mut self, dot: Dot, arrival: Arrival, has_earlier: bool) {
-        let node = arrival.node;
-        if self.truth.disappeared.record_return(node, dot) {
-            return;
-        }
-
-        let progress = self.truth.writes.record_applied(dot, arrival);
-        self.truth.deliveries.record(arrival.at, progress.scheduled_at);
-        self.recent.record_arrival(arrival.at, progress, &self.truth);
-        self.observe(arrival.at, Observation::Applied { node, dot });
+    /// Records a write's deliveries to live nodes, given in chronological order. `has_earlier` is set if the
+    /// nodes also have all of the writer's earlier writes.
+    // Inlining removes the loops for a single event.
+    #[inline(always)]
+    fn record_arrivals(
+        &mut self,
+        dot: Dot,
+        arrivals: &[(NodeId, Time)],
+        delivery: Option<Delivery>,
+        has_earlier: bool,
+    ) {
+        let progress = self.truth.writes.record_applied(dot, arrivals, delivery);
+        let Some(&(_, last_at)) = arrivals.last() else { return };
+        self.truth.deliveries.record(last_at, progress.scheduled_at);
+        self.recent.record_arrivals(arrivals.len(), progress, &self.truth);
+        self.observe(last_at, Observation::Applied { dot, arrivals });
         if !has_earlier {
             self.collectors.catch_up.disable();
             return self.truth.writes.mark_unordered();
         }
 
-        self.truth.keys.record_stored(node, dot);
+        self.truth.keys.record_stored(arrivals.iter().map(|&(node, _)| node), dot);
         if 2 * progress.count >= self.truth.generations.count_up()
             && !self.truth.writes.may_expire(dot.writer, progress.scheduled_at.unwrap_or(Time::ZERO))
         {
             self.truth.bootstrap.mark_spread(dot);
         }
-        self.record_writes_until(arrival.at, node, dot);
+        self.collectors.catch_up.record_version(dot, arrivals, &self.truth);
     }
 
     /// Records that `node` has the writer's writes up to and including `dot`.
-    fn record_writes_until(&mut self, at: Time, node: NodeId, dot: Dot) {
+    fn advance_bootstrap(&mut self, node: NodeId, dot: Dot) {
         let has_initial = dot.counter >= self.truth.writes.last_initial(dot.writer);
         self.truth.bootstrap.record_applied(node, dot, has_initial);
-        self.collectors.catch_up.record_version(at, node, dot, &self.truth);
     }
 
     /// Records that `node` lost a write it once had.

@@ -47,11 +47,9 @@ impl Recorder<'_> {
 
     pub(super) fn evict_finished_writes(&mut self, now: Time) {
         let mut finished = Vec::new();
-        self.truth.writes.for_each_since(Time::ZERO, &self.truth.generations.receivers(), |reach| {
-            if reach.is_finished(now) {
-                self.collectors.observe(now, &Observation::WriteFinished(reach), &self.truth);
-                finished.push(reach.dot);
-            }
+        self.truth.writes.for_each_finished(now, &self.truth.generations.receivers(), |reach| {
+            self.collectors.observe(now, &Observation::WriteFinished(reach), &self.truth);
+            finished.push(reach.dot);
         });
         self.truth.writes.forget(&finished, now);
     }

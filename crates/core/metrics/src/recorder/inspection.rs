@@ -75,7 +75,7 @@ impl Recorder<'_> {
 
     /// Records that `node` had a writer's writes up to `dot` before the warm-up.
     pub fn record_initial_version(&mut self, node: NodeId, dot: Dot) {
-        self.truth.keys.record_stored(node, dot);
+        self.truth.keys.record_stored([node], dot);
     }
 
     /// Builds the query for comparing all live nodes' keys and values.

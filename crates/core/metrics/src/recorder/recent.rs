@@ -1,7 +1,5 @@
 //! Counts the latest writes for the live view and the time series.
 
-use rumormill_protocol::Time;
-
 use crate::{
     Histogram,
     truth::{GroundTruth, WriteProgress},
@@ -34,18 +32,19 @@ impl RecentWrites {
     }
 
     #[inline]
-    pub(super) fn record_arrival(&mut self, at: Time, progress: WriteProgress, truth: &GroundTruth) {
+    pub(super) fn record_arrivals(&mut self, count: usize, progress: WriteProgress, truth: &GroundTruth) {
         let receivers = truth.generations.count_up().saturating_sub(1);
         // Skip arrivals beyond the expected receivers: restarted nodes get old writes again.
-        if progress.count == 0 || progress.count > receivers {
+        let expected = progress.count.min(receivers).saturating_sub(progress.count.saturating_sub(count));
+        if expected == 0 {
             return;
         }
 
-        self.delivered_writes += 1.0 / receivers as f64;
-        if progress.count == receivers
+        self.delivered_writes += expected as f64 / receivers as f64;
+        if progress.count >= receivers
             && let Some(scheduled) = progress.scheduled_at
         {
-            self.convergence.record(at - scheduled);
+            self.convergence.record(progress.last_at - scheduled);
         }
     }
 

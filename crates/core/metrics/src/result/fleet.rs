@@ -22,13 +22,13 @@ pub struct FleetResult {
     /// behind.
     #[serde(default)]
     pub coordinator_busy_fraction: f64,
-    /// Test packet loss across all hosts. Absent if none were sent.
+    /// Real packet loss across all hosts. Absent if it wasn't measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<LostPackets>,
 }
 
 impl FleetResult {
-    /// Sums the test packet loss over `agents`.
+    /// Sums the packet loss over `agents`.
     pub fn total_loss(agents: &[AgentResult]) -> Option<LostPackets> {
         agents.iter().filter_map(|agent| Some(agent.loss?.incoming)).reduce(|mut total, packets| {
             total.add(packets.sent, packets.sent.saturating_sub(packets.lost));
@@ -111,8 +111,8 @@ pub struct AgentResult {
     pub load: MachineUsage,
 }
 
-/// Packet loss between one agent and all others over the whole run. It is measured with test packets, which
-/// bypass the scenario's faults.
+/// Packet loss between one agent and all others over the whole run. The nodes' packets are counted at their
+/// sockets, so this excludes the scenario's faults and modeled loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct NetworkLoss {
@@ -122,7 +122,7 @@ pub struct NetworkLoss {
     pub outgoing: LostPackets,
 }
 
-/// The test packets of one direction.
+/// The packets of one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct LostPackets {
@@ -135,7 +135,7 @@ pub struct LostPackets {
 }
 
 impl LostPackets {
-    /// Adds the packets between one pair of agents.
+    /// Adds the packets of one path.
     pub fn add(&mut self, sent: u64, received: u64) {
         self.sent = self.sent.saturating_add(sent);
         self.lost = self.lost.saturating_add(sent.saturating_sub(received));

@@ -23,8 +23,8 @@ pub struct Verdict {
     /// Set if the status is `saturated` but only latencies are affected, so bandwidth remains valid.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub latency_only: bool,
-    /// The most that scheduling may have added to end-to-end latency, if that is the only reason. It
-    /// invalidates only latencies between 20 ms and four times this delay.
+    /// The most that scheduling may have added to end-to-end latency, unless the run has worse problems.
+    /// It marks only latencies between 20 ms and four times this delay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine_delay_us: Option<u64>,
 }
@@ -101,7 +101,7 @@ impl Verdict {
         let delay_us = match problem {
             Problem::DelayedTimes { delay_us, .. } => Some(delay_us),
             // `VariantResult::trusts` checks each latency against the clock error separately.
-            Problem::ClockUncertainty { .. } => Some(0),
+            Problem::ClockUncertainty { severity: Severity::Delayed, .. } => Some(0),
             _ => None,
         };
 
@@ -148,9 +148,12 @@ impl Verdict {
     }
 
     fn worsen(&mut self, status: VerdictStatus, latency_only: bool, delay_us: Option<u64>) {
+        // A reason without a delay affects all latencies, so it overrides any delay.
+        let affects_all = !status.is_valid() && delay_us.is_none()
+            || !self.status.is_valid() && self.machine_delay_us.is_none();
+        self.machine_delay_us = if affects_all { None } else { self.machine_delay_us.max(delay_us) };
+
         if !status.is_valid() {
-            let earlier_us = if self.status.is_valid() { Some(0) } else { self.machine_delay_us };
-            self.machine_delay_us = earlier_us.zip(delay_us).map(|(earlier, later)| earlier.max(later));
             self.latency_only = latency_only && self.trusts(MeasurementKind::Bytes);
             self.status = self.status.max(status);
         }

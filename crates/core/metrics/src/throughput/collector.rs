@@ -128,24 +128,17 @@ impl ThroughputTotals {
             return;
         }
 
-        let mut times = Vec::new();
-        let mut awaited = 0;
-        let mut superseded = 0;
-        for pair in reach.awaited() {
-            awaited += 1;
-            let Some(at) = pair.received_at else { continue };
-            times.push(at);
-            self.outstanding.change(-1, at, measured);
-            if pair.is_superseded {
-                superseded += 1;
-            }
-            if !pair.is_superseded && measured.contains(&at) {
-                self.deliveries_in_phase += 1;
-            }
-        }
-        self.outstanding.change(awaited as i64, reach.scheduled_at, measured);
+        let deliveries = reach.deliveries();
+        let times = &deliveries.times;
+        let awaited = times.len() + deliveries.missing_nodes.len();
+        let superseded = deliveries.superseded_times.len() as u64;
+        let last = deliveries.last.map_or(Time::ZERO, |(at, _)| at);
 
-        let last = times.iter().copied().max().unwrap_or_default();
+        self.deliveries_in_phase +=
+            count_within(times, measured) - count_within(&deliveries.superseded_times, measured);
+        self.outstanding.change(awaited as i64, reach.scheduled_at, measured);
+        self.outstanding.complete(times, measured);
+
         if reach.counts() {
             self.writes += 1;
             self.expected_deliveries += awaited as u64;
@@ -154,8 +147,8 @@ impl ThroughputTotals {
             self.last_arrival = self.last_arrival.max(last);
         }
 
-        if times.len() > awaited / 2 {
-            let (_, &mut median, _) = times.select_nth_unstable(awaited / 2);
+        if times.len() > awaited / 2 && self.median_latencies.includes(reach.number()) {
+            let median = *times.clone().select_nth_unstable(awaited / 2).1;
             add_latency(&mut self.median_latencies, reach, median, measured);
         }
         if times.len() == awaited {
@@ -176,6 +169,10 @@ impl ThroughputTotals {
         }
         trends.iter().copied().find(|trend| trend.grows).unwrap_or(trends[0])
     }
+}
+
+fn count_within(times: &[Time], period: &Range<Time>) -> u64 {
+    times.iter().filter(|at| period.contains(at)).count() as u64
 }
 
 /// Samples a write's latency, unless it arrived during the warm-up, when arrival times aren't recorded.

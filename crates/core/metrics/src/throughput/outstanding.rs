@@ -42,9 +42,20 @@ impl Outstanding {
     #[inline]
     pub(super) fn change(&mut self, pairs: i64, at: Time, measured: &Range<Time>) {
         if at < measured.end {
-            let part = at.0.saturating_sub(measured.start.0)
-                / ((measured.end.0 - measured.start.0) / POINTS as u64 + 1);
-            self.0[part as usize] += pairs;
+            self.0[interval(at, measured)] += pairs;
+        }
+    }
+
+    /// Subtracts one delivery at each of these times.
+    pub(super) fn complete(&mut self, times: &[Time], measured: &Range<Time>) {
+        // Most writes spread within one interval, which saves a division per delivery.
+        let (first, last) =
+            times.iter().fold((measured.end, Time::ZERO), |(first, last), &at| (first.min(at), last.max(at)));
+        if last < measured.end && interval(first, measured) == interval(last, measured) {
+            return self.change(-(times.len() as i64), last, measured);
+        }
+        for &at in times {
+            self.change(-1, at, measured);
         }
     }
 
@@ -81,6 +92,11 @@ impl Outstanding {
         let counts = self.counts();
         lowest(&counts[POINTS - QUARTER / 2..]) <= ABSORBED_FRACTION * counts.into_iter().fold(0.0, f64::max)
     }
+}
+
+const fn interval(at: Time, measured: &Range<Time>) -> usize {
+    let interval_ns = (measured.end.0 - measured.start.0) / POINTS as u64 + 1;
+    (at.0.saturating_sub(measured.start.0) / interval_ns) as usize
 }
 
 fn lowest(counts: &[f64]) -> f64 {

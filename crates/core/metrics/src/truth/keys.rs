@@ -115,13 +115,14 @@ impl ExpectedKeys {
         })
     }
 
-    /// Records that `node` has `dot` and all earlier writes of that generation, apart from superseded ones.
+    /// Records that `nodes` have `dot` and all earlier writes of that generation, apart from superseded ones.
     #[inline]
-    pub(crate) fn record_stored(&mut self, node: NodeId, dot: Dot) {
+    pub(crate) fn record_stored(&mut self, nodes: impl IntoIterator<Item = NodeId>, dot: Dot) {
         let Some(writer) = self.writers.get(dot.writer.index()) else { return };
         // A writer that never goes down is itself a survivor, so all its writes must persist.
         let needs_survivor = writer.remaining_stops > 0 || !writer.ended.is_empty();
-        if needs_survivor && self.writers.get(node.index()).is_some_and(|node| node.remaining_stops == 0) {
+        let mut holders = nodes.into_iter().filter_map(|node| self.writers.get(node.index()));
+        if needs_survivor && holders.any(|holder| holder.remaining_stops == 0) {
             let writer = &mut self.writers[dot.writer.index()];
             let ended = writer.ended.iter_mut().find(|generation| dot.counter <= generation.last);
             let generation = ended.unwrap_or(&mut writer.current);

@@ -19,15 +19,18 @@ impl Receiver {
     pub(crate) const NEVER: Time = Time(u64::MAX);
 
     /// Whether a write with this scheduled time must reach this receiver.
+    #[inline]
     pub(crate) fn must_receive(&self, scheduled: Time) -> bool {
         self.caught_up.is_some_and(|since| since <= scheduled) && scheduled < self.up.end
     }
 
     /// Whether the generation began with a join or a restart during the run.
+    #[inline]
     pub(crate) fn is_new(&self) -> bool {
         self.up.start > Time::ZERO
     }
 
+    #[inline]
     pub(crate) fn is_still_up(&self) -> bool {
         self.up.end == Self::NEVER && !self.up.is_empty()
     }
@@ -58,10 +61,12 @@ impl Receivers {
     }
 
     /// The index of the generation in which a node was at this time.
+    #[inline]
     pub(crate) fn index(&self, node: NodeId, at: Time) -> Option<usize> {
-        let later = self.later_generations.get(&node).into_iter().flatten().copied();
-        let mut generations = std::iter::once(node.index()).chain(later);
-        generations.find(|&index| at < self.all[index].up.end)
+        if at < self.all.get(node.index())?.up.end {
+            return Some(node.index());
+        }
+        self.later_generations.get(&node)?.iter().copied().find(|&index| at < self.all[index].up.end)
     }
 
     /// Whether a node is up for the whole run.

@@ -4,16 +4,23 @@ mod arrivals;
 mod forgotten;
 mod reach;
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    time::Duration,
+};
 
 use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_multi_writer};
 
 use super::receivers::Receivers;
-use crate::bits::BitSet;
-pub(crate) use arrivals::Arrival;
-use arrivals::WriteArrivals;
+use crate::{Delivery, bits::BitSet};
+use arrivals::{Arrival, WriteArrivals};
 use forgotten::ForgottenWrites;
 pub(crate) use reach::WriteCoverage;
+
+/// The shortest time for which a write stays open. Events of different nodes come only roughly in order.
+const WAIT_MIN: Duration = Duration::from_secs(1);
 
 /// How long to wait for an unordered write before treating it as undelivered.
 const WAIT_MAX: Duration = Duration::from_secs(300);
@@ -78,6 +85,7 @@ struct OpenWrite {
     replaced_at: Option<Time>,
     /// Number of nodes that applied it.
     count: usize,
+    last_arrival_at: Time,
     /// IDs of the nodes that applied it during the warm-up.
     early_receivers: BitSet,
     /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
@@ -93,6 +101,8 @@ struct OpenWrite {
 pub(crate) struct WriteProgress {
     /// The number of nodes that have applied it. 0 for writes that are not tracked.
     pub(crate) count: usize,
+    /// When the last of them did.
+    pub(crate) last_at: Time,
     /// The scheduled time, if the writer has reported the write.
     pub(crate) scheduled_at: Option<Time>,
 }
@@ -259,7 +269,14 @@ impl Writes {
         self.counted_period.contains(&at)
     }
 
-    pub(crate) fn record_applied(&mut self, dot: Dot, arrival: Arrival) -> WriteProgress {
+    /// Records deliveries, given in chronological order.
+    #[inline(always)]
+    pub(crate) fn record_applied(
+        &mut self,
+        dot: Dot,
+        arrivals: &[(NodeId, Time)],
+        delivery: Option<Delivery>,
+    ) -> WriteProgress {
         if dot.counter <= self.last_initial(dot.writer) {
             return WriteProgress::default();
         }
@@ -274,13 +291,15 @@ impl Writes {
             }
         };
 
-        write.count += 1;
-        if arrival.at < self.counted_period.start {
-            write.early_receivers.insert(arrival.node.index());
-        } else {
-            write.arrivals.push(arrival);
+        let early_count = arrivals.iter().take_while(|&&(_, at)| at < self.counted_period.start).count();
+        for (node, _) in &arrivals[..early_count] {
+            write.early_receivers.insert(node.index());
         }
-        WriteProgress { count: write.count, scheduled_at: write.scheduled_at }
+        write.arrivals.extend(&arrivals[early_count..], delivery, self.initial_versions.len());
+
+        write.count += arrivals.len();
+        write.last_arrival_at = write.last_arrival_at.max(arrivals.last().map_or(Time::ZERO, |&(_, at)| at));
+        WriteProgress { count: write.count, last_at: write.last_arrival_at, scheduled_at: write.scheduled_at }
     }
 
     /// Notes that the protocol can deliver writes out of order.
@@ -380,7 +399,7 @@ impl Writes {
     )]
     pub(crate) fn is_settled(&self, receivers: &Receivers) -> bool {
         self.pending.is_empty()
-            && self.all_since(self.counted_period.start, receivers, |reach| reach.is_settled())
+            && self.all_since(self.counted_period.start, receivers, |_| true, |reach| reach.is_settled())
     }
 
     /// Visits all open writes that count, in the order of [`all_since`](Self::all_since).
@@ -396,14 +415,39 @@ impl Writes {
         receivers: &Receivers,
         mut visit: impl FnMut(&WriteCoverage<'_>),
     ) {
-        self.all_since(start, receivers, |reach| {
-            visit(reach);
+        self.all_since(
+            start,
+            receivers,
+            |_| true,
+            |reach| {
+                visit(reach);
+                true
+            },
+        );
+    }
+
+    /// Visits the writes that can be evicted, in the order of [`all_since`](Self::all_since).
+    pub(crate) fn for_each_finished(
+        &self,
+        now: Time,
+        receivers: &Receivers,
+        mut visit: impl FnMut(&WriteCoverage<'_>),
+    ) {
+        // Evaluating a write reads all its arrivals, so skip the writers that only have recent ones.
+        let old =
+            self.open.iter().filter(|(_, write)| write.scheduled_at.is_some_and(|at| now - at >= WAIT_MIN));
+        let writers: BTreeSet<_> = old.map(|(dot, _)| dot.writer).collect();
+        let is_selected = |writer| writers.contains(&writer);
+        self.all_since(Time::ZERO, receivers, is_selected, |reach| {
+            if reach.is_finished(now) {
+                visit(reach);
+            }
             true
         });
     }
 
-    /// Whether all open writes from `start` to the end of the measured phase pass `check`. Stops at the first
-    /// write that fails.
+    /// Whether the selected writers' open writes from `start` to the end of the measured phase all pass
+    /// `check`. Stops at the first write that fails.
     ///
     /// The order is by writer, and from the last write of each writer to the first. With an ordered log, a
     /// node that applied a write also has all earlier ones. This includes overwritten writes, which the node
@@ -412,15 +456,16 @@ impl Writes {
         &self,
         start: Time,
         receivers: &Receivers,
+        is_selected: impl Fn(NodeId) -> bool,
         mut check: impl FnMut(&WriteCoverage<'_>) -> bool,
     ) -> bool {
         let mut received_at = vec![None; receivers.all().len()];
-        let mut reported = vec![None; receivers.all().len()];
+        let mut reported = vec![false; receivers.all().len()];
         let mut writer = None;
         // The writer's earliest generation in which a visited write reached another node.
         let mut delivered_generation = None;
 
-        let writes = self.open.iter().rev();
+        let writes = self.open.iter().rev().filter(|(dot, _)| is_selected(dot.writer));
         for (&dot, write) in writes.filter(|(_, write)| write.scheduled_at.is_none_or(|at| at >= start)) {
             if writer.replace(dot.writer) != Some(dot.writer) || self.is_unordered {
                 received_at.fill(None);
@@ -432,16 +477,17 @@ impl Writes {
                 delivered_generation = generation.or(delivered_generation);
             }
 
+            reported.fill(false);
             // No node restarts during the warm-up, so node IDs are also receiver indices.
             for index in write.early_receivers.iter() {
                 received_at[index] = Some(Time::ZERO);
-                reported[index] = Some(dot);
+                reported[index] = true;
             }
             // Ignore the writer because a restarted writer can get its own writes back.
             for (node, at) in write.arrivals.times().filter(|(node, _)| *node != dot.writer) {
                 let Some(index) = receivers.index(node, at) else { continue };
                 received_at[index] = Some(received_at[index].map_or(at, |first: Time| first.min(at)));
-                reported[index] = Some(dot);
+                reported[index] = true;
             }
 
             let Some(scheduled) = write.scheduled_at.filter(|&at| at < self.counted_period.end) else {
@@ -461,6 +507,7 @@ impl Writes {
                 received_at: &received_at,
                 reported: &reported,
                 receivers,
+                deliveries: OnceCell::new(),
             };
             if !check(&reach) {
                 return false;

@@ -74,6 +74,7 @@ pub(super) fn validate(
         let delay_us = delay::machine_delay_us(variant, &real_time.stall_effects);
         if machine.lag_p99_us <= LAG_SATURATED_US && delay::distorts_latency(variant, delay_us) {
             verdict.add(Problem::DelayedTimes {
+                severity: if kept_up(variant, real_time) { Severity::Warning } else { Severity::Delayed },
                 delay_us,
                 lag_p99_us: machine.lag_p99_us,
                 remedy: remedy(machine),
@@ -95,10 +96,23 @@ pub(super) fn validate(
 
     // On its own, this much lag is only a warning. But if the run is saturated for another reason, we can no
     // longer claim that its bandwidth is valid.
-    if machine.lag_p99_us > LAG_AFFECTS_BANDWIDTH_US {
+    if machine.lag_p99_us > LAG_AFFECTS_BANDWIDTH_US && !verdict.status.is_valid() {
         verdict.latency_only = false;
         verdict.machine_delay_us = None;
     }
+}
+
+/// Whether the machine carried the whole workload on schedule, without drops or stalls. Scheduling delay is
+/// then part of what a real-time run measures.
+fn kept_up(variant: &VariantResult, real_time: &RealTimeConditions) -> bool {
+    let throughput = variant.throughput.unwrap_or_default();
+    let is_on_schedule = throughput.late_writes == 0 && !throughput.backlog_grows;
+    let drops = throughput.dropped_writes + variant.transport.kernel_drops + variant.transport.send_errors;
+    is_on_schedule && drops == 0 && !real_time.stall_effects.iter().any(is_noticeable)
+}
+
+fn is_noticeable(effect: &StallEffect) -> bool {
+    effect.p99_us as f64 > effect.without_us as f64 * (1.0 + STALLS_WARNING_FRACTION)
 }
 
 fn lag(machine: Machine<'_>) -> Vec<Problem> {
@@ -117,7 +131,7 @@ fn lag(machine: Machine<'_>) -> Vec<Problem> {
 
 fn short_stalls(verdict: &mut Verdict, stalls: &[StallEffect]) {
     for &effect in stalls {
-        if effect.p99_us as f64 > effect.without_us as f64 * (1.0 + STALLS_WARNING_FRACTION) {
+        if is_noticeable(&effect) {
             verdict.add(Problem::ShortStalls(effect));
         }
     }

@@ -123,9 +123,37 @@ fn latency_is_untrusted_if_lag_explains_a_quarter_of_it_and_20_ms() {
             [!is_marked, true, true],
             "{convergence_us}"
         );
-        assert_eq!(outcome(&variant.verdict).starts_with("saturated cpu-overload"), is_marked);
-        // Of the `cpu-overload` problems, only `DelayedTimes` sets this field.
+        assert!(variant.verdict.status.is_valid());
+        assert_eq!(outcome(&variant.verdict).ends_with("scheduling-delay"), is_marked);
         assert_eq!(variant.verdict.machine_delay_us.is_some(), is_marked);
+    }
+}
+
+#[test]
+fn scheduling_delay_saturates_a_run_only_if_the_machine_fell_behind() {
+    let delayed = |change: fn(&mut VariantResult, &mut RealTimeConditions)| {
+        with(|variant, conditions| {
+            variant.scheduler_lag_us.p99 = 8_000;
+            variant.convergence.reach_all_us = Summary { count: 60, p50: 50_000, ..Summary::default() };
+            change(variant, conditions.real_time.get_or_insert_default());
+        })
+    };
+    assert_eq!(outcome(&delayed(|_, _| {})), "valid scheduling-delay");
+    assert!(delayed(|variant, _| variant.scheduler_lag_us.p99 = 60_000).machine_delay_us.is_some());
+    // Swapping affects all latencies, not just the short ones.
+    assert_eq!(delayed(|variant, _| variant.load.swapped_in_pages = Some(1)).machine_delay_us, None);
+
+    for verdict in [
+        delayed(|variant, _| variant.throughput.get_or_insert_default().late_writes = 1),
+        delayed(|variant, _| variant.throughput.get_or_insert_default().dropped_writes = 1),
+        delayed(|variant, _| variant.throughput.get_or_insert_default().backlog_grows = true),
+        delayed(|variant, _| variant.transport.kernel_drops = 1),
+        delayed(|_, real_time| {
+            let awaited = PropagatedEvent::Write;
+            real_time.stall_effects.push(StallEffect { awaited, p99_us: 300_000, without_us: 60_000 });
+        }),
+    ] {
+        assert!(outcome(&verdict).starts_with("saturated cpu-overload"), "{verdict:?}");
     }
 }
 
@@ -640,13 +668,13 @@ fn real_packet_loss_names_the_host_and_invalidates_the_run() {
     }
 
     expect![[r#"
-        The network lost 0.800% of the UDP packets between the hosts (4 of 500 test packets).
+        The network lost 0.800% of the UDP packets between the hosts (4 of 500).
           The metrics include this loss.
           Lower network.real_loss_max to reject such runs.
-        The network lost 0.100% of the UDP packets between the hosts (9 of 9,000 test packets).
+        The network lost 0.100% of the UDP packets between the hosts (9 of 9,000).
           The metrics include this loss.
           Lower network.real_loss_max to reject such runs.
-        The network lost 20.0% of the UDP packets to b (100 of 500 test packets).
+        The network lost 20.0% of the UDP packets to b (100 of 500).
           Check the firewalls and the links, or raise network.real_loss_max to accept this loss.
     "#]]
     .assert_eq(&texts(&verdicts));

@@ -21,7 +21,8 @@ impl MergedHistograms {
     /// Adds the distributions that are valid in this run.
     pub(super) fn add(&mut self, run: &VariantResult, histograms: &Histograms) {
         for distribution in Histograms::rows() {
-            let is_valid = run.trusts(&distribution.at(Statistic::P50).metric());
+            let is_valid =
+                run.verdict.status.is_valid() || run.trusts(&distribution.at(Statistic::P50).metric());
             let histogram = if is_valid { histograms.get(distribution) } else { None };
 
             let summary = distribution.summary(run);
@@ -58,8 +59,9 @@ impl MergedHistograms {
 /// - Tail percentiles come from the merged histogram, or from the worst run if it is incomplete.
 /// - Everything else is the mean, with the standard deviation across runs.
 ///
-/// Except in sums, invalid values count only if no run has a valid one.
-pub(super) fn aggregate(runs: &[&Values], merged: &MergedHistograms) -> Values {
+/// Except in sums, invalid values count only if no run has a valid one. If all runs are valid, their marked
+/// values count too, or the row would silently describe only its fastest runs.
+pub(super) fn aggregate(runs: &[&Values], merged: &MergedHistograms, are_all_valid: bool) -> Values {
     if let [only] = runs {
         return (*only).clone();
     }
@@ -79,16 +81,19 @@ pub(super) fn aggregate(runs: &[&Values], merged: &MergedHistograms) -> Values {
     let mut row = Values::default();
     for metric in &measured {
         let histogram = complete.iter().find(|(distribution, _)| distribution.path() == metric.field);
-        row.set(metric, Some(combine(metric, runs, histogram.map(|(_, histogram)| *histogram))));
+        row.set(
+            metric,
+            Some(combine(metric, runs, histogram.map(|(_, histogram)| *histogram), are_all_valid)),
+        );
     }
     row
 }
 
-fn combine(metric: &Metric, runs: &[&Values], histogram: Option<&Histogram>) -> Value {
+fn combine(metric: &Metric, runs: &[&Values], histogram: Option<&Histogram>, are_all_valid: bool) -> Value {
     let mut values: Vec<Value> = runs.iter().filter_map(|run| run.get(metric)).collect();
     // A run whose replicas weren't compared may hide any amount of divergence.
     let is_partly_checked = metric.group == MetricGroup::Consistency && values.len() < runs.len();
-    if !metric.is_error_count() && values.iter().any(|value| !value.is_invalid) {
+    if !are_all_valid && !metric.is_error_count() && values.iter().any(|value| !value.is_invalid) {
         values.retain(|value| !value.is_invalid);
     }
 

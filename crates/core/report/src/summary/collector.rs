@@ -209,9 +209,9 @@ impl Collector {
         for (row, data) in summary.rows.iter_mut().zip(&self.rows) {
             let runs = data.runs.iter().map(|&index| &self.runs[index]);
             let values: Vec<_> = runs.clone().filter_map(|run| run.values.as_ref()).collect();
-            row.values = aggregate(&values, &data.histograms);
             row.status =
                 data.runs.iter().map(|&index| summary.runs[index].status()).max().unwrap_or_default();
+            row.values = aggregate(&values, &data.histograms, row.status == Status::Ok);
 
             let codes: BTreeSet<_> = runs
                 .clone()

@@ -6,7 +6,7 @@ use rumormill_metrics::{Selector, Threshold};
 use rumormill_protocol::{Unit, units};
 use serde::{Deserialize, Serialize};
 
-use super::{Point, Row, Status, Value, values::to_base_unit};
+use super::{Point, Row, Status, Value, values::to_base_unit, warnings::is_clock_uncertainty};
 
 /// A threshold's outcome across all rows that it applies to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -84,8 +84,12 @@ pub(super) fn evaluate(threshold: &Threshold, rows: &mut [Row]) -> ThresholdResu
     let mut checks = Vec::new();
     for row in rows.iter_mut().filter(|row| row.point.is_selected(&row.variant, threshold.selector())) {
         let value = row.values.get(metric);
-        let passed = value
-            .is_some_and(|value| !value.is_invalid && threshold.accepts(value.number, value.is_lower_bound));
+        // A latency that is only marked for scheduling delay is still what the nodes experienced.
+        let accepts_marks =
+            row.status != Status::Invalid && !row.warnings.iter().any(|code| is_clock_uncertainty(code));
+        let passed = value.is_some_and(|value| {
+            (accepts_marks || !value.is_invalid) && threshold.accepts(value.number, value.is_lower_bound)
+        });
 
         row.status = row.status.max(Status::from_passed(passed));
         checks.push(Check {

@@ -1,6 +1,6 @@
 //! Checks the aggregates, ratios, thresholds and warnings of synthetic runs against hand-computed values.
 
-use rumormill_metrics::{Histograms, Problem, Threshold, VariantResult};
+use rumormill_metrics::{Histograms, Problem, Remedy, Severity, Threshold, VariantResult};
 use rumormill_report::{
     Detail, Layout, Report,
     Status::{self, Fail, Invalid, Pass},
@@ -174,6 +174,26 @@ fn thresholds_apply_to_the_aggregate() {
 
     let summary = evaluate(&[run("delta", 1.0).problem(SATURATED)], "bandwidth < 1kB/s").summary;
     assert_eq!((summary.status, summary.thresholds[0].passed), (Invalid, false));
+}
+
+#[test]
+fn a_latency_with_scheduling_delay_is_marked_but_counts() {
+    let latency = |p50| {
+        run("delta", 1.0).with(|variant| {
+            variant.convergence.writes = 60;
+            variant.convergence.reach_all_us.count = 60;
+            variant.convergence.reach_all_us.p50 = p50;
+        })
+    };
+    let remedy = Remedy::FewerNodes { fitting_nodes: None };
+    let delay =
+        Problem::DelayedTimes { severity: Severity::Warning, delay_us: 70_000, lag_p99_us: 8_000, remedy };
+    let runs = [latency(10_000), latency(90_000).problem(delay)];
+
+    let mean = value(&report(&runs), "convergence");
+    assert_eq!((mean.number, mean.is_invalid), (50_000.0, true));
+    assert_eq!(evaluate(&runs, "convergence < 60ms").summary.status, Pass);
+    assert_eq!(evaluate(&runs, "convergence < 40ms").summary.status, Fail);
 }
 
 #[test]

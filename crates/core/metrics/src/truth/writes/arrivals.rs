@@ -10,7 +10,6 @@ const UNKNOWN_SENDER: NodeId = NodeId(u32::MAX);
 /// The delivery of a write to a node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Arrival {
-    pub(crate) node: NodeId,
     pub(crate) at: Time,
     /// `None` if the backend does not know how it came.
     pub(crate) delivery: Option<Delivery>,
@@ -32,12 +31,20 @@ struct Hop {
 }
 
 impl WriteArrivals {
-    pub(super) fn push(&mut self, Arrival { node, at, delivery }: Arrival) {
+    /// Adds arrivals in a cluster of `nodes` nodes.
+    #[inline]
+    pub(super) fn extend(&mut self, arrivals: &[(NodeId, Time)], delivery: Option<Delivery>, nodes: usize) {
         if let Some(delivery) = delivery.filter(|delivery| delivery.times != TransitTimes::default()) {
             self.transit_times.resize(self.hops.len(), TransitTimes::default());
-            self.transit_times.push(delivery.times);
+            self.transit_times.extend(arrivals.iter().map(|_| delivery.times));
         }
-        self.hops.push(Hop { at, from: delivery.map_or(UNKNOWN_SENDER, |delivery| delivery.from), to: node });
+
+        // Batches arrive so fast that growing step by step would be a large part of their cost.
+        if arrivals.len() > 1 {
+            self.hops.reserve_exact(nodes.saturating_sub(self.hops.len()));
+        }
+        let from = delivery.map_or(UNKNOWN_SENDER, |delivery| delivery.from);
+        self.hops.extend(arrivals.iter().map(|&(to, at)| Hop { at, from, to }));
     }
 
     pub(super) const fn len(&self) -> usize {
@@ -54,6 +61,6 @@ impl WriteArrivals {
         let index = self.hops.iter().position(|hop| hop.to == node && hop.at <= until)?;
         let Hop { at, from, .. } = self.hops[index];
         let times = self.transit_times.get(index).copied().unwrap_or_default();
-        Some(Arrival { node, at, delivery: (from != UNKNOWN_SENDER).then_some(Delivery { from, times }) })
+        Some(Arrival { at, delivery: (from != UNKNOWN_SENDER).then_some(Delivery { from, times }) })
     }
 }

@@ -1,14 +1,11 @@
 //! A view of which nodes one write has reached.
 
-use std::time::Duration;
+use std::cell::OnceCell;
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
-use super::{Arrival, OpenWrite, WAIT_MAX, Writes};
+use super::{Arrival, OpenWrite, WAIT_MAX, WAIT_MIN, Writes};
 use crate::truth::{Receiver, Receivers};
-
-/// The shortest time for which a write stays open. Events of different nodes come only roughly in order.
-const WAIT_MIN: Duration = Duration::from_secs(1);
 
 /// How far a write has spread.
 #[derive(Debug)]
@@ -23,10 +20,22 @@ pub(crate) struct WriteCoverage<'a> {
     pub(super) writes: &'a Writes,
     /// By receiver index, the time at which the receiver got the write.
     pub(super) received_at: &'a [Option<Time>],
-    /// Indexed by receiver. Equals `dot` if the receiver reported this very write, rather than just a later
-    /// one.
-    pub(super) reported: &'a [Option<Dot>],
+    /// By receiver index, whether the receiver reported this very write, rather than just a later one.
+    pub(super) reported: &'a [bool],
     pub(super) receivers: &'a Receivers,
+    pub(super) deliveries: OnceCell<WriteDeliveries>,
+}
+
+/// The outcome of a write's expected deliveries.
+#[derive(Debug)]
+pub(crate) struct WriteDeliveries {
+    /// When the nodes got the write or a later one that replaced it, in no particular order.
+    pub(crate) times: Vec<Time>,
+    /// The subset of `times` for which the write was superseded.
+    pub(crate) superseded_times: Vec<Time>,
+    pub(crate) missing_nodes: Vec<NodeId>,
+    /// The latest of `times`, and its node.
+    pub(crate) last: Option<(Time, NodeId)>,
 }
 
 /// An expected delivery.
@@ -63,27 +72,55 @@ impl WriteCoverage<'_> {
 
     /// The expected deliveries, excluding those to nodes that went down before receiving the write.
     pub(crate) fn awaited(&self) -> impl Iterator<Item = ExpectedDelivery> {
-        self.counted_receivers().filter_map(|(index, receiver)| {
-            let received_at = self.received_at[index];
+        // Copies can stay in registers, which matters in a loop over all deliveries.
+        let Self { scheduled_at, received_at, reported, .. } = *self;
+        let replaced_at = self.write.replaced_at;
+        self.counted_receivers().filter_map(move |(index, receiver)| {
+            let received_at = received_at[index];
             let is_awaited =
-                receiver.must_receive(self.scheduled_at) && (received_at.is_some() || receiver.is_still_up());
+                receiver.must_receive(scheduled_at) && (received_at.is_some() || receiver.is_still_up());
 
             // Some nodes report only the last write of a batch, so a missing report alone doesn't mean that
             // the write was superseded.
-            let was_replaced = self
-                .write
-                .replaced_at
-                .zip(received_at)
-                .is_some_and(|(replaced, received_at)| replaced <= received_at);
-            let is_superseded = was_replaced && self.reported[index] != Some(self.dot);
+            let is_superseded = !reported[index]
+                && replaced_at.zip(received_at).is_some_and(|(replaced, received)| replaced <= received);
             is_awaited.then_some(ExpectedDelivery { node: receiver.node, received_at, is_superseded })
+        })
+    }
+
+    /// Summarizes [`awaited`](Self::awaited) in one pass, which all collectors share.
+    pub(crate) fn deliveries(&self) -> &WriteDeliveries {
+        self.deliveries.get_or_init(|| {
+            let mut times = vec![Time::ZERO; self.received_at.len()];
+            let mut count = 0;
+            let mut superseded_times = Vec::new();
+            let mut missing_nodes = Vec::new();
+            let mut last = (Time::ZERO, NodeId(0));
+            for pair in self.awaited() {
+                let Some(at) = pair.received_at else {
+                    missing_nodes.push(pair.node);
+                    continue;
+                };
+                times[count] = at;
+                count += 1;
+                if pair.is_superseded {
+                    superseded_times.push(at);
+                }
+                if at >= last.0 {
+                    last = last.max((at, pair.node));
+                }
+            }
+
+            times.truncate(count);
+            WriteDeliveries { last: (count > 0).then_some(last), times, superseded_times, missing_nodes }
         })
     }
 
     /// When all awaited nodes had the write, which is [`Time::ZERO`] if there are none. `None` if one of them
     /// is missing it.
     pub(crate) fn completed(&self) -> Option<Time> {
-        self.awaited().try_fold(Time::ZERO, |last, pair| Some(last.max(pair.received_at?)))
+        let deliveries = self.deliveries();
+        deliveries.missing_nodes.is_empty().then_some(deliveries.last.map_or(Time::ZERO, |(at, _)| at))
     }
 
     /// Whether all live nodes have the write, or it cannot spread.
@@ -97,7 +134,7 @@ impl WriteCoverage<'_> {
     }
 
     /// Whether the write can be evicted because its latencies are final or it has timed out.
-    pub(crate) fn is_finished(&self, now: Time) -> bool {
+    pub(super) fn is_finished(&self, now: Time) -> bool {
         let age = now - self.scheduled_at;
         let waits = |(receiver, received_at): (&Receiver, Option<Time>)| {
             received_at.is_none() && receiver.is_still_up() && receiver.up.start <= self.scheduled_at
@@ -170,8 +207,12 @@ impl WriteCoverage<'_> {
 
     /// The receivers except the writer and ignored nodes, with their indexes.
     fn counted_receivers(&self) -> impl Iterator<Item = (usize, &Receiver)> {
-        self.receivers.all().iter().enumerate().filter(|(_, receiver)| {
-            receiver.node != self.dot.writer && !self.writes.ignored_nodes.contains(receiver.node)
-        })
+        let writer = self.dot.writer;
+        let ignored = &self.writes.ignored_nodes;
+        self.receivers
+            .all()
+            .iter()
+            .enumerate()
+            .filter(move |(_, receiver)| receiver.node != writer && !ignored.contains(receiver.node))
     }
 }

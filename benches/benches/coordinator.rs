@@ -1,0 +1,32 @@
+//! Measures the coordinator's throughput and memory at full scale, which takes too long for criterion.
+//!
+//! Arguments override the scenario: `cargo bench --bench coordinator -- phases.measure=10m`.
+
+use std::{env, time::Instant};
+
+use rumormill_benches::{Replay, scenario};
+use rumormill_harness::UsageMeter;
+
+/// The same allocator as in the real coordinator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+const AGENTS: usize = 50;
+
+fn main() {
+    let overrides: Vec<_> = env::args().skip(1).filter(|argument| argument != "--bench").collect();
+    let mut settings = vec!["cluster.nodes=10000", "workload.writes_per_second=1000", "phases.measure=1m"];
+    settings.extend(overrides.iter().map(String::as_str));
+    let replay = Replay::new(scenario("writes", &settings), AGENTS);
+
+    let meter = UsageMeter::start();
+    let begun = Instant::now();
+    let deliveries = replay.run();
+
+    println!(
+        "throughput       {:.2} M deliveries/s",
+        deliveries as f64 / begun.elapsed().as_secs_f64() / 1e6
+    );
+    println!("peak memory      {} MB", meter.stop().peak_rss_bytes / 1_000_000);
+    println!("control traffic  {:.0} kB/s per agent", replay.bytes_per_second() / AGENTS as f64 / 1e3);
+}
