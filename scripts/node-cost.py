@@ -5,7 +5,7 @@ Both run the `services` workload with the same values. That workload preloads da
 new processes don't have, so the harness also runs with `cluster.age=0s`. Exits with code 1 if bandwidth
 differs from either harness figure by more than 10%, or median detection latency by more than 25%.
 
-Takes about four minutes, and needs `unshare`, `ip` and IPv6. RUMORMILL names the program
+Takes about eight minutes, and needs `unshare`, `ip` and IPv6. RUMORMILL names the program
 [target/release/rumormill].
 """
 
@@ -29,7 +29,7 @@ WRITES_PER_SECOND = 10
 WARM_UP_SECONDS = 40
 MEASURE_SECONDS = 90
 # Each round crashes two nodes, as one run of the harness does.
-CRASH_ROUNDS = 3
+CRASH_ROUNDS = 10
 BANDWIDTH_TOLERANCE = 0.1
 DETECTION_TOLERANCE = 0.25
 IN_NAMESPACE = ["unshare", "-Urn", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
@@ -74,7 +74,7 @@ def measure_processes(sync):
         return time.monotonic(), sent_bytes(), sum(node.cpu_seconds() for node in cluster.running())
 
     def crash_round():
-        """Returns the detection latency of each observer for each crash."""
+        """Returns the median latency over all observers, by nearest rank as in the harness."""
         victims, killed_at = rng.sample(cluster.running()[3:], 2), time.monotonic()
         for victim in victims:
             victim.kill()
@@ -84,7 +84,7 @@ def measure_processes(sync):
             start(victim.id)
         cluster.wait_for_members()
         time.sleep(5)
-        return [node.logged(victim, "dead") - killed_at for node, victim in pairs]
+        return statistics.median_low(node.logged(victim, "dead") - killed_at for node, victim in pairs)
 
     with cluster:
         for id in IDS:
@@ -103,7 +103,7 @@ def measure_processes(sync):
         cluster.wait_for_replicas(written)
         return {
             "bandwidth": sent / seconds / len(IDS),
-            "detection": statistics.median(latency for _ in range(CRASH_ROUNDS) for latency in crash_round()),
+            "detection": statistics.mean(crash_round() for _ in range(CRASH_ROUNDS)),
             "cpu_us": 1e6 * cpu / seconds / len(IDS),
             "rss_mb": rss / 1e6,
         }
