@@ -76,6 +76,10 @@ impl Comparison {
             Conclusion::NoRegression if is_worse(Finding::NotSignificant) => {
                 (Fact::new("result", "no significant regression, but noise could be hiding one"), repeat)
             }
+            Conclusion::NoRegression if self.diff.rows.iter().any(ComparedMetric::is_marked) => (
+                Fact::new("result", "no regression, but values marked with ! were not evaluated"),
+                "compare latencies with --clock stepped or --on sim".to_owned(),
+            ),
             Conclusion::TooFewRuns => (
                 self.conclusion.fact(),
                 format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"),

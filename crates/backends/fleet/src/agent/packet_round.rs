@@ -1,7 +1,7 @@
 //! Splits an agent's packet counts into rounds, one per measurement.
 //!
 //! The nodes never stop sending, so a round counts arrivals over a window that begins earlier and ends later
-//! than the window for sends. A packet in flight can thus hide a loss, but is never mistaken for one.
+//! than the window for sends. A packet in flight can thus hide a loss, and only a very late one counts as lost.
 
 use rumormill_harness::{PacketCounts, SocketCounts};
 

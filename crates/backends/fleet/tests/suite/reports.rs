@@ -5,8 +5,7 @@ use std::{collections::VecDeque, net::SocketAddr, time::Duration};
 use rumormill_fleet::{EventQueue, encode_report};
 use rumormill_harness::{
     Action, BootedCluster, Capabilities, Cluster, ClusterError, CounterSnapshot, DeliveryBatch, Inspection,
-    MeasurementSchedule, NoProgress, Registry, RemoteCluster, StateQuery, StateReport, TimedEvent,
-    network,
+    MeasurementSchedule, NoProgress, Registry, RemoteCluster, StateQuery, StateReport, TimedEvent, network,
 };
 use rumormill_metrics::{Recording, VariantResult};
 use rumormill_protocol::{Dot, Event, NodeId, Time, mix};

@@ -1,5 +1,7 @@
 //! Interprets the events that nodes report.
 
+use std::collections::BTreeMap;
+
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 
 use super::Recorder;
@@ -11,6 +13,7 @@ impl Recorder<'_> {
     pub fn record_events(&mut self, mut events: Vec<TimedEvent>, mut batches: Vec<DeliveryBatch>) {
         if !batches.is_empty() {
             self.unbatch_lagging_nodes(&mut batches, &mut events);
+            self.unbatch_overwritten_writes(&mut batches, &mut events);
         }
 
         // The stable sort preserves each node's event order. Breaking ties by node makes the result
@@ -41,6 +44,23 @@ impl Recorder<'_> {
                 let arrivals = batch.arrivals.extract_if(.., |(node, _)| lagging.contains(*node)).collect();
                 events.extend(DeliveryBatch { arrivals, ..*batch }.events());
             }
+        }
+    }
+
+    /// Moves a batch into `events` if its writer has written again and will go down. Whether a key must
+    /// survive then depends on whether the deliveries came before the overwrite.
+    fn unbatch_overwritten_writes(&self, batches: &mut Vec<DeliveryBatch>, events: &mut Vec<TimedEvent>) {
+        let mut versions = BTreeMap::new();
+        for timed in &*events {
+            if let Event::Wrote { dot, .. } = timed.event
+                && self.truth.keys.will_stop(dot.writer)
+            {
+                versions.insert(dot.writer, dot);
+            }
+        }
+
+        for batch in batches.extract_if(.., |batch| versions.get(&batch.dot.writer) > Some(&batch.dot)) {
+            events.extend(batch.events());
         }
     }
 

@@ -115,6 +115,10 @@ impl ExpectedKeys {
         })
     }
 
+    pub(crate) fn will_stop(&self, node: NodeId) -> bool {
+        self.writers.get(node.index()).is_some_and(|writer| writer.remaining_stops > 0)
+    }
+
     /// Records that `nodes` have `dot` and all earlier writes of that generation, apart from superseded ones.
     #[inline]
     pub(crate) fn record_stored(&mut self, nodes: impl IntoIterator<Item = NodeId>, dot: Dot) {

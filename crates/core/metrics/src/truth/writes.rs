@@ -295,7 +295,9 @@ impl Writes {
         for (node, _) in &arrivals[..early_count] {
             write.early_receivers.insert(node.index());
         }
-        write.arrivals.extend(&arrivals[early_count..], delivery, self.initial_versions.len());
+        // An agent can name any write, so only those that were requested get room in advance.
+        let expected = if write.scheduled_at.is_some() { self.initial_versions.len() } else { 0 };
+        write.arrivals.extend(&arrivals[early_count..], delivery, expected);
 
         write.count += arrivals.len();
         write.last_arrival_at = write.last_arrival_at.max(arrivals.last().map_or(Time::ZERO, |&(_, at)| at));

@@ -31,9 +31,14 @@ struct Hop {
 }
 
 impl WriteArrivals {
-    /// Adds arrivals in a cluster of `nodes` nodes.
+    /// Adds arrivals, of which `expected` are likely in total.
     #[inline]
-    pub(super) fn extend(&mut self, arrivals: &[(NodeId, Time)], delivery: Option<Delivery>, nodes: usize) {
+    pub(super) fn extend(
+        &mut self,
+        arrivals: &[(NodeId, Time)],
+        delivery: Option<Delivery>,
+        expected: usize,
+    ) {
         if let Some(delivery) = delivery.filter(|delivery| delivery.times != TransitTimes::default()) {
             self.transit_times.resize(self.hops.len(), TransitTimes::default());
             self.transit_times.extend(arrivals.iter().map(|_| delivery.times));
@@ -41,7 +46,7 @@ impl WriteArrivals {
 
         // Batches arrive so fast that growing step by step would be a large part of their cost.
         if arrivals.len() > 1 {
-            self.hops.reserve_exact(nodes.saturating_sub(self.hops.len()));
+            self.hops.reserve_exact(expected.saturating_sub(self.hops.len()));
         }
         let from = delivery.map_or(UNKNOWN_SENDER, |delivery| delivery.from);
         self.hops.extend(arrivals.iter().map(|&(to, at)| Hop { at, from, to }));
