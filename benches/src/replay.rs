@@ -118,9 +118,13 @@ impl Replay {
         }
 
         for timed in &mut events {
-            if let Event::Wrote { request_id, dot } = &mut timed.event {
-                *request_id += u64::from(cycle) * self.writes.len() as u64;
-                self.renumber(dot, cycle);
+            match &mut timed.event {
+                Event::Wrote { request_id, dot } => {
+                    *request_id += u64::from(cycle) * self.writes.len() as u64;
+                    self.renumber(dot, cycle);
+                }
+                Event::Applied(dot) => self.renumber(dot, cycle),
+                _ => {}
             }
         }
         for batch in &mut batches {
