@@ -142,9 +142,13 @@ fn request_over_tcp(port: u16, text: &str) -> io::Result<String> {
     connection.write_all(format!("{text}\r\n").as_bytes())?;
 
     let mut response = vec![0; FIRST_READ_BYTES];
-    let length = match connection.read(&mut response) {
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
-        length => length?,
+    let length = loop {
+        match connection.read(&mut response) {
+            // The kernel doesn't restart a read that has a timeout.
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => break 0,
+            length => break length?,
+        }
     };
     response.truncate(length);
 
