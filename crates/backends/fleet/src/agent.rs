@@ -112,7 +112,8 @@ pub fn serve(
     input: impl Read + Send + 'static,
     output: impl Write + Send + 'static,
 ) -> Result<(), AgentError> {
-    let clock = AgentClock { base: Instant::now(), began: wall_clock() + options.clock_ahead };
+    let base = Instant::now();
+    let clock = AgentClock { base, began: wall_clock_at(base) + options.clock_ahead };
     let last_input = LastInput::now();
     let (requests, inbox) = mpsc::channel();
     let (replies, outbox) = mpsc::channel();
@@ -155,9 +156,14 @@ impl AgentClock {
     }
 }
 
-/// Time since the Unix epoch.
-pub(crate) fn wall_clock() -> Duration {
-    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
+/// Converts a recent instant to the time since the Unix epoch.
+pub(crate) fn wall_clock_at(instant: Instant) -> Duration {
+    let read = || {
+        let elapsed = instant.elapsed();
+        SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().saturating_sub(elapsed)
+    };
+    // Preemption between the two clock readings makes the result late by a whole time slice.
+    read().min(read()).min(read())
 }
 
 /// Answers pings and forwards all other requests until the connection closes or the agent exits.

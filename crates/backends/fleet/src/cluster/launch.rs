@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     AgentSetup, AgentSpawner,
-    agent::wall_clock,
+    agent::wall_clock_at,
     clock::OffsetEstimate,
     location::ProcessLocation,
     message::{AgentRequest, ProbeAddresses, Reply},
@@ -70,7 +70,7 @@ impl FleetCluster {
         let epoch = *epoch.get_or_init(Instant::now);
         let mut fleet = Self {
             epoch,
-            began_ns: (wall_clock().as_nanos() as u64).cast_signed(),
+            began_ns: (wall_clock_at(epoch).as_nanos() as u64).cast_signed(),
             reference_offset_ns: None,
             addresses: Vec::new(),
             sample_times: SampleTimes::new(spec.nodes.div_ceil(agents.len().max(1))),
