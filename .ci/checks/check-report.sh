@@ -24,7 +24,7 @@ main() {
     printf '%s\n' 'name = "faults"' '[cluster]' 'nodes = 60' '[workload]' 'writes_per_second = 4.0' '[phases]' \
         'measure = "30s"' '[[fault]]' 'at = "4s"' 'kind = "partition"' 'nodes = 9' 'for = "8s"' '[[fault]]' \
         'at = "15s"' 'kind = "crash"' 'nodes = 3' >"$home/faults.toml"
-    run run "$home/faults.toml" --on sim --out "$home/faults"
+    run run "$home/faults.toml" --on sim --threshold 'convergence-p99 < 1s' --out "$home/faults"
     run run --preset epidemic --nodes 1000 --set repetitions=10 --out "$home/epidemic"
     printf '%s\n' 'name = "many"' 'repetitions = 2' '[workload]' 'writes_per_second = 4.0' '[phases]' 'measure = "5s"' \
         '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
@@ -51,11 +51,11 @@ PYTHON
     # The example script from the guide.
     sed -n '/^```python$/,/^```$/{/^```/!p}' docs/guide/histograms.md | "$python" - "$home/compare/histograms/delta.hlog"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
-        --charts bandwidth,convergence,detection,causes,layers,delivery,percentiles,timeline,causes-over-time \
-        "$home/compare" "$home/faults"
+        --charts bandwidth,convergence,detection,message-types,percentiles,timeline \
+        "$home/compare" "$home/faults" "$home/seeds" "$home/diff"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts rounds "$home/epidemic"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts lines "$home/many" "$home/sweep" "$home/load"
-    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} "$home/bare" "$home/seeds" "$home/diff"
+    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} "$home/bare"
 
     local charts=()
     for run in compare faults epidemic many sweep; do
@@ -69,11 +69,11 @@ PYTHON
     "$python" .ci/checks/check-report-charts.py "${charts[@]}"
 }
 
-# An invalid result (exit code 3) still has files to check.
+# A failed or invalid result (exit code 1 or 3) still has files to check.
 run() {
     local code=0
     "$rumormill" "$@" --quiet >/dev/null || code=$?
-    ((code == 0 || code == 3))
+    ((code <= 1 || code == 3))
 }
 
 tools() {

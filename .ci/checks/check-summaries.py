@@ -476,7 +476,7 @@ def html_view(out):
     def texts(tag, text):
         return list(map(html.unescape, inside(tag, text)))
 
-    figures, warnings = re.search(r'id="figures"(.*?)id="warnings"(.*?)</ul>', page, re.S).groups()
+    warnings, figures = re.search(r'id="warnings"(.*?)</ul>(.*?)id="details"', page, re.S).groups()
     tables = [[texts("t[hd]", line) for line in inside("tr", table)] for table in inside("table", figures)]
     facts = dict(zip(texts("dt", figures), texts("dd", figures)))
     return View(

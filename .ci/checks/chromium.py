@@ -68,7 +68,7 @@ class Browser:
         self.call(
             "Emulation.setDeviceMetricsOverride",
             width=width,
-            height=900,
+            height=800,
             deviceScaleFactor=1,
             mobile=width < 500,
         )

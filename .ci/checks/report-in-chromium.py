@@ -6,7 +6,7 @@ usage: report-in-chromium.py [--screenshots DIR] [--charts KIND,...] DIR...
 The script checks that
 
 - the console shows no error or warning, and the page requests nothing from the network;
-- the status and the start of the table are on the first screen;
+- the status, the key figures and (on a desktop) the top of the main chart are on the first screen;
 - every chart is drawn, and the kinds of --charts exist;
 - nothing is wider than the page, and no text overlaps another one or is cut off;
 - the status and the embedded summary agree with the JSON file. check-summaries.py compares the numbers in the
@@ -30,8 +30,10 @@ VIEWS = [(width, scheme) for width in (1280, 390) for scheme in ("light", "dark"
 INSPECTION = r"""
 (() => {
   const problems = [];
-  for (const part of ['#status', '#figures table']) {
-    if (!(document.querySelector(part)?.getBoundingClientRect().top < innerHeight)) {
+  const firstScreen = ['#status', '#figures :is(table, .card)'];
+  if (innerWidth > 1000 && document.querySelector('#main-chart svg')) firstScreen.push('#main-chart svg');
+  for (const part of firstScreen) {
+    if (!(document.querySelector(part)?.getBoundingClientRect().top < innerHeight - 50)) {
       problems.push(`${part} is not on the first screen`);
     }
   }
@@ -47,9 +49,9 @@ INSPECTION = r"""
     const marks = drawn.length === 1 ? drawn[0].querySelectorAll('path, rect, circle').length : 0;
     if (drawn.length !== 1) problems.push(`${figure.dataset.chart}: ${drawn.length} drawings are shown`);
     else if (marks === 0) problems.push(`${figure.dataset.chart}: nothing is drawn`);
-    for (const mark of drawn.flatMap(svg => [...svg.querySelectorAll('.line, .fill')])) {
+    for (const mark of drawn.flatMap(svg => [...svg.querySelectorAll('.line, .solid, .dashed, .fill')])) {
       const style = getComputedStyle(mark);
-      const paint = mark.classList.contains('line') ? style.stroke : style.fill;
+      const paint = mark.classList.contains('fill') ? style.fill : style.stroke;
       if (paint === 'none' || paint === style.getPropertyValue('--page')) {
         problems.push(`${figure.dataset.chart}: an invisible mark`);
       }
@@ -61,7 +63,7 @@ INSPECTION = r"""
   const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
   while (walker.nextNode()) {
     const node = walker.currentNode, parent = node.parentElement;
-    if (!node.data.trim() || !shown(parent) || parent.closest('script, style, title')) continue;
+    if (!node.data.trim() || !shown(parent) || parent.closest('script, style, title, metadata')) continue;
     const range = document.createRange();
     range.selectNodeContents(node);
     for (const box of range.getClientRects()) {
@@ -121,6 +123,8 @@ def check(
     problems = []
     for width, scheme in VIEWS:
         browser.open(url, width, scheme)
+        if screenshots:
+            browser.screenshot(screenshots / f"{directory.name}-{width}-{scheme}.png", width)
         page = browser.evaluate(INSPECTION)
         found = page["problems"] + browser.errors(url) + data_errors(page, directory)
         found += [f"there is no chart {kind}" for kind in kinds if kind not in page["charts"]]
@@ -128,8 +132,6 @@ def check(
         print(
             f"{directory.name} at {width} px, {scheme}: {len(page['charts'])} charts, {len(found)} problems"
         )
-        if screenshots:
-            browser.screenshot(screenshots / f"{directory.name}-{width}-{scheme}.png", width)
     if screenshots:
         browser.print(screenshots / f"{directory.name}.pdf")
     return problems

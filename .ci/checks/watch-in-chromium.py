@@ -8,6 +8,7 @@ Requires Chromium and the Python package websocket-client.
 
 import argparse
 import contextlib
+import csv
 import pathlib
 import re
 import subprocess
@@ -17,22 +18,28 @@ import time
 
 from chromium import Browser
 
-# The test stops this run as soon as it has seen enough.
-FAULTS = """
+HOSTILE = "</title></script><script>hacked = 1</script><img src=x onerror=hacked=1>"
+
+CRASH = f"""
+name = "{HOSTILE}"
 cluster.nodes = 10
-topology = "three-zones"
-phases = { warm_up = "0s", measure = "120s" }
-write = [{ at = "100ms" }]
-fault = [
-    { at = "3s", kind = "crash", nodes = [7] },
-    { at = "4s", kind = "partition", nodes = [1, 2, 3], for = "100s" },
-]
+workload.writes_per_second = 20
+phases = {{ warm_up = "1s", measure = "20s" }}
+fault = [{{ at = "8s", kind = "crash", nodes = [7] }}]
 """
 
-WRITES = """
-phases = { warm_up = "0s", measure = "5s" }
-write = [{ at = "100ms" }]
-"""
+TIMELINE = "[data-chart=timeline] .wide svg"
+# The time, phase and values of each sample on the timeline.
+SAMPLES = f"JSON.parse(document.querySelector('{TIMELINE} metadata').textContent).tracks[0].rows"
+
+# The column of summary.csv behind each card.
+CARDS = {
+    "bandwidth per node": "bandwidth",
+    "convergence p50": "convergence",
+    "detection p50": "detection",
+    "delivered writes/s": "delivered",
+}
+UNITS = {"": 1, "B/s": 1, "kB/s": 1e3, "s": 1, "ms": 1e-3, "µs": 1e-6}
 
 
 def wait_for(browser: Browser, expression: str) -> None:
@@ -53,9 +60,9 @@ def wait_for_text(browser: Browser, selector: str, pattern: str) -> None:
     wait_for(browser, f"/{pattern}/.test(document.querySelector('{selector}').textContent)")
 
 
-def enter(browser: Browser, selector: str, value: int, event: str) -> None:
-    element = f"document.querySelector('{selector}')"
-    browser.evaluate(f"{element}.value = {value}; {element}.dispatchEvent(new Event('{event}'))")
+def expect(condition, problem: str) -> None:
+    if not condition:
+        sys.exit(problem)
 
 
 def click(browser: Browser, selector: str) -> None:
@@ -71,20 +78,18 @@ def click(browser: Browser, selector: str) -> None:
 
 @contextlib.contextmanager
 def watch(program: str, scenario: str, *options: str):
-    """Runs a scenario in real time with --watch, and yields the page's URL."""
+    """Runs a scenario with --watch, and yields the page's URL and the result directory."""
     with tempfile.TemporaryDirectory() as home:
-        file = pathlib.Path(home, "watched.toml")
+        file, out = pathlib.Path(home, "watched.toml"), pathlib.Path(home, "result")
         file.write_text(scenario, encoding="utf-8")
-        command = [
-            program, "run", file, *options, "--clock", "real", "--quiet", "--watch", "--out", f"{home}/run",
-        ]  # fmt: skip
+        command = [program, "run", file, *options, "--quiet", "--watch", "--out", out]
         with subprocess.Popen(
             command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True
         ) as process:
             try:
                 for line in process.stderr:
                     if url := re.search(r"http://\S+/", line):
-                        yield url[0]
+                        yield url[0], out
                         return
                     print(line, end="", file=sys.stderr)
                 sys.exit("rumormill did not serve a page")
@@ -92,44 +97,57 @@ def watch(program: str, scenario: str, *options: str):
                 process.kill()
 
 
-def check_faults(browser: Browser, url: str) -> None:
+def history(browser: Browser) -> list:
+    return [row[2:] for row in browser.evaluate(SAMPLES) if row[3] == "measure"]
+
+
+def check_live_run(browser: Browser, url: str, screenshots: pathlib.Path | None) -> None:
     browser.open(url, 1280, "light")
-    wait_for_text(browser, "[data-metric=news]", "3 nodes and all others cannot reach each other until 104 s")
-    wait_for(
-        browser, "['cut', 'death'].every(kind => document.querySelector(`#marks .${kind}`)?.offsetLeft > 0)"
-    )
-    click(browser, "canvas")
-    wait_for_text(browser, "#menu:popover-open", r"Node \d in [abc] ")
-    enter(browser, "#node", 7, "change")
-    wait_for_text(browser, "#state", "Node 7 in . does not run.*Believed dead")
-    if errors := browser.errors(url):
-        sys.exit("\n".join(errors))
-    print("the page shows zones, a crash, a partition and false positives")
+    wait_for(browser, f"{SAMPLES}.some(row => row[3] === 'measure')")
+    early = history(browser)
+    wait_for_text(browser, TIMELINE, "crash of 1 node at 8 s")
+    later = history(browser)
+    expect(len(later) > len(early), "the timeline did not grow")
 
-
-def check_reloads(browser: Browser, url: str, screenshots: pathlib.Path | None) -> None:
-    for width in (1280, 360):
-        for scheme in ("light", "dark"):
-            browser.open(url, width, scheme)
-            wait_for_text(browser, "[data-metric=news]", "9 of 9 nodes know it")
-            if browser.evaluate("document.documentElement.scrollWidth") > width:
-                sys.exit(f"the page overflows a {width} px window")
-            if errors := browser.errors(url):
-                sys.exit("\n".join(errors))
-            if screenshots:
-                browser.screenshot(screenshots / f"watch-{width}-{scheme}.png", width)
-
-    enter(browser, "#time", 0, "input")
-    wait_for_text(browser, "[data-metric=news]", "No news yet")
-    print("the page keeps its history across reloads, rewinds, and fits wide and narrow windows")
-
-
-def check_sweep(browser: Browser, url: str) -> None:
     browser.open(url, 1280, "light")
-    wait_for_text(browser, "[data-metric=news]", "5 of 5 nodes know it")
-    wait_for_text(browser, "[data-metric=news]", "10 of 10 nodes know it")
-    wait_for_text(browser, "#news", "The run has ended")
-    print("the page follows a sweep to its end")
+    expect(history(browser)[: len(later)] == later, "the reload lost history")
+    expect(HOSTILE in browser.evaluate("document.querySelector('h1').textContent"), "the name is missing")
+
+    click(browser, TIMELINE)
+    wait_for_text(browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*suspected.*CPU.*memory")
+    if screenshots:
+        browser.screenshot(screenshots / "watch.png", 1280)
+    print("the timeline grows, shows the crash, survives a reload and has a tooltip")
+
+
+def check_final_report(browser: Browser, url: str, out: pathlib.Path) -> None:
+    wait_for_text(browser, "#status", "OK|INVALID")
+    with open(out / "summary.csv", encoding="utf-8") as file:
+        (row,) = csv.DictReader(file)
+
+    cards = browser.evaluate("[...document.querySelectorAll('.card')].map(card => card.textContent).join()")
+    for label, column in CARDS.items():
+        number, unit = re.search(rf"{label} (?:> )?([\d.]+) (k?B/s|[mµ]?s|)", cards).groups()
+        shown = float(number) * UNITS[unit]
+        expect(abs(shown - float(row[column])) <= 0.01 * shown, f"{label} is {shown}, not {row[column]}")
+
+    expect(browser.evaluate("typeof hacked") == "undefined", "the scenario's name ran a script")
+    expect(not browser.errors(url), "\n".join(browser.errors(url)))
+    print("the tab ends with the numbers of summary.csv, and the hostile name runs no script")
+
+
+def check_legend(browser: Browser, url: str, screenshots: pathlib.Path | None) -> None:
+    def is_drawn(color):
+        return f"document.querySelector('{TIMELINE} path.{color}').checkVisibility()"
+
+    browser.open(url, 1280, "dark")
+    wait_for(browser, f"{is_drawn('s0')} && {is_drawn('s1')}")
+    if screenshots:
+        browser.screenshot(screenshots / "watch-parallel.png", 1280)
+
+    browser.evaluate("window.clicked = document.querySelector('.legend button'); clicked.click()")
+    wait_for(browser, f"!clicked.isConnected && !{is_drawn('s0')} && {is_drawn('s1')}")
+    print("the legend hides one of two parallel variants, also after an update")
 
 
 def main() -> None:
@@ -141,11 +159,15 @@ def main() -> None:
     if given.screenshots:
         given.screenshots.mkdir(parents=True, exist_ok=True)
     with contextlib.closing(Browser()) as browser:
-        with watch(given.program, FAULTS) as url:
-            check_faults(browser, url)
-            check_reloads(browser, url, given.screenshots)
-        with watch(given.program, WRITES, "--nodes", "5,10") as url:
-            check_sweep(browser, url)
+        with watch(given.program, CRASH, "--clock", "real") as (url, out):
+            check_live_run(browser, url, given.screenshots)
+            check_final_report(browser, url, out)
+
+        # This is killed long before it ends.
+        options = "--sync digest,delta --on sim --nodes 200 --rate 5 --duration 8h --repetitions 1 --jobs 2"
+        with watch(given.program, "", *options.split()) as (url, _):
+            check_legend(browser, url, given.screenshots)
+        wait_for_text(browser, "#status", "DISCONNECTED")
 
 
 if __name__ == "__main__":

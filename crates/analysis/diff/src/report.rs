@@ -11,8 +11,12 @@ pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>) -> Report {
     let mut runs = Vec::new();
     for (side, points) in [("old", &sides.old), ("new", &sides.new)] {
         for point in points {
-            for run in measurements(point) {
-                plan.push((point.point.clone(), side_name(side, point, run.variant()), run.seed()));
+            for mut run in measurements(point) {
+                let name = side_name(side, point, run.variant());
+                if let Measurement::Cluster(result, _) = &mut run {
+                    result.variants[0].name.clone_from(&name);
+                }
+                plan.push((point.point.clone(), name, run.seed()));
                 runs.push(run);
             }
         }
@@ -23,7 +27,7 @@ pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>) -> Report {
         collector.add(index, run);
     }
 
-    let mut report = Report { first_runs: Vec::new(), ..collector.report() };
+    let mut report = collector.report();
     report.summary.is_diff = true;
     report
 }

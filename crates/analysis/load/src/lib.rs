@@ -13,6 +13,7 @@ mod conclusion;
 mod defaults;
 mod evaluate;
 pub mod files;
+mod live;
 mod load_test;
 mod plan;
 mod result;
@@ -22,6 +23,7 @@ mod thresholds;
 
 pub use cause::{Bottleneck, LimitCause, Resource};
 pub use defaults::add_defaults;
+pub use live::LiveSteps;
 pub use load_test::{LoadOutcome, LoadTest};
 pub use result::{
     ErrorCounts, LatencyPercentile, LoadResult, LoadStep, Probe, ScaledResource, VariantLoad, rate,

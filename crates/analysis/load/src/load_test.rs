@@ -10,9 +10,10 @@ use rumormill_metrics::{MetricGroup, Problem, Threshold, Verdict};
 use rumormill_protocol::Unit;
 use rumormill_report::summary::{Invocation, Point, Status, ThresholdResult, merge_warnings, redact_setting};
 use rumormill_scenario::{Scenario, WRITES_PER_SECOND_MAX, changed_settings};
+use rumormill_sweep::SweepProgress;
 
 use crate::{
-    LoadThresholds, VariantLoad,
+    LiveSteps, LoadThresholds, VariantLoad,
     conclusion::{Conclusion, conclude},
     plan::{ReplayScenario, StepPlan, changes_cluster},
     result::{LoadResult, rate},
@@ -170,7 +171,13 @@ impl LoadTest {
 
     /// Tests the variants sequentially and appends their rows to `outcome`. After an interruption or error, a
     /// row contains the steps completed so far.
-    pub fn run(&self, outcome: &mut LoadOutcome, registry: &Registry, progress: &mut dyn Progress) {
+    pub fn run(
+        &self,
+        outcome: &mut LoadOutcome,
+        live_steps: &LiveSteps,
+        registry: &Registry,
+        progress: &mut dyn SweepProgress,
+    ) {
         let changed_settings = self.changed_settings(registry);
         outcome.result.changed_settings.retain(|setting| changed_settings.contains(setting));
 
@@ -188,8 +195,13 @@ impl LoadTest {
                 is_simulated,
             );
 
+            let label = self.point.row_name(variant.name);
+            progress.begin_run(variant.name, &label);
+            live_steps.begin_row(label, &thresholds.step);
+
             let stepper =
-                Arc::new(Mutex::new(StepRunner::new(variant.name, plan, search, thresholds.step.clone())));
+                StepRunner::new(variant.name, plan, search, thresholds.step.clone(), live_steps.clone());
+            let stepper = Arc::new(Mutex::new(stepper));
             let ended = step_through(variant, &stepper, progress);
             let stepper = stepper.lock().expect("lock should not be poisoned");
 

@@ -13,12 +13,13 @@ use rumormill_report::{
     Export, HTML, MARKDOWN, SUMMARY_CSV,
     chart::slide,
     export::markdown,
-    html::{large_charts, page, section, table},
+    html::{Page, chart_grid, collapsed, table},
     summary::{Cluster, Invocation, Parameter, Point, Status, ThresholdResult, Warning},
 };
 use rumormill_scenario::BackendKind;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::chart::step_charts;
 use crate::{Bottleneck, LimitCause};
 
 /// The result of a load test, saved as `load.json`.
@@ -216,21 +217,25 @@ impl LoadResult {
         serde_json::to_string_pretty(self).expect("all keys are strings") + "\n"
     }
 
-    /// Renders the HTML, Markdown, CSV and SVG exports.
-    pub fn exports(&self) -> Vec<Export> {
-        let layout = self.layout();
+    /// Renders the HTML report.
+    pub fn html(&self) -> String {
+        let main_chart = html! { (chart_grid(&self.step_charts())) (chart_grid(&self.curve_chart())) };
         let details = html! {
-            (large_charts(&self.curve_chart()))
-            (large_charts(&self.step_charts()))
             @if self.variants.len() > 1 {
-                (section("Steps", "steps", html! {
+                (collapsed("Steps", html! {
                     @for variant in &self.variants { h3 { (variant.label()) } (table(&variant.step_table())) }
                 }))
             }
+            (collapsed("Scenario", html! { pre.scroll { (self.changed_settings.join("\n")) } }))
         };
+        Page { main_chart, details, ..Page::default() }.render(&self.layout())
+    }
 
+    /// Renders the HTML, Markdown, CSV and SVG exports.
+    pub fn exports(&self) -> Vec<Export> {
+        let layout = self.layout();
         let mut exports = vec![
-            Export::new(HTML, page(&layout, details)),
+            Export::new(HTML, self.html()),
             Export::new(MARKDOWN, markdown::render(&layout)),
             Export::new(SUMMARY_CSV, self.summary_csv()),
             Export::new(Self::STEPS, self.steps_csv()),
@@ -248,6 +253,14 @@ impl LoadResult {
         let layout = self.layout();
         slide(&layout, title, &self.curve_chart()).or_else(|| slide(&layout, title, &self.step_charts()))
     }
+}
+
+/// The last step at each rate, in ascending order.
+fn last_step_per_rate(steps: &[LoadStep]) -> Vec<&LoadStep> {
+    let mut steps: Vec<_> = steps.iter().rev().collect();
+    steps.sort_by(|left, right| left.offered_per_second.total_cmp(&right.offered_per_second));
+    steps.dedup_by_key(|step| step.offered_per_second);
+    steps
 }
 
 impl VariantLoad {
@@ -277,10 +290,7 @@ impl VariantLoad {
 
     /// The most recent step at each rate, in ascending order of rate.
     fn steps_by_rate(&self) -> Vec<&LoadStep> {
-        let mut steps: Vec<_> = self.steps.iter().rev().collect();
-        steps.sort_by(|left, right| left.offered_per_second.total_cmp(&right.offered_per_second));
-        steps.dedup_by_key(|step| step.offered_per_second);
-        steps
+        last_step_per_rate(&self.steps)
     }
 
     /// The sustained rate without its unit, with `≥` before a lower bound.

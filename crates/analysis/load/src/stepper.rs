@@ -10,6 +10,7 @@ use rumormill_metrics::{Problem, Threshold, VariantResult, VerdictStatus};
 use rumormill_scenario::Scenario;
 
 use crate::{
+    LiveSteps,
     bottleneck::{Diagnosis, FailedStep, invalidated_by, with_scaled_resource},
     cause::LimitCause,
     evaluate::{StepFailure, failures, percentile, row},
@@ -36,6 +37,7 @@ pub(crate) struct StepRunner {
     latency: Duration,
     /// The finished steps in chronological order.
     pub(crate) steps: Vec<LoadStep>,
+    live_steps: LiveSteps,
     /// The metrics of each of those steps.
     pub(crate) results: Vec<VariantResult>,
     /// Whether the last measurement is the last of `steps`, rather than a probe or an invalidated step.
@@ -61,6 +63,7 @@ impl StepRunner {
         plan: StepPlan,
         search: RateSearch,
         thresholds: Vec<Threshold>,
+        live_steps: LiveSteps,
     ) -> Self {
         Self {
             name,
@@ -70,6 +73,7 @@ impl StepRunner {
             running: None,
             latency: Duration::ZERO,
             steps: Vec::new(),
+            live_steps,
             failed_steps: Vec::new(),
             diagnostic_runs: Vec::new(),
             replay_scenarios: Vec::new(),
@@ -191,6 +195,7 @@ impl StepRunner {
         }
 
         self.search.record(step, &row);
+        self.live_steps.add(row.clone());
         self.steps.push(row);
         self.results.push(result.clone());
         self.ended_with_step = true;

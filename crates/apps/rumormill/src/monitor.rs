@@ -2,21 +2,25 @@
 
 use std::{
     path::{Path, PathBuf},
+    sync::{Mutex, Weak},
     time::Duration,
 };
 
-use rumormill_harness::{Error, Interrupted, LiveStatus, Phase, Progress, Variant};
+use rumormill_harness::{Error, Interrupted, LiveRun, LiveStatus, Phase, Progress, Variant};
+use rumormill_scenario::Scenario;
 use rumormill_sweep::SweepProgress;
 
 use crate::{
     terminal::{Display, interruption, output},
-    watch::WatchServer,
+    watch::{Dashboard, WatchServer},
 };
 
 /// Forwards progress to the terminal and the `--watch` page, and interrupts to the run.
 pub(crate) struct Monitor {
     display: Display<std::io::Stderr>,
     pub(crate) live: Option<WatchServer>,
+    /// Where the latest run records its time series, if it is being watched.
+    live_run: Weak<Mutex<LiveRun>>,
     /// The directory of the current run.
     directory: PathBuf,
 }
@@ -25,7 +29,12 @@ impl Monitor {
     /// Creates the monitor and installs the signal handlers.
     pub(crate) fn open(quiet: bool) -> Result<Self, Error> {
         interruption::watch(quiet)?;
-        Ok(Self { display: Display::stderr(quiet), live: None, directory: PathBuf::new() })
+        Ok(Self {
+            display: Display::stderr(quiet),
+            live: None,
+            live_run: Weak::new(),
+            directory: PathBuf::new(),
+        })
     }
 
     /// Shows the completed fraction of a search.
@@ -33,24 +42,29 @@ impl Monitor {
         self.display.set_progress(done, elapsed);
     }
 
-    /// Sets the directory for program logs.
-    pub(crate) fn set_log_directory(&mut self, directory: &Path) {
-        directory.clone_into(&mut self.directory);
+    /// Starts the `--watch` server for the `variants` of all sweep points.
+    pub(crate) fn watch(
+        &mut self,
+        port: u16,
+        scenario: &Scenario,
+        variants: &[&Variant],
+    ) -> Result<(), Error> {
+        let dashboard = Dashboard::new(scenario, variants, self.display.bar());
+        self.live = Some(WatchServer::open(port, dashboard, variants)?);
+        Ok(())
     }
 }
 
 impl SweepProgress for Monitor {
-    fn begin_run(&mut self, variant: &mut Variant, directory: &Path) {
-        self.set_log_directory(directory);
+    fn begin_run(&mut self, variant: &str, label: &str) -> Weak<Mutex<LiveRun>> {
         if let Some(live) = &self.live {
-            live.follow(variant);
+            self.live_run = live.dashboard().begin_run(variant, label);
         }
+        self.live_run()
     }
 
-    fn end_run(&mut self) {
-        if let Some(live) = &mut self.live {
-            live.finish();
-        }
+    fn set_directory(&mut self, directory: &Path) {
+        directory.clone_into(&mut self.directory);
     }
 
     fn batch_progress(&mut self, done: f64) {
@@ -78,16 +92,10 @@ impl Progress for Monitor {
     fn phase(&mut self, phase: Phase, duration: Option<Duration>) {
         tracing::info!(%phase, "entering phase");
         self.display.phase(phase, duration);
-        if let Some(live) = &self.live {
-            live.phase(phase);
-        }
     }
 
     fn tick(&mut self, status: &LiveStatus) {
         self.display.tick(status);
-        if let Some(live) = &mut self.live {
-            live.tick(status);
-        }
     }
 
     fn clock(&mut self, elapsed: Duration) {
@@ -103,9 +111,6 @@ impl Progress for Monitor {
     }
 
     fn begin(&mut self, variant: &str, index: usize, variants: usize) {
-        if let Some(live) = &mut self.live {
-            live.begin(variant);
-        }
         self.display.begin(if variants > 1 {
             format!("{variant} ({index} of {variants})")
         } else {
@@ -119,6 +124,10 @@ impl Progress for Monitor {
 
     fn directory(&self) -> &Path {
         &self.directory
+    }
+
+    fn live_run(&self) -> Weak<Mutex<LiveRun>> {
+        self.live_run.clone()
     }
 
     fn interruption(&self) -> Interrupted {

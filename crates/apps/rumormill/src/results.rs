@@ -7,8 +7,8 @@ use rumormill_metrics::Measurement;
 use rumormill_protocol::HINT_SEPARATOR;
 use rumormill_report::{Report, Summary, read_histograms, summary::Point};
 use rumormill_sweep::files::{
-    confined,
-    result::{self, RESULT},
+    confined, read_text_inside,
+    result::{self, RESULT, SCENARIO},
     summary,
 };
 
@@ -105,7 +105,8 @@ pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
     let Some(summary) = read_summary(result_dir)? else {
         return read_recorded_run(result_dir).map(Report::from);
     };
-    let mut report = Report { summary, ..Report::default() };
+    let scenario_toml = read_text_inside(result_dir, SCENARIO).ok();
+    let mut report = Report { summary, scenario_toml, ..Report::default() };
     if report.summary.is_sweep() {
         return Ok(report);
     }

@@ -1,7 +1,6 @@
 //! The loopback-only HTTP server behind `--watch`.
 
 use std::{
-    convert::Infallible,
     io::{self, IsTerminal},
     net::{IpAddr, Ipv4Addr, TcpListener},
     thread::{self, JoinHandle},
@@ -10,31 +9,20 @@ use std::{
 
 use axum::{
     Router,
-    body::Body,
-    extract::{Path, Request},
+    extract::Request,
     http::{HeaderMap, HeaderValue, StatusCode, header, uri::Authority},
     middleware::{self, Next},
     response::{IntoResponse, Response},
-    routing::get,
 };
 use rumormill_harness::Error;
-use rumormill_web::SITE;
-use tokio::{
-    runtime, select,
-    sync::{mpsc, watch},
-    time::sleep,
-};
-use tokio_stream::wrappers::ReceiverStream;
+use tokio::{runtime, select, sync::watch, time::sleep};
 
 use crate::terminal::output;
 
 /// How long browsers get to finish reading at shutdown.
 const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Chunks queued for one browser. A slow browser blocks only the thread that feeds it.
-const QUEUED_CHUNKS_MAX: usize = 16;
-
-/// Content Security Policy that confines the page to this server.
+/// The content security policy of responses that don't set their own.
 const POLICY: &str = "default-src 'self'; img-src 'self' data:; \
     base-uri 'none'; frame-ancestors 'none'";
 
@@ -47,7 +35,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Serves the page together with `routes`. Port 0 means any free port.
+    /// Serves `routes`. Port 0 means any free port.
     pub(crate) fn open(port: u16, routes: Router) -> Result<Self, Error> {
         Self::start(port, routes).map_err(|error| {
             Error::BadInput(format!(
@@ -63,11 +51,7 @@ impl Server {
         let url = format!("http://{}/", listener.local_addr()?);
         tracing::info!(url, "listening");
 
-        let routes = routes
-            .route("/", get(|| file(Path("index.html".to_owned()))))
-            .route("/{name}", get(file))
-            .layer(middleware::from_fn(guard));
-
+        let routes = routes.layer(middleware::from_fn(guard));
         let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
         let (stop, stopped) = watch::channel(());
         let thread = thread::Builder::new().name("server".to_owned()).spawn(move || {
@@ -107,18 +91,6 @@ async fn dropped(mut sender: watch::Receiver<()>) {
     while sender.changed().await.is_ok() {}
 }
 
-async fn file(Path(name): Path<String>) -> Response {
-    let Some((_, content)) = SITE.iter().find(|(file, _)| *file == name) else {
-        return StatusCode::NOT_FOUND.into_response();
-    };
-    let kind = match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
-        "js" => "text/javascript; charset=utf-8",
-        "css" => "text/css; charset=utf-8",
-        _ => "text/html; charset=utf-8",
-    };
-    ([(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, "no-cache")], *content).into_response()
-}
-
 /// Rejects cross-origin requests and forbids framing.
 pub(crate) async fn guard(request: Request, next: Next) -> Response {
     let mut response = if is_local_origin(request.headers()) {
@@ -129,7 +101,7 @@ pub(crate) async fn guard(request: Request, next: Next) -> Response {
     };
 
     for (name, value) in [(header::CONTENT_SECURITY_POLICY, POLICY), (header::X_FRAME_OPTIONS, "DENY")] {
-        response.headers_mut().insert(name, HeaderValue::from_static(value));
+        response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
     }
     response
 }
@@ -144,25 +116,6 @@ fn is_local_origin(headers: &HeaderMap) -> bool {
     let is_loopback = name == "localhost" || name.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
     let is_same_origin = text(header::ORIGIN).is_none_or(|origin| origin == format!("http://{host}"));
     is_loopback && is_same_origin
-}
-
-/// Streams JSON Lines to a browser, where `Replay` in `crates/apps/web/site/replay.js` consumes them.
-pub(crate) struct JsonLinesSender(mpsc::Sender<Result<Vec<u8>, Infallible>>);
-
-/// The browser closed the connection.
-pub(crate) struct Disconnected;
-
-impl JsonLinesSender {
-    /// Creates a sender and the streaming response that it feeds.
-    pub(crate) fn channel() -> (Self, Response) {
-        let (sender, receiver) = mpsc::channel(QUEUED_CHUNKS_MAX);
-        (Self(sender), Body::from_stream(ReceiverStream::new(receiver)).into_response())
-    }
-
-    /// Sends a chunk, which need not end at a line boundary.
-    pub(crate) fn send_bytes(&self, part: &[u8]) -> Result<(), Disconnected> {
-        self.0.blocking_send(Ok(part.to_vec())).map_err(|_| Disconnected)
-    }
 }
 
 #[cfg(test)]

@@ -4,12 +4,11 @@ use std::path::Path;
 
 use rumormill_harness::{Error, Progress, Variant};
 use rumormill_load::LoadThresholds;
-use rumormill_report::{HTML, Layout, Summary, summary::RatioVariants};
+use rumormill_report::{Detail, HTML, Layout, Summary, html, summary::RatioVariants};
 use rumormill_sweep::{Destination, Outcome, Plan};
 
 use crate::{
     backends::programs, exit_code, invocation, monitor::Monitor, options::RunOptions, terminal::output,
-    watch::WatchServer,
 };
 
 /// Ratios use delta gossip as their baseline, and the headline compares full-state gossip with it.
@@ -23,8 +22,7 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
     plan.set_thresholds(thresholds.step)?;
     plan.invocation = invocation::current();
     plan.reference = Some(REFERENCE);
-    // `--watch` can only follow one run at a time.
-    plan.jobs = if options.watch.watch.is_some() { Some(1) } else { options.backend.parallel.jobs };
+    plan.jobs = options.backend.parallel.jobs;
 
     options.junit.check()?;
     if plan.variants().any(Variant::has_programs)
@@ -40,7 +38,7 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
     let mut monitor = Monitor::open(options.output.quiet)?;
     let destination = Destination::claim(&plan, options.output.out.as_deref(), options.existing_policy())?;
     if let Some(port) = options.watch.watch {
-        monitor.live = Some(open_page(&plan, port)?);
+        monitor.watch(port, plan.scenario(), &plan.variants().collect::<Vec<_>>())?;
     }
     let Outcome { report, directory, failure } =
         rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)?;
@@ -55,6 +53,9 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
         output::print_summary(&layout, hints.unwrap_or_default(), location)?;
     }
 
+    if let Some(live) = monitor.live {
+        live.finish(html::report(&report, &Layout::new(&report, Detail::Summary)));
+    }
     options.junit.write(&layout)?;
     failure.map_or(Ok(exit_code::for_status(layout.status)), Err)
 }
@@ -77,18 +78,4 @@ pub(crate) fn hints(summary: &Summary, directory: &Path, requested: &Path) -> Ve
         hints.push(format!("this result is incomplete, so the earlier one stays in {}", requested.display()));
     }
     hints
-}
-
-/// Starts the `--watch` server.
-fn open_page(plan: &Plan<'_>, port: u16) -> Result<WatchServer, Error> {
-    let live = WatchServer::open(port, &plan.scenario().name)?;
-    output::print_note(&format!("watch this run at {}", live.server().url));
-
-    // A browser launched inside the program sandbox would be killed with it, and a simulation may finish
-    // before a browser starts.
-    let is_real = |variant: &Variant| !variant.backend.name().has_virtual_time();
-    if !plan.variants().any(Variant::has_programs) && plan.variants().any(is_real) {
-        live.server().show();
-    }
-    Ok(live)
 }

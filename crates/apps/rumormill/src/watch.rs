@@ -1,43 +1,42 @@
-//! `--watch`: a page that shows a run as it happens, and live metrics for Prometheus.
+//! `--watch`: serves the report while a command is running, and live metrics for Prometheus.
+
+mod dashboard;
+mod metrics;
 
 use std::{
-    fs::File,
-    io::Write,
-    os::unix::fs::FileExt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    thread,
-    time::Duration,
+    sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc},
+    time::{Duration, Instant},
 };
 
-use anyhow::Context;
-use axum::{Router, http::header, response::Response, routing::get};
+use axum::{
+    Router,
+    extract::State,
+    http::header,
+    response::{Html, IntoResponse},
+    routing::get,
+};
 use clap::Args;
-use rumormill_harness::{Error, LiveStatus, Phase, Variant};
-use rumormill_report::export::Exposition;
-use rumormill_web::{Part, Watch};
+use rumormill_harness::{Error, Variant};
+use tokio::{sync::watch, time::timeout};
 
-use crate::{
-    options::values,
-    server::{Disconnected, JsonLinesSender, Server},
-    terminal::output,
-};
+pub(crate) use self::dashboard::Dashboard;
+use crate::{options::values, server::Server, terminal::output};
 
-/// Size limit for a variant's spool file.
-const SPOOL_BYTES_MAX: usize = 50_000_000;
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The media type of Prometheus's text format.
-const METRICS_CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+/// A browser counts as gone this long after its last request.
+const BROWSER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Interval between two polls for new changes.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const READ_BUFFER_BYTES: usize = 1 << 16;
+/// The page carries its own policy, but a `<meta>` element can't forbid framing.
+const PAGE_POLICY: &str = "default-src 'self' 'unsafe-inline' data:; base-uri 'none'; frame-ancestors 'none'";
 
 /// Options for live metrics.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct WatchOption {
-    /// Serve a live view of the run on localhost
+    /// Serve a live dashboard on localhost
     ///
-    /// Prometheus metrics are available at /metrics. Uses any free port by default.
+    /// The page becomes the final report when the command ends. Prometheus metrics are available at
+    /// /metrics. Uses any free port by default.
     #[arg(
         long,
         value_name = "PORT",
@@ -49,214 +48,84 @@ pub(crate) struct WatchOption {
     pub(crate) watch: Option<u16>,
 }
 
-/// The live view of a run. Dropping it stops the server.
+/// The dashboard's server, which stops when dropped.
 pub(crate) struct WatchServer {
-    watch: Watch,
-    state: SharedState,
-    spool: Option<Spool>,
-    scenario: String,
-    /// Declared last so that it is dropped last, because it waits for browsers to finish reading.
-    server: Server,
+    site: Arc<Site>,
+    /// Signals that a browser has requested the final report.
+    delivered: mpsc::Receiver<()>,
+    _server: Server,
 }
 
-/// State shared with the server's request handlers.
-#[derive(Clone, Default)]
-struct SharedState(Arc<Mutex<WatchedVariant>>);
-
-/// The currently running variant.
-#[derive(Default)]
-struct WatchedVariant {
-    name: String,
-    /// Counts the variants of all runs. The page reloads when this changes.
-    sequence_number: u32,
-    is_over: bool,
-    /// The file that its [`Spool`] writes to.
-    changes: Option<Arc<File>>,
-    /// Live metrics in the Prometheus text format.
-    metrics: String,
-}
-
-/// Buffers a variant's changes in an unnamed temporary file, so that each browser can read them from the
-/// start and at its own pace without adding to the memory usage we measure.
-struct Spool {
-    file: Arc<File>,
-    bytes_left: usize,
+/// State shared with the request handlers.
+struct Site {
+    dashboard: Dashboard,
+    final_report: watch::Sender<Option<String>>,
+    requested_at: Mutex<Option<Instant>>,
+    delivered: mpsc::SyncSender<()>,
 }
 
 impl WatchServer {
-    /// Starts the server.
-    pub(crate) fn open(port: u16, scenario: &str) -> Result<Self, Error> {
-        let state = SharedState::default();
-        let server = Server::open(port, state.routes())?;
-        Ok(Self { watch: Watch::default(), state, spool: None, scenario: scenario.to_owned(), server })
-    }
+    /// Starts the server and prints its URL.
+    pub(crate) fn open(port: u16, dashboard: Dashboard, variants: &[&Variant]) -> Result<Self, Error> {
+        let (sender, delivered) = mpsc::sync_channel(1);
+        let site = Arc::new(Site {
+            dashboard,
+            final_report: watch::Sender::new(None),
+            requested_at: Mutex::default(),
+            delivered: sender,
+        });
 
-    pub(crate) const fn server(&self) -> &Server {
-        &self.server
-    }
+        let routes =
+            Router::new().route("/", get(page)).route("/update", get(update)).route("/metrics", get(metrics));
+        let server = Server::open(port, routes.with_state(Arc::clone(&site)))?;
+        output::print_note(&format!("watch this run at {}", server.url));
 
-    /// Attaches the view to a variant's cluster.
-    pub(crate) fn follow(&self, variant: &mut Variant) {
-        self.watch.follow(variant);
-    }
-
-    /// Switches the page to the next variant.
-    pub(crate) fn begin(&mut self, variant: &str) {
-        self.finish();
-        match tempfile::tempfile() {
-            Ok(file) => self.spool = Some(Spool { file: Arc::new(file), bytes_left: SPOOL_BYTES_MAX }),
-            Err(error) => output::print_warning(&format!(
-                "`--watch` cannot show {variant}: failed to create a temporary file: {error}\n\
-                 hint: check that `TMPDIR` is writable"
-            )),
-        }
-
-        let mut state = self.state.lock();
-        *state = WatchedVariant {
-            name: variant.to_owned(),
-            sequence_number: state.sequence_number + 1,
-            changes: self.spool.as_ref().map(|spool| Arc::clone(&spool.file)),
-            ..WatchedVariant::default()
-        };
-    }
-
-    /// Sends the current variant's remaining changes and ends its stream.
-    pub(crate) fn finish(&mut self) {
-        let rest = self.watch.rest();
-        self.publish(&rest);
-        self.spool = None;
-        self.state.lock().is_over = true;
-    }
-
-    pub(crate) fn phase(&self, phase: Phase) {
-        self.watch.phase(phase);
-    }
-
-    /// Shows what happened since the last call.
-    pub(crate) fn tick(&mut self, snapshot: &LiveStatus) {
-        let part = self.watch.tick(snapshot);
-        self.publish(&part);
-        let mut state = self.state.lock();
-        state.metrics = exposition(&self.scenario, &state.name, snapshot);
-    }
-
-    fn publish(&mut self, part: &Part) {
-        if let Some(spool) = &mut self.spool
-            && let Err(why) = spool.add(part)
+        // A browser launched inside the program sandbox would be killed with it, and a simulation may finish
+        // before a browser starts.
+        if variants.iter().all(|variant| !variant.has_programs())
+            && variants.iter().any(|variant| !variant.backend.name().has_virtual_time())
         {
-            output::print_warning(&format!("`--watch` stopped updating for this variant: {why}"));
-            self.spool = None;
+            server.show();
         }
+        Ok(Self { site, delivered, _server: server })
+    }
+
+    pub(crate) fn dashboard(&self) -> &Dashboard {
+        &self.site.dashboard
+    }
+
+    /// Sends the final report to the open tabs, and stops the server.
+    pub(crate) fn finish(self, report: String) {
+        self.site.final_report.send_replace(Some(report));
+
+        // A tab may be between two requests.
+        let silence = lock(&self.site.requested_at).map_or(BROWSER_TIMEOUT, |at| at.elapsed());
+        let _ = self.delivered.recv_timeout(BROWSER_TIMEOUT.saturating_sub(silence));
     }
 }
 
-impl Spool {
-    fn add(&mut self, part: &Part) -> anyhow::Result<()> {
-        let line = serde_json::to_string(part)? + "\n";
-        self.bytes_left = self.bytes_left.checked_sub(line.len()).context("the 50 MB buffer is full")?;
-        Ok(self.file.write_all(line.as_bytes())?)
+async fn page(State(site): State<Arc<Site>>) -> impl IntoResponse {
+    *lock(&site.requested_at) = Some(Instant::now());
+    let final_report = site.final_report.borrow().clone();
+    if final_report.is_some() {
+        // The channel is only full if another tab came first.
+        let _ = site.delivered.try_send(());
     }
+
+    let headers = [(header::CONTENT_SECURITY_POLICY, PAGE_POLICY), (header::CACHE_CONTROL, "no-store")];
+    (headers, Html(final_report.unwrap_or_else(|| site.dashboard.page())))
 }
 
-impl SharedState {
-    fn lock(&self) -> MutexGuard<'_, WatchedVariant> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn routes(&self) -> Router {
-        let variant = self.clone();
-        let run = self.clone();
-        let metrics = self.clone();
-        Router::new()
-            .route("/variant", get(async move || variant.lock().sequence_number.to_string()))
-            .route("/changes", get(async move || run.follow()))
-            .route(
-                "/metrics",
-                get(async move || {
-                    ([(header::CONTENT_TYPE, METRICS_CONTENT_TYPE)], metrics.lock().metrics.clone())
-                }),
-            )
-    }
-
-    /// Streams the current variant's changes until it finishes.
-    fn follow(&self) -> Response {
-        let (lines, response) = JsonLinesSender::channel();
-        let state = self.clone();
-        // The page requests the next variant once this response ends.
-        thread::spawn(move || state.send(&lines));
-        response
-    }
-
-    fn send(&self, lines: &JsonLinesSender) -> Result<(), Disconnected> {
-        let (number, changes) = {
-            let variant = self.lock();
-            (variant.sequence_number, variant.changes.clone())
-        };
-        let Some(file) = changes else { return Ok(()) };
-
-        let mut part = vec![0; READ_BUFFER_BYTES];
-        let mut offset = 0;
-        loop {
-            // Check before reading, so that data written just before the end isn't missed.
-            let is_over = {
-                let variant = self.lock();
-                variant.is_over || variant.sequence_number != number
-            };
-            match file.read_at(&mut part, offset) {
-                Ok(0) if is_over => return Ok(()),
-                Ok(0) => thread::sleep(POLL_INTERVAL),
-                Ok(read) => {
-                    lines.send_bytes(&part[..read])?;
-                    offset += read as u64;
-                }
-                Err(_) => return Ok(()),
-            }
-        }
-    }
+/// Responds with the page after a second, or as soon as the command ends.
+async fn update(site: State<Arc<Site>>) -> impl IntoResponse {
+    let _ = timeout(UPDATE_INTERVAL, site.final_report.subscribe().wait_for(Option::is_some)).await;
+    page(site).await
 }
 
-fn exposition(scenario: &str, variant: &str, snapshot: &LiveStatus) -> String {
-    let mut exposition = Exposition::default();
-    let labels = [("scenario", scenario), ("variant", variant)];
-    for phase in [Phase::Boot, Phase::Settle, Phase::WarmUp, Phase::Measure, Phase::CoolDown, Phase::Crashes]
-    {
-        let labels = [labels[0], labels[1], ("phase", phase.name())];
-        let is_current = f64::from(u8::from(snapshot.phase == phase));
-        exposition.add("rumormill_phase", "1 for the current phase, 0 for others.", &labels, is_current);
-    }
+async fn metrics(State(site): State<Arc<Site>>) -> impl IntoResponse {
+    ([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], site.dashboard.metrics())
+}
 
-    for (name, help, value) in [
-        (
-            "rumormill_phase_seconds",
-            "Time since the start of the current phase.",
-            Some(snapshot.elapsed.as_secs_f64()),
-        ),
-        (
-            "rumormill_left_seconds",
-            "Upper bound on the remaining run time, in cluster time.",
-            snapshot.left.map(|left| left.as_secs_f64()),
-        ),
-        ("rumormill_nodes_up", "Nodes that have not crashed.", Some(snapshot.nodes_up as f64)),
-        (
-            "rumormill_nodes_agreed",
-            "Nodes whose membership view matches the set of live nodes.",
-            Some(snapshot.nodes_with_full_membership as f64),
-        ),
-        ("rumormill_links_up", "Established connections.", Some(snapshot.open_connections as f64)),
-        (
-            "rumormill_live_wire_bytes_per_node_per_second",
-            "Wire bytes sent per live node per second since the last update.",
-            Some(snapshot.wire_bytes_per_node_per_second),
-        ),
-        (
-            "rumormill_live_scheduler_lag_seconds",
-            "99th percentile of scheduler lag since the last update.",
-            Some(snapshot.lag_p99_us as f64 / 1e6),
-        ),
-    ] {
-        if let Some(value) = value {
-            exposition.add(name, help, &labels, value);
-        }
-    }
-    exposition.text()
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -16,6 +16,7 @@ mod experiment;
 mod factory;
 mod failure;
 mod faults;
+mod live_run;
 mod machine;
 mod network;
 mod observer;
@@ -41,6 +42,7 @@ pub use cluster::{CapturedMessage, Cluster, ClusterError, Interrupted, contacts}
 pub use experiment::Experiment;
 pub use factory::{NodeFactory, describe_size};
 pub use failure::Error;
+pub use live_run::LiveRun;
 pub use machine::{
     ContentionDetector, Lock, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter,
     UsageSampler, busy_fraction, cores, environment, interface_counters, max_parallel_runs,

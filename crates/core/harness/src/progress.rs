@@ -2,19 +2,21 @@
 
 use std::{
     path::Path,
-    sync::Arc,
+    sync::{Arc, Mutex, Weak},
     time::{Duration, Instant},
 };
 
 use rumormill_metrics::{
     BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, Histogram, LAG_SATURATED_US, LAG_WARNING_US,
     MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION, MachineUsage, Phase, RecentWriteStats,
-    Sample, TimeSeries,
+    SeriesInterval, TimeSeries, wire_bytes_by_category,
 };
+use rumormill_net::TrafficCounters;
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 
 use crate::{
-    Cluster, ClusterError, Interrupted, NodeProgress, ProgressSample, machine::UsageSampler, stop::Abort,
+    Cluster, ClusterError, Interrupted, LiveRun, NodeProgress, ProgressSample, machine::UsageSampler,
+    stop::Abort,
 };
 use rumormill_scenario::{Phases, Scenario};
 
@@ -71,6 +73,12 @@ pub trait Progress {
         Path::new(".")
     }
 
+    /// Where the run should record its time series so that it can be watched. The run holds a strong reference
+    /// for as long as its cluster is up.
+    fn live_run(&self) -> Weak<Mutex<LiveRun>> {
+        Weak::new()
+    }
+
     /// Returns a version of [`interrupted`](Self::interrupted) that other threads can call.
     fn interruption(&self) -> Interrupted {
         Arc::new(|| false)
@@ -116,7 +124,7 @@ pub struct LiveStatus {
 }
 
 /// Write throughput and latency between two status updates.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct LiveWrites {
     /// The offered write rate.
     pub offered_per_second: f64,
@@ -216,15 +224,14 @@ pub(crate) struct Ticker<'a> {
     /// The durations of the phases after `settle`.
     phases: Phases,
     last: Time,
-    last_wire_bytes: u64,
-    last_packets: u64,
+    last_sent: TrafficCounters,
     last_drops: u64,
     last_lag: Histogram,
     /// How much cluster time the last sample took.
     sample_took: Duration,
     /// Nodes that have not joined yet or have left. They count as down.
     absent_nodes: NodeSet,
-    series: TimeSeries,
+    run: Arc<Mutex<LiveRun>>,
     ip: IpVersion,
     wall: Instant,
     /// How much cluster time to advance between interruption checks.
@@ -235,6 +242,8 @@ pub(crate) struct Ticker<'a> {
     gauge: Option<UsageSampler>,
     /// Remote clusters are sampled on a fixed schedule that includes every whole second.
     pub(crate) is_remote: bool,
+    /// The number of suspected nodes, for the next tick.
+    pub(crate) suspected_nodes: u64,
 }
 
 impl<'a> Ticker<'a> {
@@ -246,26 +255,26 @@ impl<'a> Ticker<'a> {
     ) -> Self {
         let ip = scenario.network.ip;
         Self {
+            run: progress.live_run().upgrade().unwrap_or_default(),
             progress,
             phases: scenario.phases.clone(),
             phase: Phase::Boot,
             began_at: now,
             timeline: Vec::new(),
             duration: None,
-            last: now,
-            last_wire_bytes: 0,
-            last_packets: 0,
+            last: Time::ZERO,
+            last_sent: TrafficCounters::default(),
             last_drops: 0,
             last_lag: Histogram::default(),
             sample_took: Duration::ZERO,
             absent_nodes: NodeSet::default(),
-            series: TimeSeries::new(ip),
             ip,
             wall: Instant::now(),
             step: STEP_MIN,
             interruptible_at: Instant::now(),
             gauge: real_time.then(UsageSampler::start),
             is_remote: false,
+            suspected_nodes: 0,
         }
     }
 
@@ -274,9 +283,7 @@ impl<'a> Ticker<'a> {
         self.began_at = now;
         self.duration = duration;
         self.timeline.push((phase, now));
-        if phase == Phase::Measure {
-            self.series.measure_from(now - Time::ZERO);
-        }
+        LiveRun::lock(&self.run).has_measured |= phase == Phase::Measure;
         self.progress.phase(phase, duration);
     }
 
@@ -345,6 +352,11 @@ impl<'a> Ticker<'a> {
         if self.is_remote {
             return (now - Time::ZERO).as_secs() > (self.last - Time::ZERO).as_secs();
         }
+        // The load generator works in whole seconds, so a shifted window would make a constant rate look noisy.
+        if matches!(self.phase, Phase::WarmUp | Phase::Measure) {
+            return (now - self.began_at).as_secs() > (self.last - self.began_at).as_secs()
+                && now - self.last >= self.pause(TICK / 2);
+        }
         now - self.last >= self.pause(TICK)
     }
 
@@ -381,62 +393,81 @@ impl<'a> Ticker<'a> {
         let live: Vec<&NodeProgress> = self.live(sample).collect();
         let nodes_up = live.len();
 
-        let wire_bytes = sample.sent.wire_bytes(self.ip);
+        let sent = sample.sent.since(&self.last_sent);
         let node_seconds = nodes_up as f64 * (now - self.last).as_secs_f64();
-        let new_bytes = wire_bytes.saturating_sub(self.last_wire_bytes) as f64;
+        let new_bytes = sent.wire_bytes(self.ip) as f64;
 
-        let packets = sample.sent.packets;
         let lag_p99_us = sample.lag.since(&self.last_lag).summary().p99;
-        let new_packets = packets.saturating_sub(self.last_packets);
         let new_drops = sample.kernel_drops.saturating_sub(self.last_drops);
-        let dropped_fraction = new_drops as f64 / new_packets.max(1) as f64;
-
-        // Halve the sum, because both ends count each connection.
-        let open_connections = sample.nodes.iter().map(|node| node.open_connections).sum::<usize>() / 2;
-        let live_member_entries = live.iter().map(|node| node.alive as u64).sum();
-        let nodes_with_full_membership = live.iter().filter(|node| node.alive == nodes_up).count();
-
-        self.series.sample_progress(Sample {
-            at: now - Time::ZERO,
-            wall: self.wall.elapsed(),
-            phase: self.phase.name(),
-            sent: sample.sent.clone(),
-            nodes_up: nodes_up as u64,
-            open_connections: open_connections as u64,
-            live_member_entries,
-            lag_p99_us,
-            delivered_writes: recent.map_or(0.0, |recent| recent.delivered_writes),
-            convergence_p99_us: recent.and_then(|recent| recent.convergence_p99_us),
-        });
+        let dropped_fraction = new_drops as f64 / sent.packets.max(1) as f64;
 
         let (busiest_host, usage) = sample.busiest_host.clone().unzip();
         let usage = usage.or_else(|| self.gauge.as_mut().map(UsageSampler::take_report));
-        self.progress.tick(&LiveStatus {
+        let status = LiveStatus {
             at: now,
             phase: self.phase,
             elapsed: now - self.began_at,
             duration: self.duration,
             nodes_up,
-            open_connections,
+            // Halve the sum, because both ends count each connection.
+            open_connections: sample.nodes.iter().map(|node| node.open_connections).sum::<usize>() / 2,
             wire_bytes_per_node_per_second: if node_seconds > 0.0 { new_bytes / node_seconds } else { 0.0 },
             lag_p99_us,
-            nodes_with_full_membership,
+            nodes_with_full_membership: live.iter().filter(|node| node.alive == nodes_up).count(),
             left: self.time_left(now),
             writes: recent.map(|recent| LiveWrites::new(&recent, now - self.last)),
             machine_load: usage.map(|usage| MachineLoad::from_usage(lag_p99_us, &usage, dropped_fraction)),
             busiest_host,
+        };
+        self.progress.tick(&status);
+
+        let mut run = LiveRun::lock(&self.run);
+        run.series.push(SeriesInterval {
+            live_member_entries: live.iter().map(|node| node.alive as u64).sum(),
+            cpu_fraction: usage.and_then(|usage| usage.machine_busy_fraction),
+            peak_rss_bytes: usage.map(|usage| usage.peak_rss_bytes).filter(|&bytes| bytes > 0),
+            ..self.interval(&status, &sent)
         });
+        run.status = Some(status);
 
         self.last = now;
-        self.last_wire_bytes = wire_bytes;
+        self.last_sent = sample.sent.clone();
         self.last_lag = sample.lag.clone();
-        self.last_packets = packets;
         self.last_drops = sample.kernel_drops;
     }
 
-    /// Sets the phase durations for the next measurement.
-    pub(crate) fn plan(&mut self, phases: &Phases) {
-        self.phases = phases.clone();
+    /// Describes the time between the last tick and `status`, during which the cluster `sent` this traffic.
+    fn interval(&self, status: &LiveStatus, sent: &TrafficCounters) -> SeriesInterval {
+        let seconds = (status.at - self.last).as_secs_f64();
+        let rate = |bytes: f64| if seconds > 0.0 { bytes / seconds } else { 0.0 };
+        let writes = status.writes.unwrap_or_default();
+
+        SeriesInterval {
+            seconds,
+            wall_seconds: self.wall.elapsed().as_secs_f64(),
+            phase: status.phase.name().to_owned(),
+            wire_bytes_per_second: rate(sent.wire_bytes(self.ip) as f64),
+            bytes_per_second_by_category: wire_bytes_by_category(sent, self.ip)
+                .filter(|&(_, bytes)| bytes != 0)
+                .map(|(category, bytes)| (category.to_owned(), rate(bytes as f64)))
+                .collect(),
+            wire_bytes_per_node_per_second: status.wire_bytes_per_node_per_second.into(),
+            nodes_up: status.nodes_up as u64,
+            suspected_nodes: self.suspected_nodes,
+            open_connections: status.open_connections as u64,
+            lag_p99_us: status.lag_p99_us,
+            offered_per_second: writes.offered_per_second.into(),
+            delivered_per_second: writes.delivered_per_second.into(),
+            convergence_p50_us: writes.convergence_p50_us,
+            convergence_p99_us: writes.convergence_p99_us,
+            ..SeriesInterval::default()
+        }
+    }
+
+    /// Announces the next measurement, whose warm-up begins at `start`.
+    pub(crate) fn plan(&mut self, scenario: &Scenario, start: Time) {
+        self.phases = scenario.phases.clone();
+        LiveRun::lock(&self.run).plan(scenario, start - self.last);
     }
 
     pub(crate) fn progress(&mut self) -> &mut dyn Progress {
@@ -448,9 +479,9 @@ impl<'a> Ticker<'a> {
         std::mem::take(&mut self.timeline)
     }
 
-    /// The time series since the last call.
-    pub(crate) fn take_series(&mut self) -> TimeSeries {
-        std::mem::replace(&mut self.series, TimeSeries::new(self.ip))
+    /// The time series so far.
+    pub(crate) fn series(&self) -> TimeSeries {
+        LiveRun::lock(&self.run).series.clone()
     }
 
     /// The cluster time left in the run, if known.
@@ -472,9 +503,6 @@ impl<'a> Ticker<'a> {
 
 #[cfg(test)]
 mod tests {
-
-    use rumormill_net::TrafficCounters;
-
     use super::*;
     use crate::{CounterSnapshot, NodeSnapshot};
 

@@ -121,7 +121,7 @@ impl<'a> BootedCluster<'a> {
         let surviving_writes = self.surviving_initial_writes(scenario)?;
         self.cluster.await_connections();
         self.state.at = self.cluster.earliest_action();
-        self.ticker.plan(&scenario.phases);
+        self.ticker.plan(scenario, self.state.at);
 
         let mut recorder = Recorder::new(scenario, &self.state);
         // Tell the recorder each node's leader and last initial write.
@@ -153,7 +153,7 @@ impl<'a> BootedCluster<'a> {
         let outcome =
             RunOutcome { name: name.to_owned(), protocol: protocol.to_owned(), ..run.end(is_interrupted)? };
         let state = run.recorder.continued_state(run.cluster.now());
-        let (mut variant, recording) = run.recorder.finish(&outcome, run.ticker.take_series());
+        let (mut variant, recording) = run.recorder.finish(&outcome, run.ticker.series());
 
         self.state = state;
         self.is_interrupted = is_interrupted || variant.has_lost_host();
@@ -456,6 +456,7 @@ impl Run<'_, '_> {
         let now = self.cluster.sample_time();
         if self.ticker.is_due(now) {
             let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
+            self.ticker.suspected_nodes = self.recorder.count_suspected_nodes();
             self.ticker.tick(now, &sample, Some(self.recorder.take_recent_write_stats()));
             self.recorder.sample_progress(now, &sample);
         }

@@ -108,7 +108,7 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
 /// Only this many faults get a metric of their own.
 const FAULTS_MAX: usize = 40;
 
-/// One metric for each of the first faults. Charts mark a fault with its number.
+/// One metric for each of the first faults.
 fn each_fault(variants: &[VariantResult]) -> Vec<Metric> {
     let all = variants.iter().map(|variant| &variant.faults).max_by_key(|all| all.len());
     let mut metrics = Vec::new();

@@ -99,7 +99,7 @@ pub use recorder::{EarlierRuns, InitialState, RecentWriteStats, Recorder, RunOut
 pub use recording::{NodeTraffic, Recording, STATUS_CHANGES_MAX, StatusChange, StatusChanges};
 pub use result::*;
 pub use schema::RESULT_SCHEMA;
-pub use series::{SAMPLES_MAX, Sample, SeriesInterval, TimeSeries};
+pub use series::{SAMPLES_MAX, SampledRate, SeriesInterval, TimeSeries, downsample};
 pub use snapshot::{
     BootTimes, Capabilities, CounterSnapshot, InterfaceCounter, ProgressSample, TimedSnapshot,
 };

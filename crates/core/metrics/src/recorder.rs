@@ -14,6 +14,7 @@ mod eviction;
 mod inspection;
 mod recent;
 mod result;
+mod suspects;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,6 +37,7 @@ use eviction::EvictionSchedule;
 pub use recent::RecentWriteStats;
 use recent::RecentWrites;
 pub use result::RunOutcome;
+use suspects::Suspects;
 
 /// The state of a cluster when its warm-up begins.
 #[derive(Clone, Debug, Default)]
@@ -74,6 +76,7 @@ pub struct Recorder<'a> {
     applied_writes: u64,
     eviction_schedule: EvictionSchedule,
     recent: RecentWrites,
+    suspects: Suspects,
     leader_events: BTreeMap<NodeId, TimedEvent>,
 }
 
@@ -117,6 +120,7 @@ impl<'a> Recorder<'a> {
                 truth.generations.nodes(),
             ),
             recent: RecentWrites::default(),
+            suspects: Suspects::default(),
             leader_events: BTreeMap::new(),
             start,
             truth,
@@ -205,6 +209,11 @@ impl<'a> Recorder<'a> {
     /// Returns write statistics since the last call. This works in any phase and doesn't affect the result.
     pub fn take_recent_write_stats(&mut self) -> RecentWriteStats {
         self.recent.take()
+    }
+
+    /// Counts the nodes that some live node currently suspects, or wrongly considers dead.
+    pub fn count_suspected_nodes(&mut self) -> u64 {
+        self.suspects.count()
     }
 
     /// Records that `proposers` were scheduled to propose values for `slot` at `at`.
@@ -362,9 +371,11 @@ impl<'a> Recorder<'a> {
         truth.keys.record_down(node, at);
         truth.bootstrap.record_down(node);
         truth.false_suspicions.record_down(node);
+        self.suspects.remove_observer(node);
 
         // A false positive ends when either the member or the observer goes down.
         for &observer in &departure.declared_dead_by {
+            self.suspects.resolve(Pair { observer, member: node });
             self.retract_false_positive(at, Pair { observer, member: node });
         }
         for member in self.truth.false_positives.members().collect::<Vec<_>>() {

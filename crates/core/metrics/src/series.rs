@@ -1,177 +1,162 @@
 //! A bounded time series of cluster-wide measurements.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
 
-use rumormill_net::TrafficCounters;
-use rumormill_protocol::IpVersion;
-
-use crate::wire_bytes_by_category;
-
-/// The maximum number of samples in a series.
+/// A series is downsampled when it exceeds this many intervals.
 pub const SAMPLES_MAX: usize = 1_024;
 
-/// Samples taken about once per second, or less often if polling many real nodes takes longer.
+/// Consecutive intervals of about one second, or longer if polling many real nodes takes a while.
 ///
-/// On reaching [`SAMPLES_MAX`], the series drops every other sample and doubles its interval, which keeps it
-/// under 1 MB.
+/// A long series merges neighboring intervals, which keeps it under 1 MB. Merging preserves totals and peaks,
+/// and never crosses a phase boundary.
 #[derive(Clone, Debug, Default)]
 pub struct TimeSeries {
-    samples: Vec<Sample>,
-    /// Number of snapshots per sample, a power of 2. 0 means 1.
-    polls_per_sample: u64,
-    /// Snapshots since the last sample.
-    progress_samples: u64,
-    /// The snapshots since the last sample, merged.
-    pending: Option<Sample>,
-    measured_from: Option<Duration>,
-    ip: IpVersion,
-}
-
-/// The cluster at one moment.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Sample {
-    /// Time since the run began, on the clock of the cluster. The simulator uses virtual time.
-    pub at: Duration,
-    /// Time on the wall clock since the run began.
-    pub wall: Duration,
-    /// Phase of the run.
-    pub phase: &'static str,
-    /// Traffic of the whole cluster since the run began.
-    pub sent: TrafficCounters,
-    /// Nodes that are up.
-    pub nodes_up: u64,
-    /// Established connections, each counted once.
-    pub open_connections: u64,
-    /// The sum of all live nodes' live member counts, including themselves.
-    pub live_member_entries: u64,
-    /// The scheduler lag since the last sample, in µs. This is the largest 99th percentile of the snapshots
-    /// in between.
-    pub lag_p99_us: u64,
-    /// Writes delivered since the last sample. A write that reached half of its receivers adds 0.5.
-    pub delivered_writes: f64,
-    /// Convergence latency of the writes that converged since the last sample, in µs. This is the largest p99
-    /// of the snapshots in between.
-    pub convergence_p99_us: Option<u64>,
-}
-
-impl Sample {
-    /// Absorbs the preceding sample. Cumulative counters need no merging.
-    fn merge(&mut self, before: &Self) {
-        self.lag_p99_us = self.lag_p99_us.max(before.lag_p99_us);
-        self.delivered_writes += before.delivered_writes;
-        self.convergence_p99_us = self.convergence_p99_us.max(before.convergence_p99_us);
-    }
+    intervals: Vec<SeriesInterval>,
+    /// The duration that merged intervals aim for.
+    resolution_seconds: f64,
+    /// The start of the measured phase, in seconds since the run began.
+    pub origin_seconds: f64,
 }
 
 impl TimeSeries {
-    /// An empty series of a cluster that uses this IP version.
-    pub fn new(ip: IpVersion) -> Self {
-        Self { ip, ..Self::default() }
-    }
+    /// Appends the interval that follows the last one. Its `run_seconds` and `time_seconds` are ignored.
+    pub fn push(&mut self, interval: SeriesInterval) {
+        let run_seconds = self.seconds() + interval.seconds;
+        append(&mut self.intervals, SeriesInterval { run_seconds, ..interval }, self.resolution_seconds);
 
-    /// Adds a snapshot of the cluster.
-    pub fn sample_progress(&mut self, mut sample: Sample) {
-        self.progress_samples += 1;
-        if let Some(before) = self.pending.take() {
-            sample.merge(&before);
-        }
-        if self.progress_samples < self.polls_per_sample {
-            self.pending = Some(sample);
-            return;
-        }
-
-        self.progress_samples = 0;
-        self.samples.push(sample);
-        if self.samples.len() == SAMPLES_MAX {
-            self.thin();
+        if self.intervals.len() > SAMPLES_MAX {
+            self.resolution_seconds = run_seconds / (SAMPLES_MAX / 2) as f64;
+            self.intervals = downsample(&self.intervals, self.resolution_seconds);
         }
     }
 
-    /// Marks the beginning of the measured phase, as time since the run began.
-    pub fn measure_from(&mut self, at: Duration) {
-        self.measured_from = Some(at);
+    /// The total duration so far.
+    pub fn seconds(&self) -> f64 {
+        self.intervals.last().map_or(0.0, |last| last.run_seconds)
     }
 
-    /// Removes every other sample.
-    fn thin(&mut self) {
-        self.polls_per_sample = self.polls_per_sample.max(1) * 2;
-        for [before, sample] in self.samples.as_chunks_mut().0 {
-            sample.merge(before);
-        }
-
-        let mut index = 0;
-        self.samples.retain(|_| {
-            index += 1;
-            index % 2 == 0
-        });
-    }
-
-    /// The rates between consecutive samples.
+    /// The intervals in chronological order.
     pub fn intervals(&self) -> Vec<SeriesInterval> {
-        let end = self.samples.last().map_or(Duration::ZERO, |sample| sample.at);
-        let measured_from = self.measured_from.unwrap_or(end);
-        let from_start = std::iter::once(None).chain(self.samples.iter().map(Some));
-        from_start
-            .zip(&self.samples)
-            .map(|(before, sample)| SeriesInterval::between(before, sample, measured_from, self.ip))
-            .collect()
+        let mut intervals = self.intervals.clone();
+        for interval in &mut intervals {
+            interval.time_seconds = interval.run_seconds - self.origin_seconds;
+        }
+        intervals
     }
 }
 
-/// The time between two samples, one line of `series.csv`.
+/// Merges neighboring intervals of the same phase until each lasts about `resolution_seconds`.
+pub fn downsample(intervals: &[SeriesInterval], resolution_seconds: f64) -> Vec<SeriesInterval> {
+    let mut merged = Vec::new();
+    for interval in intervals {
+        append(&mut merged, interval.clone(), resolution_seconds);
+    }
+    merged
+}
+
+fn append(intervals: &mut Vec<SeriesInterval>, mut next: SeriesInterval, resolution_seconds: f64) {
+    let has_room = |last: &mut SeriesInterval| {
+        last.phase == next.phase && last.seconds + next.seconds / 2.0 < resolution_seconds
+    };
+    if let Some(last) = intervals.pop_if(has_room) {
+        next.absorb(last);
+    }
+    intervals.push(next);
+}
+
+/// One line of `series.csv`. In a merged interval, latencies, node counts and resource usage have their worst
+/// value.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SeriesInterval {
-    /// The end of the interval in cluster time, in seconds relative to the start of the measured phase (or to
-    /// the last sample if there was none).
+    /// The duration in cluster time.
+    pub seconds: f64,
+    /// The end in cluster time, relative to the start of the measured phase.
     pub time_seconds: f64,
-    /// The end of the interval in cluster time, in seconds since the run began.
+    /// The end in cluster time, relative to the start of the run.
     pub run_seconds: f64,
-    /// Time on the wall clock at the end of the interval.
+    /// The end in wall-clock time, relative to the start of the run.
     pub wall_seconds: f64,
-    /// Phase at the end of the interval.
+    /// The phase at the end.
     pub phase: String,
-    /// Bytes per second on the wire, for the whole cluster.
+    /// The whole cluster's bandwidth.
     pub wire_bytes_per_second: f64,
-    /// Bytes per second on the wire by category, for the whole cluster. Categories without bytes are omitted.
-    pub bytes_per_second_by_category: Vec<(String, f64)>,
-    /// Nodes that are up at the end of the interval.
+    /// The whole cluster's bandwidth by message type, omitting unused types.
+    pub bytes_per_second_by_category: BTreeMap<String, f64>,
+    /// The mean bandwidth of a live node.
+    pub wire_bytes_per_node_per_second: SampledRate,
+    /// Nodes that are up.
     pub nodes_up: u64,
-    /// Established connections at the end of the interval.
+    /// Nodes that some live node suspects, or wrongly considers dead.
+    pub suspected_nodes: u64,
+    /// Established connections at the end.
     pub open_connections: u64,
-    /// The sum of all live nodes' live member counts at the end of the interval.
+    /// The sum of all live nodes' live member counts at the end.
     pub live_member_entries: u64,
-    /// 99th percentile of the scheduler lag, in µs.
+    /// The p99 scheduler lag.
     pub lag_p99_us: u64,
-    /// Writes per second that arrived at their receivers.
-    pub delivered_per_second: f64,
-    /// The p99 convergence latency of the writes that converged during the interval, in µs.
+    /// Writes scheduled per second.
+    pub offered_per_second: SampledRate,
+    /// Writes delivered per second. A write that reached half of its receivers counts as 0.5.
+    pub delivered_per_second: SampledRate,
+    /// The median latency of the writes that converged during the interval.
+    pub convergence_p50_us: Option<u64>,
+    /// The p99 latency of the same writes.
     pub convergence_p99_us: Option<u64>,
+    /// The busiest host's CPU utilization, from 0 to 1. Only real-time runs have it.
+    pub cpu_fraction: Option<f64>,
+    /// The peak memory of rumormill's process on that host, which is reset when the measured phase begins.
+    pub peak_rss_bytes: Option<u64>,
 }
 
 impl SeriesInterval {
-    fn between(before: Option<&Sample>, sample: &Sample, measured_from: Duration, ip: IpVersion) -> Self {
-        let began = before.map_or(Duration::ZERO, |before| before.at);
-        let sent = before.map_or_else(|| sample.sent.clone(), |before| sample.sent.since(&before.sent));
-        let seconds = sample.at.saturating_sub(began).as_secs_f64();
-        let rate = |amount: f64| if seconds > 0.0 { amount / seconds } else { 0.0 };
+    /// Extends this interval backward to include the preceding one.
+    fn absorb(&mut self, earlier: Self) {
+        self.seconds += earlier.seconds;
+        let weight = if self.seconds > 0.0 { earlier.seconds / self.seconds } else { 0.0 };
 
-        Self {
-            time_seconds: sample.at.as_secs_f64() - measured_from.as_secs_f64(),
-            run_seconds: sample.at.as_secs_f64(),
-            wall_seconds: sample.wall.as_secs_f64(),
-            phase: sample.phase.to_owned(),
-            wire_bytes_per_second: rate(sent.wire_bytes(ip) as f64),
-            bytes_per_second_by_category: wire_bytes_by_category(&sent, ip)
-                .filter(|&(_, bytes)| bytes != 0)
-                .map(|(category, bytes)| (category.to_owned(), rate(bytes as f64)))
-                .collect(),
-            nodes_up: sample.nodes_up,
-            open_connections: sample.open_connections,
-            live_member_entries: sample.live_member_entries,
-            lag_p99_us: sample.lag_p99_us,
-            delivered_per_second: rate(sample.delivered_writes),
-            convergence_p99_us: sample.convergence_p99_us,
+        self.wire_bytes_per_second += weight * (earlier.wire_bytes_per_second - self.wire_bytes_per_second);
+        self.bytes_per_second_by_category.values_mut().for_each(|rate| *rate *= 1.0 - weight);
+        for (category, rate) in earlier.bytes_per_second_by_category {
+            *self.bytes_per_second_by_category.entry(category).or_default() += weight * rate;
         }
+
+        self.wire_bytes_per_node_per_second.absorb(earlier.wire_bytes_per_node_per_second, weight);
+        self.offered_per_second.absorb(earlier.offered_per_second, weight);
+        self.delivered_per_second.absorb(earlier.delivered_per_second, weight);
+
+        self.nodes_up = self.nodes_up.min(earlier.nodes_up);
+        self.suspected_nodes = self.suspected_nodes.max(earlier.suspected_nodes);
+        self.lag_p99_us = self.lag_p99_us.max(earlier.lag_p99_us);
+        self.convergence_p50_us = self.convergence_p50_us.max(earlier.convergence_p50_us);
+        self.convergence_p99_us = self.convergence_p99_us.max(earlier.convergence_p99_us);
+        self.cpu_fraction = self.cpu_fraction.into_iter().chain(earlier.cpu_fraction).reduce(f64::max);
+        self.peak_rss_bytes = self.peak_rss_bytes.max(earlier.peak_rss_bytes);
+    }
+}
+
+/// A rate over an interval, with the extremes of the samples that were merged into it.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct SampledRate {
+    /// The time-weighted mean.
+    pub mean: f64,
+    /// The lowest sample.
+    pub min: f64,
+    /// The highest sample.
+    pub max: f64,
+}
+
+impl SampledRate {
+    /// Merges in a rate that covers the fraction `weight` of the combined interval.
+    fn absorb(&mut self, other: Self, weight: f64) {
+        self.mean += weight * (other.mean - self.mean);
+        self.min = self.min.min(other.min);
+        self.max = self.max.max(other.max);
+    }
+}
+
+impl From<f64> for SampledRate {
+    fn from(sample: f64) -> Self {
+        Self { mean: sample, min: sample, max: sample }
     }
 }
 
@@ -179,52 +164,38 @@ impl SeriesInterval {
 mod tests {
     use super::*;
 
-    fn sample(second: u64) -> Sample {
-        let at = Duration::from_secs(second);
-        Sample {
-            at,
-            wall: at / 10,
-            phase: "measure",
-            sent: TrafficCounters { packets: second * 2, ..TrafficCounters::default() },
-            nodes_up: 3,
-            open_connections: 3,
-            live_member_entries: 9,
-            lag_p99_us: second,
-            delivered_writes: 0.0,
-            convergence_p99_us: None,
-        }
-    }
-
     #[test]
-    fn rates_count_the_bytes_between_two_samples() {
-        let mut series = TimeSeries::default();
-        [1, 2, 4].into_iter().for_each(|second| series.sample_progress(sample(second)));
-        series.measure_from(Duration::from_secs(1));
-        let intervals = series.intervals();
-
-        // An empty packet has 28 bytes of headers.
-        assert!(intervals.iter().all(|interval| interval.wire_bytes_per_second == 56.0));
-        for interval in &intervals {
-            let sum: f64 = interval.bytes_per_second_by_category.iter().map(|(_, rate)| rate).sum();
-            assert_eq!(sum, interval.wire_bytes_per_second);
+    fn downsampling_preserves_totals_peaks_and_phases() {
+        let mut series = TimeSeries { origin_seconds: 5.0, ..TimeSeries::default() };
+        for second in 1..=28_800 {
+            let is_spike = (12_345..12_347).contains(&second);
+            let rate = if is_spike { 1_010.0 } else { 10.0 };
+            series.push(SeriesInterval {
+                seconds: 1.0,
+                phase: if second <= 5 { "warm-up" } else { "measure" }.to_owned(),
+                wire_bytes_per_second: rate,
+                bytes_per_second_by_category: [(format!("type {}", second % 3), rate)].into(),
+                offered_per_second: rate.into(),
+                nodes_up: if is_spike { 1 } else { 3 },
+                convergence_p99_us: is_spike.then_some(7),
+                ..SeriesInterval::default()
+            });
         }
-        assert_eq!(
-            (intervals[2].time_seconds, intervals[2].wall_seconds, intervals[2].lag_p99_us),
-            (3.0, 0.4, 4)
-        );
-    }
 
-    #[test]
-    fn a_long_series_is_downsampled_evenly() {
-        let mut series = TimeSeries::default();
-        (1..=10_000).for_each(|second| series.sample_progress(sample(second)));
         let intervals = series.intervals();
-        assert!((SAMPLES_MAX / 2..SAMPLES_MAX).contains(&intervals.len()), "{}", intervals.len());
-        assert!(intervals.windows(2).all(|pair| pair[1].run_seconds - pair[0].run_seconds == 16.0));
-        assert!(
-            intervals
-                .iter()
-                .all(|interval| interval.lag_p99_us == interval.run_seconds as u64 && interval.nodes_up == 3)
-        );
+        assert!((SAMPLES_MAX / 3..=SAMPLES_MAX).contains(&intervals.len()), "{}", intervals.len());
+        assert_eq!((intervals[0].phase.as_str(), intervals[0].time_seconds), ("warm-up", 0.0));
+        assert_eq!(series.seconds(), 28_800.0);
+
+        let total = |rate: fn(&SeriesInterval) -> f64| {
+            intervals.iter().map(|interval| interval.seconds * rate(interval)).sum::<f64>().round()
+        };
+        assert_eq!(total(|interval| interval.wire_bytes_per_second), 290_000.0);
+        assert_eq!(total(|interval| interval.bytes_per_second_by_category.values().sum()), 290_000.0);
+        assert_eq!(total(|interval| interval.offered_per_second.mean), 290_000.0);
+
+        let spike = intervals.iter().find(|interval| interval.run_seconds >= 12_345.0).expect("an interval");
+        assert_eq!((spike.offered_per_second.min, spike.offered_per_second.max), (10.0, 1_010.0));
+        assert_eq!((spike.nodes_up, spike.convergence_p99_us), (1, Some(7)));
     }
 }

@@ -1,11 +1,10 @@
 //! SVG charts, styled by CSS in the HTML report and by inline attributes in standalone files.
 //!
-//! `sweep` chooses the charts for a summary. Each is a [`Drawing`], so it can be rendered at different sizes
-//! for desktop, mobile and a [`slide`].
+//! The live page, the saved report and `--plot` share these charts. Each is a [`Drawing`], so it can be
+//! rendered at different sizes for desktop, mobile and a [`slide`].
 
 mod bytes;
 mod colors;
-mod convergence;
 mod distribution;
 mod frame;
 mod lines;
@@ -21,11 +20,8 @@ mod sweep;
 mod timeline;
 mod trade_off;
 
-use rumormill_metrics::{RawData, VariantResult};
-
-pub(crate) use bytes::{by_category, by_layer};
-pub(crate) use colors::{color, colors, variant_colors};
-pub(crate) use convergence::convergence;
+pub(crate) use bytes::by_category;
+pub(crate) use colors::{color, colors};
 pub use lines::{DataPoint, Line, LineChart};
 pub(crate) use percentiles::percentiles;
 pub use plot::Plot;
@@ -37,9 +33,9 @@ use crate::scale;
 pub use crate::scale::Scale;
 pub use svg::Svg;
 pub(crate) use svg::escape;
-pub(crate) use timeline::{categories_over_time, timelines};
+pub use timeline::{Timeline, Track};
 
-/// The palettes for light mode, dark mode and print.
+/// The palettes for light and dark mode.
 pub(crate) const COLORS: &str = include_str!("chart/colors.css");
 pub(crate) const CHARTS: &str = include_str!("chart/charts.css");
 
@@ -52,8 +48,6 @@ const VARIANTS_MAX: usize = 16;
 const WIDTH: f64 = 340.0;
 /// Approximate number of labels that fit along the horizontal axis.
 const TICKS: usize = 4;
-/// Maximum number of points per line.
-const POINTS_MAX: usize = 140;
 
 /// A chart's dimensions, in CSS pixels.
 #[derive(Clone, Copy, Debug)]
@@ -83,25 +77,6 @@ pub struct Chart {
     pub legend: Vec<(String, String)>,
     /// The drawing.
     pub svg: Svg,
-}
-
-/// A variant's index, result and data to plot.
-pub(crate) type PlottedVariant<'a, T> = (usize, &'a VariantResult, T);
-
-/// Selects those of the first [`VARIANTS_MAX`] variants that have data to plot.
-fn drawn_variants<'a, T>(
-    variants: &'a [VariantResult],
-    raw_data: &'a [RawData],
-    select: impl Fn(&'a VariantResult, &'a RawData) -> Option<T>,
-) -> Vec<PlottedVariant<'a, T>> {
-    let all = variants.iter().zip(raw_data).take(VARIANTS_MAX).enumerate();
-    all.filter_map(|(index, (variant, raw_data))| Some((index, variant, select(variant, raw_data)?)))
-        .collect()
-}
-
-fn legend<T>(variants: &[VariantResult], drawn: &[PlottedVariant<'_, T>]) -> Vec<(String, String)> {
-    let colors = variant_colors(variants);
-    drawn.iter().map(|(index, variant, _)| (color(colors[*index]), variant.name.clone())).collect()
 }
 
 fn is_flat(values: impl Iterator<Item = f64> + Clone) -> bool {

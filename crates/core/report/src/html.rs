@@ -1,20 +1,30 @@
-//! Renders a layout as a self-contained HTML page, without scripts or network access. All text is escaped.
+//! Renders a layout as a self-contained HTML page, which is both the saved report and the live view.
+//!
+//! All text is escaped, and the content security policy allows only our own script. That script adds tooltips
+//! and legend toggles, so the page is complete without it.
 
 mod charts;
+mod live;
 mod report;
 
+use base64::{Engine, prelude::BASE64_STANDARD};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use ring::digest::{SHA256, digest};
 use rumormill_protocol::is_hidden;
 
-pub use self::charts::large_charts;
-pub use self::report::report;
+pub use self::{charts::chart_grid, live::live_page, report::report};
 use crate::{
     chart::{CHARTS, COLORS},
-    layout::{Block, Fact, Layout, Table, threshold_line},
+    layout::{Block, Fact, Layout, Table, machine, threshold_line},
     summary::Status,
 };
 
 const STYLE: &str = include_str!("html/style.css");
+const SCRIPT: &str = include_str!("html/page.js");
+const LIVE_SCRIPT: &str = concat!(include_str!("html/page.js"), include_str!("html/live.js"));
+
+/// A longer table of key figures is folded, so that the main chart starts on the first screen.
+const KEY_ROWS_MAX: usize = 8;
 
 /// The prefix that distinguishes our reports from a user's files.
 pub(crate) const BEGINNING: &str = concat!(
@@ -23,48 +33,117 @@ pub(crate) const BEGINNING: &str = concat!(
     r#"<meta name="color-scheme" content="light dark">"#,
 );
 
-/// A complete page: the summary, followed by `details`.
-pub fn page(layout: &Layout, details: Markup) -> String {
-    let body = html! { (summary(layout)) (details) };
-    let page = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                meta name="color-scheme" content="light dark";
-                meta http-equiv="Content-Security-Policy"
-                    content="default-src 'none'; style-src 'unsafe-inline'; img-src data:";
-                link rel="icon" href="data:,";
-                title { (layout.status) " " (without_hidden(&layout.title)) }
-                style { (PreEscaped(COLORS)) (PreEscaped(CHARTS)) (PreEscaped(STYLE)) }
-            }
-            body { main { (PreEscaped(without_hidden(&body.into_string()))) } }
-        }
-    };
-    page.into_string() + "\n"
+/// The parts of a page that don't come from its [`Layout`].
+#[derive(Default)]
+pub struct Page {
+    /// The chart below the key figures.
+    pub main_chart: Markup,
+    /// The charts below the remaining tables.
+    pub other_charts: Markup,
+    /// The [`collapsed`] sections at the end.
+    pub details: Markup,
+    /// The progress bar, if the command is still running.
+    pub progress: Option<Markup>,
 }
 
-fn summary(layout: &Layout) -> Markup {
+impl Page {
+    /// Renders the complete document. The key figures are the layout's cards, or else its first table.
+    pub fn render(&self, layout: &Layout) -> String {
+        let (status, script, connections) = match self.progress {
+            Some(_) => ("RUNNING".to_owned(), LIVE_SCRIPT, "; connect-src 'self'"),
+            None => (layout.status.to_string(), SCRIPT, ""),
+        };
+        // Browsers normalize line endings before hashing, and a checkout may have CRLF.
+        let script = script.replace('\r', "");
+        let hash = BASE64_STANDARD.encode(digest(&SHA256, script.as_bytes()));
+
+        let page = html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    meta name="color-scheme" content="light dark";
+                    meta http-equiv="Content-Security-Policy" content={
+                        "default-src 'none'; style-src 'unsafe-inline'; img-src data:; "
+                        "script-src 'sha256-" (hash) "'" (connections)
+                    };
+                    link rel="icon" href="data:,";
+                    title { (status) " " (without_hidden(&layout.title)) }
+                    style { (PreEscaped(COLORS)) (PreEscaped(CHARTS)) (PreEscaped(STYLE)) }
+                }
+                body {
+                    main { (PreEscaped(without_hidden(&self.content(layout, &status).into_string()))) }
+                    div id="cursor" hidden {}
+                    table id="tooltip" hidden {}
+                    script { (PreEscaped(script)) }
+                }
+            }
+        };
+        page.into_string() + "\n"
+    }
+
+    fn content(&self, layout: &Layout, status: &str) -> Markup {
+        let mut tables = layout.blocks.iter().filter_map(|block| match block {
+            Block::Table(table) => Some(table),
+            _ => None,
+        });
+        let key_table = if layout.cards.is_empty() { tables.next() } else { None };
+
+        html! {
+            (self.header(layout, status))
+            div id="figures" { (key_figures(layout, key_table)) }
+            div id="main-chart" { (self.main_chart) }
+            (section("Statistics", "statistics", html! { @for content in tables { (table(content)) } }))
+            (self.other_charts)
+            div id="details" {
+                (self.details)
+                (collapsed("Machine", html! { p { (machine(&layout.invocation.machine)) } }))
+            }
+        }
+    }
+
+    fn header(&self, layout: &Layout, status: &str) -> Markup {
+        let status_color = if self.progress.is_some() { "s0" } else { color(layout.status < Status::Fail) };
+        html! {
+            header {
+                h1 {
+                    span id="status" class=(status_color) { (status) } " " (layout.title)
+                    @if let Some(bar) = &self.progress { (bar) }
+                }
+                p.note { time { (layout.invocation.started_at) } " " code { (layout.invocation.command) } }
+                div id="conditions" { (facts(&layout.conditions)) }
+                ul id="thresholds" {
+                    @for result in &layout.thresholds {
+                        (item(&threshold_line(result), color(result.passed)))
+                    }
+                }
+                ul id="warnings" {
+                    @for (warning, line) in layout.warning_lines() {
+                        (item(&line, if warning.invalidates { "bad" } else { "warn" }))
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn key_figures(layout: &Layout, key_table: Option<&Table>) -> Markup {
     html! {
-        header {
-            h1 {
-                span id="status" class=(color(layout.status < Status::Fail)) { (layout.status) }
-                " " (layout.title)
+        @if let Some(content) = key_table {
+            (table(content))
+            @if content.rows.len() > KEY_ROWS_MAX {
+                details { summary { "Show all " (content.rows.len()) " rows" } }
             }
-            p.note { code { (layout.invocation.command) } " " (layout.invocation.started_at) }
+        } @else {
+            div.cards {
+                @for card in &layout.cards {
+                    div.card { (card.label) " " strong { (card.value) } " " (card.detail) }
+                }
+            }
         }
-        div id="conditions" { (facts(&layout.conditions)) }
-        div id="figures" { @for content in &layout.blocks { (block(content)) } }
+        @for block in &layout.blocks { @if let Block::Facts(content) = block { (facts(content)) } }
         @for headline in &layout.headlines { p.headline { (headline) } }
-        ul id="thresholds" {
-            @for result in &layout.thresholds { (item(&threshold_line(result), color(result.passed))) }
-        }
-        ul id="warnings" {
-            @for (warning, line) in layout.warning_lines() {
-                (item(&line, if warning.invalidates { "bad" } else { "warn" }))
-            }
-        }
     }
 }
 
@@ -91,9 +170,9 @@ fn facts(facts: &[Fact]) -> Markup {
 /// A table that scrolls sideways if it is too wide.
 pub fn table(table: &Table) -> Markup {
     html! {
-        div.scroll { table.cells {
+        div.scroll { table {
             thead { tr {
-                td.text { (table.title) }
+                td { (table.title) }
                 @for heading in table.headings() { th scope="col" { (heading) } }
             } }
             @for (label, cells) in &table.rows {
@@ -107,14 +186,14 @@ pub fn table(table: &Table) -> Markup {
     }
 }
 
-/// A titled section with `id` as its anchor.
-pub fn section(title: &str, id: &str, content: Markup) -> Markup {
-    html! {
-        section id=(id) {
-            h2 { (title) }
-            (content)
-        }
-    }
+/// A titled section with `id` as its anchor, or nothing if it would be empty.
+fn section(title: &str, id: &str, content: Markup) -> Markup {
+    html! { @if !content.0.is_empty() { section id=(id) { h2 { (title) } (content) } } }
+}
+
+/// A section that opens on click, or nothing if it would be empty.
+pub fn collapsed(title: &str, content: Markup) -> Markup {
+    html! { @if !content.0.is_empty() { details { summary { (title) } (content) } } }
 }
 
 /// Replaces control and invisible characters, except newlines, with spaces.
@@ -129,7 +208,7 @@ mod tests {
     #[test]
     fn page_has_the_expected_prefix_and_no_control_characters() {
         let layout = Layout { title: "a\u{1b}b".to_owned(), ..Layout::default() };
-        let page = page(&layout, html! { pre { "c\u{202e}d\n<e>" } });
+        let page = Page { details: html! { pre { "c\u{202e}d\n<e>" } }, ..Page::default() }.render(&layout);
         assert!(page.starts_with(BEGINNING), "{page}");
         assert!(page.contains("<title>OK a b</title>"), "{page}");
         assert!(page.contains("<pre>c d\n&lt;e&gt;</pre>"), "{page}");

@@ -14,7 +14,7 @@ pub(crate) mod zones;
 use rumormill_metrics::{Histogram, Measurement};
 use rumormill_protocol::units;
 
-pub(crate) use self::all_metrics::all_metrics;
+pub(crate) use self::all_metrics::{all_metrics, machine};
 pub use self::{conditions::describe_clusters, table::Table};
 use crate::{
     distribution::Distribution,
@@ -33,6 +33,8 @@ pub struct Layout {
     pub invocation: Invocation,
     /// What was measured.
     pub conditions: Vec<Fact>,
+    /// The key figures of a single row. Only HTML shows them, because the blocks repeat them.
+    pub cards: Vec<Card>,
     /// The tables, labeled values and histograms.
     pub blocks: Vec<Block>,
     /// The main findings, one line each.
@@ -72,6 +74,21 @@ impl Fact {
     }
 }
 
+/// A key figure.
+#[derive(Clone, Debug)]
+pub struct Card {
+    pub(crate) label: &'static str,
+    pub(crate) value: String,
+    pub(crate) detail: String,
+}
+
+impl Card {
+    /// Creates a card with a short `detail` below its value.
+    pub fn new(label: &'static str, value: String, detail: impl Into<String>) -> Self {
+        Self { label, value, detail: detail.into() }
+    }
+}
+
 /// How many metrics to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
@@ -85,9 +102,11 @@ impl Layout {
     /// Arranges the result of `run` or `compare`.
     pub fn new(report: &Report, detail: Detail) -> Self {
         let summary = &report.summary;
+        let mut cards = Vec::new();
         let mut blocks = match (&summary.rows[..], &report.first_runs[..]) {
             ([_], [Measurement::Epidemic(run)]) => epidemic::blocks(run),
             ([row], _) if row.cluster().is_some() => {
+                cards = single::cards(row);
                 single::blocks(row, &summary.warnings, report.histograms.first())
             }
             _ => vec![Block::Table(rows::table(summary))],
@@ -100,9 +119,10 @@ impl Layout {
         blocks.extend(differences::table(summary, detail).map(Block::Table));
         if detail == Detail::AllMetrics {
             blocks.extend(all_metrics(report));
+            blocks.push(Block::Facts(vec![Fact::new("machine", machine(&summary.invocation.machine))]));
         }
 
-        Self { blocks, ..Self::without_blocks(summary) }
+        Self { cards, blocks, ..Self::without_blocks(summary) }
     }
 
     /// Everything but the blocks, for a command that has its own tables.
@@ -111,6 +131,7 @@ impl Layout {
             title: summary.scenario.clone(),
             invocation: summary.invocation.clone(),
             conditions: conditions::describe(summary),
+            cards: Vec::new(),
             blocks: Vec::new(),
             headlines: Vec::from_iter(headline(summary)),
             thresholds: summary.thresholds.clone(),

@@ -56,16 +56,6 @@ impl Scale {
         }
     }
 
-    /// A linear scale that zooms in on a narrow range, or starts at 0 for a wide one.
-    pub(crate) fn around(smallest: f64, largest: f64) -> Self {
-        let change = largest - smallest;
-        if change > largest / 2.0 {
-            return Self::up_to(largest);
-        }
-        let room = if change > 0.0 { change * 0.25 } else { largest.abs().max(1.0) * 0.1 };
-        Self::Linear((smallest - room).max(0.0), largest + room)
-    }
-
     /// A log scale if the values span at least a factor of `log_scale_ratio`, and otherwise a linear scale
     /// from 0.
     pub fn fitting(smallest: f64, largest: f64, log_scale_ratio: f64) -> Self {

@@ -16,8 +16,8 @@ mod warnings;
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{
-    Diagnostic, Difference, Histograms, Level, Measurement, Metric, MetricGroup, NotChecked, RawData,
-    StageResult, Threshold, VariantResult, VerdictStatus, metrics,
+    Diagnostic, Difference, Histograms, Level, Measurement, Metric, MetricGroup, NotChecked, StageResult,
+    Threshold, VariantResult, VerdictStatus, metrics,
 };
 use serde::{Deserialize, Serialize};
 
@@ -174,6 +174,8 @@ pub struct Report {
     pub histograms: Vec<Histograms>,
     /// The finished runs for the first seed.
     pub first_runs: Vec<Measurement>,
+    /// The scenario file that reproduces all runs, if there is one.
+    pub scenario_toml: Option<String>,
 }
 
 impl Summary {
@@ -266,12 +268,12 @@ impl Report {
                 && self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len()
     }
 
-    /// The results and raw data of the first seed's clusters.
-    pub(crate) fn first_clusters(&self) -> (Vec<VariantResult>, Vec<RawData>) {
+    /// The results of the first seed's clusters.
+    pub(crate) fn first_clusters(&self) -> Vec<VariantResult> {
         let clusters = self.first_runs.iter().filter_map(|run| match run {
-            Measurement::Cluster(result, raw_data) => Some((result.variants[0].clone(), raw_data.clone())),
+            Measurement::Cluster(result, _) => Some(result.variants[0].clone()),
             Measurement::Epidemic(_) => None,
         });
-        clusters.unzip()
+        clusters.collect()
     }
 }

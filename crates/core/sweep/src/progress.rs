@@ -1,18 +1,24 @@
 //! Progress callbacks for sweeps.
 
-use std::{path::Path, time::Duration};
+use std::{
+    path::Path,
+    sync::{Mutex, Weak},
+    time::Duration,
+};
 
-use rumormill_harness::{Error, Progress, Variant};
+use rumormill_harness::{Error, LiveRun, Progress};
 use rumormill_protocol::units;
 
 /// Extends the per-run [`Progress`] callbacks with events about the whole sweep.
 pub trait SweepProgress: Progress {
-    /// Called before a run that has the machine to itself. The implementation may attach observers to the
-    /// variant, and [`Progress::directory`] must return `directory` until the run ends.
-    fn begin_run(&mut self, _variant: &mut Variant, _directory: &Path) {}
+    /// Called before each run of a `variant`, with a `label` that identifies the run. Returns the run's
+    /// [`Progress::live_run`].
+    fn begin_run(&mut self, _variant: &str, _label: &str) -> Weak<Mutex<LiveRun>> {
+        Weak::new()
+    }
 
-    /// Called when the run announced by [`begin_run`](Self::begin_run) ends.
-    fn end_run(&mut self) {}
+    /// Sets [`Progress::directory`] for a run that has the machine to itself.
+    fn set_directory(&mut self, _directory: &Path) {}
 
     /// Reports overall progress, from 0 to 1, during parallel runs. The per-run callbacks then follow just
     /// one of them.

@@ -103,7 +103,7 @@ pub fn measure_and_save(
         }
     }
 
-    let report = sweep.collector.report();
+    let report = Report { scenario_toml: Some(plan.file.clone()), ..sweep.collector.report() };
     let is_complete = failure.is_none() && sweep.finished_runs == report.summary.runs.len();
     Ok(match sweep.save(&report, &destination.out_dir, is_complete) {
         Ok(directory) => Outcome { report, directory: Some(directory), failure },

@@ -10,11 +10,11 @@ use std::{
     collections::BTreeSet,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     path::PathBuf,
-    sync::mpsc,
+    sync::{Mutex, Weak, mpsc},
     thread,
 };
 
-use rumormill_harness::{ClusterError, Error, ResourceDemand, Variant};
+use rumormill_harness::{ClusterError, Error, LiveRun, Progress, ResourceDemand};
 use rumormill_metrics::Measurement;
 use tracing::{debug, info};
 
@@ -133,10 +133,9 @@ impl Batch<'_> {
         self.progress.set_next_run_end(self.tracker.fraction_done());
         self.announce(position);
 
-        let result = measure(self.plan, task.run, self.progress, |variant, progress| {
-            progress.begin_run(variant, &task.directory);
-        });
-        self.progress.end_run();
+        self.begin_run(position);
+        self.progress.set_directory(&task.directory);
+        let result = measure(self.plan, task.run, None, self.progress);
 
         // The next run would probably wait for the same host or program.
         self.is_stopped |= match &result {
@@ -146,7 +145,7 @@ impl Batch<'_> {
         self.end(position, result);
     }
 
-    /// Gives each run a thread. The live view follows the run that started first.
+    /// Gives each run a thread. The terminal follows the run that started first.
     fn run_in_parallel(&mut self, mut queue: Queue) {
         let (sender, events) = mpsc::channel();
         let mut followed = None;
@@ -154,7 +153,9 @@ impl Batch<'_> {
             loop {
                 queue.retain(|position| self.may_start(position));
                 while let Some(job) = queue.start_next() {
-                    let worker = Worker::new(job.position, sender.clone(), self.progress.interruption());
+                    let live_run = self.begin_run(job.position);
+                    let worker =
+                        Worker::new(job.position, sender.clone(), self.progress.interruption(), live_run);
                     self.tracker.start(job.position, job.demand.threads);
                     spawn(scope, self.plan, self.tasks[job.position].run, job.demand.threads, &worker);
                 }
@@ -202,6 +203,13 @@ impl Batch<'_> {
             && !self.failed_variants.contains(self.tasks[position].run.variant_name())
     }
 
+    fn begin_run(&mut self, position: usize) -> Weak<Mutex<LiveRun>> {
+        let run = self.tasks[position].run;
+        let row = run.planned_point.point.row_name(run.variant_name());
+        let seed = run.planned_point.scenario().seed_of_repetition(run.repetition);
+        self.progress.begin_run(run.variant_name(), &format!("{row}, seed {seed}"))
+    }
+
     fn announce(&mut self, position: usize) {
         self.progress.begin(
             self.tasks[position].run.variant_name(),
@@ -245,9 +253,7 @@ fn spawn<'scope>(
 ) {
     let mut own = worker.clone();
     let spawned = thread::Builder::new().spawn_scoped(scope, move || {
-        let result = catch_unwind(AssertUnwindSafe(|| {
-            measure(plan, run, &mut own, |variant, _| *variant = variant.with_threads(threads))
-        }));
+        let result = catch_unwind(AssertUnwindSafe(|| measure(plan, run, Some(threads), &mut own)));
         own.send(Event::End(Box::new(result)));
     });
 
@@ -256,12 +262,12 @@ fn spawn<'scope>(
     }
 }
 
-/// Measures one run. `prepare` can adjust a cluster's variant first.
+/// Measures one run, limited to `threads` if it shares the machine.
 fn measure(
     plan: &Plan<'_>,
     run: Run<'_>,
-    progress: &mut dyn SweepProgress,
-    prepare: impl FnOnce(&mut Variant, &mut dyn SweepProgress),
+    threads: Option<usize>,
+    progress: &mut dyn Progress,
 ) -> Result<Measurement, Error> {
     debug!(run = run.index + 1, variant = run.variant_name(), "starting run");
     let commit = &plan.invocation.machine.commit;
@@ -269,7 +275,10 @@ fn measure(
     match &run.planned_point.subject {
         Subject::Cluster(experiment) => {
             let mut experiment = experiment.repetition(run.repetition)?;
-            prepare(&mut experiment.variants[run.variant_index], progress);
+            if let Some(threads) = threads {
+                let variant = &mut experiment.variants[run.variant_index];
+                *variant = variant.with_threads(threads);
+            }
             let (mut result, record) = experiment.measure(run.variant_index, plan.registry, progress)?;
             result.environment.commit.clone_from(commit);
             Ok(Measurement::Cluster(Box::new(result), record))

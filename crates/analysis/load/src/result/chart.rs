@@ -7,7 +7,7 @@ use rumormill_report::{
     summary::{Parameter, Value},
 };
 
-use super::{LoadResult, LoadStep, VariantLoad};
+use super::{LoadResult, LoadStep, VariantLoad, last_step_per_rate};
 
 impl LoadResult {
     /// One line per variant, plotting the sustained rate against `axis`.
@@ -48,53 +48,51 @@ impl LoadResult {
         ]
     }
 
-    /// Charts latency and bandwidth against the offered rate.
     pub(super) fn step_charts(&self) -> Vec<Drawing<'_>> {
-        let p99 = self.step_lines(|step| Some((step.offered_per_second, step.convergence_p99?.us as f64)));
-        let latency = LineChart {
-            kind: "load-latency",
-            secondary_lines: self
-                .step_lines(|step| Some((step.offered_per_second, step.convergence_p50?.us as f64))),
-            ..LineChart::new(
-                "offered writes per second",
-                "Convergence: p99 (marks) and p50 (thin line)".to_owned(),
-                Unit::Micros,
-                p99,
-            )
-        };
-
-        let sent = self.step_lines(|step| Some((step.offered_per_second, step.bandwidth_bytes_per_second)));
-        let bandwidth = LineChart {
-            kind: "load-bandwidth",
-            ..LineChart::new("offered writes per second", WIRE.metric().label, Unit::Rate, sent)
-        };
-
-        let charts = [(latency, TIME_TO_ALL.at(Statistic::P99)), (bandwidth, WIRE)].map(|(chart, metric)| {
-            let thresholds = self
-                .step_thresholds
-                .iter()
-                .filter_map(|text| Threshold::parse(text, false).ok())
-                .filter(|threshold| threshold.metric().is(metric));
-            let thresholds = thresholds
-                .filter_map(|threshold| Some((threshold.value()?, threshold.to_string())))
-                .collect();
-            LineChart { thresholds, ..chart }.drawing()
-        });
-        charts.into()
+        let parameters = self.parameters();
+        let rows = self.variants.iter().map(|row| (self.line_name(row, &parameters), row.steps.clone()));
+        let thresholds = self.step_thresholds.iter().filter_map(|text| Threshold::parse(text, false).ok());
+        step_charts(&rows.collect::<Vec<_>>(), &thresholds.collect::<Vec<_>>())
     }
+}
 
-    /// A line through the steps of each variant.
-    fn step_lines(&self, coordinates: fn(&LoadStep) -> Option<(f64, f64)>) -> Vec<Line> {
-        let point = |step: &LoadStep| {
-            let (x, y) = coordinates(step)?;
-            let mut point = DataPoint::new(x, Value::exact(y));
-            point.has_failed = !step.passed;
-            Some(point)
-        };
-        let line = |variant| Line {
-            name: self.line_name(variant, &self.parameters()),
-            points: variant.steps_by_rate().into_iter().filter_map(point).collect(),
-        };
-        self.variants.iter().map(line).collect()
-    }
+/// Charts latency and bandwidth against the offered rate, given the name and steps of each row.
+pub(crate) fn step_charts(
+    rows: &[(String, Vec<LoadStep>)],
+    thresholds: &[Threshold],
+) -> Vec<Drawing<'static>> {
+    const X_NAME: &str = "offered writes per second";
+
+    let p99 = step_lines(rows, |step| Some(step.convergence_p99?.us as f64));
+    let latency = LineChart {
+        kind: "load-latency",
+        secondary_lines: step_lines(rows, |step| Some(step.convergence_p50?.us as f64)),
+        ..LineChart::new(X_NAME, "Convergence: p99 (marks) and p50 (thin line)".to_owned(), Unit::Micros, p99)
+    };
+
+    let sent = step_lines(rows, |step| Some(step.bandwidth_bytes_per_second));
+    let bandwidth =
+        LineChart { kind: "load-bandwidth", ..LineChart::new(X_NAME, WIRE.metric().label, Unit::Rate, sent) };
+
+    let charts = [(latency, TIME_TO_ALL.at(Statistic::P99)), (bandwidth, WIRE)].map(|(chart, metric)| {
+        let own = thresholds.iter().filter(|threshold| threshold.metric().is(metric));
+        let thresholds =
+            own.filter_map(|threshold| Some((threshold.value()?, threshold.to_string()))).collect();
+        LineChart { thresholds, ..chart }.drawing()
+    });
+    charts.into()
+}
+
+/// A line through the steps of each row.
+fn step_lines(rows: &[(String, Vec<LoadStep>)], read: fn(&LoadStep) -> Option<f64>) -> Vec<Line> {
+    let point = |step: &LoadStep| {
+        let mut point = DataPoint::new(step.offered_per_second, Value::exact(read(step)?));
+        point.has_failed = !step.passed;
+        Some(point)
+    };
+    let lines = rows.iter().map(|(name, steps)| Line {
+        name: name.clone(),
+        points: last_step_per_rate(steps).into_iter().filter_map(point).collect(),
+    });
+    lines.collect()
 }

@@ -3,7 +3,7 @@
 use rumormill_protocol::units;
 use rumormill_report::{
     Layout, Status, Table,
-    layout::{Block, Fact, describe_clusters},
+    layout::{Block, Card, Fact, describe_clusters},
     summary::P99_SAMPLES_MIN,
 };
 
@@ -16,7 +16,9 @@ impl LoadResult {
         let clusters: Vec<_> =
             self.variants.iter().filter_map(|variant| variant.conditions.as_ref()).collect();
         let mut blocks = vec![Block::Table(self.table())];
+        let mut cards = Vec::new();
         if let [only] = &self.variants[..] {
+            cards.extend(only.cards().into_iter().flatten());
             blocks.insert(0, Block::Table(only.step_table()));
         }
 
@@ -37,6 +39,7 @@ impl LoadResult {
             title: self.scenario.clone(),
             invocation: self.invocation.clone(),
             conditions: describe_clusters(&clusters),
+            cards,
             blocks,
             headlines,
             thresholds: self.thresholds.clone(),
@@ -80,6 +83,20 @@ impl LoadResult {
 }
 
 impl VariantLoad {
+    /// The key figures at the sustained rate, or `None` if they need the table's caveats.
+    fn cards(&self) -> Option<[Card; 4]> {
+        let step =
+            self.sustained_step().filter(|_| self.is_comparable && self.errors == ErrorCounts::default())?;
+        let limit = self.breaking_point.map(|range| format!("fails between {}", range.map(rate).join("–")));
+        let p99 = p99(step).map(|p99| format!("p99 {p99}"));
+        Some([
+            Card::new("sustained writes/s", self.sustained(), limit.unwrap_or_default()),
+            Card::new("convergence p50", step.convergence_p50?.to_string(), p99.unwrap_or_default()),
+            Card::new("bandwidth per node", units::bytes_per_second(step.bandwidth_bytes_per_second), ""),
+            Card::new("bottleneck", self.limited_by.to_string(), ""),
+        ])
+    }
+
     /// The last step at each rate.
     pub(super) fn step_table(&self) -> Table {
         let steps = self.steps_by_rate();

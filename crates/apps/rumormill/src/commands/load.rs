@@ -170,6 +170,7 @@ fn measure(tests: &[LoadTest], registry: &Registry, monitor: &mut Monitor) -> Lo
         total_seconds,
     ));
 
+    let live_steps = monitor.live.as_ref().map(|live| live.dashboard().steps.clone()).unwrap_or_default();
     let mut done_seconds = 0.0;
     for test in tests {
         done_seconds += test.wall_seconds();
@@ -177,7 +178,7 @@ fn measure(tests: &[LoadTest], registry: &Registry, monitor: &mut Monitor) -> Lo
         if tests.len() > 1 && !monitor.interrupted() {
             monitor.notify(&test.point.to_string());
         }
-        test.run(&mut outcome, registry, monitor);
+        test.run(&mut outcome, &live_steps, registry, monitor);
     }
     outcome
 }
@@ -190,7 +191,11 @@ fn measure_and_print(
 ) -> Result<u8, Error> {
     let mut monitor = Monitor::open(options.output.quiet)?;
     let directory = LoadDirectory::claim(options.output.out.as_deref(), options.existing_policy())?;
-    monitor.set_log_directory(directory.path());
+    monitor.set_directory(directory.path());
+    if let Some(port) = options.watch.watch {
+        let variants: Vec<_> = tests.iter().flat_map(|test| &test.experiment.variants).collect();
+        monitor.watch(port, &tests[0].experiment.scenario, &variants)?;
+    }
 
     let outcome = measure(tests, registry, &mut monitor);
     monitor.clear();
@@ -211,6 +216,9 @@ fn measure_and_print(
         output::print_summary(&layout, Vec::new(), location)?;
     }
 
+    if let Some(live) = monitor.live {
+        live.finish(result.html());
+    }
     options.junit.write(&layout)?;
     saved?;
     failure.map_or(Ok(exit_code::for_status(layout.status)), Err)
@@ -243,8 +251,6 @@ impl LoadArgs {
         } else if options.all_metrics {
             "`load` doesn't support `--all-metrics`\n\
              hint: use `run --rate N --all-metrics` to inspect a single rate"
-        } else if options.watch.watch.is_some() {
-            "`load` doesn't support `--watch`\nhint: use `run --rate N --watch` to watch a single rate"
         } else if options.backend.parallel.jobs.is_some() {
             "`load` doesn't support `--jobs`, because its steps run sequentially\n\
              hint: use `--threads` to speed up a simulation"
@@ -264,7 +270,7 @@ fn describe(summary: &'static str, details: &'static str) -> impl FnOnce(Arg) ->
 }
 
 fn hide_unsupported(arg: Arg) -> Arg {
-    let is_unsupported = ["clock", "resume", "all_metrics", "watch", "jobs", "price_per_gb", "repetitions"]
+    let is_unsupported = ["clock", "resume", "all_metrics", "jobs", "price_per_gb", "repetitions"]
         .contains(&arg.get_id().as_str());
     if is_unsupported { arg.hide(true) } else { arg }
 }

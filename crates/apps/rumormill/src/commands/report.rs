@@ -28,8 +28,8 @@ pub(crate) const DETAILS: &str = "\
 Without --plot, `report` prints the summary and regenerates report.html, summary.md and the CSV
 files. DIR can also be a single run's subdirectory, which then gets its own report.html.
 
-A plot is a 16:9 slide with the headline and conditions. Sweeps are drawn as lines and comparisons
-as bars.
+A plot is a 16:9 slide with the headline and conditions. Sweeps are drawn as lines, comparisons as
+bars, and a single run as its timeline.
 
 --x and --y draw a trade-off plot. Each variant gets a point per combination of node.* settings, a
 line through the best ones, and a ring around the default. Other swept keys, such as network.loss,

@@ -72,6 +72,7 @@ impl Display<io::Stderr> {
 impl<W: Write> Display<W> {
     fn new(out: W, style: Style) -> Self {
         let bar = if style == Style::Bar { ProgressBar::new(STEPS) } else { ProgressBar::hidden() };
+        bar.set_length(STEPS);
         let template = "{elapsed_precise} {bar:10} {percent:>3}% {msg}";
         bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
 
@@ -88,6 +89,11 @@ impl<W: Write> Display<W> {
             live: LiveView::default(),
             part: 0.0..1.0,
         }
+    }
+
+    /// A handle to the bar, for reading the overall progress.
+    pub(crate) fn bar(&self) -> ProgressBar {
+        self.bar.clone()
     }
 
     /// Prints a message above the progress bar.

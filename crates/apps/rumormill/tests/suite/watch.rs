@@ -1,6 +1,7 @@
 //! The `--watch` server, as a browser sees it.
 
 use std::{
+    fs,
     io::{self, BufRead, BufReader, Read, Write},
     net::TcpStream,
     path::Path,
@@ -8,8 +9,6 @@ use std::{
     thread,
     time::Duration,
 };
-
-use serde_json::Value;
 
 use crate::support::{command, run_directory};
 
@@ -67,44 +66,57 @@ impl Page {
     }
 }
 
-/// The number of changes of a kind, such as 3 for the arrival of a write.
-fn count(messages: &[Value], kind: u64) -> usize {
-    let changes = messages.iter().filter_map(|message| message["changes"].as_array()).flatten();
-    changes.filter(|change| change[1] == kind).count()
+/// Starts a command that is far too long to finish, and waits until its page contains all `texts`.
+fn wait_for_page(arguments: &str, texts: &[&str]) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let page = Page::open(dir.path(), arguments);
+    let has_texts = |html: String| texts.iter().all(|text| html.contains(text));
+    assert!((0..300).any(|_| has_texts(page.get("/update"))), "{}", page.get("/"));
 }
 
 #[test]
-fn late_browsers_get_the_whole_run_and_nothing_is_saved() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let arguments =
-        "run --preset writes -n 5 -d 4s --clock real --set phases.warm_up=100ms --watch --out saved";
-    let mut page = Page::open(dir.path(), arguments);
-    assert!(page.get("/").contains("<title>"));
-    assert_eq!(page.request("/none.js", &page.address).0, "404");
-    assert_eq!(page.request("/changes", "example.com").0, "403");
+fn parallel_runs_have_a_track_per_variant() {
+    let arguments = "compare --sync digest,delta --on sim -n 200 -d 8h --repetitions 1 --jobs 2 --watch";
+    wait_for_page(arguments, &["<progress", "digest, seed 1</button>", "delta, seed 1</button>"]);
+}
 
-    while !page.get("/metrics").contains("rumormill_nodes_up") {
+#[test]
+fn a_load_test_charts_its_steps_as_they_finish() {
+    let arguments = "load --on sim -n 3,300 -d 10s --set network.rate=300kbit --watch";
+    wait_for_page(arguments, &["RUNNING", r#"data-chart="load-latency""#, r#"data-chart="timeline""#]);
+}
+
+#[test]
+fn the_server_has_metrics_and_rejects_other_hosts() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let page = Page::open(dir.path(), "run --preset writes -n 5 -d 10m --clock real --watch");
+    assert_eq!(page.request("/none.js", &page.address).0, "404");
+    assert_eq!(page.request("/update", "example.com").0, "403");
+
+    while !page.get("/metrics").contains(r#"rumormill_nodes_up{scenario="writes",variant="delta-tree"} 5"#) {
         thread::sleep(Duration::from_millis(50));
     }
-    assert_eq!(page.get("/variant"), "1");
-    let changes = thread::scope(|scope| {
-        let second_tab = scope.spawn(|| page.get("/changes"));
-        let changes = page.get("/changes");
-        assert_eq!(second_tab.join().expect("the request succeeds"), changes);
-        changes
+}
+
+#[test]
+fn a_stalled_browser_neither_blocks_nor_changes_a_run() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let arguments = "run --on sim -n 50 -d 60s --repetitions 1";
+    let unwatched =
+        command(dir.path(), &format!("{arguments} --out plain")).output().expect("the binary runs");
+    assert!(unwatched.status.success());
+
+    let mut page = Page::open(dir.path(), &format!("{arguments} --watch --out watched"));
+    // The responses overflow the socket's buffers, because nothing reads them.
+    let requests = format!("GET / HTTP/1.1\r\nHost: {}\r\n\r\n", page.address).repeat(500);
+    let _browser = TcpStream::connect(&page.address)
+        .and_then(|mut stream| stream.write_all(requests.as_bytes()).map(|()| stream));
+    assert!(page.process.wait().expect("it was started").success());
+
+    let [plain, watched] = ["plain", "watched"].map(|name| {
+        let json =
+            fs::read_to_string(run_directory(&dir.path().join(name)).join("result.json")).expect("a result");
+        json.lines().find(|line| line.contains("event_hash")).expect("a hash").to_owned()
     });
-
-    let messages: Vec<Value> =
-        changes.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
-    assert_eq!(messages[0]["outline"]["real_time"], true);
-    let wrote = count(&messages, 2);
-    let received = count(&messages, 3);
-    assert!(wrote > 0, "{received} of {wrote}");
-    assert_eq!(received, 4 * wrote, "{received} of {wrote}");
-
-    page.process.wait().expect("it was started");
-    assert!(TcpStream::connect(&page.address).is_err(), "the server ends with the run");
-    let saved = run_directory(&dir.path().join("saved"));
-    assert!(!saved.join("logs").exists());
-    assert!(!saved.join("logs.new").exists());
+    assert_eq!(plain, watched);
 }

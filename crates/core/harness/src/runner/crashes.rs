@@ -56,6 +56,7 @@ impl BootedCluster<'_> {
         // The failure detector's age is measured from the warm-up.
         ending.timeline.insert(0, (Phase::WarmUp, warm_up_at));
         run.recorder.finish_crashes(&ending, variant, raw_data);
+        raw_data.time_series = run.ticker.series().intervals();
         Ok(())
     }
 }

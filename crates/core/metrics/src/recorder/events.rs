@@ -180,6 +180,7 @@ impl Recorder<'_> {
 
     fn record_suspicion(&mut self, at: Time, pair: Pair) {
         let Pair { observer, member } = pair;
+        self.suspects.raise(pair);
         if self.truth.generations.is_up(member, at)
             && self.truth.generations.knows_generation(observer, member)
         {
@@ -192,11 +193,13 @@ impl Recorder<'_> {
     /// positive.
     fn record_declared_dead(&mut self, at: Time, pair: Pair) {
         let Pair { observer, member } = pair;
+        self.suspects.resolve(pair);
         if !self.truth.generations.is_up(member, at) {
             self.observe(at, Observation::Detected(pair));
         } else if !self.truth.generations.knows_generation(observer, member) {
             self.observe(at, Observation::DetectedLate(pair));
         } else {
+            self.suspects.raise(pair);
             self.truth.false_suspicions.retract(observer, member);
             if self.truth.false_positives.raise(at, observer, member) {
                 self.observe(at, Observation::WronglyDeclaredDead(pair));
@@ -218,6 +221,7 @@ impl Recorder<'_> {
 
     /// Clears the observer's false suspicion or false positive about the member.
     fn retract_alarms(&mut self, at: Time, pair: Pair) {
+        self.suspects.resolve(pair);
         self.truth.false_suspicions.retract(pair.observer, pair.member);
         self.retract_false_positive(at, pair);
     }

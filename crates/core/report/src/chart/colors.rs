@@ -1,8 +1,6 @@
 //! Color assignment. Protocols and the two sides of a diff have fixed colors, and other names take the free
 //! ones in order.
 
-use rumormill_metrics::VariantResult;
-
 use super::VARIANTS_MAX;
 
 /// The variant names that own each color. Names that share a color never appear in the same chart.
@@ -45,10 +43,6 @@ pub(crate) fn colors<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize>
             .find(|color| !colors.contains(&Some(*color)));
     }
     colors.into_iter().map(Option::unwrap_or_default).collect()
-}
-
-pub(crate) fn variant_colors(variants: &[VariantResult]) -> Vec<usize> {
-    colors(variants.iter().map(|variant| variant.name.as_str()))
 }
 
 /// The CSS class of a color.

@@ -98,10 +98,6 @@ impl Frame {
         (self.x(x), self.y(y))
     }
 
-    pub(super) const fn top(&self) -> f64 {
-        TOP_MARGIN
-    }
-
     pub(super) const fn bottom(&self) -> f64 {
         self.svg.height() - BOTTOM_MARGIN
     }
@@ -113,12 +109,7 @@ impl Frame {
     }
 }
 
-/// Formats seconds without switching to another unit.
-pub(super) fn seconds(seconds: f64) -> String {
-    format!("{} s", plain(seconds))
-}
-
-pub(super) fn count(value: f64) -> String {
+fn count(value: f64) -> String {
     if value.fract() == 0.0 { units::count(value as u64) } else { String::new() }
 }
 
@@ -150,6 +141,6 @@ mod tests {
             [percent(0.999), percent(0.5), percent(0.999_999), percent(0.0)],
             ["99.9%", "50%", "99.9999%", "0%"]
         );
-        assert_eq!([seconds(-5.0), plain(-0.0), count(0.5)], ["-5 s", "0", ""]);
+        assert_eq!([plain(-0.0), count(0.5)], ["0", ""]);
     }
 }

@@ -7,7 +7,7 @@ pub(super) const FONTS: &str = "Inter, Helvetica, Arial, 'Liberation Sans', 'Dej
 /// The light-mode values of classes `s0` to `s15`.
 #[rustfmt::skip]
 const COLORS: [&str; super::VARIANTS_MAX] = [
-    "#2b62b0", "#d4621e", "#12866a", "#8a47b0", "#c0356b", "#7c6a10", "#2f8298", "#6b7078",
+    "#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#222222", "#6b7078",
     "#b0289c", "#5c8a14", "#8a5430", "#c22f2f", "#4b3fc4", "#b07d00", "#0b5d66", "#3d4650",
 ];
 const DASHES: [&str; 8] = ["", "7 3", "2 3", "9 3 2 3", "4 4", "12 3", "1 4", "9 3 2 3 2 3"];
@@ -16,7 +16,7 @@ const INK: &str = "#1c2024";
 const SOFT: &str = "#545b63";
 
 /// The attributes for each class. The uppercase words are placeholders that [`attributes`] fills in.
-const CLASSES: [(&str, &str); 16] = [
+const CLASSES: [(&str, &str); 25] = [
     ("title", r#"fill="INK" font-size="18" font-weight="bold""#),
     ("small", r#"fill="SOFT" font-size="11.5""#),
     ("label", r#"fill="INK" font-size="13" font-weight="bold""#),
@@ -30,6 +30,15 @@ const CLASSES: [(&str, &str); 16] = [
     ("card", r##"fill="#ffffff""##),
     ("interval", r#"stroke="INK" stroke-width="1.5""#),
     ("limit", r##"stroke="#b3261e" stroke-width="1.5" stroke-dasharray="6 3""##),
+    ("fault", r##"stroke="#b3261e" stroke-dasharray="3 3""##),
+    ("fault-time", r##"fill="#b3261e" opacity="0.1""##),
+    ("fault-label", r##"fill="#b3261e" font-size="11.5""##),
+    ("recovery", r##"stroke="#1a7f4b""##),
+    ("recovery-label", r##"fill="#1a7f4b" font-size="11.5""##),
+    ("stage", r#"stroke="SOFT" stroke-dasharray="1 3""#),
+    ("stage-label", r#"fill="SOFT" font-size="11.5""#),
+    ("phase", r#"fill="COLOR" opacity="0.2""#),
+    ("band", r#"fill="COLOR" fill-opacity="0.15" stroke="COLOR" stroke-opacity="0.5""#),
     ("theory-dot", r#"fill="none" stroke="SOFT" stroke-width="1.5""#),
     ("tag", r#"fill="COLOR" font-size="13" font-weight="bold""#),
     ("fill", r#"fill="COLOR""#),
@@ -86,7 +95,7 @@ mod tests {
     #[test]
     fn classes_become_attributes() {
         let dashed = inline_styles(r#"<path class="line s1" d="M0,0"/><rect class="bar main" x="1"/>"#);
-        assert!(dashed.contains(r##"stroke="#d4621e""##));
+        assert!(dashed.contains(r##"stroke="#d55e00""##));
         assert!(dashed.contains(r#"stroke-dasharray="7 3" d="M0,0""#));
         assert!(dashed.ends_with(r##"<rect fill="#1f4e8c" x="1"/>"##), "{dashed}");
     }

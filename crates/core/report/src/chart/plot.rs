@@ -3,7 +3,8 @@
 use rumormill_metrics::{Measurement, Metric};
 
 use super::{
-    Drawing, Sweep, distribution::distribution, is_flat, rounds::rounds, slide, trade_off::trade_off_charts,
+    Drawing, Sweep, Timeline, distribution::distribution, is_flat, rounds::rounds, slide,
+    trade_off::trade_off_charts,
 };
 use crate::{
     distribution::{Distribution, range},
@@ -11,7 +12,7 @@ use crate::{
     summary::Report,
 };
 
-/// What to draw. The default is the report's first chart under its headline.
+/// What to draw. The default is a sweep's curves, a comparison's bars or a single run's timeline.
 #[derive(Clone, Debug, Default)]
 pub struct Plot {
     /// Replaces the headline.
@@ -45,7 +46,11 @@ impl Plot {
             return draw(self.metrics.iter().flat_map(|metric| sweep.charts(metric)).collect());
         }
 
-        let mut candidates = [sweep.main_charts(), histogram_charts(report)];
+        let timeline = Timeline::new(report);
+        // A slide has no legend to tell several tracks apart.
+        let timeline: Drawing<'_> =
+            Box::new(move |size| timeline.draw(size).filter(|chart| chart.legend.is_empty()));
+        let mut candidates = [sweep.main_charts(), vec![timeline], histogram_charts(report)];
         if report.summary.is_diff {
             candidates.reverse();
         }

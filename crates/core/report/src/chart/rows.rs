@@ -1,4 +1,4 @@
-//! Labeled horizontal bar charts.
+//! Labeled horizontal bar charts, which become dot plots if they need a log scale.
 
 use super::{
     Size, TICKS, color,
@@ -11,10 +11,10 @@ pub(super) const ROW_HEIGHT: f64 = 42.0;
 pub(super) const BAR_HEIGHT: f64 = 14.0;
 /// Space for the axis labels.
 const AXIS_HEIGHT: f64 = 22.0;
-/// The max/min ratio at which the axis becomes logarithmic.
-const LOG_SCALE_RATIO: f64 = 20.0;
-/// On a logarithmic axis, the shortest bar spans this factor.
-const SHORTEST_BAR_FACTOR: f64 = 3.0;
+/// At this max/min ratio, the shortest bar would be about a pixel long.
+const LOG_SCALE_RATIO: f64 = 250.0;
+/// A log scale starts this factor below the smallest value.
+const LOG_SCALE_MARGIN: f64 = 3.0;
 /// Length of the arrow that marks a lower bound.
 const ARROW_LENGTH: f64 = 14.0;
 
@@ -33,8 +33,8 @@ pub(super) struct Row {
     pub(super) is_lower_bound: bool,
 }
 
-/// Draws bars on a shared axis, using a log scale if small bars would otherwise vanish. Returns the chart and
-/// a title suffix naming the scale, or `None` if all values are 0.
+/// Draws bars from zero. If small bars would vanish, it draws dots on a log scale instead, where lengths would
+/// mislead. Returns the chart and a title suffix naming the scale, or `None` if all values are 0.
 pub(super) fn rows(
     rows: &[Row],
     thresholds: &[f64],
@@ -54,7 +54,7 @@ pub(super) fn rows(
         .fold(0.0, f64::max);
 
     let logarithmic =
-        Scale::logarithmic(value_min / SHORTEST_BAR_FACTOR, value_max, SHORTEST_BAR_FACTOR * LOG_SCALE_RATIO);
+        Scale::logarithmic(value_min / LOG_SCALE_MARGIN, value_max, LOG_SCALE_MARGIN * LOG_SCALE_RATIO);
     let scale = logarithmic.unwrap_or_else(|| Scale::up_to(value_max));
     let x = |value: f64| scale.position(value) * (size.width - ARROW_LENGTH);
 
@@ -70,7 +70,12 @@ pub(super) fn rows(
         let middle = top + 20.0 + thickness / 2.0;
         draw_labels(&mut svg, top, &row.name, &row.text);
         let title = format!("{}: {}", row.name, row.text);
-        svg.rect(&format!("fill {}", color(row.color)), (0.0, top + 20.0), (end, thickness), &title);
+        if logarithmic.is_some() {
+            svg.line("axis", (0.0, middle), (size.width, middle));
+            svg.circle(&format!("fill {}", color(row.color)), (end, middle), BAR_HEIGHT / 2.0);
+        } else {
+            svg.rect(&format!("fill {}", color(row.color)), (0.0, top + 20.0), (end, thickness), &title);
+        }
 
         let low = x(row.low);
         let high = x(row.high);

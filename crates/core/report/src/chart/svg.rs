@@ -33,6 +33,7 @@ pub struct Svg {
     width: f64,
     height: f64,
     body: String,
+    metadata: String,
 }
 
 /// Horizontal text alignment.
@@ -45,7 +46,24 @@ pub(super) enum Anchor {
 
 impl Svg {
     pub(super) const fn new(width: f64, height: f64) -> Self {
-        Self { width, height, body: String::new() }
+        Self { width, height, body: String::new(), metadata: String::new() }
+    }
+
+    /// Arranges charts from top to bottom.
+    pub(super) fn stack(parts: &[Self]) -> Self {
+        let mut svg = Self::new(0.0, 0.0);
+        for part in parts {
+            svg.nest((0.0, svg.height), part);
+            svg.width = svg.width.max(part.width);
+            svg.height += part.height;
+        }
+        svg
+    }
+
+    /// Embeds text for the page's script. It is dropped if the chart is nested in another.
+    pub(super) fn metadata(&mut self, text: &str) {
+        // Quotes needn't be escaped outside attributes, and JSON has a lot of them.
+        self.metadata = format!("<metadata>{}</metadata>", escape(text).replace("&quot;", "\""));
     }
 
     pub(super) const fn width(&self) -> f64 {
@@ -109,11 +127,10 @@ impl Svg {
     }
 
     /// The area between two lines with points in the same order.
-    pub(super) fn area(&mut self, class: &str, top: &[(f64, f64)], bottom: &[(f64, f64)], title: &str) {
+    pub(super) fn area(&mut self, class: &str, top: &[(f64, f64)], bottom: &[(f64, f64)]) {
         let around: Vec<_> = top.iter().chain(bottom.iter().rev()).copied().collect();
         if let Some(path) = path(&around) {
-            let title = escape(title);
-            self.put(&format!(r#"<path class="{class}" d="{path}Z"><title>{title}</title></path>"#));
+            self.put(&format!(r#"<path class="{class}" d="{path}Z"/>"#));
         }
     }
 
@@ -212,8 +229,8 @@ impl Svg {
         let label = escape(label);
         format!(
             "<svg viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" role=\"img\" \
-             aria-label=\"{label}\">{}</svg>",
-            self.body
+             aria-label=\"{label}\">{}{}</svg>",
+            self.body, self.metadata
         )
     }
 

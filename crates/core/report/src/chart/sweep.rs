@@ -17,6 +17,7 @@ use crate::{
 const LINES_MAX: usize = 5;
 /// Maximum number of metrics charted at the top of a report.
 const MAIN_METRICS_MAX: usize = 3;
+const LATENCIES: [&str; 2] = ["convergence", "detection"];
 
 pub(super) const STDDEV_CAPTION: &str = "Thin lines show one standard deviation across runs.";
 
@@ -42,9 +43,17 @@ impl<'a> Sweep<'a> {
         self.main_metrics().iter().flat_map(|metric| self.charts(metric)).collect()
     }
 
+    /// The latency charts that aren't among the main ones.
+    pub(crate) fn latency_charts(&self) -> Vec<Drawing<'_>> {
+        let main = self.main_metrics();
+        let metrics = LATENCIES.into_iter().filter_map(Metric::find).filter(|metric| !main.contains(metric));
+        metrics.flat_map(|metric| self.charts(&metric)).collect()
+    }
+
     /// The charts of all other important metrics that differ between rows.
     pub(crate) fn other_charts(&self) -> Vec<Drawing<'_>> {
-        let main = self.main_metrics();
+        let mut main = self.main_metrics();
+        main.extend(LATENCIES.into_iter().filter_map(Metric::find));
         let level = if self.parameters.len() == 1 { Level::Compared } else { Level::Matrix };
         let metrics = self.summary.catalog(level).filter(|metric| {
             let values = self.summary.rows.iter().filter_map(|row| Some(row.values.valid(metric)?.number));
@@ -64,7 +73,7 @@ impl<'a> Sweep<'a> {
         let mut names = vec![primary];
         names.extend(self.thresholds.iter().map(|threshold| threshold.metric().name.as_str()));
         if Parameter::axis(&self.parameters).is_none() {
-            names.extend(["convergence", "detection"]);
+            names.extend(LATENCIES);
         }
         distinct(names).into_iter().take(MAIN_METRICS_MAX).filter_map(Metric::find).collect()
     }

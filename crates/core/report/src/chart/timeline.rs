@@ -1,366 +1,358 @@
-//! Time series charts with phases and faults marked.
+//! The timeline: stacked panels that share one time axis, with a line per run.
 
-use rumormill_metrics::{FaultReport, RawData, SeriesInterval, VariantResult, categories};
+mod marks;
+mod panels;
 
+use rumormill_metrics::{
+    FaultReport, Measurement, Phase, SampledRate, SeriesInterval, Threshold, downsample,
+};
+use rumormill_protocol::Unit;
+use serde_json::json;
+
+use self::{
+    marks::Marks,
+    panels::{PANELS, Panel, Signal},
+};
 use super::{
-    Chart, POINTS_MAX, PlottedVariant, Size, VARIANTS_MAX,
-    bytes::{CATEGORY_COLORS, OTHERS, category_color, category_legend},
-    color, drawn_variants,
-    frame::{Axis, Frame, bytes, count, percent, seconds, time},
-    legend,
+    Chart, Size, VARIANTS_MAX, color, colors,
+    frame::in_unit,
+    rows::BOLD,
     scale::Scale,
-    svg::{Anchor, text_width},
-    variant_colors,
+    svg::{Anchor, Svg, text_width},
+};
+use crate::{
+    format::{NO_VALUE, short_number},
+    summary::Report,
 };
 
-/// Reliability is only plotted if it drops below this value.
-const OUTAGE_RELIABILITY: f64 = 0.999;
-/// The maximum number of marked faults.
-const MARKS_MAX: usize = 200;
-/// The max/min ratio at which a latency or bandwidth axis becomes logarithmic.
-const LOG_SCALE_RATIO: f64 = 30.0;
+/// Space for the y-axis labels.
+const LEFT: f64 = 66.0;
+const TITLE_HEIGHT: f64 = 26.0;
+const AXIS_HEIGHT: f64 = 20.0;
+/// Approximate spacing between time labels.
+const TICK_SPACING: f64 = 70.0;
+/// A long run is downsampled until its points are about this far apart.
+const POINT_SPACING: f64 = 3.0;
+/// A line continues across this many intervals without a value, which are common at low write rates.
+const BRIDGED_INTERVALS_MAX: usize = 2;
 
-/// A variant with its time series.
-type TimelineSeries<'a> = PlottedVariant<'a, &'a [SeriesInterval]>;
-
-fn all_series<'a>(variants: &'a [VariantResult], raw_data: &'a [RawData]) -> Vec<TimelineSeries<'a>> {
-    drawn_variants(variants, raw_data, |_, raw_data| {
-        if raw_data.time_series.len() > 1 { Some(&raw_data.time_series[..]) } else { None }
-    })
+/// One run's history. All times are relative to the start of its measured phase.
+#[derive(Clone, Debug, Default)]
+pub struct Track {
+    /// The variant, which determines the color.
+    pub variant: String,
+    /// The name in the legend.
+    pub label: String,
+    /// The time series.
+    pub intervals: Vec<SeriesInterval>,
+    /// The faults. Those that begin after the series ends aren't drawn.
+    pub faults: Vec<FaultReport>,
+    /// When each stage begins.
+    pub stage_starts_seconds: Vec<f64>,
+    /// The exact duration of the measured phase, once it is known.
+    pub measured_seconds: Option<f64>,
+    /// Whether the nodes joined through a seed. Otherwise their boot says nothing about the protocol.
+    pub has_joined: bool,
 }
 
-/// A chart of one value over time.
-struct Panel {
-    title: &'static str,
-    caption: &'static str,
-    name: &'static str,
-    /// Extracts `(seconds into the measured phase, value)` points. Empty if the panel doesn't apply to the
-    /// variant.
-    points: fn(&TimelineSeries<'_>) -> Vec<(f64, f64)>,
-    label: fn(f64) -> String,
-    /// Creates the scale from the smallest value above 0 and the largest value.
-    scale: fn(f64, f64) -> Scale,
-}
-
-const PANELS: [Panel; 6] = [
-    Panel {
-        title: "Convergence over time",
-        caption: "Time until all nodes have a write, 99th percentile of the writes that reach their \
-            last node in each second.",
-        name: "convergence, p99",
-        points: |(.., intervals)| {
-            let intervals = downsample(intervals, POINTS_MAX);
-            intervals
-                .iter()
-                .filter_map(|interval| {
-                    Some((interval.time_seconds, interval.convergence_p99_us? as f64 / 1e6))
-                })
-                .collect()
-        },
-        label: time,
-        scale: |smallest, largest| Scale::fitting(smallest, largest, LOG_SCALE_RATIO),
-    },
-    Panel {
-        title: "Wire bytes over time",
-        caption: "Sent per live node and second. Shaded: the measured phase. Numbers: faults, listed below.",
-        name: "bytes per node per second",
-        points: |series| {
-            sample_points(series, |interval| interval.wire_bytes_per_second / interval.nodes_up.max(1) as f64)
-        },
-        label: bytes,
-        scale: |smallest, largest| Scale::fitting(smallest, largest, LOG_SCALE_RATIO),
-    },
-    Panel {
-        title: "Live nodes over time",
-        caption: "Nodes that are up. The axis may not begin at 0.",
-        name: "nodes",
-        points: |series| sample_points(series, |interval| interval.nodes_up as f64),
-        label: count,
-        scale: Scale::around,
-    },
-    Panel {
-        title: "Known members over time",
-        caption: "Pairs of a live node and a member that it considers alive, divided by the square of \
-            the live nodes. 100% means that all nodes know all. Dead members that are still considered \
-            alive add to it. The axis may not begin at 0.",
-        name: "known pairs",
-        points: |series| {
-            sample_points(series, |interval| {
-                interval.live_member_entries as f64 / (interval.nodes_up.max(1) as f64).powi(2)
-            })
-        },
-        label: percent,
-        scale: Scale::around,
-    },
-    Panel {
-        title: "Scheduler lag over time",
-        caption: "How late nodes woke up, 99th percentile. All measured times include this delay.",
-        name: "lag, p99",
-        points: |series| sample_points(series, |interval| interval.lag_p99_us as f64 / 1e6),
-        label: time,
-        scale: |_, largest| Scale::up_to(largest),
-    },
-    Panel {
-        title: "Reliability over time",
-        caption: "Mean share of the live nodes that a write reached, by the time at which the write was due. \
-                  Variants whose writes always reached nearly all nodes are left out.",
-        name: "reached nodes",
-        points: reliability,
-        label: percent,
-        scale: |_, _| Scale::up_to(1.0),
-    },
-];
-
-fn sample_points((.., intervals): &TimelineSeries<'_>, value: fn(&SeriesInterval) -> f64) -> Vec<(f64, f64)> {
-    downsample(intervals, POINTS_MAX)
-        .iter()
-        .map(|interval| (interval.time_seconds, value(interval)))
-        .collect()
-}
-
-/// The fraction of live nodes that writes reached. Empty unless there was an outage.
-fn reliability((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
-    if !variant.convergence.min_reliability.is_some_and(|lowest| lowest < OUTAGE_RELIABILITY) {
-        return Vec::new();
+impl Track {
+    /// The intervals worth showing, which start with the warm-up once there is one.
+    fn shown_intervals(&self) -> &[SeriesInterval] {
+        let startup = [Phase::Boot, Phase::Settle].map(Phase::name);
+        let first = self.intervals.iter().position(|interval| !startup.contains(&interval.phase.as_str()));
+        &self.intervals[first.filter(|_| !self.has_joined).unwrap_or(0)..]
     }
-    variant.convergence.over_time.iter().map(|part| (part.from_us as f64 / 1e6, part.reliability)).collect()
 }
 
-/// Plots all variants over time, omitting charts that are empty or flat.
-pub(crate) fn timelines(variants: &[VariantResult], raw_data: &[RawData]) -> Vec<Chart> {
-    let all_series = all_series(variants, raw_data);
-    PANELS.iter().filter_map(|panel| over_time(panel, variants, &all_series)).collect()
+/// The runs to overlay, and the thresholds to mark.
+#[derive(Clone, Debug, Default)]
+pub struct Timeline {
+    /// Only the first 16 are drawn.
+    pub tracks: Vec<Track>,
+    /// Those on a metric without a panel are ignored.
+    pub thresholds: Vec<Threshold>,
+    /// Whether the result has further seeds, which aren't shown.
+    pub is_first_seed: bool,
 }
 
-fn over_time(panel: &Panel, variants: &[VariantResult], all_series: &[TimelineSeries<'_>]) -> Option<Chart> {
-    let lines: Vec<_> = all_series.iter().map(panel.points).collect();
-    if lines.iter().all(|line| line.iter().all(|(_, value)| *value == line[0].1)) {
-        return None;
-    }
-
-    let values = lines.iter().flatten().map(|(_, value)| *value).filter(|&value| value > 0.0);
-    let smallest = values.clone().reduce(f64::min)?;
-    let scale = (panel.scale)(smallest, values.fold(0.0, f64::max));
-    let mut frame = time_frame(&Axis { scale, label: panel.label, name: panel.name }, all_series);
-    for (series, line) in all_series.iter().zip(lines) {
-        frame.path(&format!("line {}", color(variant_colors(variants)[series.0])), line);
-    }
-
-    Some(Chart {
-        kind: "timeline",
-        title: panel.title.to_owned(),
-        captions: vec![panel.caption.to_owned()],
-        legend: legend(variants, all_series),
-        svg: frame.svg,
-    })
+/// A track at the chart's resolution.
+struct DrawnTrack<'a> {
+    track: &'a Track,
+    /// The CSS class.
+    color: String,
+    /// How many tracks are drawn on top of this one.
+    depth: usize,
+    intervals: Vec<SeriesInterval>,
 }
 
-/// The bytes of each variant by category, as stacked areas.
-pub(crate) fn categories_over_time(variants: &[VariantResult], raw_data: &[RawData]) -> Vec<Chart> {
-    let categories: Vec<_> = categories(&variants[..variants.len().min(VARIANTS_MAX)])
-        .into_iter()
-        .take(CATEGORY_COLORS - 1)
-        .collect();
-    all_series(variants, raw_data).iter().map(|series| stacked_chart(series, &categories)).collect()
+/// Maps seconds to horizontal positions.
+#[derive(Clone, Copy)]
+struct TimeAxis {
+    from_seconds: f64,
+    to_seconds: f64,
+    right: f64,
 }
 
-fn stacked_chart(series: &TimelineSeries<'_>, categories: &[String]) -> Chart {
-    let intervals = downsample(series.2, POINTS_MAX / 2);
-
-    // The upper edge of each layer over time, from the bottom.
-    let mut edges = vec![vec![0.0; intervals.len()]];
-    for category in categories.iter().map(Some).chain([None]) {
-        let mut edge = edges.last().cloned().unwrap_or_default();
-        for (interval, height) in intervals.iter().zip(&mut edge) {
-            let bytes = interval.bytes_per_second_by_category.iter().filter(|(name, _)| match category {
-                Some(category) => name == category,
-                None => !categories.contains(name),
+impl Timeline {
+    pub(crate) fn new(report: &Report) -> Self {
+        let mut tracks = Vec::new();
+        for measurement in &report.first_runs {
+            let Measurement::Cluster(result, raw_data) = measurement else { continue };
+            let run = &result.variants[0];
+            tracks.push(Track {
+                variant: run.name.clone(),
+                label: run.name.clone(),
+                intervals: raw_data.time_series.clone(),
+                faults: run.faults.clone(),
+                stage_starts_seconds: run.stages.iter().map(|stage| stage.from_us as f64 / 1e6).collect(),
+                measured_seconds: Some(run.measured_seconds),
+                has_joined: run.boot.mode == "join",
             });
-            let bytes: f64 = bytes.map(|(_, bytes)| bytes.max(0.0)).sum();
-            *height += bytes.max(0.0) / interval.nodes_up.max(1) as f64;
         }
-        edges.push(edge);
+
+        let is_first_seed = report.summary.rows.iter().any(|row| row.samples.runs > 1);
+        Self { tracks, thresholds: report.summary.parsed_thresholds(), is_first_seed }
     }
 
-    let largest = edges.last().into_iter().flatten().copied().fold(0.0, f64::max);
-    let y = Axis { scale: Scale::up_to(largest), label: bytes, name: "bytes per node per second" };
-    let mut frame = time_frame(&y, std::slice::from_ref(series));
-    for (layer, pair) in edges.windows(2).enumerate() {
-        let bottom = edge_points(&frame, intervals.iter().map(|interval| interval.time_seconds), &pair[0]);
-        let top = edge_points(&frame, intervals.iter().map(|interval| interval.time_seconds), &pair[1]);
-        let title = categories.get(layer).map_or(OTHERS, String::as_str);
-        if pair[1] != pair[0] {
-            frame.svg.area(&format!("fill {}", category_color(layer)), &top, &bottom, title);
+    /// Draws the panels that have data, growing taller than `size` if needed.
+    pub(crate) fn draw(&self, size: Size) -> Option<Chart> {
+        let axis = TimeAxis::spanning(&self.tracks, size.width)?;
+        let resolution_seconds = (axis.to_seconds - axis.from_seconds) * POINT_SPACING / (axis.right - LEFT);
+
+        let mut tracks = Vec::new();
+        let numbers = colors(self.tracks.iter().take(VARIANTS_MAX).map(|track| track.variant.as_str()));
+        for (track, number) in
+            self.tracks.iter().zip(numbers).filter(|(track, _)| !track.intervals.is_empty())
+        {
+            let intervals = downsample(track.shown_intervals(), resolution_seconds);
+            let depth = self.tracks.len() - 1 - tracks.len();
+            tracks.push(DrawnTrack { track, color: color(number), depth, intervals });
         }
-    }
 
-    Chart {
-        kind: "causes-over-time",
-        title: format!("{}: bytes by category over time", series.1.name),
-        captions: vec!["Sent per live node and second, stacked.".to_owned()],
-        legend: category_legend(categories),
-        svg: frame.svg,
-    }
-}
-
-/// Creates a frame spanning all series. Phases and faults come from the first, since all variants share them.
-fn time_frame(y: &Axis<'_>, all_series: &[TimelineSeries<'_>]) -> Frame {
-    let times = all_series.iter().flat_map(|series| series.2.iter().map(|interval| interval.time_seconds));
-    let first = times.clone().fold(f64::INFINITY, f64::min);
-    let last = times.fold(f64::NEG_INFINITY, f64::max);
-    let scale = Scale::Linear(first, if last > first { last } else { first + 1.0 });
-    let x = Axis { scale, label: seconds, name: "time since the measured phase began" };
-    let mut frame = Frame::new(&x, y, Size::SMALL);
-    if let Some(series) = all_series.first() {
-        phases(&mut frame, series, first, last);
-        faults(&mut frame, &series.1.faults, last);
-    }
-    frame
-}
-
-fn phases(frame: &mut Frame, series: &TimelineSeries<'_>, first: f64, last: f64) {
-    let top = frame.top();
-    let bottom = frame.bottom();
-    let measured = series.1.measured_seconds;
-    if measured > 0.0 {
-        let from = frame.x(0.0);
-        let to = frame.x(measured.min(last));
-        frame.svg.rect("phase", (from, top), (to - from, bottom - top), "the measured phase");
-    }
-
-    // The last sample of a phase marks its end. The warm-up and the measured phase have exact ends.
-    let mut ends: Vec<(&str, f64)> = Vec::new();
-    for interval in series.2 {
-        match ends.last_mut() {
-            Some((name, end)) if *name == interval.phase => *end = interval.time_seconds,
-            _ => ends.push((&interval.phase, interval.time_seconds)),
-        }
-    }
-
-    let mut start_seconds = first;
-    for (name, end) in ends {
-        let end = match name {
-            "warm-up" => 0.0,
-            "measure" => measured,
-            _ => end,
-        };
-        let from = frame.x(start_seconds);
-        let to = frame.x(end);
-        if to - from > text_width(name) + 6.0 {
-            frame.svg.text("phase-name", Anchor::Middle, (f64::midpoint(from, to), bottom - 5.0), name);
-        }
-        start_seconds = end;
-    }
-}
-
-/// Marks the faults by their start and duration, and numbers them if there is enough room.
-fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
-    let top = frame.top();
-    let bottom = frame.bottom();
-
-    // Faults that begin at about the same time have a common label.
-    let mut labels: Vec<(f64, usize, usize)> = Vec::new();
-    for (index, fault) in (1..).zip(faults.iter().take(MARKS_MAX)) {
-        let start_seconds = fault.at_us.max(0) as f64 / 1e6;
-        let from = frame.x(start_seconds);
-        if let Some(until) = fault.until_us {
-            let to = frame.x((until as f64 / 1e6).clamp(start_seconds, start_seconds.max(last)));
-            frame.svg.rect("fault-time", (from, top), (to - from, bottom - top), fault.kind.name());
-        }
-        frame.svg.line("fault", (from, top), (from, bottom));
-        match labels.last_mut() {
-            Some((at, _, end)) if from - *at < text_width("00") => *end = index,
-            _ => labels.push((from, index, index)),
-        }
-    }
-
-    let mut free_from_x = f64::NEG_INFINITY;
-    for (at, first, end) in labels {
-        let label = if first == end { first.to_string() } else { format!("{first}–{end}") };
-        if at - text_width(&label) / 2.0 > free_from_x {
-            frame.svg.text("fault-number", Anchor::Middle, (at, top - 4.0), &label);
-            free_from_x = at + text_width(&label) / 2.0 + 4.0;
-        }
-    }
-}
-
-/// The points of the edge between two stacked areas.
-fn edge_points(frame: &Frame, times: impl Iterator<Item = f64>, values: &[f64]) -> Vec<(f64, f64)> {
-    times.zip(values).map(|(time, &value)| frame.to_pixels((time, value))).collect()
-}
-
-/// Merges adjacent intervals into at most `count_max`. Rates are averaged, p99 values take the maximum, and
-/// everything else takes the last value.
-fn downsample(intervals: &[SeriesInterval], count_max: usize) -> Vec<SeriesInterval> {
-    let chunk_size = intervals.len().div_ceil(count_max.max(2)).max(1);
-    let mut start_seconds = intervals.first().map_or(0.0, |interval| interval.run_seconds);
-
-    intervals
-        .chunks(chunk_size)
-        .filter_map(|chunk| {
-            let mut merged = chunk.last()?.clone();
-            let chunk_seconds = merged.run_seconds - start_seconds;
-            if chunk.len() > 1 && chunk_seconds > 0.0 {
-                merged.wire_bytes_per_second = 0.0;
-                merged.bytes_per_second_by_category.clear();
-                merged.lag_p99_us = chunk.iter().map(|interval| interval.lag_p99_us).max()?;
-                merged.convergence_p99_us = chunk.iter().map(|interval| interval.convergence_p99_us).max()?;
-
-                for interval in chunk {
-                    let fraction = (interval.run_seconds - start_seconds) / chunk_seconds;
-                    start_seconds = interval.run_seconds;
-                    merged.wire_bytes_per_second += interval.wire_bytes_per_second * fraction;
-                    for (category, rate) in &interval.bytes_per_second_by_category {
-                        match merged
-                            .bytes_per_second_by_category
-                            .iter_mut()
-                            .find(|(name, _)| name == category)
-                        {
-                            Some((_, sum)) => *sum += rate * fraction,
-                            None => {
-                                merged.bytes_per_second_by_category.push((category.clone(), rate * fraction));
-                            }
-                        }
-                    }
-                }
+        let marks = Marks::new(&tracks, axis);
+        let mut parts = vec![marks.header(&tracks)];
+        let mut signals = Vec::new();
+        for panel in &PANELS {
+            if let Some(svg) = self.draw_panel(panel, &tracks, &marks, axis) {
+                parts.push(svg);
+                signals.extend(panel.signals.iter().map(|signal| (signal, panel.unit)));
             }
+        }
 
-            start_seconds = merged.run_seconds;
-            Some(merged)
+        let legend = tracks.iter().map(|drawn| (drawn.color.clone(), drawn.track.label.clone()));
+        let mut svg = Svg::stack(&parts);
+        svg.metadata(&readings(&tracks, &signals, axis));
+        Some(Chart {
+            kind: "timeline",
+            title: self.title(),
+            captions: captions(&tracks),
+            legend: if self.tracks.len() > 1 { legend.collect() } else { Vec::new() },
+            svg,
         })
-        .collect()
+    }
+
+    fn title(&self) -> String {
+        let subject = if let [only] = &self.tracks[..] { format!(": {}", only.label) } else { String::new() };
+        format!("Timeline{subject}{}", if self.is_first_seed { " (first seed)" } else { "" })
+    }
+
+    fn draw_panel(
+        &self,
+        panel: &Panel,
+        tracks: &[DrawnTrack<'_>],
+        marks: &Marks,
+        axis: TimeAxis,
+    ) -> Option<Svg> {
+        let thresholds = self
+            .thresholds
+            .iter()
+            .filter(|threshold| panel.metrics.contains(&threshold.metric().name.as_str()));
+        let mut thresholds: Vec<_> =
+            thresholds.filter_map(|threshold| Some((threshold.value()?, threshold.to_string()))).collect();
+        thresholds.sort_by(|left, right| left.0.total_cmp(&right.0));
+
+        let scale = panel.scale(tracks, thresholds.iter().map(|(value, _)| *value))?;
+        let bottom = TITLE_HEIGHT + panel.height;
+        let y = |value: f64| bottom - scale.position(value) * panel.height;
+
+        let mut svg = Svg::new(axis.right, bottom + AXIS_HEIGHT);
+        draw_title(&mut svg, panel, scale);
+        svg.axis(axis.ticks(), (TITLE_HEIGHT, bottom));
+        let (factor, label) = in_unit(panel.unit);
+        for tick in panel.ticks(scale) {
+            svg.line("grid", (LEFT, y(tick)), (axis.right, y(tick)));
+            svg.text("tick", Anchor::End, (LEFT - 6.0, y(tick) + 4.0), &label(tick * factor));
+        }
+        svg.line("axis", (LEFT, bottom), (axis.right, bottom));
+        marks.draw(&mut svg, TITLE_HEIGHT, bottom);
+
+        for track in tracks {
+            for signal in panel.signals {
+                draw_signal(&mut svg, track, signal, axis, &y);
+            }
+        }
+        if let ([only], Unit::Micros) = (tracks, panel.unit) {
+            label_stalls(&mut svg, only, axis);
+        }
+
+        let mut free_above = f64::INFINITY;
+        for (value, text) in thresholds {
+            svg.line("limit", (LEFT, y(value)), (axis.right, y(value)));
+            let baseline = (y(value) - 4.0).max(TITLE_HEIGHT + 24.0);
+            if baseline < free_above {
+                svg.text("fault-label", Anchor::End, (axis.right - 4.0, baseline), &text);
+                free_above = baseline - 12.0;
+            }
+        }
+        Some(svg)
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn merged_spans_have_the_same_total_bytes() {
-        let interval = |second: u32| SeriesInterval {
-            time_seconds: f64::from(second),
-            run_seconds: f64::from(second),
-            wire_bytes_per_second: f64::from(second % 7),
-            bytes_per_second_by_category: vec![("probe".to_owned(), f64::from(second % 7))],
-            ..SeriesInterval::default()
-        };
-        let intervals: Vec<_> = (1..=1_000).map(interval).collect();
-        let total = |intervals: &[SeriesInterval]| {
-            let mut began = 1.0;
-            let mut sum = 0.0;
-            for interval in intervals {
-                sum += (interval.run_seconds - began) * interval.wire_bytes_per_second;
-                began = interval.run_seconds;
-                let categories: f64 =
-                    interval.bytes_per_second_by_category.iter().map(|(_, rate)| rate).sum();
-                assert!((categories - interval.wire_bytes_per_second).abs() < 1e-9);
-            }
-            sum
-        };
-
-        let thin = downsample(&intervals, 100);
-        assert_eq!(thin.len(), 100);
-        assert!((total(&thin) - total(&intervals)).abs() < 1e-6 * total(&intervals));
-        assert_eq!(downsample(&intervals[..50], 100), intervals[..50]);
+impl TimeAxis {
+    fn spanning(tracks: &[Track], right: f64) -> Option<Self> {
+        let intervals = tracks.iter().flat_map(Track::shown_intervals);
+        let from_seconds = intervals.clone().map(start_seconds).reduce(f64::min)?;
+        let to_seconds = intervals.map(|interval| interval.time_seconds).fold(from_seconds + 1.0, f64::max);
+        Some(Self { from_seconds, to_seconds, right })
     }
+
+    fn x(self, seconds: f64) -> f64 {
+        LEFT + Scale::Linear(self.from_seconds, self.to_seconds).position(seconds) * (self.right - LEFT)
+    }
+
+    /// Values describe a whole interval, so they are drawn at its center.
+    fn center(self, interval: &SeriesInterval) -> f64 {
+        self.x(interval.time_seconds - interval.seconds / 2.0)
+    }
+
+    fn ticks(self) -> impl Iterator<Item = (f64, String)> {
+        let (unit_seconds, unit) = match self.to_seconds - self.from_seconds {
+            ..600.0 => (1.0, "s"),
+            ..14_400.0 => (60.0, "min"),
+            _ => (3_600.0, "h"),
+        };
+        let scale = Scale::Linear(self.from_seconds / unit_seconds, self.to_seconds / unit_seconds);
+        let ticks = scale.ticks((self.right / TICK_SPACING) as usize + 1).into_iter();
+        ticks.map(move |tick| (self.x(tick * unit_seconds), format!("{} {unit}", short_number(tick))))
+    }
+}
+
+fn start_seconds(interval: &SeriesInterval) -> f64 {
+    interval.time_seconds - interval.seconds
+}
+
+/// Formats a moment as `12.5 s`, or as `1:02:03` from ten minutes on.
+fn moment(seconds: f64) -> String {
+    if seconds < 600.0 {
+        // Adding 0 turns -0 into 0.
+        return format!("{} s", (seconds * 10.0).round() / 10.0 + 0.0);
+    }
+    let seconds = seconds.round() as u64;
+    format!("{}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
+}
+
+/// Draws the title, followed by a key to the line styles and the scale.
+fn draw_title(svg: &mut Svg, panel: &Panel, scale: Scale) {
+    const BASELINE: f64 = 16.0;
+    svg.text("label", Anchor::Start, (0.0, BASELINE), panel.title);
+
+    let mut x = text_width(panel.title) * BOLD + 8.0;
+    if panel.signals.len() > 1 {
+        for signal in panel.signals {
+            svg.line(&format!("{} key", signal.style), (x, BASELINE - 4.0), (x + 16.0, BASELINE - 4.0));
+            svg.text("name", Anchor::Start, (x + 20.0, BASELINE), signal.name);
+            x += text_width(signal.name) + 26.0;
+        }
+    }
+    if matches!(scale, Scale::Log(..)) {
+        svg.text("name", Anchor::Start, (x, BASELINE), "(log scale)");
+    }
+}
+
+/// Draws a line through the means, over a band from the minima to the maxima if samples were merged.
+fn draw_signal(
+    svg: &mut Svg,
+    track: &DrawnTrack<'_>,
+    signal: &Signal,
+    axis: TimeAxis,
+    y: &dyn Fn(f64) -> f64,
+) {
+    let points = track.intervals.iter().enumerate();
+    let points: Vec<_> = points
+        .filter_map(|(index, interval)| Some((index, axis.center(interval), (signal.read)(interval)?)))
+        .collect();
+
+    for segment in points.chunk_by(|left, right| right.0 - left.0 <= BRIDGED_INTERVALS_MAX + 1) {
+        let line = |pick: fn(&SampledRate) -> f64| -> Vec<_> {
+            segment.iter().map(|(_, x, value)| (*x, y(pick(value)))).collect()
+        };
+        let [low, mean, high] = [line(|value| value.min), line(|value| value.mean), line(|value| value.max)];
+
+        if low != high {
+            svg.area(&format!("band {}", track.color), &high, &low);
+        }
+        match mean[..] {
+            [only] => svg.circle(&format!("fill {}", track.color), only, 2.5),
+            _ => svg.path(&format!("{} {} depth{}", signal.style, track.color, track.depth), &mean),
+        }
+    }
+}
+
+/// Labels the wide gaps in the latency line during which writes were offered, so that an outage doesn't look
+/// like missing data.
+fn label_stalls(svg: &mut Svg, track: &DrawnTrack<'_>, axis: TimeAxis) {
+    const TEXT: &str = "no write converged";
+    for gap in track.intervals.split(|interval| interval.convergence_p99_us.is_some()) {
+        let first_write = gap.iter().find(|interval| interval.offered_per_second.max > 0.0);
+        let Some((first, last)) = first_write.zip(gap.last()) else { continue };
+        let [from, to] = [start_seconds(first), last.time_seconds].map(|seconds| axis.x(seconds));
+        if to - from > text_width(TEXT) {
+            svg.text("name", Anchor::Middle, (f64::midpoint(from, to), TITLE_HEIGHT + 11.0), TEXT);
+        }
+    }
+}
+
+/// The JSON behind the tooltip. Each of a track's rows is `[left x, right x, time, cells...]`.
+fn readings(tracks: &[DrawnTrack<'_>], signals: &[(&Signal, Unit)], axis: TimeAxis) -> String {
+    let row = |interval: &SeriesInterval| {
+        let edges =
+            [start_seconds(interval), interval.time_seconds].map(|seconds| json!(axis.x(seconds) as u32));
+        let cells = signals.iter().map(|(signal, unit)| match (signal.read)(interval) {
+            Some(SampledRate { mean, min, max }) if min < max => {
+                format!("{} (max {})", unit.show(mean), unit.show(max))
+            }
+            Some(value) => unit.show(value.mean),
+            None => NO_VALUE.to_owned(),
+        });
+        let texts = [moment(interval.time_seconds), interval.phase.clone()].into_iter().chain(cells);
+        edges.into_iter().chain(texts.map(Into::into)).collect::<Vec<_>>()
+    };
+
+    let names: Vec<_> = ["phase"].into_iter().chain(signals.iter().map(|(signal, _)| signal.name)).collect();
+    let tracks = tracks.iter().map(|drawn| {
+        let rows: Vec<_> = drawn.intervals.iter().map(row).collect();
+        json!({ "label": drawn.track.label, "color": drawn.color, "rows": rows })
+    });
+    json!({ "names": names, "tracks": tracks.collect::<Vec<_>>() }).to_string()
+}
+
+fn captions(tracks: &[DrawnTrack<'_>]) -> Vec<String> {
+    let mut captions = vec![
+        "Time 0 is the start of the measured phase. A write's latency is plotted when it reaches its last \
+         node, and superseded writes are left out. Suspected nodes include those wrongly declared dead."
+            .to_owned(),
+    ];
+
+    let mut rates = tracks
+        .iter()
+        .flat_map(|track| &track.intervals)
+        .map(|interval| interval.wire_bytes_per_node_per_second);
+    if rates.any(|rate| rate.min < rate.max) {
+        captions.push(
+            "Each point merges several samples. Rates show the mean inside a band from minimum to maximum, \
+             and the other panels show the worst sample."
+                .to_owned(),
+        );
+    }
+    captions
 }

@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeSet, str::FromStr};
 
-use rumormill_metrics::{FaultReport, RawData, SeriesInterval, VariantResult};
+use rumormill_metrics::{FaultReport, RawData, SampledRate, SeriesInterval, VariantResult};
 
 use super::{
     csv::{NUMBER_MAX, field, format_number, rows},
@@ -15,7 +15,10 @@ use super::{
 };
 
 const HEADER: &str = "variant,time_s,run_s,wall_s,phase,live_nodes,live_member_entries,links,lag_p99_us,\
-    faults,wire_bytes_per_s,delivered_writes_per_s,convergence_p99_us";
+    faults,wire_bytes_per_s,suspected_nodes,convergence_p50_us,convergence_p99_us,cpu_fraction,\
+    peak_rss_bytes";
+/// Each of these has a column for its mean, followed by `_min` and `_max` columns.
+const RATES: [&str; 3] = ["offered_writes_per_s", "delivered_writes_per_s", "wire_bytes_per_node_per_s"];
 const WIRE: &str = "wire_bytes_per_s";
 /// Above this many active faults, a row gives only their count.
 const FAULTS_NAMED_MAX: usize = 8;
@@ -26,9 +29,7 @@ pub(crate) fn write(variant: &VariantResult, raw_data: &RawData) -> Option<Strin
     let categories: BTreeSet<&str> = raw_data
         .time_series
         .iter()
-        .flat_map(|interval| {
-            interval.bytes_per_second_by_category.iter().map(|(category, _)| category.as_str())
-        })
+        .flat_map(|interval| interval.bytes_per_second_by_category.keys().map(String::as_str))
         .collect();
     if raw_data.time_series.is_empty() {
         return None;
@@ -36,8 +37,10 @@ pub(crate) fn write(variant: &VariantResult, raw_data: &RawData) -> Option<Strin
 
     let heads =
         categories.iter().map(|category| format!(",{}", field(&format!("{CATEGORY_PREFIX}{category}"))));
-    let mut table = HEADER.to_owned() + &heads.collect::<String>() + "\n";
+    let rates = RATES.map(|name| format!(",{name},{name}_min,{name}_max")).concat();
+    let mut table = HEADER.to_owned() + &rates + &heads.collect::<String>() + "\n";
 
+    let optional = |number: Option<u64>| number.map(|number| number.to_string()).unwrap_or_default();
     for interval in &raw_data.time_series {
         let time = interval.time_seconds;
         let mut fields = vec![
@@ -52,12 +55,21 @@ pub(crate) fn write(variant: &VariantResult, raw_data: &RawData) -> Option<Strin
             interval.lag_p99_us.to_string(),
             field(&active_faults(&variant.faults, time)),
             format_number(interval.wire_bytes_per_second),
-            format_number(interval.delivered_per_second),
-            interval.convergence_p99_us.map(|us| us.to_string()).unwrap_or_default(),
+            interval.suspected_nodes.to_string(),
+            optional(interval.convergence_p50_us),
+            optional(interval.convergence_p99_us),
+            interval.cpu_fraction.map(format_number).unwrap_or_default(),
+            optional(interval.peak_rss_bytes),
         ];
-        for category in &categories {
-            let rate = interval.bytes_per_second_by_category.iter().find(|(name, _)| name == category);
-            fields.push(format_number(rate.map_or(0.0, |(_, rate)| *rate)));
+        for rate in [
+            interval.offered_per_second,
+            interval.delivered_per_second,
+            interval.wire_bytes_per_node_per_second,
+        ] {
+            fields.extend([rate.mean, rate.min, rate.max].map(format_number));
+        }
+        for &category in &categories {
+            fields.push(format_number(*interval.bytes_per_second_by_category.get(category).unwrap_or(&0.0)));
         }
         table += &(fields.join(",") + "\n");
     }
@@ -100,6 +112,16 @@ impl<'a> Line<'a> {
         }
     }
 
+    /// Older results lack some rates and all extremes.
+    fn parse_rate(&self, name: &str, default: f64) -> Result<SampledRate, FileProblem> {
+        let parse = |suffix: &str, default| match self.parse_float(&format!("{name}{suffix}")) {
+            Err(FileProblem::MissingColumn(_)) => Ok(default),
+            parsed => parsed,
+        };
+        let mean = parse("", default)?;
+        Ok(SampledRate { mean, min: parse("_min", mean)?, max: parse("_max", mean)? })
+    }
+
     fn parse_integer<N: FromStr>(&self, name: &str) -> Result<N, FileProblem> {
         let text = self.text(name)?;
         text.parse().map_err(|_| FileProblem::InvalidInteger(text.clone()))
@@ -108,7 +130,7 @@ impl<'a> Line<'a> {
 
 /// Reads a table that [`write()`] produced.
 pub(crate) fn read(text: &str) -> Result<Vec<SeriesInterval>, FileProblem> {
-    let mut intervals = Vec::new();
+    let mut intervals: Vec<SeriesInterval> = Vec::new();
     let rows = rows(text)?;
     let head = &rows[0];
 
@@ -122,22 +144,33 @@ pub(crate) fn read(text: &str) -> Result<Vec<SeriesInterval>, FileProblem> {
         }
         by_category.retain(|(_, rate)| *rate != 0.0);
 
+        let time_seconds = row.parse_float("time_s")?;
+        let run_seconds = row.parse_float("run_s")?;
+        let wire_bytes_per_second = row.parse_float(WIRE)?;
+        let nodes_up: u64 = row.parse_integer("live_nodes")?;
+        let [offered, delivered, bandwidth] = RATES;
+
         let interval = SeriesInterval {
-            time_seconds: row.parse_float("time_s")?,
-            run_seconds: row.parse_float("run_s")?,
+            seconds: (run_seconds - intervals.last().map_or(0.0, |last| last.run_seconds)).max(0.0),
+            time_seconds,
+            run_seconds,
             wall_seconds: row.parse_float("wall_s")?,
             phase: row.text("phase")?.clone(),
-            wire_bytes_per_second: row.parse_float(WIRE)?,
-            bytes_per_second_by_category: by_category,
-            nodes_up: row.parse_integer("live_nodes")?,
+            wire_bytes_per_second,
+            bytes_per_second_by_category: by_category.into_iter().collect(),
+            wire_bytes_per_node_per_second: row
+                .parse_rate(bandwidth, wire_bytes_per_second / nodes_up.max(1) as f64)?,
+            nodes_up,
+            suspected_nodes: row.parse_integer("suspected_nodes").unwrap_or(0),
             open_connections: row.parse_integer("links")?,
             live_member_entries: row.parse_integer("live_member_entries")?,
             lag_p99_us: row.parse_integer("lag_p99_us")?,
-            delivered_per_second: match row.parse_float("delivered_writes_per_s") {
-                Err(FileProblem::MissingColumn(_)) => 0.0,
-                parsed => parsed?,
-            },
+            offered_per_second: row.parse_rate(offered, 0.0)?,
+            delivered_per_second: row.parse_rate(delivered, 0.0)?,
+            convergence_p50_us: row.parse_integer("convergence_p50_us").ok(),
             convergence_p99_us: row.parse_integer("convergence_p99_us").ok(),
+            cpu_fraction: row.parse_float("cpu_fraction").ok(),
+            peak_rss_bytes: row.parse_integer("peak_rss_bytes").ok(),
         };
         intervals.push(interval);
     }

@@ -1,15 +1,12 @@
 //! The charts and details below the summary of `run`, `compare` and `diff`.
 
 use maud::{Markup, PreEscaped, html};
-use rumormill_metrics::{RawData, VariantResult, convergence, detection, usage};
+use rumormill_metrics::VariantResult;
 
-use super::{
-    block,
-    charts::{chart_section, histograms, large_charts},
-    page, section,
-};
+use super::{Page, block, chart_grid, charts::full_width, collapsed, section};
 use crate::{
-    chart::{self, Size, Sweep},
+    Distribution,
+    chart::{self, Drawing, Sweep, Timeline},
     layout::{
         Layout, all_metrics,
         zones::{ZoneMatrix, matrices},
@@ -21,73 +18,58 @@ use crate::{
 pub fn report(report: &Report, layout: &Layout) -> String {
     let summary = &report.summary;
     let sweep = Sweep::new(summary);
-    let (runs, raw_data) = report.first_clusters();
-    let is_repeated = summary.rows.iter().any(|row| row.samples.runs > 1);
+    let timeline = Timeline::new(report);
+    let runs = report.first_clusters();
 
-    let body = html! {
-        (large_charts(&sweep.main_charts()))
-        (histograms(&chart::histogram_charts(report)))
-        @if summary.is_sweep() {
-            (chart_section(
-                "More charts",
-                "more",
-                sweep.other_charts().iter().filter_map(|draw| draw(Size::SMALL)),
-            ))
-        } @else if is_repeated && !runs.is_empty() {
-            p.note { "The following charts show the first seed." }
-        }
-        (zones(&runs))
-        (run_charts(&runs, &raw_data))
-        details id="all-metrics" {
-            summary { "All metrics and the machine" }
+    let mut histograms = html! { @for draw in chart::histogram_charts(report) { (full_width(&draw)) } };
+    let main_chart = html! {
+        (full_width(&|size| timeline.draw(size)))
+        (chart_grid(&sweep.main_charts()))
+        (chart_grid(&sweep.latency_charts()))
+        // An epidemic has its spread curve in place of histograms.
+        @if summary.is_epidemic() { (std::mem::take(&mut histograms)) }
+    };
+
+    let percentiles = Distribution::ALL
+        .map(|which| -> Drawing<'_> { Box::new(move |size| chart::percentiles(which, report, size)) });
+    let other_charts = html! {
+        (section("Histograms", "histograms", histograms))
+        (section("Percentiles", "percentiles", chart_grid(&percentiles)))
+        (section("Traffic", "traffic", full_width(&|size| chart::by_category(&runs, size))))
+    };
+
+    let details = html! {
+        @if summary.is_sweep() { (collapsed("More charts", chart_grid(&sweep.other_charts()))) }
+        (collapsed("Zones", zones(&runs)))
+        (collapsed("All metrics", html! {
+            p.note { "Bytes count once, at their sender. A > marks a lower bound, and a ! an invalid value." }
             @for content in all_metrics(report) { (block(&content)) }
-            @for run in &report.first_runs {
-                details {
-                    summary { "Scenario of " (run.variant()) }
-                    pre.scroll { @for line in run.scenario_toml().lines() { (redact_setting(line)) "\n" } }
-                }
-            }
-        }
-        footer {
-            "Each byte counts once, at its sender. A > marks a lower bound, and a ! marks an invalid value. "
-            code { "rumormill report DIR" }
-            " recreates this page, or creates one for a single run's subdirectory."
-        }
+        }))
+        (collapsed("Scenario", scenarios(report)))
         script type="application/json" id="summary" { (embedded_json(&summary.json())) }
     };
-    page(layout, body)
+    Page { main_chart, other_charts, details, progress: None }.render(layout)
 }
 
-fn run_charts(runs: &[VariantResult], raw_data: &[RawData]) -> Markup {
-    let bandwidth = [chart::by_category(runs), chart::by_layer(runs)];
-    let times = [
-        chart::convergence(runs, raw_data),
-        chart::percentiles("Delivery latency", convergence::DELIVERY, runs, raw_data),
-        chart::percentiles("Convergence", convergence::TIME_TO_ALL, runs, raw_data),
-        chart::percentiles("Detection per observer", detection::PER_OBSERVER, runs, raw_data),
-    ];
-    let over_time = chart::timelines(runs, raw_data)
-        .into_iter()
-        .chain(chart::categories_over_time(runs, raw_data))
-        .chain(chart::percentiles("Scheduler lag", usage::SCHEDULER_LAG, runs, raw_data));
-
+/// The scenario of each variant, or the one that all rows of a sweep share.
+fn scenarios(report: &Report) -> Markup {
+    let listing =
+        |toml: &str| html! { pre.scroll { @for line in toml.lines() { (redact_setting(line)) "\n" } } };
     html! {
-        (chart_section("Bandwidth", "bytes", bandwidth.into_iter().flatten()))
-        (chart_section("Convergence and detection", "convergence", times.into_iter().flatten()))
-        (chart_section("Over time", "time", over_time))
+        @for run in &report.first_runs { h3 { (run.variant()) } (listing(run.scenario_toml())) }
+        @if let (Some(toml), []) = (&report.scenario_toml, &report.first_runs[..]) { (listing(toml)) }
     }
 }
 
 fn zones(runs: &[VariantResult]) -> Markup {
-    let maps = html! {
+    html! {
         @for run in runs {
             @for matrix in matrices(run) {
                 h3 { (run.name) ": " (matrix.title) }
                 (heatmap(&matrix))
             }
         }
-    };
-    if maps.0.is_empty() { maps } else { section("Zones", "zones", maps) }
+    }
 }
 
 fn heatmap(matrix: &ZoneMatrix) -> Markup {

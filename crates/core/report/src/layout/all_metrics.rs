@@ -10,12 +10,11 @@ use crate::{
 };
 
 pub(crate) fn all_metrics(report: &Report) -> Vec<Block> {
-    let (first_runs, _) = report.first_clusters();
+    let first_runs = report.first_clusters();
     let mut tables = vec![aggregates(&report.summary), single_events(&first_runs)];
     tables.extend(zones::tables(&first_runs));
 
-    let mut facts: Vec<_> = first_runs.iter().flat_map(details).collect();
-    facts.push(Fact::new("machine", machine(&report.summary.invocation.machine)));
+    let facts = first_runs.iter().flat_map(details).collect();
 
     let tables = tables.into_iter().filter(|table| !table.is_empty());
     tables.map(Block::Table).chain([Block::Facts(facts)]).collect()
@@ -101,7 +100,7 @@ fn details(run: &VariantResult) -> Vec<Fact> {
     labels.zip(lines).map(|(label, line)| Fact::new(label, line)).collect()
 }
 
-fn machine(machine: &Environment) -> String {
+pub(crate) fn machine(machine: &Environment) -> String {
     let Environment { cpu_model, os, kernel, version, commit, rustc, .. } = machine;
     let cores = machine.usable_cores();
     let memory = units::bytes(machine.memory_bytes as f64);

@@ -3,7 +3,7 @@
 use rumormill_metrics::{Histograms, consistency, detection::FALSE_POSITIVES, throughput};
 
 use super::{
-    Block, Fact, Table,
+    Block, Card, Fact, Table,
     extras::{cell, extras, named, shown_value},
     with_warning_markers,
 };
@@ -21,6 +21,22 @@ const LINES: [(&str, &str, &str); 3] = [
     ("convergence", "convergence", "convergence-mean"),
     ("detection", "detection", "detection-mean"),
 ];
+
+/// The label and metric of each card, followed by those of its detail.
+const CARDS: [[&str; 4]; 4] = [
+    ["bandwidth per node", "bandwidth", "max", "bandwidth-max"],
+    ["convergence p50", "convergence", "max", "convergence-max"],
+    ["detection p50", "detection", "max", "detection-max"],
+    ["delivered writes/s", "delivered", "offered", "offered"],
+];
+
+pub(super) fn cards(row: &Row) -> Vec<Card> {
+    let card = |[label, metric, detail_label, detail]: [&'static str; 4]| {
+        let detail = cell(row, &named(detail)).map(|value| format!("{detail_label} {value}"));
+        Some(Card::new(label, cell(row, &named(metric))?, detail.unwrap_or_default()))
+    };
+    CARDS.into_iter().filter_map(card).collect()
+}
 
 pub(super) fn blocks(row: &Row, warnings: &[Warning], histograms: Option<&Histograms>) -> Vec<Block> {
     let mut table = Table::new(&with_warning_markers(&row.variant, &[row.name()], warnings), STATISTICS);

@@ -188,6 +188,7 @@ impl Collector {
             summary: self.summary(),
             histograms: if self.is_sweep { Vec::new() } else { self.histograms().collect() },
             first_runs: self.rows.iter().filter_map(|row| row.first_run.clone()).collect(),
+            scenario_toml: None,
         }
     }
 

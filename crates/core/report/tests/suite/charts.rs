@@ -1,5 +1,6 @@
 //! The charts of synthetic comparisons and sweeps.
 
+use rumormill_metrics::{SeriesInterval, TimeSeries};
 use rumormill_report::chart::Plot;
 
 use crate::support::{Run, SATURATED, file, metric, report, run};
@@ -211,4 +212,46 @@ fn standalone_charts_use_only_portable_svg() {
         assert!(!chart.contains(special), "{special} in {chart}");
     }
     assert_eq!(chart.matches("<svg").count(), 1);
+}
+
+#[test]
+fn bars_are_proportional_and_a_log_scale_has_dots() {
+    let chart = |ratio: f64| plot(&[run("full", 1e3 * ratio), run("delta", 1e3)], "bandwidth");
+    // The first rectangle is the background.
+    let bars = |chart: &str| -> Vec<f64> {
+        chart
+            .split("<rect")
+            .skip(2)
+            .map(|bar| attributes(bar, "width")[0].parse().expect("a number"))
+            .collect()
+    };
+
+    let lengths = bars(&chart(48.0));
+    assert!((lengths[0] / lengths[1] - 48.0).abs() < 0.5, "{lengths:?}");
+
+    let logarithmic = chart(5_000.0);
+    assert!(logarithmic.contains("log scale") && bars(&logarithmic).is_empty(), "{logarithmic}");
+    assert_eq!(logarithmic.matches("<circle").count(), 2);
+}
+
+#[test]
+fn a_two_second_spike_reaches_the_top_of_an_eight_hour_timeline() {
+    let mut series = TimeSeries::default();
+    for second in 0..8 * 3_600 {
+        let bandwidth = if (20_001..20_003).contains(&second) { 5e3 } else { 1e3 };
+        series.push(SeriesInterval {
+            seconds: 1.0,
+            wire_bytes_per_node_per_second: f64::into(bandwidth),
+            ..SeriesInterval::default()
+        });
+    }
+    let mut run = run("delta", 1e3);
+    run.raw_data.time_series = series.intervals();
+
+    let page = html(&[run]);
+    let y = |text: &str| text.trim_end_matches('Z').rsplit(',').next()?.parse::<f64>().ok();
+    let (before_tick, _) = page.split_once(">4 kB/s</text>").expect("the axis reaches the spike");
+    let tick = y(attributes(before_tick, "y1").last().expect("a grid line"));
+    let band = attributes(&page, r#"class="band s0" d"#)[0];
+    assert_eq!(band.split('L').filter(|point| y(point) < tick).count(), 1, "{band}");
 }

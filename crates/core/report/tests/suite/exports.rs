@@ -7,7 +7,7 @@ use std::{
 
 use rumormill_metrics::{
     CensoredHistogram, EpidemicResult, FaultReport, Measurement, NodeTraffic, RawData, RunResult,
-    SAMPLES_MAX, SeriesInterval, StatusChanges, VariantResult, convergence, detection, usage,
+    SAMPLES_MAX, SampledRate, SeriesInterval, StatusChanges, VariantResult, convergence, detection, usage,
 };
 use rumormill_report::{
     Detail, Export, Layout, Report, Summary,
@@ -48,17 +48,22 @@ fn raw_data(variant: &mut VariantResult, samples: usize) -> RawData {
 
     raw_data.time_series = (0..samples)
         .map(|second| SeriesInterval {
-            delivered_per_second: 10.0,
+            seconds: 1.0,
+            delivered_per_second: 10.0.into(),
+            offered_per_second: SampledRate { mean: 11.0, min: 2.0, max: 30.5 },
+            wire_bytes_per_node_per_second: 1.5.into(),
+            suspected_nodes: 1,
+            cpu_fraction: Some(0.25),
+            peak_rss_bytes: Some(9_000_000),
+            convergence_p50_us: Some(4_000),
             convergence_p99_us: Some(5_000),
             time_seconds: second as f64 - 10.0,
             run_seconds: second as f64 + 1.0,
             wall_seconds: second as f64 / 8.0,
             phase: if second < 10 { "warm-up" } else { "measure" }.to_owned(),
             wire_bytes_per_second: 100.5 + second as f64,
-            bytes_per_second_by_category: vec![
-                ("probe".into(), 100.0),
-                ("delta".into(), 0.5 + second as f64),
-            ],
+            bytes_per_second_by_category: [("probe".into(), 100.0), ("delta".into(), 0.5 + second as f64)]
+                .into(),
             nodes_up: 100 - second as u64 / 40,
             open_connections: 400,
             live_member_entries: 9_900,
@@ -352,7 +357,7 @@ fn files_of_a_long_run_have_a_limited_size() {
     let mut files = files_of_summary(&report(&runs));
     files.extend(files_of_run(&runs[0]));
     for (name, max_bytes) in
-        [("report.html", 3 << 20), ("series.csv", 256 << 10), ("histograms/one.hlog", 64 << 10)]
+        [("report.html", 2_000_000), ("series.csv", 256 << 10), ("histograms/one.hlog", 64 << 10)]
     {
         assert!(files[name].len() < max_bytes, "{name} takes {} B", files[name].len());
     }

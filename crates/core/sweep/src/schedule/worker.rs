@@ -1,15 +1,13 @@
 //! Passes the progress of a parallel run to the main thread.
 
 use std::{
-    sync::mpsc::Sender,
+    sync::{Mutex, Weak, mpsc::Sender},
     thread,
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Error, Interrupted, LiveStatus, Phase, Progress};
+use rumormill_harness::{Error, Interrupted, LiveRun, LiveStatus, Phase, Progress};
 use rumormill_metrics::Measurement;
-
-use crate::SweepProgress;
 
 /// A small simulation has thousands of updates per second, far more than a terminal can show.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(100);
@@ -27,13 +25,19 @@ pub(super) struct Worker {
     position: usize,
     events: Sender<(usize, Event)>,
     interrupted: Interrupted,
+    live_run: Weak<Mutex<LiveRun>>,
     ticked_at: Option<Instant>,
     clocked_at: Instant,
 }
 
 impl Worker {
-    pub(super) fn new(position: usize, events: Sender<(usize, Event)>, interrupted: Interrupted) -> Self {
-        Self { position, events, interrupted, ticked_at: None, clocked_at: Instant::now() }
+    pub(super) fn new(
+        position: usize,
+        events: Sender<(usize, Event)>,
+        interrupted: Interrupted,
+        live_run: Weak<Mutex<LiveRun>>,
+    ) -> Self {
+        Self { position, events, interrupted, live_run, ticked_at: None, clocked_at: Instant::now() }
     }
 
     pub(super) fn send(&self, event: Event) {
@@ -41,8 +45,6 @@ impl Worker {
         let _ = self.events.send((self.position, event));
     }
 }
-
-impl SweepProgress for Worker {}
 
 impl Progress for Worker {
     fn phase(&mut self, phase: Phase, duration: Option<Duration>) {
@@ -65,6 +67,10 @@ impl Progress for Worker {
 
     fn notify(&mut self, message: &str) {
         self.send(Event::Notice(message.to_owned()));
+    }
+
+    fn live_run(&self) -> Weak<Mutex<LiveRun>> {
+        self.live_run.clone()
     }
 
     fn interrupted(&self) -> bool {

@@ -1,0 +1,153 @@
+//! Chooses the runs that the live page follows.
+
+use std::sync::{Arc, Mutex, Weak};
+
+use indicatif::ProgressBar;
+use rumormill_harness::{LiveRun, Variant};
+use rumormill_load::{LiveSteps, LoadThresholds};
+use rumormill_metrics::{Threshold, VariantResult};
+use rumormill_report::{
+    Layout,
+    chart::{Timeline, Track},
+    export::Exposition,
+    html::live_page,
+    layout::{Fact, describe_clusters},
+    summary::Cluster,
+};
+use rumormill_scenario::{Boot, Scenario};
+
+use super::{lock, metrics};
+use crate::invocation;
+
+/// What a command has measured so far. Pages are rendered on request, so it costs nothing without a browser.
+pub(crate) struct Dashboard {
+    header: Layout,
+    thresholds: Vec<Threshold>,
+    has_joined: bool,
+    /// In the order of the final report, so that colors don't change at the end.
+    variants: Vec<&'static str>,
+    /// The runs in progress and the most recently finished ones, oldest first.
+    runs: Mutex<Vec<WatchedRun>>,
+    /// The terminal's progress bar, which advances even when it is hidden.
+    progress: ProgressBar,
+    /// The finished steps of a load test.
+    pub(crate) steps: LiveSteps,
+}
+
+struct WatchedRun {
+    variant: String,
+    label: String,
+    state: Arc<Mutex<LiveRun>>,
+}
+
+impl WatchedRun {
+    fn is_running(&self) -> bool {
+        Arc::strong_count(&self.state) > 1
+    }
+
+    fn has_data(&self) -> bool {
+        LiveRun::lock(&self.state).status.is_some()
+    }
+}
+
+impl Dashboard {
+    /// Creates the dashboard for the `variants` of all sweep points, given the first point's `scenario`.
+    pub(crate) fn new(scenario: &Scenario, variants: &[&Variant], progress: ProgressBar) -> Self {
+        let clusters: Vec<_> = variants.iter().map(|variant| planned_cluster(variant)).collect();
+        let mut conditions = describe_clusters(&clusters.iter().collect::<Vec<_>>());
+        // The other conditions are measured, so they only appear in the final report.
+        conditions.retain(|fact| ["cluster", "network"].contains(&fact.label.as_str()));
+        conditions.extend(scenario.thresholds.iter().map(|threshold| Fact::new("threshold", threshold)));
+
+        let mut names = Vec::new();
+        for variant in variants {
+            if !names.contains(&variant.name) {
+                names.push(variant.name);
+            }
+        }
+
+        Self {
+            header: Layout {
+                title: scenario.name.clone(),
+                invocation: invocation::current(),
+                conditions,
+                ..Layout::default()
+            },
+            thresholds: LoadThresholds::parse(&scenario.thresholds).map(|all| all.step).unwrap_or_default(),
+            has_joined: scenario.cluster.boot == Boot::Join,
+            variants: names,
+            runs: Mutex::default(),
+            progress,
+            steps: LiveSteps::default(),
+        }
+    }
+
+    /// Adds a run that is about to start, and drops the variant's finished ones.
+    pub(crate) fn begin_run(&self, variant: &str, label: &str) -> Weak<Mutex<LiveRun>> {
+        let state = Arc::default();
+        let handle = Arc::downgrade(&state);
+
+        let mut runs = lock(&self.runs);
+        runs.retain(|run| run.variant != variant || run.is_running() || !run.has_data());
+        runs.push(WatchedRun { variant: variant.to_owned(), label: label.to_owned(), state });
+        handle
+    }
+
+    pub(super) fn page(&self) -> String {
+        let tracks = self.variants.iter().map(|variant| self.track(variant)).collect();
+        let timeline = Timeline { tracks, thresholds: self.thresholds.clone(), is_first_seed: false };
+
+        let mut header = self.header.clone();
+        header
+            .conditions
+            .push(Fact::new("progress", self.progress.message().lines().next().unwrap_or_default()));
+
+        // A search doesn't know how many steps it has left.
+        let done = self.progress.position() as f64 / self.progress.length().unwrap_or(1) as f64;
+        let done = (!self.steps.has_begun()).then_some(done);
+        live_page(&header, done, &self.steps.charts(), &timeline)
+    }
+
+    /// The history of the variant's oldest run in progress, or else of a finished one.
+    fn track(&self, variant: &str) -> Track {
+        let runs = lock(&self.runs);
+        let followed = runs.iter().filter(|run| run.variant == variant).min_by_key(|run| !run.is_running());
+        let state = followed.map(|run| LiveRun::lock(&run.state).clone()).unwrap_or_default();
+
+        Track {
+            variant: variant.to_owned(),
+            label: followed.map_or(variant, |run| &run.label).to_owned(),
+            intervals: state.series.intervals(),
+            faults: state.faults,
+            stage_starts_seconds: state.stage_starts_seconds,
+            measured_seconds: None,
+            has_joined: self.has_joined,
+        }
+    }
+
+    /// The gauges of each variant's oldest run in progress, in the Prometheus text format.
+    pub(super) fn metrics(&self) -> String {
+        let runs = lock(&self.runs);
+        let mut exposition = Exposition::default();
+        for &variant in &self.variants {
+            let followed = runs.iter().find(|run| run.variant == variant && run.is_running());
+            if let Some(status) = followed.and_then(|run| LiveRun::lock(&run.state).status.clone()) {
+                metrics::add(&mut exposition, &self.header.title, variant, &status);
+            }
+        }
+        exposition.text()
+    }
+}
+
+/// The conditions that are known before a variant runs.
+fn planned_cluster(variant: &Variant) -> Cluster {
+    let scenario = &variant.scenario;
+    Cluster {
+        nodes: scenario.cluster.nodes as u64,
+        backend: variant.backend.name(),
+        clock: scenario.clock(),
+        fidelity: variant.backend.fidelity().map(|_| scenario.run.fidelity.name().to_owned()),
+        program: variant.has_programs().then(|| variant.protocol.to_owned()),
+        ..Cluster::new(&scenario.to_toml(), &[], &VariantResult::default())
+    }
+}

@@ -1,0 +1,155 @@
+//! The phases, stages and faults on the timeline.
+
+use rumormill_metrics::{FaultReport, Phase};
+use rumormill_protocol::units;
+
+use super::{DrawnTrack, LEFT, TimeAxis, moment, start_seconds};
+use crate::chart::{
+    rows::truncate_name,
+    svg::{Anchor, Svg, text_width},
+};
+
+/// The height of a phase strip or a row of labels.
+const LANE_HEIGHT: f64 = 15.0;
+/// Labels that don't fit in this many rows are omitted.
+const LABEL_LANES_MAX: usize = 4;
+
+/// The events of all tracks, from left to right.
+pub(super) struct Marks {
+    marks: Vec<Mark>,
+    axis: TimeAxis,
+}
+
+/// A moment or a period, in whole pixels.
+struct Mark {
+    /// The CSS class: `fault`, `recovery` or `stage`.
+    class: &'static str,
+    left: f64,
+    right: f64,
+    label: String,
+}
+
+impl Marks {
+    pub(super) fn new(tracks: &[DrawnTrack<'_>], axis: TimeAxis) -> Self {
+        let mut all = Self { marks: Vec::new(), axis };
+        for DrawnTrack { track, .. } in tracks {
+            let owner = if tracks.len() > 1 { format!("{}: ", track.variant) } else { String::new() };
+            for fault in &track.faults {
+                all.add_fault(fault, &owner);
+            }
+            for (number, &at) in (1..).zip(&track.stage_starts_seconds) {
+                all.add("stage", [at; 2], format!("stage {number}"));
+            }
+
+            for (before, after) in track.intervals.iter().zip(&track.intervals[1..]) {
+                if after.phase == Phase::Crashes.name() && after.nodes_up < before.nodes_up {
+                    let label = format!("crash of {}", nodes(before.nodes_up - after.nodes_up));
+                    all.add("fault", [start_seconds(after); 2], label);
+                }
+            }
+        }
+
+        // Variants share their faults, and a rolling restart can have thousands.
+        all.marks.sort_by(|one, other| one.left.total_cmp(&other.left).then(one.label.cmp(&other.label)));
+        all.marks.dedup_by(|next, kept| next.left == kept.left && next.label == kept.label);
+        all
+    }
+
+    fn add_fault(&mut self, fault: &FaultReport, owner: &str) {
+        let name = format!("{} of {}", fault.kind, nodes(fault.nodes));
+        let from = fault.at_us as f64 / 1e6;
+        let Some(to) = fault.until_us.map(|us| us as f64 / 1e6) else {
+            return self.add("fault", [from; 2], format!("{name} at {}", moment(from)));
+        };
+        self.add("fault", [from, to], format!("{name}, {} to {}", moment(from), moment(to)));
+
+        if let Some((healed_us, converged_us)) = fault.healed_us.zip(fault.converged_us) {
+            let at = to + healed_us.max(converged_us) as f64 / 1e6;
+            // A run can end on recovery, up to a second after its last sample.
+            self.add(
+                "recovery",
+                [at.min(self.axis.to_seconds); 2],
+                format!("{owner}recovered at {}", moment(at)),
+            );
+        }
+    }
+
+    fn add(&mut self, class: &'static str, period_seconds: [f64; 2], label: String) {
+        if period_seconds[0] <= self.axis.to_seconds {
+            let [left, right] = period_seconds.map(|seconds| self.axis.x(seconds).round());
+            self.marks.push(Mark { class, left, right, label });
+        }
+    }
+
+    /// Draws each track's phases, which can end at different times, above the labels of the marks.
+    pub(super) fn header(&self, tracks: &[DrawnTrack<'_>]) -> Svg {
+        let width = self.axis.right;
+        let mut lanes: Vec<(f64, Svg)> = Vec::new();
+        let mut previous = "";
+        for mark in &self.marks {
+            let text = truncate_name(&mark.label, width);
+            let left = mark.left.min(width - text_width(&text));
+            let lane = lanes.iter().position(|(free_from, _)| left >= *free_from).unwrap_or(lanes.len());
+            if lane == LABEL_LANES_MAX || std::mem::replace(&mut previous, &mark.label) == mark.label {
+                continue;
+            }
+
+            if lane == lanes.len() {
+                lanes.push((0.0, Svg::new(width, LANE_HEIGHT)));
+            }
+            let (free_from, svg) = &mut lanes[lane];
+            svg.text(&format!("{}-label", mark.class), Anchor::Start, (left, LANE_HEIGHT - 1.0), &text);
+            *free_from = left + text_width(&text);
+        }
+
+        let strips = tracks.iter().map(|track| self.phases(track));
+        Svg::stack(&strips.chain(lanes.into_iter().map(|(_, svg)| svg)).collect::<Vec<_>>())
+    }
+
+    fn phases(&self, drawn: &DrawnTrack<'_>) -> Svg {
+        let mut svg = Svg::new(self.axis.right, LANE_HEIGHT);
+        let mut left = drawn.intervals.first().map_or(LEFT, |first| self.axis.x(start_seconds(first)));
+
+        for phase in drawn.intervals.chunk_by(|one, next| one.phase == next.phase) {
+            // Samples only locate the end of a phase to within a second.
+            let last = &phase[phase.len() - 1];
+            let (name, end_seconds) = match (last.phase.as_str(), drawn.track.measured_seconds) {
+                (name @ "warm-up", Some(_)) => (name, 0.0),
+                (name @ "measure", Some(seconds)) => (name, seconds),
+                ("crashes", _) => ("crash round", last.time_seconds),
+                (name, _) => (name, last.time_seconds),
+            };
+
+            let right = self.axis.x(end_seconds);
+            let size = (right - left - 2.0, LANE_HEIGHT - 1.0);
+            svg.rect(&format!("phase {}", drawn.color), (left, 0.0), size, name);
+            if size.0 > 0.85 * text_width(name) {
+                svg.text_at("name", Anchor::Middle, (left + size.0 / 2.0, LANE_HEIGHT - 4.0), name);
+            }
+            left = right;
+        }
+        svg
+    }
+
+    /// Draws the marks across a panel. Overlapping periods are shaded once.
+    pub(super) fn draw(&self, svg: &mut Svg, top: f64, bottom: f64) {
+        const LINE_SPACING_MIN: f64 = 4.0;
+        let mut shaded_to = 0.0;
+        let mut free_from = 0.0;
+        for mark in &self.marks {
+            let left = mark.left.max(shaded_to);
+            if mark.right > left {
+                svg.rect("fault-time", (left, top), (mark.right - left, bottom - top), "");
+                shaded_to = mark.right;
+            }
+            if mark.left >= free_from {
+                svg.line(mark.class, (mark.left, top), (mark.left, bottom));
+                free_from = mark.left + LINE_SPACING_MIN;
+            }
+        }
+    }
+}
+
+fn nodes(count: u64) -> String {
+    format!("{} node{}", units::count(count), if count == 1 { "" } else { "s" })
+}

@@ -1,0 +1,156 @@
+//! What each panel of the timeline plots, and on which scale.
+
+use rumormill_metrics::{SampledRate, SeriesInterval};
+use rumormill_protocol::Unit;
+
+use super::DrawnTrack;
+use crate::scale::Scale;
+
+/// A panel switches to a log scale if its peak is this many times some track's median.
+const LOG_SCALE_RATIO: f64 = 25.0;
+/// A log scale ends this many times below the lowest median, so that near-zero samples don't squash it.
+const LOG_SCALE_DEPTH: f64 = 10.0;
+const TALL: f64 = 96.0;
+const SHORT: f64 = 44.0;
+
+pub(super) struct Panel {
+    pub(super) title: &'static str,
+    pub(super) unit: Unit,
+    pub(super) height: f64,
+    pub(super) signals: &'static [Signal],
+    /// The metrics whose thresholds belong in this panel.
+    pub(super) metrics: &'static [&'static str],
+}
+
+/// One line per track.
+pub(super) struct Signal {
+    pub(super) name: &'static str,
+    /// The CSS class.
+    pub(super) style: &'static str,
+    pub(super) read: ReadSignal,
+}
+
+type ReadSignal = fn(&SeriesInterval) -> Option<SampledRate>;
+
+pub(super) const PANELS: [Panel; 7] = [
+    Panel {
+        metrics: &["offered", "delivered"],
+        ..panel(
+            "Writes/s",
+            Unit::Plain,
+            TALL,
+            &[
+                dashed("offered", |at| Some(at.offered_per_second)),
+                solid("delivered", |at| Some(at.delivered_per_second)),
+            ],
+        )
+    },
+    Panel {
+        metrics: &[
+            "convergence",
+            "convergence-mean",
+            "convergence-p90",
+            "convergence-p99",
+            "convergence-max",
+        ],
+        ..panel(
+            "Convergence",
+            Unit::Micros,
+            TALL,
+            &[
+                dashed("p50", |at| at.convergence_p50_us.map(exact)),
+                solid("p99", |at| at.convergence_p99_us.map(exact)),
+            ],
+        )
+    },
+    Panel {
+        metrics: &["bandwidth"],
+        ..panel(
+            "Bandwidth per node",
+            Unit::Rate,
+            TALL,
+            &[solid("bandwidth", |at| Some(at.wire_bytes_per_node_per_second))],
+        )
+    },
+    panel("Live nodes", Unit::Count, SHORT, &[solid("live", |at| Some(exact(at.nodes_up)))]),
+    panel("Suspected nodes", Unit::Count, SHORT, &[solid("suspected", |at| Some(exact(at.suspected_nodes)))]),
+    panel(
+        "CPU of the busiest host",
+        Unit::Fraction,
+        SHORT,
+        &[solid("CPU", |at| at.cpu_fraction.map(Into::into))],
+    ),
+    panel(
+        "Peak memory of the harness",
+        Unit::Bytes,
+        SHORT,
+        &[solid("memory", |at| at.peak_rss_bytes.map(exact))],
+    ),
+];
+
+const fn panel(title: &'static str, unit: Unit, height: f64, signals: &'static [Signal]) -> Panel {
+    Panel { title, unit, height, signals, metrics: &[] }
+}
+
+const fn solid(name: &'static str, read: ReadSignal) -> Signal {
+    Signal { name, style: "solid", read }
+}
+
+const fn dashed(name: &'static str, read: ReadSignal) -> Signal {
+    Signal { name, style: "dashed", read }
+}
+
+fn exact(count: u64) -> SampledRate {
+    (count as f64).into()
+}
+
+impl Panel {
+    /// Fits a scale to the tracks and thresholds. Returns `None` if the panel has nothing to show.
+    pub(super) fn scale(
+        &self,
+        tracks: &[DrawnTrack<'_>],
+        thresholds: impl Iterator<Item = f64>,
+    ) -> Option<Scale> {
+        let mut extremes = Vec::new();
+        let mut medians = Vec::new();
+        for track in tracks {
+            let values =
+                self.signals.iter().flat_map(|signal| track.intervals.iter().filter_map(signal.read));
+            extremes.extend(values.clone().flat_map(|value| [value.min, value.max]));
+
+            let mut means: Vec<_> = values.map(|value| value.mean).filter(|&mean| mean > 0.0).collect();
+            means.sort_by(f64::total_cmp);
+            medians.extend(means.get(means.len() / 2).copied());
+        }
+
+        // That nobody was suspected is worth showing, unlike the write rate of an idle cluster.
+        if medians.is_empty() && self.unit != Unit::Count {
+            return None;
+        }
+        for threshold in thresholds.filter(|&value| value > 0.0) {
+            extremes.push(threshold);
+            medians.push(threshold);
+        }
+
+        let highest = extremes.iter().copied().fold(0.0, f64::max);
+        if self.unit == Unit::Count {
+            // One crash among thousands of nodes would be invisible on an axis from zero.
+            let top = highest.max(1.0);
+            return Some(Scale::Linear(extremes.into_iter().fold(top - 1.0, f64::min), top));
+        }
+
+        let median = medians.into_iter().fold(highest, f64::min);
+        if self.height == SHORT || highest < LOG_SCALE_RATIO * median {
+            return Some(Scale::up_to(highest));
+        }
+        let lowest = extremes.into_iter().filter(|&value| value > 0.0).fold(highest, f64::min);
+        Some(Scale::Log(0.6 * lowest.max(median / LOG_SCALE_DEPTH), 1.3 * highest))
+    }
+
+    pub(super) fn ticks(&self, scale: Scale) -> Vec<f64> {
+        if self.unit == Unit::Count {
+            return vec![scale.value(0.0), scale.value(1.0)];
+        }
+        scale.ticks(if self.height == SHORT { 3 } else { 5 })
+    }
+}
