@@ -47,7 +47,8 @@ impl LiveRun {
             kind: fault.kind,
             nodes: fault.nodes.len() as u64,
             at_us: faults_from_us + fault.at.as_micros() as i64,
-            until_us: fault.end().map(|end| faults_from_us + end.as_micros() as i64),
+            until_us: fault.ends_after().map(|after| faults_from_us + (fault.at + after).as_micros() as i64),
+            duration_us: fault.duration.map(|duration| duration.as_micros() as u64),
             ..FaultReport::default()
         }));
 

@@ -223,7 +223,8 @@ pub(crate) struct Ticker<'a> {
     duration: Option<Duration>,
     /// The durations of the phases after `settle`.
     phases: Phases,
-    last: Time,
+    /// The time of the last tick.
+    pub(crate) last: Time,
     last_sent: TrafficCounters,
     last_drops: u64,
     last_lag: Histogram,
@@ -453,10 +454,10 @@ impl<'a> Ticker<'a> {
                 .collect(),
             wire_bytes_per_node_per_second: status.wire_bytes_per_node_per_second.into(),
             nodes_up: status.nodes_up as u64,
-            suspected_nodes: self.suspected_nodes,
+            suspected_nodes: Some(self.suspected_nodes),
             open_connections: status.open_connections as u64,
             lag_p99_us: status.lag_p99_us,
-            offered_per_second: writes.offered_per_second.into(),
+            offered_per_second: Some(writes.offered_per_second.into()),
             delivered_per_second: writes.delivered_per_second.into(),
             convergence_p50_us: writes.convergence_p50_us,
             convergence_p99_us: writes.convergence_p99_us,

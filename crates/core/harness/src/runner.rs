@@ -320,6 +320,12 @@ impl Run<'_, '_> {
 
         self.ticker.begin(Phase::CoolDown, time.end, Some(phases.cool_down));
         self.cool_down(time.end + phases.cool_down)?;
+
+        // The slowest writes end the cool-down, so the series must include its last fraction of a second.
+        let now = self.cluster.sample_time();
+        if now - self.ticker.last >= COLLECT_INTERVAL {
+            self.tick(now)?;
+        }
         self.inspect()
     }
 
@@ -454,12 +460,14 @@ impl Run<'_, '_> {
     fn collect(&mut self) -> Result<(), ClusterError> {
         self.record_events();
         let now = self.cluster.sample_time();
-        if self.ticker.is_due(now) {
-            let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
-            self.ticker.suspected_nodes = self.recorder.count_suspected_nodes();
-            self.ticker.tick(now, &sample, Some(self.recorder.take_recent_write_stats()));
-            self.recorder.sample_progress(now, &sample);
-        }
+        if self.ticker.is_due(now) { self.tick(now) } else { Ok(()) }
+    }
+
+    fn tick(&mut self, now: Time) -> Result<(), ClusterError> {
+        let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
+        self.ticker.suspected_nodes = self.recorder.count_suspected_nodes();
+        self.ticker.tick(now, &sample, Some(self.recorder.take_recent_write_stats()));
+        self.recorder.sample_progress(now, &sample);
         Ok(())
     }
 

@@ -119,7 +119,7 @@ impl<'a> Recorder<'a> {
                 start.capabilities.is_real_time(),
                 truth.generations.nodes(),
             ),
-            recent: RecentWrites::default(),
+            recent: RecentWrites::new(&truth),
             suspects: Suspects::default(),
             leader_events: BTreeMap::new(),
             start,
@@ -372,6 +372,7 @@ impl<'a> Recorder<'a> {
         truth.bootstrap.record_down(node);
         truth.false_suspicions.record_down(node);
         self.suspects.remove_observer(node);
+        self.recent.record_down(node);
 
         // A false positive ends when either the member or the observer goes down.
         for &observer in &departure.declared_dead_by {

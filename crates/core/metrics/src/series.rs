@@ -86,16 +86,16 @@ pub struct SeriesInterval {
     pub wire_bytes_per_node_per_second: SampledRate,
     /// Nodes that are up.
     pub nodes_up: u64,
-    /// Nodes that some live node suspects, or wrongly considers dead.
-    pub suspected_nodes: u64,
+    /// Nodes that some live node suspects, or wrongly considers dead. Older results lack this.
+    pub suspected_nodes: Option<u64>,
     /// Established connections at the end.
     pub open_connections: u64,
     /// The sum of all live nodes' live member counts at the end.
     pub live_member_entries: u64,
     /// The p99 scheduler lag.
     pub lag_p99_us: u64,
-    /// Writes scheduled per second.
-    pub offered_per_second: SampledRate,
+    /// Writes scheduled per second. Older results lack this.
+    pub offered_per_second: Option<SampledRate>,
     /// Writes delivered per second. A write that reached half of its receivers counts as 0.5.
     pub delivered_per_second: SampledRate,
     /// The median latency of the writes that converged during the interval.
@@ -121,7 +121,9 @@ impl SeriesInterval {
         }
 
         self.wire_bytes_per_node_per_second.absorb(earlier.wire_bytes_per_node_per_second, weight);
-        self.offered_per_second.absorb(earlier.offered_per_second, weight);
+        if let Some((rate, other)) = self.offered_per_second.as_mut().zip(earlier.offered_per_second) {
+            rate.absorb(other, weight);
+        }
         self.delivered_per_second.absorb(earlier.delivered_per_second, weight);
 
         self.nodes_up = self.nodes_up.min(earlier.nodes_up);
@@ -175,7 +177,7 @@ mod tests {
                 phase: if second <= 5 { "warm-up" } else { "measure" }.to_owned(),
                 wire_bytes_per_second: rate,
                 bytes_per_second_by_category: [(format!("type {}", second % 3), rate)].into(),
-                offered_per_second: rate.into(),
+                delivered_per_second: rate.into(),
                 nodes_up: if is_spike { 1 } else { 3 },
                 convergence_p99_us: is_spike.then_some(7),
                 ..SeriesInterval::default()
@@ -192,10 +194,10 @@ mod tests {
         };
         assert_eq!(total(|interval| interval.wire_bytes_per_second), 290_000.0);
         assert_eq!(total(|interval| interval.bytes_per_second_by_category.values().sum()), 290_000.0);
-        assert_eq!(total(|interval| interval.offered_per_second.mean), 290_000.0);
+        assert_eq!(total(|interval| interval.delivered_per_second.mean), 290_000.0);
 
         let spike = intervals.iter().find(|interval| interval.run_seconds >= 12_345.0).expect("an interval");
-        assert_eq!((spike.offered_per_second.min, spike.offered_per_second.max), (10.0, 1_010.0));
+        assert_eq!((spike.delivered_per_second.min, spike.delivered_per_second.max), (10.0, 1_010.0));
         assert_eq!((spike.nodes_up, spike.convergence_p99_us), (1, Some(7)));
     }
 }

@@ -28,7 +28,7 @@ use joins::Joins;
 pub(crate) use keys::ExpectedKeys;
 pub(crate) use pending::Pending;
 pub(crate) use receivers::{Receiver, Receivers};
-pub(crate) use writes::{WriteCoverage, WriteHistory, WriteProgress, WriteRequest, Writes};
+pub(crate) use writes::{WriteCoverage, WriteHistory, WriteRequest, Writes};
 pub(crate) use zones::ZoneMap;
 
 /// Facts shared by several metric groups. The recorder updates them, and collectors read them.

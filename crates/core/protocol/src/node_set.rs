@@ -51,6 +51,7 @@ impl NodeSet {
     }
 
     /// Removes `node`.
+    #[inline]
     pub fn remove(&mut self, node: NodeId) {
         if node.index() < self.0.len() {
             self.0.remove(node.index());

@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, fs, path::Path, process::Command};
 
 use serde_json::{Value, json};
 
-use crate::support::{BINARY, assert_snapshot, error_message, output, read_json, run_directories};
+use crate::support::{
+    BINARY, assert_snapshot, error_message, output, read_json, run_directories, run_directory, variant,
+};
 
 fn rumormill(dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let output = Command::new(BINARY).current_dir(dir).args(arguments).output().expect("the binary runs");
@@ -299,4 +301,39 @@ fn results_from_an_older_version_are_rejected_with_a_hint() {
         error: cannot read load test result old/load.json: saved by an older version of rumormill (schema version 1)
         hint: read it with the version that saved it, or repeat the benchmark with a new `--out`
     "#]].assert_eq(&messages);
+}
+
+/// The series is computed as events arrive, independently of the summary.
+#[test]
+fn the_time_series_agrees_with_the_summary() {
+    const PAUSE: &str = r#"--set fault=[{at="5s",kind="pause",nodes=1,for="4s"}]"#;
+    for options in [
+        "--preset join-storm --rate 20",
+        "--preset churn --rate 20 -d 15s",
+        "--preset partition",
+        "--sync digest --rate 200 --set cluster.keys_per_node=1 -d 15s",
+        "--protocol memberlist --rate 5 -d 15s",
+        &format!("{PAUSE} --rate 20 -d 15s"),
+        &format!("{PAUSE} --rate 20 -d 15s --set workload.measured_nodes=healthy"),
+    ] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        // Without a warm-up, both cover the same writes.
+        let arguments =
+            format!("run --on sim -n 30 --repetitions 1 --set phases.warm_up=0s {options} --out out");
+        let output = output(dir.path(), &arguments);
+        assert!(output.status.success(), "{options}: {output:?}");
+
+        let out = dir.path().join("out");
+        let series = fs::read_to_string(run_directory(&out).join("series.csv")).expect("a series");
+        let rows: Vec<Vec<_>> = series.lines().map(|line| line.split(',').collect()).collect();
+        let column = |name: &str| -> Vec<f64> {
+            let index = rows[0].iter().position(|heading| *heading == name).expect("a column");
+            rows[1..].iter().filter_map(|row| row[index].parse().ok()).collect()
+        };
+
+        let latencies = &variant(&out)["convergence"]["reach_all_us"];
+        let [p99, max] = ["p99", "max"].map(|key| latencies[key].as_f64().expect("a latency"));
+        let peak = column("convergence_p99_us").into_iter().fold(0.0, f64::max);
+        assert!((0.99 * p99..=1.01 * max).contains(&peak), "{options}: {peak} vs. {latencies}");
+    }
 }

@@ -109,6 +109,7 @@ impl Recorder<'_> {
             && self.truth.bootstrap.try_finish(node)
         {
             self.truth.generations.record_caught_up(node, at);
+            self.recent.record_caught_up(node, &self.truth);
         }
         self.check_recovery(at);
     }
@@ -120,6 +121,7 @@ impl Recorder<'_> {
         } else {
             let request = self.truth.writes.record_write(at, request_id, dot);
             self.truth.keys.record_write(dot, request.as_ref(), self.truth.writes.last_initial(node));
+            self.recent.record_write(dot, &self.truth);
             self.observe(at, Observation::Wrote { node, dot, request: request.as_ref() });
             self.evict_if_due(at);
         }
@@ -141,7 +143,10 @@ impl Recorder<'_> {
         let progress = self.truth.writes.record_applied(dot, arrivals, delivery);
         let Some(&(_, last_at)) = arrivals.last() else { return };
         self.truth.deliveries.record(last_at, progress.scheduled_at);
-        self.recent.record_arrivals(arrivals.len(), progress, &self.truth);
+        if progress.scheduled_at.is_none() && progress.count == arrivals.len() {
+            self.recent.record_early_write(dot, &self.truth);
+        }
+        self.recent.record_arrivals(dot, arrivals, has_earlier);
         self.observe(last_at, Observation::Applied { dot, arrivals });
         if !has_earlier {
             self.collectors.catch_up.disable();

@@ -85,7 +85,6 @@ struct OpenWrite {
     replaced_at: Option<Time>,
     /// Number of nodes that applied it.
     count: usize,
-    last_arrival_at: Time,
     /// IDs of the nodes that applied it during the warm-up.
     early_receivers: BitSet,
     /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
@@ -101,8 +100,6 @@ struct OpenWrite {
 pub(crate) struct WriteProgress {
     /// The number of nodes that have applied it. 0 for writes that are not tracked.
     pub(crate) count: usize,
-    /// When the last of them did.
-    pub(crate) last_at: Time,
     /// The scheduled time, if the writer has reported the write.
     pub(crate) scheduled_at: Option<Time>,
 }
@@ -210,6 +207,11 @@ impl Writes {
         write.scheduled_at.map(|scheduled| (write.request_number, scheduled))
     }
 
+    /// The number of nodes that have applied an open write.
+    pub(crate) fn count_applied(&self, dot: Dot) -> usize {
+        self.open.get(&dot).map_or(0, |write| write.count)
+    }
+
     pub(crate) fn record_rejection(&mut self, number: u64, reason: RejectReason) {
         let request = self.pending.remove(&number);
         if request.is_some_and(|request| self.counts(request.at)) {
@@ -300,8 +302,7 @@ impl Writes {
         write.arrivals.extend(&arrivals[early_count..], delivery, expected);
 
         write.count += arrivals.len();
-        write.last_arrival_at = write.last_arrival_at.max(arrivals.last().map_or(Time::ZERO, |&(_, at)| at));
-        WriteProgress { count: write.count, last_at: write.last_arrival_at, scheduled_at: write.scheduled_at }
+        WriteProgress { count: write.count, scheduled_at: write.scheduled_at }
     }
 
     /// Notes that the protocol can deliver writes out of order.

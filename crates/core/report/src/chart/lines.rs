@@ -186,7 +186,7 @@ impl LineChart {
             .collect();
 
         let label_width =
-            lines.iter().map(|(line, _)| text_width(&line.name) * BOLD + 4.0).fold(0.0, f64::max);
+            lines.iter().map(|(line, _)| text_width(&line.name) * BOLD + 12.0).fold(0.0, f64::max);
         let has_labels = label_width <= LABEL_FRACTION_MAX * size.width
             && LABEL_HEIGHT * (lines.len() + 5) as f64 <= size.height;
 

@@ -35,6 +35,8 @@ const TICK_SPACING: f64 = 70.0;
 const POINT_SPACING: f64 = 3.0;
 /// A line continues across this many intervals without a value, which are common at low write rates.
 const BRIDGED_INTERVALS_MAX: usize = 2;
+/// The number of line widths in the stylesheet.
+const DEPTHS: usize = 4;
 
 /// One run's history. All times are relative to the start of its measured phase.
 #[derive(Clone, Debug, Default)]
@@ -80,7 +82,7 @@ struct DrawnTrack<'a> {
     track: &'a Track,
     /// The CSS class.
     color: String,
-    /// How many tracks are drawn on top of this one.
+    /// From 0 for the topmost track to less than [`DEPTHS`].
     depth: usize,
     intervals: Vec<SeriesInterval>,
 }
@@ -125,7 +127,7 @@ impl Timeline {
             self.tracks.iter().zip(numbers).filter(|(track, _)| !track.intervals.is_empty())
         {
             let intervals = downsample(track.shown_intervals(), resolution_seconds);
-            let depth = self.tracks.len() - 1 - tracks.len();
+            let depth = (self.tracks.len() - 1 - tracks.len()) * DEPTHS / self.tracks.len().max(DEPTHS);
             tracks.push(DrawnTrack { track, color: color(number), depth, intervals });
         }
 
@@ -176,7 +178,9 @@ impl Timeline {
         let y = |value: f64| bottom - scale.position(value) * panel.height;
 
         let mut svg = Svg::new(axis.right, bottom + AXIS_HEIGHT);
-        draw_title(&mut svg, panel, scale);
+        let peak =
+            tracks.iter().flat_map(|track| panel.values(track)).map(|value| value.max).fold(0.0, f64::max);
+        draw_title(&mut svg, panel, scale, peak);
         svg.axis(axis.ticks(), (TITLE_HEIGHT, bottom));
         let (factor, label) = in_unit(panel.unit);
         for tick in panel.ticks(scale) {
@@ -191,8 +195,8 @@ impl Timeline {
                 draw_signal(&mut svg, track, signal, axis, &y);
             }
         }
-        if let ([only], Unit::Micros) = (tracks, panel.unit) {
-            label_stalls(&mut svg, only, axis);
+        if panel.unit == Unit::Micros {
+            label_stalls(&mut svg, tracks, axis);
         }
 
         let mut free_above = f64::INFINITY;
@@ -218,11 +222,6 @@ impl TimeAxis {
 
     fn x(self, seconds: f64) -> f64 {
         LEFT + Scale::Linear(self.from_seconds, self.to_seconds).position(seconds) * (self.right - LEFT)
-    }
-
-    /// Values describe a whole interval, so they are drawn at its center.
-    fn center(self, interval: &SeriesInterval) -> f64 {
-        self.x(interval.time_seconds - interval.seconds / 2.0)
     }
 
     fn ticks(self) -> impl Iterator<Item = (f64, String)> {
@@ -251,8 +250,8 @@ fn moment(seconds: f64) -> String {
     format!("{}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
 }
 
-/// Draws the title, followed by a key to the line styles and the scale.
-fn draw_title(svg: &mut Svg, panel: &Panel, scale: Scale) {
+/// Draws the title, followed by a key to the line styles, the scale and the peak if it fits.
+fn draw_title(svg: &mut Svg, panel: &Panel, scale: Scale, peak: f64) {
     const BASELINE: f64 = 16.0;
     svg.text("label", Anchor::Start, (0.0, BASELINE), panel.title);
 
@@ -264,8 +263,13 @@ fn draw_title(svg: &mut Svg, panel: &Panel, scale: Scale) {
             x += text_width(signal.name) + 26.0;
         }
     }
-    if matches!(scale, Scale::Log(..)) {
-        svg.text("name", Anchor::Start, (x, BASELINE), "(log scale)");
+
+    let log = matches!(scale, Scale::Log(..)).then(|| "(log scale)".to_owned());
+    for note in log.into_iter().chain([format!("peak {}", panel.unit.show(peak))]) {
+        if x + text_width(&note) <= svg.width() {
+            svg.text("name", Anchor::Start, (x, BASELINE), &note);
+        }
+        x += text_width(&note);
     }
 }
 
@@ -279,7 +283,9 @@ fn draw_signal(
 ) {
     let points = track.intervals.iter().enumerate();
     let points: Vec<_> = points
-        .filter_map(|(index, interval)| Some((index, axis.center(interval), (signal.read)(interval)?)))
+        .filter_map(|(index, interval)| {
+            Some((index, axis.x(interval.time_seconds), (signal.read)(interval)?))
+        })
         .collect();
 
     for segment in points.chunk_by(|left, right| right.0 - left.0 <= BRIDGED_INTERVALS_MAX + 1) {
@@ -292,18 +298,22 @@ fn draw_signal(
             svg.area(&format!("band {}", track.color), &high, &low);
         }
         match mean[..] {
-            [only] => svg.circle(&format!("fill {}", track.color), only, 2.5),
+            [only] => svg.circle(&format!("fill {}", track.color), only, 3.5),
             _ => svg.path(&format!("{} {} depth{}", signal.style, track.color, track.depth), &mean),
         }
     }
 }
 
-/// Labels the wide gaps in the latency line during which writes were offered, so that an outage doesn't look
+/// Labels the wide gaps in all latency lines during which writes were offered, so that an outage doesn't look
 /// like missing data.
-fn label_stalls(svg: &mut Svg, track: &DrawnTrack<'_>, axis: TimeAxis) {
+fn label_stalls(svg: &mut Svg, tracks: &[DrawnTrack<'_>], axis: TimeAxis) {
     const TEXT: &str = "no write converged";
-    for gap in track.intervals.split(|interval| interval.convergence_p99_us.is_some()) {
-        let first_write = gap.iter().find(|interval| interval.offered_per_second.max > 0.0);
+    let mut intervals: Vec<_> = tracks.iter().flat_map(|track| &track.intervals).collect();
+    intervals.sort_by(|left, right| left.time_seconds.total_cmp(&right.time_seconds));
+
+    for gap in intervals.split(|interval| interval.convergence_p99_us.is_some()) {
+        let first_write =
+            gap.iter().find(|interval| interval.offered_per_second.is_some_and(|rate| rate.max > 0.0));
         let Some((first, last)) = first_write.zip(gap.last()) else { continue };
         let [from, to] = [start_seconds(first), last.time_seconds].map(|seconds| axis.x(seconds));
         if to - from > text_width(TEXT) {
@@ -312,11 +322,12 @@ fn label_stalls(svg: &mut Svg, track: &DrawnTrack<'_>, axis: TimeAxis) {
     }
 }
 
-/// The JSON behind the tooltip. Each of a track's rows is `[left x, right x, time, cells...]`.
+/// The JSON behind the tooltip. Each of a track's rows is `[left x, right x, time, cells...]`, and
+/// the first one that covers the pointer is shown.
 fn readings(tracks: &[DrawnTrack<'_>], signals: &[(&Signal, Unit)], axis: TimeAxis) -> String {
     let row = |interval: &SeriesInterval| {
         let edges =
-            [start_seconds(interval), interval.time_seconds].map(|seconds| json!(axis.x(seconds) as u32));
+            [-1.0, 0.5].map(|side| json!(axis.x(interval.time_seconds + side * interval.seconds) as u32));
         let cells = signals.iter().map(|(signal, unit)| match (signal.read)(interval) {
             Some(SampledRate { mean, min, max }) if min < max => {
                 format!("{} (max {})", unit.show(mean), unit.show(max))
@@ -339,7 +350,8 @@ fn readings(tracks: &[DrawnTrack<'_>], signals: &[(&Signal, Unit)], axis: TimeAx
 fn captions(tracks: &[DrawnTrack<'_>]) -> Vec<String> {
     let mut captions = vec![
         "Time 0 is the start of the measured phase. A write's latency is plotted when it reaches its last \
-         node, and superseded writes are left out. Suspected nodes include those wrongly declared dead."
+         node, and one that has reached half of the nodes counts as half delivered. Suspected nodes include \
+         those wrongly declared dead."
             .to_owned(),
     ];
 

@@ -55,18 +55,17 @@ pub(crate) fn write(variant: &VariantResult, raw_data: &RawData) -> Option<Strin
             interval.lag_p99_us.to_string(),
             field(&active_faults(&variant.faults, time)),
             format_number(interval.wire_bytes_per_second),
-            interval.suspected_nodes.to_string(),
+            optional(interval.suspected_nodes),
             optional(interval.convergence_p50_us),
             optional(interval.convergence_p99_us),
             interval.cpu_fraction.map(format_number).unwrap_or_default(),
             optional(interval.peak_rss_bytes),
         ];
-        for rate in [
-            interval.offered_per_second,
-            interval.delivered_per_second,
-            interval.wire_bytes_per_node_per_second,
-        ] {
-            fields.extend([rate.mean, rate.min, rate.max].map(format_number));
+        let rates = [Some(interval.delivered_per_second), Some(interval.wire_bytes_per_node_per_second)];
+        for rate in [interval.offered_per_second].into_iter().chain(rates) {
+            fields.extend(
+                rate.map(|rate| [rate.mean, rate.min, rate.max].map(format_number)).unwrap_or_default(),
+            );
         }
         for &category in &categories {
             fields.push(format_number(*interval.bytes_per_second_by_category.get(category).unwrap_or(&0.0)));
@@ -113,13 +112,16 @@ impl<'a> Line<'a> {
     }
 
     /// Older results lack some rates and all extremes.
-    fn parse_rate(&self, name: &str, default: f64) -> Result<SampledRate, FileProblem> {
-        let parse = |suffix: &str, default| match self.parse_float(&format!("{name}{suffix}")) {
-            Err(FileProblem::MissingColumn(_)) => Ok(default),
-            parsed => parsed,
-        };
-        let mean = parse("", default)?;
-        Ok(SampledRate { mean, min: parse("_min", mean)?, max: parse("_max", mean)? })
+    fn parse_rate(&self, name: &str) -> Result<Option<SampledRate>, FileProblem> {
+        let [mean, min, max] = ["", "_min", "_max"].map(|suffix| {
+            let column = format!("{name}{suffix}");
+            self.text(&column)
+                .is_ok_and(|text| !text.is_empty())
+                .then(|| self.parse_float(&column))
+                .transpose()
+        });
+        let Some(mean) = mean? else { return Ok(None) };
+        Ok(Some(SampledRate { mean, min: min?.unwrap_or(mean), max: max?.unwrap_or(mean) }))
     }
 
     fn parse_integer<N: FromStr>(&self, name: &str) -> Result<N, FileProblem> {
@@ -148,7 +150,7 @@ pub(crate) fn read(text: &str) -> Result<Vec<SeriesInterval>, FileProblem> {
         let run_seconds = row.parse_float("run_s")?;
         let wire_bytes_per_second = row.parse_float(WIRE)?;
         let nodes_up: u64 = row.parse_integer("live_nodes")?;
-        let [offered, delivered, bandwidth] = RATES;
+        let [offered, delivered, bandwidth] = RATES.map(|name| row.parse_rate(name));
 
         let interval = SeriesInterval {
             seconds: (run_seconds - intervals.last().map_or(0.0, |last| last.run_seconds)).max(0.0),
@@ -158,15 +160,15 @@ pub(crate) fn read(text: &str) -> Result<Vec<SeriesInterval>, FileProblem> {
             phase: row.text("phase")?.clone(),
             wire_bytes_per_second,
             bytes_per_second_by_category: by_category.into_iter().collect(),
-            wire_bytes_per_node_per_second: row
-                .parse_rate(bandwidth, wire_bytes_per_second / nodes_up.max(1) as f64)?,
+            wire_bytes_per_node_per_second: bandwidth?
+                .unwrap_or((wire_bytes_per_second / nodes_up.max(1) as f64).into()),
             nodes_up,
-            suspected_nodes: row.parse_integer("suspected_nodes").unwrap_or(0),
+            suspected_nodes: row.parse_integer("suspected_nodes").ok(),
             open_connections: row.parse_integer("links")?,
             live_member_entries: row.parse_integer("live_member_entries")?,
             lag_p99_us: row.parse_integer("lag_p99_us")?,
-            offered_per_second: row.parse_rate(offered, 0.0)?,
-            delivered_per_second: row.parse_rate(delivered, 0.0)?,
+            offered_per_second: offered?,
+            delivered_per_second: delivered?.unwrap_or_default(),
             convergence_p50_us: row.parse_integer("convergence_p50_us").ok(),
             convergence_p99_us: row.parse_integer("convergence_p99_us").ok(),
             cpu_fraction: row.parse_float("cpu_fraction").ok(),

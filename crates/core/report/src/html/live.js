@@ -19,5 +19,6 @@ async function follow() {
 
 follow().catch(() => {
   Object.assign(document.getElementById('status'), {className: 'bad', textContent: 'DISCONNECTED'});
+  document.querySelector('progress')?.remove();
   document.title = document.querySelector('h1').textContent;
 });

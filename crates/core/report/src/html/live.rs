@@ -37,8 +37,8 @@ pub fn live_page(layout: &Layout, done: Option<f64>, charts: &[Drawing<'_>], tim
 fn cards(latest: &SeriesInterval) -> [Card; 4] {
     let [p50, p99] = [latest.convergence_p50_us, latest.convergence_p99_us]
         .map(|us| us.map_or_else(|| NO_VALUE.to_owned(), units::duration_us));
-    let [offered, delivered] =
-        [latest.offered_per_second, latest.delivered_per_second].map(|rate| Unit::Plain.show(rate.mean));
+    let [offered, delivered] = [latest.offered_per_second.unwrap_or_default(), latest.delivered_per_second]
+        .map(|rate| Unit::Plain.show(rate.mean));
     let bandwidth = units::bytes_per_second(latest.wire_bytes_per_node_per_second.mean);
 
     [
@@ -47,7 +47,7 @@ fn cards(latest: &SeriesInterval) -> [Card; 4] {
         Card::new(
             "live nodes",
             units::count(latest.nodes_up),
-            format!("{} suspected", latest.suspected_nodes),
+            format!("{} suspected", latest.suspected_nodes.unwrap_or(0)),
         ),
         Card::new("delivered writes/s", delivered, format!("offered {offered}")),
     ]

@@ -24,7 +24,7 @@ const LINES: [(&str, &str, &str); 3] = [
 
 /// The label and metric of each card, followed by those of its detail.
 const CARDS: [[&str; 4]; 4] = [
-    ["bandwidth per node", "bandwidth", "max", "bandwidth-max"],
+    ["bandwidth per node", "bandwidth", "busiest node", "bandwidth-node-max"],
     ["convergence p50", "convergence", "max", "convergence-max"],
     ["detection p50", "detection", "max", "detection-max"],
     ["delivered writes/s", "delivered", "offered", "offered"],

@@ -50,9 +50,9 @@ fn raw_data(variant: &mut VariantResult, samples: usize) -> RawData {
         .map(|second| SeriesInterval {
             seconds: 1.0,
             delivered_per_second: 10.0.into(),
-            offered_per_second: SampledRate { mean: 11.0, min: 2.0, max: 30.5 },
+            offered_per_second: Some(SampledRate { mean: 11.0, min: 2.0, max: 30.5 }),
             wire_bytes_per_node_per_second: 1.5.into(),
-            suspected_nodes: 1,
+            suspected_nodes: Some(1),
             cpu_fraction: Some(0.25),
             peak_rss_bytes: Some(9_000_000),
             convergence_p50_us: Some(4_000),
@@ -335,13 +335,14 @@ fn the_html_report_is_escaped_and_self_contained_and_embeds_the_summary() {
     let page = file(&report, "report.html");
 
     assert!(!page.contains("<b onload"), "a name was not escaped");
-    assert_eq!(page.matches("</script>").count(), 1, "a name was not escaped");
+    // One element holds the summary, and the other our own script.
+    assert_eq!(page.matches("</script>").count(), 2, "a name was not escaped");
     for outside in ["http://", "https://", "src=", "@import", "url("] {
         assert!(!page.contains(outside), "{outside}");
     }
 
     assert!(page.contains("\nlatency = &quot;300ms&quot;"));
-    for kind in ["bars", "causes", "layers", "convergence", "percentiles", "timeline", "causes-over-time"] {
+    for kind in ["bars", "message-types", "convergence", "percentiles", "timeline"] {
         assert!(page.contains(&format!("data-chart=\"{kind}\"")), "{kind}");
     }
 

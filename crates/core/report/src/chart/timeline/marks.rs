@@ -2,17 +2,24 @@
 
 use rumormill_metrics::{FaultReport, Phase};
 use rumormill_protocol::units;
+use rumormill_scenario::FaultKind;
 
 use super::{DrawnTrack, LEFT, TimeAxis, moment, start_seconds};
-use crate::chart::{
-    rows::truncate_name,
-    svg::{Anchor, Svg, text_width},
+use crate::{
+    chart::{
+        group_by,
+        rows::truncate_name,
+        svg::{Anchor, Svg, text_width},
+    },
+    format::time,
 };
 
 /// The height of a phase strip or a row of labels.
 const LANE_HEIGHT: f64 = 15.0;
 /// Labels that don't fit in this many rows are omitted.
 const LABEL_LANES_MAX: usize = 4;
+/// More faults of one kind share a single label.
+const LABELED_FAULTS_MAX: usize = 4;
 
 /// The events of all tracks, from left to right.
 pub(super) struct Marks {
@@ -34,8 +41,8 @@ impl Marks {
         let mut all = Self { marks: Vec::new(), axis };
         for DrawnTrack { track, .. } in tracks {
             let owner = if tracks.len() > 1 { format!("{}: ", track.variant) } else { String::new() };
-            for fault in &track.faults {
-                all.add_fault(fault, &owner);
+            for (_, faults) in group_by(&track.faults, |fault| fault.kind) {
+                all.add_faults(&faults, &owner);
             }
             for (number, &at) in (1..).zip(&track.stage_starts_seconds) {
                 all.add("stage", [at; 2], format!("stage {number}"));
@@ -55,22 +62,28 @@ impl Marks {
         all
     }
 
-    fn add_fault(&mut self, fault: &FaultReport, owner: &str) {
-        let name = format!("{} of {}", fault.kind, nodes(fault.nodes));
-        let from = fault.at_us as f64 / 1e6;
-        let Some(to) = fault.until_us.map(|us| us as f64 / 1e6) else {
-            return self.add("fault", [from; 2], format!("{name} at {}", moment(from)));
-        };
-        self.add("fault", [from, to], format!("{name}, {} to {}", moment(from), moment(to)));
+    /// Adds faults of one kind. `owner` prefixes the labels that only apply to this track.
+    fn add_faults(&mut self, faults: &[&FaultReport], owner: &str) {
+        let is_grouped = faults.len() > LABELED_FAULTS_MAX;
+        for (index, fault) in faults.iter().enumerate() {
+            let (period, mut label) = describe(fault);
+            if is_grouped {
+                label = if index == 0 {
+                    format!("{label}, and {} more", faults.len() - 1)
+                } else {
+                    String::new()
+                };
+            }
+            self.add("fault", period, label);
 
-        if let Some((healed_us, converged_us)) = fault.healed_us.zip(fault.converged_us) {
-            let at = to + healed_us.max(converged_us) as f64 / 1e6;
-            // A run can end on recovery, up to a second after its last sample.
-            self.add(
-                "recovery",
-                [at.min(self.axis.to_seconds); 2],
-                format!("{owner}recovered at {}", moment(at)),
-            );
+            if let Some((healed_us, converged_us)) = fault.healed_us.zip(fault.converged_us)
+                && (!is_grouped || index + 1 == faults.len())
+            {
+                let at = period[1] + healed_us.max(converged_us) as f64 / 1e6;
+                // A run can end on recovery, up to a second after its last sample.
+                let period = [at.min(self.axis.to_seconds); 2];
+                self.add("recovery", period, format!("{owner}recovered at {}", moment(at)));
+            }
         }
     }
 
@@ -86,7 +99,7 @@ impl Marks {
         let width = self.axis.right;
         let mut lanes: Vec<(f64, Svg)> = Vec::new();
         let mut previous = "";
-        for mark in &self.marks {
+        for mark in self.marks.iter().filter(|mark| !mark.label.is_empty()) {
             let text = truncate_name(&mark.label, width);
             let left = mark.left.min(width - text_width(&text));
             let lane = lanes.iter().position(|(free_from, _)| left >= *free_from).unwrap_or(lanes.len());
@@ -123,8 +136,8 @@ impl Marks {
             let right = self.axis.x(end_seconds);
             let size = (right - left - 2.0, LANE_HEIGHT - 1.0);
             svg.rect(&format!("phase {}", drawn.color), (left, 0.0), size, name);
-            if size.0 > 0.85 * text_width(name) {
-                svg.text_at("name", Anchor::Middle, (left + size.0 / 2.0, LANE_HEIGHT - 4.0), name);
+            if size.0 > text_width(name) + 2.0 {
+                svg.text("name", Anchor::Middle, (left + size.0 / 2.0, LANE_HEIGHT - 4.0), name);
             }
             left = right;
         }
@@ -147,6 +160,36 @@ impl Marks {
                 free_from = mark.left + LINE_SPACING_MIN;
             }
         }
+    }
+}
+
+/// A fault's period in seconds, and its label.
+fn describe(fault: &FaultReport) -> ([f64; 2], String) {
+    let subject = match fault.kind {
+        FaultKind::Loss => "packet loss on".to_owned(),
+        FaultKind::Slow => "slowdown of".to_owned(),
+        FaultKind::JoinStorm => "join of".to_owned(),
+        kind => format!("{kind} of"),
+    };
+    let name = format!("{subject} {}", nodes(fault.nodes));
+    let from = fault.at_us as f64 / 1e6;
+    let duration = fault.duration_us.map(|us| us as f64 / 1e6);
+
+    match fault.until_us.map(|us| us as f64 / 1e6) {
+        Some(to) => {
+            // A recurring fault lasts much longer than each of its occurrences.
+            let each = duration.filter(|seconds| to - from > 1.5 * seconds + 1.0);
+            let each = each.map(|seconds| format!(" ({} at a time)", time(seconds))).unwrap_or_default();
+            ([from, to], format!("{name}, {} to {}{each}", moment(from), moment(to)))
+        }
+        None if matches!(
+            fault.kind,
+            FaultKind::Crash | FaultKind::Leave | FaultKind::JoinStorm | FaultKind::Rekey
+        ) =>
+        {
+            ([from; 2], format!("{name} at {}", moment(from)))
+        }
+        None => ([from, f64::INFINITY], format!("{name} from {}", moment(from))),
     }
 }
 

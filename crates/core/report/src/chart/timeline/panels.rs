@@ -40,7 +40,7 @@ pub(super) const PANELS: [Panel; 7] = [
             Unit::Plain,
             TALL,
             &[
-                dashed("offered", |at| Some(at.offered_per_second)),
+                dashed("offered", |at| at.offered_per_second),
                 solid("delivered", |at| Some(at.delivered_per_second)),
             ],
         )
@@ -73,7 +73,7 @@ pub(super) const PANELS: [Panel; 7] = [
         )
     },
     panel("Live nodes", Unit::Count, SHORT, &[solid("live", |at| Some(exact(at.nodes_up)))]),
-    panel("Suspected nodes", Unit::Count, SHORT, &[solid("suspected", |at| Some(exact(at.suspected_nodes)))]),
+    panel("Suspected nodes", Unit::Count, SHORT, &[solid("suspected", |at| at.suspected_nodes.map(exact))]),
     panel(
         "CPU of the busiest host",
         Unit::Fraction,
@@ -105,6 +105,10 @@ fn exact(count: u64) -> SampledRate {
 }
 
 impl Panel {
+    pub(super) fn values(&self, track: &DrawnTrack<'_>) -> impl Iterator<Item = SampledRate> + Clone {
+        self.signals.iter().flat_map(|signal| track.intervals.iter().filter_map(signal.read))
+    }
+
     /// Fits a scale to the tracks and thresholds. Returns `None` if the panel has nothing to show.
     pub(super) fn scale(
         &self,
@@ -114,8 +118,7 @@ impl Panel {
         let mut extremes = Vec::new();
         let mut medians = Vec::new();
         for track in tracks {
-            let values =
-                self.signals.iter().flat_map(|signal| track.intervals.iter().filter_map(signal.read));
+            let values = self.values(track);
             extremes.extend(values.clone().flat_map(|value| [value.min, value.max]));
 
             let mut means: Vec<_> = values.map(|value| value.mean).filter(|&mean| mean > 0.0).collect();
@@ -124,7 +127,7 @@ impl Panel {
         }
 
         // That nobody was suspected is worth showing, unlike the write rate of an idle cluster.
-        if medians.is_empty() && self.unit != Unit::Count {
+        if extremes.is_empty() || medians.is_empty() && self.unit != Unit::Count {
             return None;
         }
         for threshold in thresholds.filter(|&value| value > 0.0) {
