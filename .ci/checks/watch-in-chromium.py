@@ -9,6 +9,7 @@ Requires Chromium and the Python package websocket-client.
 import argparse
 import contextlib
 import csv
+import json
 import pathlib
 import re
 import subprocess
@@ -18,14 +19,15 @@ import time
 
 from chromium import Browser
 
-HOSTILE = "</title></script><script>hacked = 1</script><img src=x onerror=hacked=1>"
+# The `name` key rejects this, but it can name a scenario file or come from a stranger's result.
+HOSTILE = "<img src=x onerror=hacked=1>"
 
-CRASH = f"""
-name = "{HOSTILE}"
+CRASH = """
+name = "watched"
 cluster.nodes = 10
 workload.writes_per_second = 20
-phases = {{ warm_up = "1s", measure = "20s" }}
-fault = [{{ at = "8s", kind = "crash", nodes = [7] }}]
+phases = { warm_up = "1s", measure = "20s" }
+fault = [{ at = "8s", kind = "crash", nodes = [7] }]
 """
 
 TIMELINE = "[data-chart=timeline] .wide svg"
@@ -80,7 +82,7 @@ def click(browser: Browser, selector: str) -> None:
 def watch(program: str, scenario: str, *options: str):
     """Runs a scenario with --watch, and yields the page's URL and the result directory."""
     with tempfile.TemporaryDirectory() as home:
-        file, out = pathlib.Path(home, "watched.toml"), pathlib.Path(home, "result")
+        file, out = pathlib.Path(home, f"{HOSTILE}.toml"), pathlib.Path(home, "result")
         file.write_text(scenario, encoding="utf-8")
         command = [program, "run", file, *options, "--quiet", "--watch", "--out", out]
         with subprocess.Popen(
@@ -111,7 +113,7 @@ def check_live_run(browser: Browser, url: str, screenshots: pathlib.Path | None)
 
     browser.open(url, 1280, "light")
     expect(history(browser)[: len(later)] == later, "the reload lost history")
-    expect(HOSTILE in browser.evaluate("document.querySelector('h1').textContent"), "the name is missing")
+    expect(HOSTILE in browser.evaluate("document.querySelector('header').textContent"), "the name is missing")
 
     click(browser, TIMELINE)
     wait_for_text(browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*suspected.*CPU.*memory")
@@ -134,6 +136,24 @@ def check_final_report(browser: Browser, url: str, out: pathlib.Path) -> None:
     expect(browser.evaluate("typeof hacked") == "undefined", "the scenario's name ran a script")
     expect(not browser.errors(url), "\n".join(browser.errors(url)))
     print("the tab ends with the numbers of summary.csv, and the hostile name runs no script")
+
+
+def check_hostile_result(browser: Browser, program: str, out: pathlib.Path) -> None:
+    name = f"</title></metadata></svg></script>{HOSTILE}"
+    for file in [out / "summary.json", *out.glob("*/result.json")]:
+        text = file.read_text(encoding="utf-8")
+        file.write_text(re.sub('"(watched|delta-tree)"', json.dumps(name), text), encoding="utf-8")
+    (out / "report.html").unlink()
+    subprocess.run([program, "report", out], check=True, stdout=subprocess.DEVNULL)
+
+    url = (out / "report.html").as_uri()
+    browser.open(url, 1280, "light")
+    click(browser, TIMELINE)
+    wait_for_text(browser, "#tooltip", "onerror")
+    expect(name in browser.evaluate("document.title"), "the name is missing")
+    expect(browser.evaluate("document.images.length") == 0, "the name became an element")
+    expect(not browser.errors(url), "\n".join(browser.errors(url)))
+    print("hostile names in a saved result stay text")
 
 
 def check_legend(browser: Browser, url: str, screenshots: pathlib.Path | None) -> None:
@@ -162,6 +182,7 @@ def main() -> None:
         with watch(given.program, CRASH, "--clock", "real") as (url, out):
             check_live_run(browser, url, given.screenshots)
             check_final_report(browser, url, out)
+            check_hostile_result(browser, given.program, out)
 
         # This is killed long before it ends.
         options = "--sync digest,delta --on sim --nodes 200 --rate 5 --duration 8h --repetitions 1 --jobs 2"
