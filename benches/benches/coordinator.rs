@@ -27,6 +27,8 @@ fn main() {
         "throughput       {:.2} M deliveries/s",
         deliveries as f64 / begun.elapsed().as_secs_f64() / 1e6
     );
-    println!("peak memory      {} MB", meter.stop().peak_rss_bytes / 1_000_000);
+    if let Some(bytes) = meter.stop().peak_rss_bytes {
+        println!("peak memory      {} MB", bytes / 1_000_000);
+    }
     println!("control traffic  {:.0} kB/s per agent", replay.bytes_per_second() / AGENTS as f64 / 1e3);
 }

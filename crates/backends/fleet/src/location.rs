@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use nix::unistd::gethostname;
 use serde::{Deserialize, Serialize};
 
 /// Where a process is running. Fields that cannot be read are empty.
@@ -17,16 +18,11 @@ pub(crate) struct ProcessLocation {
 
 impl ProcessLocation {
     pub(crate) fn current() -> Self {
-        let host = kernel_value("hostname");
-        let machine = kernel_value("random/boot_id");
+        let host = gethostname().unwrap_or_default().to_string_lossy().into_owned();
+        let boot_id = fs::read_to_string("/proc/sys/kernel/random/boot_id");
+        let machine = boot_id.as_deref().unwrap_or(&host).trim().to_owned();
         let namespace = fs::read_link("/proc/self/ns/net").unwrap_or_default();
         let network = format!("{machine} {}", namespace.display());
         Self { host, machine, network }
     }
-}
-
-/// Reads a file under `/proc/sys/kernel`, or returns an empty string.
-fn kernel_value(name: &str) -> String {
-    let text = fs::read_to_string(format!("/proc/sys/kernel/{name}")).unwrap_or_default();
-    text.trim().to_owned()
 }

@@ -3,8 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Error, MeasuredVariant, Progress, ResourceDemand, Variant, cores, raise_descriptor_limit,
-    usable_cores,
+    Backend, Error, MeasuredVariant, Progress, ResourceDemand, Variant, cores, usable_cores,
 };
 use rumormill_metrics::IntervalAdjustment;
 use rumormill_scenario::{BackendKind, Clock};
@@ -68,7 +67,6 @@ impl Backend for Local {
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
-        raise_descriptor_limit();
         let scenario = &variant.scenario;
         let mut spec =
             LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.total_nodes())?;

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-use rumormill_harness::ClusterError;
+use rumormill_harness::{ClusterError, raise_descriptor_limit};
 
 use crate::{
     batch::NodeSocket,
@@ -87,6 +87,8 @@ fn open(
     address: IpAddr,
     ports: Option<PortRange>,
 ) -> Result<(Vec<PlainSocket>, BufferSizes), ClusterError> {
+    raise_descriptor_limit();
+
     let mut sockets = Vec::new();
     let mut buffers = BufferSizes { receive: 0, send: 0 };
     let mut binder = Binder::new(address, ports);

@@ -3,9 +3,7 @@
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
 use humantime::format_duration;
-use rumormill_harness::{
-    self as harness, Error, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, Variant, describe_size,
-};
+use rumormill_harness::{self as harness, Error, Resources, SPARE_DESCRIPTORS, Variant, describe_size};
 use rumormill_metrics::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION, IntervalAdjustment};
 use rumormill_protocol::{Footprint, IpVersion, units};
 use rumormill_scenario::{Clock, Scenario};
@@ -279,9 +277,7 @@ fn memory(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) ->
     let needed = needs.memory_bytes;
     let available = machine.memory_available_bytes.map(|bytes| units::bytes(bytes as f64));
     let row = row("memory", units::bytes(needed), available);
-    let Some(available) = machine.memory_available_bytes else { return row };
-
-    let usable = available as f64 * MEMORY_FRACTION;
+    let usable = machine.usable_memory_bytes();
     if needed <= usable {
         return row;
     }
@@ -289,14 +285,17 @@ fn memory(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) ->
     // Assume that memory is linear in the cluster size. If it grows faster, the suggestion is conservative.
     let fits = scale_down(scenario.total_nodes(), usable / needed);
     let fix = format!("--nodes {fits}, or --on sim");
+    let (verdict, remedy) = match machine.memory_available_bytes {
+        Some(_) => (CapacityRating::Insufficient, "free some memory"),
+        None => (CapacityRating::LikelyInsufficient, "pass `--force` if this machine has more"),
+    };
     ResourceCheck {
-        verdict: CapacityRating::Insufficient,
+        verdict,
         rejection: format!(
-            "{}, which needs about {} of memory, but only {} is available ({} usable)\n\
-             hint: free some memory, or use `--nodes {fits}` or `--on sim`",
+            "{}, which needs about {} of memory, but only {} is usable\n\
+             hint: {remedy}, or use `--nodes {fits}` or `--on sim`",
             describe_size(scenario),
             units::bytes(needed),
-            units::bytes(available as f64),
             units::bytes(usable),
         ),
         fix: Some(fix),
@@ -509,6 +508,9 @@ mod tests {
         assert_eq!(rejection(&["cluster.nodes=10000"], false, &machine()), None);
         let unknown = Resources { cores: 2.0, ..Resources::default() };
         assert_eq!(rejection(&["cluster.nodes=10000"], false, &unknown), None);
+        let error =
+            rejection(&["cluster.nodes=60000", "clock=stepped", "network.latency=1ms"], false, &unknown);
+        assert!(error.is_some_and(|error| error.contains("memory")));
     }
 
     #[test]

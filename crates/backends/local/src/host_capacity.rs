@@ -1,7 +1,7 @@
 //! Checks whether one host of a fleet can run its assigned nodes.
 
 use humantime::format_duration;
-use rumormill_harness::{Error, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS};
+use rumormill_harness::{Error, Resources, SPARE_DESCRIPTORS};
 use rumormill_metrics::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
 use rumormill_protocol::{Footprint, units};
 use rumormill_scenario::Scenario;
@@ -51,13 +51,12 @@ impl HostCapacityCheck {
         }
 
         let memory_bytes = needs.memory_bytes / agents;
-        let available = machine.memory_available_bytes.map(|bytes| bytes as f64);
-        if let Some(available) = available.filter(|available| memory_bytes > available * MEMORY_FRACTION) {
+        if memory_bytes > machine.usable_memory_bytes() {
             return Some(format!(
-                "{subject} about {} of memory, but only {} is available\n\
+                "{subject} about {} of memory, but only {} is usable\n\
                  hint: add memory (`--pod-memory` for pods), or use more agents or fewer nodes",
                 units::bytes(memory_bytes),
-                units::bytes(available)
+                units::bytes(machine.usable_memory_bytes())
             ));
         }
 

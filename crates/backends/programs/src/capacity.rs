@@ -2,7 +2,7 @@
 //!
 //! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
-use rumormill_harness::{Error, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, describe_size};
+use rumormill_harness::{Error, Resources, SPARE_DESCRIPTORS, describe_size};
 use rumormill_metrics::BUSY_WARNING_FRACTION;
 use rumormill_protocol::units;
 use rumormill_scenario::Scenario;
@@ -51,12 +51,11 @@ pub(crate) fn check(scenario: &Scenario, available: &Resources) -> Result<(), Er
 pub fn capacities(footprint: &ProgramFootprint, available: &Resources) -> Vec<ResourceCapacity> {
     let mut capacities = Vec::new();
     if let Some(bytes) = available.memory_available_bytes {
-        let bytes = bytes as f64;
         capacities.push(ResourceCapacity {
             resource: "memory",
             per_node: units::bytes(footprint.memory_bytes),
-            available: units::bytes(bytes),
-            nodes: rounded(bytes * MEMORY_FRACTION / footprint.memory_bytes),
+            available: units::bytes(bytes as f64),
+            nodes: rounded(available.usable_memory_bytes() / footprint.memory_bytes),
         });
     }
 

@@ -14,7 +14,8 @@ use nix::{
     sys::socket::{AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, send, socket},
     unistd::sethostname,
 };
-use rumormill_harness::{Interrupted, interface_counters};
+use procfs_core::{FromRead, net::InterfaceDeviceStatus};
+use rumormill_harness::Interrupted;
 use rumormill_metrics::host_name;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
@@ -159,8 +160,8 @@ fn bring_up_loopback() -> io::Result<()> {
 impl Counters {
     /// Parses `/proc/net/dev`.
     fn parse(text: &str) -> Option<Self> {
-        let counters = interface_counters(DEVICE, text)?;
-        Some(Self { received_bytes: counters[0], dropped: counters[11] })
+        let device = InterfaceDeviceStatus::from_read(text.as_bytes()).ok()?.0.remove(DEVICE)?;
+        Some(Self { received_bytes: device.recv_bytes, dropped: device.sent_drop })
     }
 }
 

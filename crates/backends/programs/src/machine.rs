@@ -4,6 +4,10 @@
 
 use std::{collections::BTreeMap, fs, process};
 
+use procfs_core::{
+    FromRead,
+    process::{SmapsRollup, Stat},
+};
 use rumormill_metrics::MachineUsage;
 
 /// Clock ticks per second in `/proc/PID/stat`. Linux has 100 on all machines (`USER_HZ`).
@@ -33,7 +37,7 @@ impl CpuTicks {
             cpu_seconds: own.cpu_seconds + cpu_seconds,
             nodes_cpu_seconds: Some(cpu_seconds),
             other_cpu_fraction: own.other_cpu_fraction.map(|other| (other - fraction).max(0.0)),
-            peak_rss_bytes: own.peak_rss_bytes + total_memory_bytes(),
+            peak_rss_bytes: own.peak_rss_bytes.map(|bytes| bytes + total_memory_bytes()),
             ..own
         }
     }
@@ -48,13 +52,8 @@ fn programs() -> impl Iterator<Item = u32> {
 
 /// The CPU time of a process.
 fn ticks(pid: u32) -> Option<u64> {
-    ticks_in(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
-}
-
-/// User and system time, the 14th and 15th field. The name before them may contain spaces.
-fn ticks_in(stat: &str) -> Option<u64> {
-    let mut fields = stat.rsplit_once(") ")?.1.split(' ').skip(11);
-    Some(fields.next()?.parse::<u64>().ok()? + fields.next()?.parse::<u64>().ok()?)
+    let stat = Stat::from_file(format!("/proc/{pid}/stat")).ok()?;
+    Some(stat.utime + stat.stime)
 }
 
 /// The memory of all programs in bytes.
@@ -64,9 +63,8 @@ pub(crate) fn total_memory_bytes() -> u64 {
 
 /// Returns a process's proportional set size (PSS), which splits shared pages among their users.
 fn memory_bytes(pid: u32) -> Option<u64> {
-    let text = fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?;
-    let line = text.lines().find_map(|line| line.strip_prefix("Pss:"))?;
-    line.trim().strip_suffix(" kB")?.parse::<u64>().ok().map(|kib| kib * 1_024)
+    let rollup = SmapsRollup::from_file(format!("/proc/{pid}/smaps_rollup")).ok()?;
+    rollup.memory_map_rollup.0.first()?.extension.map.get("Pss").copied()
 }
 
 #[cfg(test)]
@@ -74,8 +72,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_proc_stat_with_spaces_in_the_process_name() {
-        let stat = "42 (a ) b) S 1 42 42 0 -1 4194560 100 0 0 0 17 5 0 0 20 0 1 0 100 0 0";
-        assert_eq!(ticks_in(stat), Some(22));
+    fn memory_is_measured_in_bytes() {
+        let block = std::hint::black_box(vec![1u8; 32 << 20]);
+        // A child that another test has just forked shares these pages.
+        assert!(memory_bytes(process::id()) > Some(block.len() as u64 / 8));
     }
 }

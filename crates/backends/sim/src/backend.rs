@@ -8,8 +8,7 @@ use std::{
 };
 
 use rumormill_harness::{
-    Backend, Cluster, Error, MEMORY_FRACTION, MeasuredVariant, Progress, ResourceDemand, Resources, Variant,
-    cores, network,
+    Backend, Cluster, Error, MeasuredVariant, Progress, ResourceDemand, Resources, Variant, cores, network,
 };
 use rumormill_metrics::Problem;
 use rumormill_net::{QuicTemplate, tls::null, transport};
@@ -79,8 +78,8 @@ impl Backend for Sim {
             return Ok(());
         }
 
-        let Some(available) = Resources::current().memory_available_bytes else { return Ok(()) };
-        let problem = self.check_memory(&variant.scenario, factory, available as f64 * MEMORY_FRACTION);
+        let problem =
+            self.check_memory(&variant.scenario, factory, Resources::current().usable_memory_bytes());
         problem.map_err(|why| {
             Error::BadInput(format!(
                 "{why}\nhint: lower `cluster.nodes`, the state size or the write rate, free some memory, \

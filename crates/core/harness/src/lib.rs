@@ -44,9 +44,9 @@ pub use factory::{NodeFactory, describe_size};
 pub use failure::Error;
 pub use live_run::LiveRun;
 pub use machine::{
-    ContentionDetector, Lock, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter,
-    UsageSampler, busy_fraction, cores, environment, interface_counters, max_parallel_runs,
-    raise_descriptor_limit, set_jobs, thread_cpu_time, usable_cores,
+    ContentionDetector, Lock, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter, UsageSampler,
+    busy_fraction, cores, environment, ignores_hangups, max_parallel_runs, raise_descriptor_limit, set_jobs,
+    thread_cpu_time, usable_cores,
 };
 pub use network::network;
 pub use observer::Observer;

@@ -37,8 +37,8 @@ pub struct MachineUsage {
     /// Memory that this process could still allocate, at the beginning or end of the phase, whichever was
     /// less. Absent if it cannot be read.
     pub memory_available_bytes: Option<u64>,
-    /// Peak memory of the whole harness in the phase, including any runs in parallel. 0 if it cannot be read.
-    pub peak_rss_bytes: u64,
+    /// Peak memory of the whole harness in the phase, including any runs in parallel. Absent if unknown.
+    pub peak_rss_bytes: Option<u64>,
     /// The container's CPU limit. Absent if there is none, and in virtual time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_quota: Option<CpuQuota>,

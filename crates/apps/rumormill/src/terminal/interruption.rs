@@ -1,7 +1,9 @@
 //! Graceful shutdown on SIGINT, SIGTERM and SIGHUP, through a process-wide flag.
 
 use std::{
-    future, io, process,
+    future,
+    io::{self, IsTerminal},
+    process,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -11,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ClusterError, Error, Interrupted};
+use rumormill_harness::{ClusterError, Error, Interrupted, ignores_hangups};
 use tokio::{runtime, signal};
 
 use super::output;
@@ -104,17 +106,11 @@ fn start(mut handle: impl FnMut() + Send + 'static) -> io::Result<()> {
 
 fn signals() -> io::Result<Vec<signal::unix::Signal>> {
     use signal::unix::SignalKind;
-    let hangup = (!hangups_are_ignored()).then(SignalKind::hangup);
+    // A handler would undo `nohup`, which never leaves stderr attached to a terminal.
+    let is_detached = ignores_hangups().unwrap_or_else(|| !io::stderr().is_terminal());
+    let hangup = (!is_detached).then(SignalKind::hangup);
     let kinds = [SignalKind::interrupt(), SignalKind::terminate()];
     kinds.into_iter().chain(hangup).map(signal::unix::signal).collect()
-}
-
-/// Whether the process ignores SIGHUP, for example because `nohup` started it.
-fn hangups_are_ignored() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    // The lowest bit belongs to signal 1, SIGHUP.
-    ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 1)
 }
 
 #[cfg(test)]

@@ -93,7 +93,7 @@ pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
                     .iter()
                     .filter_map(|usage| usage.memory_available_bytes)
                     .min(),
-                peak_rss_bytes: others.peak_rss_bytes + all.peak_rss_bytes,
+                peak_rss_bytes: [others.peak_rss_bytes, all.peak_rss_bytes].into_iter().sum(),
                 cpu_quota: most_throttled([&others, &all]),
             },
         });
@@ -156,7 +156,7 @@ mod tests {
             machine_busy_fraction: Some(busy),
             other_cpu_fraction: Some(other),
             cpu_seconds,
-            peak_rss_bytes: 100,
+            peak_rss_bytes: Some(100),
             ..MachineUsage::default()
         };
 
@@ -169,7 +169,7 @@ mod tests {
         ];
 
         let merged = merge(&reports);
-        assert_eq!((merged.cpu_seconds, merged.peak_rss_bytes), (6.0, 300));
+        assert_eq!((merged.cpu_seconds, merged.peak_rss_bytes), (6.0, Some(300)));
         assert_eq!(merged.machine_busy_fraction, Some(0.6));
         assert!(merged.other_cpu_fraction.is_some_and(|other| (other - 0.1).abs() < 1e-9));
     }

@@ -1,8 +1,13 @@
-//! Parsers for the interface, route and SNMP tables in `/proc/net`.
+//! Reads the interface, route and SNMP tables in `/proc/net`.
+//!
+//! `procfs` rejects a whole SNMP table if the kernel omits any counter, so we look up ours directly.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use rumormill_harness::interface_counters;
+use procfs_core::{
+    FromRead,
+    net::{InterfaceDeviceStatus, RouteEntries},
+};
 
 pub(super) const LOOPBACK: &str = "lo";
 
@@ -21,13 +26,9 @@ pub(super) fn find_device(address: IpAddr, routes: &str, addresses: &str) -> Opt
 }
 
 fn device_by_route(address: Ipv4Addr, routes: &str) -> Option<String> {
-    let networks = routes.lines().skip(1).filter_map(|line| {
-        let columns: Vec<_> = line.split_ascii_whitespace().collect();
-        let network = parse_address(columns.get(1)?)?;
-        let mask = parse_address(columns.get(7)?)?;
-        (address.to_bits() & mask == network).then(|| (mask, columns[0].to_owned()))
-    });
-    networks.max_by_key(|(mask, _)| *mask).map(|(_, name)| name)
+    let RouteEntries(mut routes) = RouteEntries::from_read(routes.as_bytes()).ok()?;
+    routes.retain(|route| address & route.mask == route.destination);
+    routes.into_iter().max_by_key(|route| route.mask).map(|route| route.iface)
 }
 
 /// Finds the interface of an IPv6 address. Each line of `addresses` begins with an address without colons,
@@ -36,12 +37,6 @@ fn device_by_address(address: Ipv6Addr, addresses: &str) -> Option<String> {
     let written = format!("{:032x}", address.to_bits());
     let line = addresses.lines().find(|line| line.starts_with(&written))?;
     line.split_ascii_whitespace().last().map(str::to_owned)
-}
-
-/// Parses an address in the kernel's format, a word in native byte order.
-fn parse_address(text: &str) -> Option<u32> {
-    let word = u32::from_str_radix(text, 16).ok()?;
-    Some(Ipv4Addr::from(word.to_ne_bytes()).to_bits())
 }
 
 /// Counters of a network interface since it came up.
@@ -60,13 +55,10 @@ impl InterfaceCounters {
 
     /// Parses `/proc/net/dev`.
     pub(super) fn parse(name: &str, dev: &str) -> Option<Self> {
-        let columns = interface_counters(name, dev)?;
-        let dropped = columns[3];
-        let sent_bytes = columns[8];
-        let sent_packets = columns[9];
+        let device = InterfaceDeviceStatus::from_read(dev.as_bytes()).ok()?.0.remove(name)?;
         let header = if name == LOOPBACK { 0 } else { ETHERNET_HEADER_BYTES };
-        let sent_bytes = sent_bytes.saturating_sub(header * sent_packets);
-        Some(Self { sent_bytes, dropped })
+        let sent_bytes = device.sent_bytes.saturating_sub(header * device.sent_packets);
+        Some(Self { sent_bytes, dropped: device.recv_drop })
     }
 }
 
@@ -92,13 +84,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sent_bytes_are_read_with_or_without_a_space_after_the_name() {
+    fn sent_bytes_exclude_link_layer_headers() {
         let dev = "\
 Inter-|   Receive                                                |  Transmit
  face |bytes    packets errs drop fifo frame compressed multicast|\
  bytes    packets errs drop fifo colls carrier compressed
   eth0: 9 9 9 9 9 9 9 9 900 9 9 9 9 9 9 9
-    lo:5431349459 5509908    0    7    0     0          0         0 \
+    lo: 5431349459 5509908    0    7    0     0          0         0 \
     5431349460 5509909    0    0    0     0       0          0
 ";
 

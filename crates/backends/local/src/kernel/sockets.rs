@@ -1,4 +1,4 @@
-//! Parses per-socket drop counts from `/proc/net/udp` and `/proc/net/udp6`.
+//! Parses per-socket drop counts from `/proc/net/udp` and `/proc/net/udp6`, which `procfs` omits.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

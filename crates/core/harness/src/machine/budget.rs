@@ -4,11 +4,8 @@ use std::{sync::OnceLock, thread};
 
 use super::Resources;
 
-/// File descriptors reserved for standard streams, runtimes and files.
+/// File descriptors reserved for standard streams, signal handling and files.
 pub const SPARE_DESCRIPTORS: u64 = 64;
-
-/// The fraction of available memory that runs may use. The rest is headroom for estimation error.
-pub const MEMORY_FRACTION: f64 = 0.9;
 
 /// The user's override for the number of parallel runs.
 static JOBS: OnceLock<usize> = OnceLock::new();
@@ -24,7 +21,7 @@ pub fn max_parallel_runs(memory_bytes: f64) -> usize {
     if let Some(&jobs) = JOBS.get() {
         return jobs;
     }
-    let usable = Resources::current().memory_available_bytes.unwrap_or(u64::MAX) as f64 * MEMORY_FRACTION;
+    let usable = Resources::current().usable_memory_bytes();
     cores().min((usable / memory_bytes) as usize).max(1)
 }
 

@@ -1,12 +1,16 @@
-//! Resource limits and CPU clocks.
+//! This process's resource limits, status and CPU clocks.
 
-use std::time::Duration;
+use std::{fs, path::Path, time::Duration};
 
+use procfs_core::{FromRead, process::Status};
 use rustix::{
     param::clock_ticks_per_second,
     process::{Resource, Rlimit, getrlimit, setrlimit},
     time::{ClockId, clock_gettime},
 };
+
+/// The open files to ask for if there is no hard limit. Halving this leads to macOS's `OPEN_MAX`.
+const DESCRIPTORS_MAX: u64 = 10_240 << 7;
 
 pub(super) fn process_cpu_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
@@ -22,43 +26,54 @@ pub(super) fn ticks_per_second() -> f64 {
     clock_ticks_per_second() as f64
 }
 
-/// The soft and hard limits on open files, where `u64::MAX` means unlimited. Each real node needs one file
-/// descriptor.
-pub(crate) fn descriptor_limit() -> (u64, u64) {
-    let limit = getrlimit(Resource::Nofile);
-    (limit.current.unwrap_or(u64::MAX), limit.maximum.unwrap_or(u64::MAX))
+/// The soft limit on open files, where `u64::MAX` means unlimited.
+pub(crate) fn descriptor_limit() -> u64 {
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
 
-/// Raises the soft limit on open files to the hard limit. Failures are ignored, since they surface later when
-/// sockets are opened.
-pub fn raise_descriptor_limit() {
+/// Raises the soft limit on open files as far as the system allows, and returns it.
+pub fn raise_descriptor_limit() -> u64 {
     let maximum = getrlimit(Resource::Nofile).maximum;
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    let mut wanted = maximum.unwrap_or(DESCRIPTORS_MAX);
+    // macOS reports no hard limit, yet rejects anything above `kern.maxfilesperproc`.
+    while wanted > descriptor_limit()
+        && setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum }).is_err()
+    {
+        wanted /= 2;
+    }
+    descriptor_limit()
+}
+
+pub(super) fn process_status() -> Option<Status> {
+    Status::from_file("/proc/self/status").ok()
+}
+
+/// The cores in this process's affinity mask.
+pub(super) fn allowed_cores() -> Option<Vec<u32>> {
+    Some(process_status()?.cpus_allowed_list?.into_iter().flat_map(|(first, last)| first..=last).collect())
+}
+
+/// Whether this process ignores SIGHUP, as under `nohup`. `None` without `/proc`.
+pub fn ignores_hangups() -> Option<bool> {
+    // The lowest bit belongs to signal 1, SIGHUP.
+    Some(process_status()?.sigign & 1 == 1)
+}
+
+/// Reads a kernel file that contains a single number.
+pub(super) fn read_number(path: impl AsRef<Path>) -> Option<u64> {
+    fs::read_to_string(path).ok()?.trim().parse().ok()
 }
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
-
-    /// The limits in `/proc/self/limits`.
-    fn proc_limits() -> (u64, u64) {
-        let limits = fs::read_to_string("/proc/self/limits").expect("/proc is mounted");
-        let line = limits.lines().find_map(|line| line.strip_prefix("Max open files")).expect("a file limit");
-        let mut numbers = line.split_whitespace().map(|word| word.parse().unwrap_or(u64::MAX));
-        (
-            numbers.next().expect("the line has a soft limit"),
-            numbers.next().expect("the line has a hard limit"),
-        )
-    }
 
     #[test]
     fn soft_limit_is_raised_to_the_hard_limit() {
-        assert_eq!(descriptor_limit(), proc_limits());
-        let hard = proc_limits().1;
-        raise_descriptor_limit();
-        assert_eq!(descriptor_limit(), (hard, hard));
-        assert_eq!(proc_limits(), (hard, hard));
+        let granted = raise_descriptor_limit();
+        match getrlimit(Resource::Nofile).maximum {
+            Some(hard) => assert_eq!(granted, hard),
+            None => assert!(granted >= 10_240, "{granted}"),
+        }
     }
 }

@@ -1,10 +1,13 @@
 //! CPU quotas and throttling statistics from cgroup v1 or v2.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use rumormill_metrics::CpuQuota;
 
-use super::{cores, proc};
+use super::{cgroup, cores, kernel::allowed_cores};
 
 /// The tightest CPU quota on this process, with that cgroup's throttling counters.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -18,30 +21,12 @@ pub(super) struct QuotaReading {
 impl QuotaReading {
     /// Returns `None` if there is no quota.
     pub(super) fn take() -> Option<Self> {
-        Self::read(Path::new("/sys/fs/cgroup"), &fs::read_to_string("/proc/self/cgroup").ok()?)
+        Self::tightest(&cgroup::directories("cpu"))
     }
 
-    /// Finds the tightest quota among `groups` (the contents of `/proc/self/cgroup`) and their ancestors.
-    fn read(mount: &Path, groups: &str) -> Option<Self> {
-        let mut readings = Vec::new();
-        for line in groups.lines() {
-            let mut columns = line.splitn(3, ':').skip(1);
-            let root = match columns.next() {
-                Some("") => mount.to_owned(),
-                Some(controllers) if controllers.split(',').any(|name| name == "cpu") => mount.join("cpu"),
-                _ => continue,
-            };
-
-            let group = root.join(columns.next().unwrap_or_default().trim_start_matches('/'));
-            readings.extend(
-                group
-                    .ancestors()
-                    .take_while(|ancestor| ancestor.starts_with(&root))
-                    .filter_map(Self::read_group),
-            );
-        }
-
-        readings.into_iter().min_by(|left, right| left.cores.total_cmp(&right.cores))
+    fn tightest(groups: &[PathBuf]) -> Option<Self> {
+        let readings = groups.iter().filter_map(|group| Self::read_group(group));
+        readings.min_by(|left, right| left.cores.total_cmp(&right.cores))
     }
 
     fn read_group(group: &Path) -> Option<Self> {
@@ -53,13 +38,13 @@ impl QuotaReading {
         let quota_us = numbers.next()??;
         let period_us = numbers.next()??;
 
-        let stat = file("cpu.stat").unwrap_or_default();
-        let throttled_us = proc::field(&stat, "throttled_usec")
-            .or_else(|| Some(proc::field(&stat, "throttled_time")? / 1_000));
+        let stat = group.join("cpu.stat");
+        let throttled_us = cgroup::counter(&stat, "throttled_usec")
+            .or_else(|| Some(cgroup::counter(&stat, "throttled_time")? / 1_000));
         Some(Self {
             cores: quota_us as f64 / period_us as f64,
-            periods: proc::field(&stat, "nr_periods").unwrap_or(0),
-            throttled_periods: proc::field(&stat, "nr_throttled").unwrap_or(0),
+            periods: cgroup::counter(&stat, "nr_periods").unwrap_or(0),
+            throttled_periods: cgroup::counter(&stat, "nr_throttled").unwrap_or(0),
             throttled_us: throttled_us.unwrap_or(0),
         })
     }
@@ -79,13 +64,13 @@ impl QuotaReading {
 /// The number of cores available to this process, which may be fractional under a container's CPU quota.
 pub fn usable_cores() -> f64 {
     let Some(quota) = QuotaReading::take() else { return cores() as f64 };
-    let allowed =
-        fs::read_to_string("/proc/self/status").ok().and_then(|status| proc::allowed_cores(&status));
-    allowed.map_or(quota.cores, |allowed| quota.cores.min(allowed.len() as f64))
+    allowed_cores().map_or(quota.cores, |allowed| quota.cores.min(allowed.len() as f64))
 }
 
 #[cfg(test)]
 mod tests {
+    use procfs_core::{FromRead, ProcessCGroups};
+
     use super::*;
 
     fn read(files: &[(&str, &str)], groups: &str) -> Option<QuotaReading> {
@@ -96,7 +81,8 @@ mod tests {
                 .expect("the temporary directory is writable");
             fs::write(file, text).expect("the temporary directory is writable");
         }
-        QuotaReading::read(mount.path(), groups)
+        let groups = ProcessCGroups::from_read(groups.as_bytes()).expect("the kernel's format");
+        QuotaReading::tightest(&cgroup::directories_below(mount.path(), &groups, "cpu"))
     }
 
     #[test]

@@ -5,13 +5,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use procfs_core::{FromRead, MemoryPressure, VmStat};
 use rumormill_metrics::MachineUsage;
 
 use super::{
-    kernel::{process_cpu_time, thread_cpu_time, ticks_per_second},
-    proc::{self, CpuTicks},
+    cpu_ticks::CpuTicks,
+    kernel::{process_cpu_time, process_status, thread_cpu_time, ticks_per_second},
+    memory,
     quota::{QuotaReading, usable_cores},
-    resources::memory_available_bytes,
 };
 
 /// How long [`busy_fraction`] samples for.
@@ -95,16 +96,12 @@ impl Reading {
     fn take() -> Self {
         Self {
             cpu_seconds: process_cpu_time().as_secs_f64(),
-            machine: read("/proc/stat")
-                .zip(read("/proc/self/status"))
-                .and_then(|(stat, status)| CpuTicks::parse(&stat, &proc::allowed_cores(&status)?)),
-            swapped_in: read("/proc/vmstat").and_then(|vmstat| {
-                // Pages from compressed memory (zswap) have their own counter.
-                let zswap = proc::field(&vmstat, "zswpin").unwrap_or(0);
-                proc::field(&vmstat, "pswpin").map(|pages| pages + zswap)
-            }),
-            memory_stalled_us: read("/proc/pressure/memory").and_then(|pressure| proc::stalled_us(&pressure)),
-            memory_available_bytes: memory_available_bytes(),
+            machine: CpuTicks::current(),
+            swapped_in: swapped_in_pages(),
+            memory_stalled_us: MemoryPressure::from_file("/proc/pressure/memory")
+                .ok()
+                .map(|pressure| pressure.some.total),
+            memory_available_bytes: memory::available_bytes(),
             quota: QuotaReading::take(),
         }
     }
@@ -132,7 +129,7 @@ impl Reading {
                 .map(|(then, now)| now.saturating_sub(then) as f64 / 1e6 / wall.as_secs_f64())
                 .filter(|fraction| fraction.is_finite()),
             memory_available_bytes: available,
-            peak_rss_bytes: peak_rss_bytes().unwrap_or(0),
+            peak_rss_bytes: process_status().and_then(|status| status.vmhwm).map(|kib| kib * 1_024),
             cpu_quota: self.quota.zip(now.quota).map(|(then, now)| now.since(then)),
         }
     }
@@ -147,12 +144,10 @@ fn fractions(then: CpuTicks, now: CpuTicks, own_cpu_seconds: f64) -> Option<(f64
     Some((busy, (busy - process_fraction).max(0.0)))
 }
 
-fn peak_rss_bytes() -> Option<u64> {
-    read("/proc/self/status").and_then(|status| proc::field(&status, "VmHWM")).map(|kib| kib * 1_024)
-}
-
-fn read(path: &str) -> Option<String> {
-    fs::read_to_string(path).ok()
+fn swapped_in_pages() -> Option<u64> {
+    let VmStat(counters) = VmStat::from_file("/proc/vmstat").ok()?;
+    // Pages from compressed memory (zswap) have their own counter.
+    (counters.get("pswpin")? + counters.get("zswpin").unwrap_or(&0)).try_into().ok()
 }
 
 #[cfg(test)]
@@ -175,6 +170,7 @@ mod tests {
         assert!(report.cpu_seconds <= cores * report.wall_seconds + 0.1, "{report:?}");
     }
 
+    #[cfg(target_os = "linux")]
     #[test]
     fn peak_memory_is_reset_for_each_phase() {
         let used = {
@@ -182,11 +178,11 @@ mod tests {
             let block = black_box(vec![1u8; 64 << 20]);
             let report = meter.stop();
             drop(block);
-            report.peak_rss_bytes
+            report.peak_rss_bytes.expect("Linux reports it")
         };
         assert!(used >= 64 << 20, "{used}");
 
-        let after = UsageMeter::start().stop().peak_rss_bytes;
+        let after = UsageMeter::start().stop().peak_rss_bytes.expect("Linux reports it");
         assert!((1..used).contains(&after), "peak of {after} after a peak of {used}");
     }
 

@@ -26,7 +26,7 @@ pub struct Environment {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota_cores: Option<f64>,
     /// Memory of the machine.
-    pub memory_bytes: u64,
+    pub memory_bytes: Option<u64>,
     /// Limit of open files for this process. `u64::MAX` means that there is no limit.
     pub open_files_limit: Option<u64>,
     /// Receive buffer that the system granted each socket.

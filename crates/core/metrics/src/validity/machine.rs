@@ -196,8 +196,8 @@ fn memory(Machine { nodes, usage, .. }: Machine<'_>) -> Vec<Problem> {
         problems.push(Problem::MemoryWaits { severity, fraction, fitting_nodes });
     }
 
-    let used_bytes = usage.peak_rss_bytes;
-    if let Some(free_bytes) = usage.memory_available_bytes
+    if let Some(used_bytes) = usage.peak_rss_bytes
+        && let Some(free_bytes) = usage.memory_available_bytes
         && (free_bytes as f64) < used_bytes as f64 * MEMORY_LEFT_WARNING_FRACTION
     {
         problems.push(Problem::LittleMemory { free_bytes, used_bytes });
@@ -260,7 +260,7 @@ fn fitting_by_cpu(nodes: u64, usage: &MachineUsage) -> Option<u64> {
 
 /// Estimates how many nodes fit into memory, if memory use grows with the number of nodes.
 fn fitting_by_memory(nodes: u64, usage: &MachineUsage) -> Option<u64> {
-    let used_bytes = usage.peak_rss_bytes as f64;
+    let used_bytes = usage.peak_rss_bytes? as f64;
     let free_bytes = usage.memory_available_bytes? as f64;
     let fraction = MEMORY_FITTING_FRACTION * (used_bytes + free_bytes) / used_bytes;
     (fraction < 1.0).then(|| rounded_down(nodes as f64 * fraction))

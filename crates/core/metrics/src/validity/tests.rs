@@ -29,7 +29,7 @@ fn healthy_run() -> (VariantResult, Conditions) {
         swapped_in_pages: Some(0),
         memory_stalled_fraction: Some(0.0),
         memory_available_bytes: Some(1 << 30),
-        peak_rss_bytes: 1 << 28,
+        peak_rss_bytes: Some(1 << 28),
         cpu_quota: None,
     };
 

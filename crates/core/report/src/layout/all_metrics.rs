@@ -103,9 +103,9 @@ fn details(run: &VariantResult) -> Vec<Fact> {
 pub(crate) fn machine(machine: &Environment) -> String {
     let Environment { cpu_model, os, kernel, version, commit, rustc, .. } = machine;
     let cores = machine.usable_cores();
-    let memory = units::bytes(machine.memory_bytes as f64);
+    let memory = machine.memory_bytes.map_or_else(String::new, |bytes| units::bytes(bytes as f64) + ", ");
     let build = if machine.optimized { "" } else { ", unoptimized" };
     format!(
-        "{cpu_model}, {cores} cores, {memory}, {os} {kernel}; rumormill {version} ({commit}), {rustc}{build}"
+        "{cpu_model}, {cores} cores, {memory}{os} {kernel}; rumormill {version} ({commit}), {rustc}{build}"
     )
 }

@@ -1,6 +1,9 @@
 //! Decides which runs share the machine, and how many threads each gets.
 
-use rumormill_harness::{MEMORY_FRACTION, ResourceDemand, Resources, SPARE_DESCRIPTORS, cores};
+use rumormill_harness::{ResourceDemand, Resources, SPARE_DESCRIPTORS, cores};
+
+/// The size of the default ephemeral port range (RFC 6335), which macOS uses.
+const DYNAMIC_PORTS: u64 = 16_384;
 
 /// The fraction of time that a run's threads spend working rather than waiting for each other.
 const THREAD_EFFICIENCY: f64 = 0.8;
@@ -21,8 +24,8 @@ pub(super) fn limits(jobs: Option<usize>) -> ResourceDemand {
     let descriptors = machine.descriptors.unwrap_or(u64::MAX).saturating_sub(SPARE_DESCRIPTORS);
     ResourceDemand {
         threads: jobs.unwrap_or_else(cores),
-        memory_bytes: machine.memory_available_bytes.unwrap_or(u64::MAX) as f64 * MEMORY_FRACTION,
-        sockets: descriptors.min(machine.ports.unwrap_or(u64::MAX)),
+        memory_bytes: machine.usable_memory_bytes(),
+        sockets: descriptors.min(machine.ports.unwrap_or(DYNAMIC_PORTS)),
     }
 }
 
