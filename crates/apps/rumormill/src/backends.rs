@@ -10,7 +10,7 @@ pub(crate) mod programs;
 use std::sync::Arc;
 
 use rumormill_fleet::Processes;
-use rumormill_harness::{Backend, Error, Registry, Variant};
+use rumormill_harness::{Backend, Error, Registry, Variant, cores};
 use rumormill_local::{Capacity, Local};
 use rumormill_protocol::NodeKind;
 use rumormill_scenario::{BackendKind, Fidelity, Scenario};
@@ -67,8 +67,10 @@ impl Backends<'_> {
     /// Creates the scenario's backend, for any protocol other than an external program.
     pub(crate) fn backend(self, scenario: &Scenario) -> Result<Arc<dyn Backend>, Error> {
         let BackendOptions { threads, force, .. } = *self.options;
+        // Simulator threads spin while they wait for each other, so each one needs its own core.
+        let shards = threads.map(|threads| threads.min(cores()));
         Ok(match scenario.run.on {
-            BackendKind::Sim => Arc::new(Sim { shards: threads, force, ..Sim::from_settings(&scenario.run) }),
+            BackendKind::Sim => Arc::new(Sim { shards, force, ..Sim::from_settings(&scenario.run) }),
             BackendKind::Local | BackendKind::Programs => match capacity(self.options) {
                 Capacity { processes: 1, force } => Arc::new(Local { force, threads: None }),
                 capacity => {

@@ -61,10 +61,9 @@ pub(crate) struct BackendOptions {
     /// for up to 200 nodes.
     #[arg(long, hide_short_help = true, value_name = "auto|message|quic", help_heading = SIM_HEADING)]
     pub(crate) fidelity: Option<String>,
-    /// Threads per simulation
+    /// Threads per simulation, at most one per core
     ///
-    /// Defaults to one per 500 nodes, up to one per core, and falls back to a single thread on a busy
-    /// machine.
+    /// Defaults to one per 500 nodes, and falls back to a single thread on a busy machine.
     #[arg(
         long,
         hide_short_help = true,

@@ -44,6 +44,17 @@ impl NodeSocket {
         Ok(Self { socket, address, offloads })
     }
 
+    /// Tries the receive call, whose failure during a run would look like packet loss.
+    pub(crate) fn check_receive(&self) -> io::Result<()> {
+        let mut buffers = [IoSliceMut::new(&mut [])];
+        match self.offloads.recv((&self.socket).into(), &mut buffers, &mut [RecvMeta::default()]) {
+            Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(io::Error::other(format!(
+                "{error}\nhint: allow the `recvmmsg` system call in this sandbox, or use `--on sim`"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
     /// Returns the maximum number of packets per batch to `destination`.
     ///
     /// GSO is only used on loopback, which reliably counts a batch as one packet. NICs vary.

@@ -72,7 +72,10 @@ impl BoundSockets {
 }
 
 fn node_socket(socket: UdpSocket) -> Result<NodeSocket, ClusterError> {
-    NodeSocket::new(socket).map_err(|error| ClusterError::system("cannot set UDP socket options", error))
+    let socket = NodeSocket::new(socket)
+        .map_err(|error| ClusterError::system("cannot set UDP socket options", error))?;
+    socket.check_receive().map_err(|error| ClusterError::system("cannot receive UDP packets", error))?;
+    Ok(socket)
 }
 
 /// A socket without offloads.

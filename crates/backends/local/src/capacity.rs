@@ -3,7 +3,7 @@
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
 use humantime::format_duration;
-use rumormill_harness::{self as harness, Error, Resources, SPARE_DESCRIPTORS, Variant, describe_size};
+use rumormill_harness::{self as harness, Error, Resources, Variant, describe_size};
 use rumormill_metrics::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION, IntervalAdjustment};
 use rumormill_protocol::{Footprint, IpVersion, units};
 use rumormill_scenario::{Clock, Scenario};
@@ -194,7 +194,8 @@ fn descriptors(
     machine: &Resources,
 ) -> ResourceCheck {
     let nodes = scenario.total_nodes() as u64;
-    let needed = needs.descriptors;
+    let cores = machine.cores / processes as f64;
+    let needed = needs.descriptors(cores);
     let limit = machine.descriptors.map(|limit| match limit {
         u64::MAX => "no limit".to_owned(),
         _ => units::count(limit),
@@ -202,7 +203,8 @@ fn descriptors(
     let row = row("file descriptors", units::count(needed), limit);
     let Some(limit) = machine.descriptors.filter(|&limit| limit < needed) else { return row };
 
-    let nodes_per_process = limit.saturating_sub(SPARE_DESCRIPTORS);
+    let overhead = needs.overhead_descriptors(cores);
+    let nodes_per_process = limit.saturating_sub(overhead);
     let fits = nodes_per_process.saturating_mul(processes as u64);
     let fix = format!("sudo prlimit --pid $$ --nofile={needed}:{needed}");
     let spread = match nodes.checked_div(nodes_per_process) {
@@ -216,7 +218,7 @@ fn descriptors(
         verdict: CapacityRating::Insufficient,
         rejection: format!(
             "{}, which needs {} file descriptors {per_process}(one per node plus \
-             {SPARE_DESCRIPTORS}), but the limit is {}, so at most {} nodes fit\n\
+             {overhead}), but the limit is {}, so at most {} nodes fit\n\
              hint: {spread}raise this shell's limit with `{fix}`, or use `--on sim`",
             describe_size(scenario),
             units::count(needed),
@@ -492,8 +494,8 @@ mod tests {
             rejection(&["cluster.nodes=10000"], true, &changed).expect("capacity check should fail")
         };
 
-        let error = tight(|machine| machine.descriptors = Some(10_063));
-        assert!(error.contains("prlimit --pid $$ --nofile=10064:10064"), "{error}");
+        let error = tight(|machine| machine.descriptors = Some(10_079));
+        assert!(error.contains("prlimit --pid $$ --nofile=10080:10080"), "{error}");
         assert!(error.contains("9,999"), "{error}");
         assert!(error.contains("--processes 2"), "{error}");
 
@@ -511,6 +513,14 @@ mod tests {
         let error =
             rejection(&["cluster.nodes=60000", "clock=stepped", "network.latency=1ms"], false, &unknown);
         assert!(error.is_some_and(|error| error.contains("memory")));
+    }
+
+    /// On eight cores, 16 threads each open two epoll descriptors, an eventfd and a signal socket.
+    #[test]
+    fn the_descriptor_hint_covers_every_thread() {
+        let laptop = Resources { descriptors: Some(364), cores: 8.0, ..machine() };
+        let error = rejection(&["cluster.nodes=300"], false, &laptop).expect("too few descriptors");
+        assert!(error.contains("--nofile=428:428"), "{error}");
     }
 
     #[test]

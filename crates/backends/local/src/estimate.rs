@@ -11,6 +11,9 @@ use rumormill_scenario::{Boot, Clock, Scenario};
 
 use crate::{PacketCost, full_state, spec::stepped_threads, write_cost::WriteCost};
 
+/// In real time, each core has up to two threads, whose tokio runtimes need four descriptors each.
+const DESCRIPTORS_PER_CORE: u64 = 8;
+
 /// Memory of a process without nodes.
 const PROCESS_BYTES: f64 = 20e6;
 /// Memory of a node without connections.
@@ -59,8 +62,7 @@ const THREAD_EFFICIENCY: f64 = 0.8;
 /// The resources that a scenario needs.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ResourceEstimate {
-    /// File descriptors per process.
-    pub descriptors: u64,
+    nodes_per_process: u64,
     /// UDP ports.
     pub ports: u64,
     /// Memory of all processes, in bytes.
@@ -86,7 +88,7 @@ impl ResourceEstimate {
         let settle = SETTLE_WINDOWS * Duration::from_secs(1).max(2 * scenario.node.capabilities.period);
 
         Self {
-            descriptors: nodes.div_ceil(processes) as u64 + SPARE_DESCRIPTORS,
+            nodes_per_process: nodes.div_ceil(processes) as u64,
             ports: nodes as u64,
             memory_bytes: processes as f64 * PROCESS_BYTES
                 + nodes as f64 * (NODE_BYTES + connections * Footprint::CONNECTION_BYTES)
@@ -98,6 +100,19 @@ impl ResourceEstimate {
             run_cpu_seconds: run_cpu_seconds(scenario, footprint, cost, settle),
             settle,
             phases: scenario.expected_duration(),
+        }
+    }
+
+    /// The file descriptors of one process that has this many cores to itself.
+    pub fn descriptors(&self, cores: f64) -> u64 {
+        self.nodes_per_process + self.overhead_descriptors(cores)
+    }
+
+    /// The part of [`descriptors`](Self::descriptors) that isn't a node's socket.
+    pub(crate) fn overhead_descriptors(&self, cores: f64) -> u64 {
+        match self.clock {
+            Clock::Real => SPARE_DESCRIPTORS + DESCRIPTORS_PER_CORE * cores.ceil() as u64,
+            Clock::Stepped => SPARE_DESCRIPTORS,
         }
     }
 

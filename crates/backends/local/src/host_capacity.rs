@@ -1,7 +1,7 @@
 //! Checks whether one host of a fleet can run its assigned nodes.
 
 use humantime::format_duration;
-use rumormill_harness::{Error, Resources, SPARE_DESCRIPTORS};
+use rumormill_harness::{Error, Resources};
 use rumormill_metrics::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
 use rumormill_protocol::{Footprint, units};
 use rumormill_scenario::Scenario;
@@ -40,12 +40,12 @@ impl HostCapacityCheck {
         let nodes = scenario.total_nodes().div_ceil(self.agents);
         let subject = format!("its {} nodes need", units::count(nodes as u64));
 
-        if let Some(limit) = machine.descriptors.filter(|&limit| limit < needs.descriptors) {
+        let descriptors = needs.descriptors(machine.cores);
+        if let Some(limit) = machine.descriptors.filter(|&limit| limit < descriptors) {
             return Some(format!(
-                "{subject} {} file descriptors (one per node plus {SPARE_DESCRIPTORS}), but the \
-                 limit is {}\n\
+                "{subject} {} file descriptors, but the limit is {}\n\
                  hint: raise the hard limit (`ulimit -n`) on that host, or use more agents",
-                units::count(needs.descriptors),
+                units::count(descriptors),
                 units::count(limit)
             ));
         }
@@ -117,7 +117,7 @@ mod tests {
 
         for (settings, machine, parts) in [
             (&["cluster.nodes=2000"][..], &pod, ["1,000", "--pod-memory"]),
-            (&["cluster.nodes=2000"], &limited, ["1,064", "ulimit -n"]),
+            (&["cluster.nodes=2000"], &limited, ["1,080", "ulimit -n"]),
             (&["cluster.nodes=20000"], &slow, ["0.5", "--pod-cpu"]),
             (
                 &["cluster.nodes=500", "node.sync=full", "cluster.keys_per_node=8"],

@@ -8,6 +8,10 @@ const WINDOW: Duration = Duration::from_millis(250);
 /// The minimum effective parallelism at which extra threads are worth their overhead.
 const SPEEDUP_MIN: f64 = 1.25;
 
+/// The minimum fraction of time that threads must spend working. With many threads, waking each other looks
+/// like enough work to reach [`SPEEDUP_MIN`].
+const EFFICIENCY_MIN: f64 = 0.1;
+
 /// Detects when a run's threads spend most of their time waiting for each other.
 ///
 /// This happens when other processes compete for the cores: whenever the OS preempts one thread, all the
@@ -30,13 +34,20 @@ impl ContentionDetector {
         }
 
         let Self { elapsed, waited } = std::mem::take(self);
-        threads as f64 - waited.as_secs_f64() / elapsed.as_secs_f64() < SPEEDUP_MIN
+        let speedup = threads as f64 - waited.as_secs_f64() / elapsed.as_secs_f64();
+        speedup < SPEEDUP_MIN.max(EFFICIENCY_MIN * threads as f64)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn many_threads_on_two_cores_count_as_contention() {
+        assert!(ContentionDetector::default().record_and_check(32, WINDOW, 30 * WINDOW));
+        assert!(!ContentionDetector::default().record_and_check(32, WINDOW, 24 * WINDOW));
+    }
 
     #[test]
     fn long_waits_count_as_contention() {

@@ -75,6 +75,7 @@ struct MachineCheck {
     scenario: String,
     clock: Clock,
     cores: f64,
+    processes: usize,
     needs: ResourceEstimate,
     rows: Vec<ResourceCheck>,
 }
@@ -96,6 +97,7 @@ impl MachineCheck {
             scenario: scenario.name.clone() + &point_name,
             clock: scenario.run.clock,
             cores: available.cores,
+            processes: capacity.processes,
             needs: ResourceEstimate::new(scenario, &footprint, capacity.processes, cost),
             rows: capacity.examine(scenario, &footprint, available, cost),
         }
@@ -157,7 +159,7 @@ impl MachineCheck {
             "fits": self.insufficient_resources().is_empty(),
             "rows": self.rows,
             "estimate": {
-                "descriptors": self.needs.descriptors,
+                "descriptors": self.needs.descriptors(self.cores / self.processes as f64),
                 "ports": self.needs.ports,
                 "memory_bytes": self.needs.memory_bytes.round(),
                 "cores": self.needs.cores,
@@ -204,14 +206,14 @@ mod tests {
         assert!(with_descriptors(20_000).insufficient_resources().is_empty());
 
         let table = check.table();
-        for part in ["10,000", "10,064", "1,024", "--nofile=10064:10064", "2.08 GB", "0.930", "31s"] {
+        for part in ["10,000", "10,080", "1,024", "--nofile=10080:10080", "2.08 GB", "0.930", "31s"] {
             assert!(table.contains(part), "{part} not found in {table}");
         }
         expect_test::expect![[r#"
             10,000 real nodes on this machine, scenario idle
 
               resource           needed  available  verdict
-              file descriptors   10,064      1,024  insufficient
+              file descriptors   10,080      1,024  insufficient
               UDP ports          10,000    unknown  unknown
               IPv6                   no    unknown  unknown
               memory            2.08 GB    unknown  unknown
@@ -222,7 +224,7 @@ mod tests {
               clock                fast    unknown  unknown
 
             Suggested fixes:
-              file descriptors  sudo prlimit --pid $$ --nofile=10064:10064
+              file descriptors  sudo prlimit --pid $$ --nofile=10080:10080
 
             The nodes don't fit. Estimate: 2.08 GB of memory, 0.930 of 2 cores, 31s to boot, and about 1m 16s per variant.
         "#]].assert_eq(&table);
@@ -230,7 +232,7 @@ mod tests {
             10,000 real nodes on this machine, scenario idle
 
               resource           needed  available  verdict
-              file descriptors   10,064     20,000  fits
+              file descriptors   10,080     20,000  fits
               UDP ports          10,000    unknown  unknown
               IPv6                   no    unknown  unknown
               memory            2.08 GB    unknown  unknown
@@ -249,6 +251,6 @@ mod tests {
         let json: serde_json::Value = serde_json::from_str(&with_descriptors(1_024).json()).expect("JSON");
         assert_eq!(json["fits"], false);
         assert_eq!(json["rows"][0]["verdict"], "insufficient");
-        assert_eq!(json["estimate"]["descriptors"], 10_064);
+        assert_eq!(json["estimate"]["descriptors"], 10_080);
     }
 }
