@@ -95,9 +95,10 @@ pub fn chart(explanation: &Explanation) -> String {
 fn paragraph(body: &mut String, y: &mut f64, width: f64, is_bold: bool, words: &str) {
     let (char_width, style) =
         if is_bold { (BOLD_CHAR_WIDTH, "font-weight=\"bold\"") } else { (CHAR_WIDTH, "") };
-    for line in wrap_text(words, ((width - 2.0 * TEXT_MARGIN) / char_width) as usize) {
+    let columns = ((width - 2.0 * TEXT_MARGIN) / char_width) as usize;
+    for line in rumormill_protocol::text::paragraph(columns, "", words).lines() {
         *y += LINE_HEIGHT;
-        text(body, (TEXT_MARGIN, *y), style, &line);
+        text(body, (TEXT_MARGIN, *y), style, line);
     }
 }
 
@@ -126,19 +127,4 @@ fn draw(body: &mut String, step: &Step, (x, y): (f64, f64), column: impl Fn(u32)
 fn text(body: &mut String, (x, y): (f64, f64), style: &str, text: &str) {
     let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     let _ = write!(body, "<text x=\"{x:.1}\" y=\"{y:.1}\" {style}>{text}</text>");
-}
-
-/// Wraps text at word boundaries to fit `columns` characters.
-fn wrap_text(text: &str, columns: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let last = lines.len() - 1;
-        if !lines[last].is_empty() && lines[last].chars().count() + 1 + word.chars().count() > columns {
-            lines.push(word.to_owned());
-        } else {
-            let space = if lines[last].is_empty() { "" } else { " " };
-            lines[last] += &format!("{space}{word}");
-        }
-    }
-    lines
 }

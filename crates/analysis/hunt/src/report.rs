@@ -5,7 +5,10 @@
 use std::{collections::BTreeSet, fmt, time::Duration};
 
 use rumormill_harness::Error;
-use rumormill_protocol::{text::list, text::paragraph, units};
+use rumormill_protocol::{
+    text::{WIDTH, list, paragraph},
+    units,
+};
 
 use crate::{
     Finding, Invariant, RemainingWork,
@@ -142,9 +145,11 @@ impl HuntReport {
     }
 }
 
+/// Wraps to the format's width, as in `{report:80}`.
 impl fmt::Display for HuntReport {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut print = |first, text: &str| out.write_str(&paragraph(first, text));
+        let columns = out.width().unwrap_or(WIDTH);
+        let mut print = |first, text: &str| out.write_str(&paragraph(columns, first, text));
         let Some((first, others)) = self.findings.split_first() else {
             let headline = match (self.outcome(), &self.unfinished) {
                 (Outcome::Clean, _) => "The search completed and found no violations.".to_owned(),
@@ -174,7 +179,7 @@ impl fmt::Display for HuntReport {
             write!(out, "\n{durations}\n{violations}\n\n")?;
         }
 
-        let mut print = |first, text: &str| out.write_str(&paragraph(first, text));
+        let mut print = |first, text: &str| out.write_str(&paragraph(columns, first, text));
         if !first.others.is_empty() {
             print("", &format!("The same happens if {}.", first.others.join(", or if ")))?;
         }

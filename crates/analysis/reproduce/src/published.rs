@@ -281,7 +281,7 @@ impl Reproduction {
     }
 
     /// Renders the comparison for the terminal.
-    pub fn text(&self) -> String {
+    pub fn text(&self, line_width: usize) -> String {
         let Self { name, paper, comparisons, .. } = self;
         let mut table = Table::new("", COLUMNS);
         let mut point = "";
@@ -293,15 +293,15 @@ impl Reproduction {
             table.row(&comparison.label, comparison.cells());
         }
 
-        let mut text = paragraph(&format!("{name}: "), &paper.finding);
-        text += &paragraph("", &format!("{}, {}. {}", paper.source, paper.section, paper.url));
-        text += &format!("\n{}\n", terminal::table(&table, rumormill_protocol::text::WIDTH));
+        let mut text = paragraph(line_width, &format!("{name}: "), &paper.finding);
+        text += &paragraph(line_width, "", &format!("{}, {}. {}", paper.source, paper.section, paper.url));
+        text += &format!("\n{}\n", terminal::table(&table, line_width));
 
         for reason in reasons(comparisons) {
-            text += &paragraph("Deviation: ", &reason);
+            text += &paragraph(line_width, "Deviation: ", &reason);
         }
         for assumption in &paper.assumptions {
-            text += &paragraph("Assumption: ", assumption);
+            text += &paragraph(line_width, "Assumption: ", assumption);
         }
         text
     }

@@ -1,8 +1,10 @@
 //! Plain-text formatting helpers.
 
+use textwrap::{Options, WordSplitter};
+
 use crate::printable;
 
-/// Maximum line length of a report.
+/// The line width of prose, in columns, if the output is not a terminal.
 pub const WIDTH: usize = 100;
 
 /// Returns the display width of `text`, assuming one column per character.
@@ -18,32 +20,19 @@ pub fn list(words: &[String]) -> String {
     }
 }
 
-/// Wraps `text` to [`WIDTH`] columns, with `first` as a prefix and a hanging indent of the same width. Words
-/// are never split.
-pub fn paragraph(first: &str, text: &str) -> String {
-    paragraph_with_width(WIDTH, first, text)
-}
-
-/// Like [`paragraph`], but wraps to `columns`.
-pub fn paragraph_with_width(columns: usize, first: &str, text: &str) -> String {
-    let indent = width(first);
-    let mut lines = first.to_owned();
-    let mut column = indent;
+/// Wraps `text` to `columns`, with `first` as a prefix and a hanging indent of the same width. Words are
+/// never split.
+pub fn paragraph(columns: usize, first: &str, text: &str) -> String {
+    let indent = " ".repeat(width(first));
+    let options = Options::new(columns)
+        .initial_indent(first)
+        .subsequent_indent(&indent)
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation);
 
     let text = printable(&text.replace(['\n', '\t'], " "));
-    for word in text.split_whitespace() {
-        if column > indent && column + 1 + width(word) > columns {
-            lines += &format!("\n{:indent$}", "");
-            column = indent;
-        }
-
-        let gap = if column > indent { " " } else { "" };
-        lines += gap;
-        lines += word;
-        column += gap.len() + width(word);
-    }
-
-    lines.trim_end().to_owned() + "\n"
+    let words: Vec<_> = text.split_whitespace().collect();
+    textwrap::fill(&words.join(" "), options).trim_end().to_owned() + "\n"
 }
 
 #[cfg(test)]
@@ -53,7 +42,7 @@ mod tests {
     #[test]
     fn wrapping_keeps_all_words_and_respects_the_width() {
         let text = "gossip µs ".repeat(60);
-        let wrapped = paragraph("  note  ", &text);
+        let wrapped = paragraph(WIDTH, "  note  ", &text);
         assert!(wrapped.lines().all(|line| width(line) <= WIDTH));
         assert!(
             wrapped
@@ -69,6 +58,6 @@ mod tests {
     #[test]
     fn a_word_longer_than_a_line_is_not_broken() {
         let word = "x".repeat(150);
-        assert_eq!(paragraph("- ", &format!("a {word} b")), format!("- a\n  {word}\n  b\n"));
+        assert_eq!(paragraph(WIDTH, "- ", &format!("a {word} b")), format!("- a\n  {word}\n  b\n"));
     }
 }

@@ -7,7 +7,7 @@ mod table;
 use console::Style;
 use rumormill_protocol::{
     printable,
-    text::{paragraph_with_width, width},
+    text::{paragraph, width},
 };
 
 pub use self::table::table;
@@ -16,7 +16,7 @@ use crate::{
     summary::Status,
 };
 
-/// The line width, in columns.
+/// The line width, in columns, if the output is not a terminal.
 pub const WIDTH: usize = 80;
 
 /// What the terminal shows besides the result.
@@ -24,6 +24,8 @@ pub const WIDTH: usize = 80;
 pub struct Options {
     /// Whether to use ANSI colors. They are the only control characters in the output.
     pub has_color: bool,
+    /// The terminal's width in columns, if there is one.
+    pub line_width: Option<usize>,
     /// Lines before the status. They aren't wrapped, so that commands can be copied.
     pub hints: Vec<String>,
     /// The text after the status, usually the path of the HTML report.
@@ -32,28 +34,33 @@ pub struct Options {
 
 /// Conditions, tables, headlines, thresholds, warnings and status, separated by blank lines.
 pub fn render(layout: &Layout, options: &Options) -> String {
+    let line_width = options.line_width.unwrap_or(WIDTH);
     let plain = || Style::new().force_styling(options.has_color);
 
-    let mut parts = vec![facts(&layout.conditions, &plain().dim())];
+    let mut parts = vec![facts(line_width, &layout.conditions, &plain().dim())];
     parts.extend(layout.blocks.iter().map(|block| match block {
-        Block::Table(content) => table(content, WIDTH),
-        Block::Facts(content) => facts(content, &plain()),
-        Block::Histogram(distribution, histogram) => histograms::render(*distribution, histogram),
+        Block::Table(content) => table(content, line_width),
+        Block::Facts(content) => facts(line_width, content, &plain()),
+        Block::Histogram(distribution, histogram) => histograms::render(*distribution, histogram, line_width),
     }));
     parts.push(
         layout
             .headlines
             .iter()
-            .map(|line| paint(&paragraph_with_width(WIDTH, "", line), &plain().bold()))
+            .map(|line| paint(&paragraph(line_width, "", line), &plain().bold()))
             .collect(),
     );
 
     let thresholds = layout.thresholds.iter().map(|result| {
-        item(&threshold_line(result), &if result.passed { plain().green() } else { plain().red() })
+        item(
+            line_width,
+            &threshold_line(result),
+            &if result.passed { plain().green() } else { plain().red() },
+        )
     });
     parts.push(thresholds.collect());
     let warnings = layout.warning_lines().map(|(warning, line)| {
-        item(&line, &if warning.invalidates { plain().red() } else { plain().yellow() })
+        item(line_width, &line, &if warning.invalidates { plain().red() } else { plain().yellow() })
     });
     parts.push(warnings.collect());
 
@@ -66,16 +73,16 @@ pub fn render(layout: &Layout, options: &Options) -> String {
     parts.join("\n")
 }
 
-fn facts(facts: &[Fact], style: &Style) -> String {
+fn facts(line_width: usize, facts: &[Fact], style: &Style) -> String {
     let label_width = facts.iter().map(|fact| width(&printable(&fact.label))).max().unwrap_or(0);
-    let lines = facts.iter().map(|fact| {
-        paragraph_with_width(WIDTH, &format!("{:label_width$}  ", printable(&fact.label)), &fact.text)
-    });
+    let lines = facts
+        .iter()
+        .map(|fact| paragraph(line_width, &format!("{:label_width$}  ", printable(&fact.label)), &fact.text));
     paint(&lines.collect::<String>(), style)
 }
 
-fn item(line: &Fact, style: &Style) -> String {
-    paint(&paragraph_with_width(WIDTH, &format!("{} ", line.label), &line.text), style)
+fn item(line_width: usize, line: &Fact, style: &Style) -> String {
+    paint(&paragraph(line_width, &format!("{} ", line.label), &line.text), style)
 }
 
 /// Styles each line separately, so that no color leaks if the output is truncated.

@@ -6,14 +6,14 @@ use clap::{Arg, Command};
 use rumormill_harness::Registry;
 use rumormill_hunt::Invariant;
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::text::paragraph_with_width;
+use rumormill_protocol::text::paragraph;
 use rumormill_report::Distribution;
 use rumormill_scenario::{presets, topologies};
 
-use crate::backends::programs;
+use crate::{backends::programs, terminal::output};
 
-/// Width of option descriptions in `--help`, which clap indents by 10 columns.
-const DESCRIPTION_COLUMNS: usize = 90;
+/// How far clap indents option descriptions in `--help`.
+const INDENT_COLUMNS: usize = 10;
 
 /// Completes the help of every subcommand's options.
 pub(super) fn decorate(parser: Command, registry: &Registry) -> Command {
@@ -50,13 +50,12 @@ fn with_long_help(option: Arg, registry: &Registry) -> Arg {
         help += &format!("\n\n[possible values: {}]", values.join(", "));
     }
 
-    let mut wrapped: String =
-        help.lines().map(|line| paragraph_with_width(DESCRIPTION_COLUMNS, "", line)).collect();
+    let columns = output::line_width().saturating_sub(INDENT_COLUMNS);
+    let mut wrapped: String = help.lines().map(|line| paragraph(columns, "", line)).collect();
     if option.get_id() == "sync" {
         wrapped += "\nPossible values:\n";
         for sync in SyncStrategy::all() {
-            wrapped +=
-                &paragraph_with_width(DESCRIPTION_COLUMNS, "- ", &format!("{sync}: {}", sync.description()));
+            wrapped += &paragraph(columns, "- ", &format!("{sync}: {}", sync.description()));
         }
     }
     option.long_help(wrapped.trim_end().to_owned())

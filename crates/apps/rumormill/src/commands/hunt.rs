@@ -6,7 +6,7 @@ use clap::Args;
 use rumormill_harness::{Error, Progress, Registry};
 use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SavedFinding, SearchEvent, fault_kinds};
 use rumormill_metrics::{ConsistencyResult, Measurement, VariantResult};
-use rumormill_protocol::{LIBRARY, text::paragraph};
+use rumormill_protocol::LIBRARY;
 use rumormill_report::{Detail, HTML, Layout, Report, html};
 use rumormill_scenario::{FaultKind, ScenarioBuilder};
 use rumormill_sweep::{
@@ -134,9 +134,9 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     }
 
     if !args.output.json {
-        output::print(&report.to_string())?;
+        output::print(&format!("{report:width$}", width = output::line_width()))?;
         if let Some(description) = limitations {
-            output::print(&paragraph("", description))?;
+            output::print(&output::paragraph("", description))?;
         }
     }
 
@@ -181,7 +181,7 @@ fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&VariantResult
     let repeat = format!("\nRerun:   rumormill run {path}.toml{library}\n");
 
     if let Some(failure) = &smallest.failure {
-        return paragraph("", &format!("In the saved scenario, {failure}.")) + &repeat;
+        return output::paragraph("", &format!("In the saved scenario, {failure}.")) + &repeat;
     }
     let Some(result) = result else { return repeat };
     if matches!(smallest.invariant, Invariant::Consistency) {
@@ -195,8 +195,9 @@ fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&VariantResult
         .to_saved(result)
         .anomaly
         .or_else(|| result.anomalies.iter().find(|anomaly| anomaly.is_unexpected()).cloned());
-    let text =
-        anomaly.map(|anomaly| paragraph("", &format!("In the saved run: {anomaly}."))).unwrap_or_default();
+    let text = anomaly
+        .map(|anomaly| output::paragraph("", &format!("In the saved run: {anomaly}.")))
+        .unwrap_or_default();
     text + &format!("{repeat}Explain: rumormill explain {path}{library}\n")
 }
 

@@ -3,9 +3,10 @@
 use clap::Args;
 use rumormill_harness::Error;
 use rumormill_metrics::{Metric, RESULT_SCHEMA, all_sections, metrics};
-use rumormill_protocol::text::paragraph;
 use rumormill_scenario::{Protocols, ScenarioKey, keys, search};
 use serde_json::{Value, json};
+
+use crate::terminal::output::paragraph;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:

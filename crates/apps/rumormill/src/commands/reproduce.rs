@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::Args;
 use rumormill_harness::{Error, Registry};
-use rumormill_protocol::text::paragraph;
 use rumormill_reproduce::{Agreement, ResultStore, agreement_summary, papers};
 
 use crate::{
@@ -65,13 +64,17 @@ pub(crate) fn run(args: &ReproduceArgs, registry: &Registry) -> Result<u8, Error
     let store = ResultStore { out: args.out.clone(), overwrite: args.overwrite, saved: args.kept.clone() };
     let mut monitor = Monitor::open(args.quiet)?;
     let results = papers::reproduce(&args.names, &store, registry, &mut monitor, |result| {
-        if args.markdown { Ok(()) } else { output::print(&format!("{}\n", result.text())) }
+        if args.markdown {
+            Ok(())
+        } else {
+            output::print(&format!("{}\n", result.text(output::line_width())))
+        }
     })?;
 
     if args.markdown {
         output::print(&papers::page(&results))?;
     } else if results.len() > 1 {
-        output::print(&paragraph("", &agreement_summary(&results)))?;
+        output::print(&output::paragraph("", &agreement_summary(&results)))?;
     }
 
     let is_fine = results.iter().all(|result| result.agreement() < Agreement::Outside);
@@ -84,7 +87,8 @@ fn list() -> Result<String, Error> {
     let width = listed.iter().map(|entry| entry.name.len()).max().unwrap_or(0);
     let mut list = String::new();
     for papers::BuiltInPaper { name, paper } in listed {
-        list += &paragraph(&format!("{name:width$}  "), &format!("{} ({})", paper.finding, paper.source));
+        list +=
+            &output::paragraph(&format!("{name:width$}  "), &format!("{} ({})", paper.finding, paper.source));
     }
     Ok(list)
 }

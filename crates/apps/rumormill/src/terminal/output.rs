@@ -4,11 +4,28 @@
 
 use std::io::{self, ErrorKind, Write};
 
-use console::{StyledObject, style};
+use console::{StyledObject, Term, style};
 use rumormill_harness::Error;
-use rumormill_protocol::{HINT_SEPARATOR, printable, printable_lines};
+use rumormill_protocol::{HINT_SEPARATOR, printable, printable_lines, text};
 use rumormill_report::{Layout, terminal};
 use rumormill_sweep::files::failed;
+
+/// Longer lines are hard to read, even if the terminal has room for them.
+const LINE_WIDTH_MAX: usize = 120;
+
+fn terminal_width() -> Option<usize> {
+    Term::stdout().size_checked().map(|(_, columns)| LINE_WIDTH_MAX.min(columns.into()))
+}
+
+/// The width of prose on standard output, in columns.
+pub(crate) fn line_width() -> usize {
+    terminal_width().unwrap_or(text::WIDTH)
+}
+
+/// Wraps a [paragraph](text::paragraph) for standard output.
+pub(crate) fn paragraph(first: &str, text: &str) -> String {
+    text::paragraph(line_width(), first, text)
+}
 
 /// Prints to standard output. A closed pipe is not an error.
 pub(crate) fn print(text: &str) -> Result<(), Error> {
@@ -20,7 +37,12 @@ pub(crate) fn print(text: &str) -> Result<(), Error> {
 pub(crate) fn print_summary(layout: &Layout, hints: Vec<String>, location: String) -> Result<(), Error> {
     write(&terminal::render(
         layout,
-        &terminal::Options { has_color: console::colors_enabled(), hints, location },
+        &terminal::Options {
+            has_color: console::colors_enabled(),
+            line_width: terminal_width(),
+            hints,
+            location,
+        },
     ))
 }
 

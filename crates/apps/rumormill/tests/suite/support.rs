@@ -197,7 +197,7 @@ pub(crate) fn mask_numbers(text: &str) -> String {
         .split_whitespace()
         .map(|word| if word.contains(|c: char| c.is_ascii_digit()) { "#" } else { word })
         .collect();
-    rumormill_protocol::text::paragraph("", &words.join(" "))
+    rumormill_protocol::text::paragraph(100, "", &words.join(" "))
 }
 
 /// The warning codes of a summary or a load test.

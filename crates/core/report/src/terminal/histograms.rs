@@ -11,7 +11,7 @@ use crate::{
 
 const BINS: usize = 5;
 
-pub(super) fn render(distribution: Distribution, histogram: &Histogram) -> String {
+pub(super) fn render(distribution: Distribution, histogram: &Histogram, line_width: usize) -> String {
     let range = range([histogram]).unwrap_or(0.0..0.0);
     let scale = log_scale(&range).unwrap_or(Scale::Linear(range.start, range.end));
 
@@ -31,11 +31,9 @@ pub(super) fn render(distribution: Distribution, histogram: &Histogram) -> Strin
 
     let mut text = format!("{} (n = {})\n", distribution.title(), units::count(histogram.count()));
     for (label, samples) in rows {
-        let line = format!(
-            "  {label:<label_width$}  {:>count_width$} {}",
-            units::count(samples),
-            bar(samples as f64 / samples_max as f64)
-        );
+        let prefix = format!("  {label:<label_width$}  {:>count_width$} ", units::count(samples));
+        let room = line_width.saturating_sub(width(&prefix));
+        let line = prefix + &bar(samples as f64 / samples_max as f64, room);
         text += &format!("{}\n", line.trim_end());
     }
     text

@@ -1,6 +1,6 @@
 //! Terminal tables. Columns that don't fit wrap into a second table below.
 
-use rumormill_protocol::text::{paragraph_with_width, width};
+use rumormill_protocol::text::{paragraph, width};
 
 use crate::layout::Table;
 
@@ -18,9 +18,9 @@ pub fn table(table: &Table, line_width: usize) -> String {
     let mut labels = Vec::new();
     for (label, cells) in &table.rows {
         if cells.is_empty() {
-            labels.push(paragraph_with_width(line_width, "", label));
+            labels.push(paragraph(line_width, "", label));
         } else {
-            let wrapped = paragraph_with_width(room, indent, label);
+            let wrapped = paragraph(room, indent, label);
             label_width = wrapped.lines().map(width).fold(label_width, usize::max);
             labels.push(wrapped);
         }
