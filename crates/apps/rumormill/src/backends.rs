@@ -12,7 +12,6 @@ use std::sync::Arc;
 use rumormill_fleet::Processes;
 use rumormill_harness::{Backend, Error, Registry, Variant, cores};
 use rumormill_local::{Capacity, Local};
-use rumormill_protocol::NodeKind;
 use rumormill_scenario::{BackendKind, Fidelity, Scenario};
 use rumormill_sim::Sim;
 
@@ -45,21 +44,17 @@ impl Backends<'_> {
         Ok(Variant::new(scenario.clone(), factory, self.backend(scenario)?))
     }
 
-    /// Rejects a recipe file that wasn't named on the command line, because recipes contain shell commands
+    /// Rejects a recipe that wasn't named on the command line, because recipes contain shell commands
     /// and scenarios may be untrusted.
     fn reject_untrusted_recipe(self, scenario: &Scenario) -> Result<(), Error> {
         let recipe = &scenario.protocol;
-        let is_built_in = programs::built_in().any(|program| programs::protocol(program) == *recipe);
-        if scenario.node.kind != NodeKind::Program
-            || is_built_in
-            || self.options.recipe.as_ref() == Some(recipe)
-        {
+        if self.options.recipe.as_ref() == Some(recipe) {
             return Ok(());
         }
 
         Err(Error::BadInput(format!(
             "a scenario cannot run the recipe `{recipe}`\n\
-             hint: recipes contain shell commands, so review the file and then pass it to `run --program` \
+             hint: recipes contain shell commands, so name one that you trust with `run --program` \
              or `compare --programs`"
         )))
     }

@@ -25,7 +25,7 @@ pub(crate) struct VariantOptions {
     pub(crate) protocols: Vec<String>,
     /// Unmodified programs to compare, such as serf,chitchat
     ///
-    /// Accepts recipe files and the names of built-in recipes. Can be combined with --protocols.
+    /// Accepts recipe files and the names of built-in recipes. Can be combined with --protocols. Linux only.
     #[arg(
         long,
         alias = "program",

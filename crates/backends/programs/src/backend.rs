@@ -46,6 +46,10 @@ impl Backend for ProgramsBackend {
         BackendKind::Programs
     }
 
+    fn needs_cli_options(&self) -> bool {
+        true
+    }
+
     fn check(&self, variant: &Variant) -> Result<(), Error> {
         self.recipe.query_version()?;
         capacity::check(&variant.scenario, &Resources::current())

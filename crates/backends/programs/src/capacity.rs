@@ -39,7 +39,7 @@ pub(crate) fn check(scenario: &Scenario, available: &Resources) -> Result<(), Er
         "{}, which needs {} file descriptors ({DESCRIPTORS_PER_NODE} per program plus \
          {SPARE_DESCRIPTORS}), but the limit is {}, so at most {} programs fit\n\
          hint: raise this shell's limit with `sudo prlimit --pid $$ --nofile={needed}:{needed}`\n\
-         hint: `rumormill check --program NAME` estimates memory and CPU needs",
+         hint: `rumormill check --program NAME --nodes {nodes}` estimates memory and CPU needs",
         describe_size(scenario),
         units::count(needed),
         units::count(limit),

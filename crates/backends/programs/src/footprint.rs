@@ -88,7 +88,7 @@ pub fn measure_footprint(
                 return Err(ClusterError::Programs(format!(
                     "{nodes} nodes did not form a cluster within {} s; the last node's log ends \
                      with:\n{log}\n\
-                     hint: test the recipe with `rumormill check RECIPE`",
+                     hint: test the recipe with `rumormill check --program RECIPE`",
                     BOOT_TIMEOUT.as_secs()
                 )));
             }

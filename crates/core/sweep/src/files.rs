@@ -15,4 +15,4 @@ mod text;
 pub use directory::{OverwritePolicy, RunDirectory, write};
 pub use failure::{failed, user_path_error};
 pub use staged_directory::StagedDirectory;
-pub use text::{is_in_result, read_scenario, read_text, read_text_inside};
+pub use text::{read_scenario, read_text, read_text_inside};

@@ -21,7 +21,7 @@ pub(crate) fn check(_: &str, _: bool) -> Result<(), Error> {
     Err(rejection())
 }
 
-pub(crate) fn estimate_capacity(_: &str, _: Option<u64>, _: bool) -> Result<(), Error> {
+pub(crate) fn estimate_capacity(_: &str, _: u64, _: bool) -> Result<(), Error> {
     Err(rejection())
 }
 
@@ -41,6 +41,8 @@ pub(crate) fn protocol(program: &str) -> String {
 
 fn rejection() -> Error {
     Error::BadInput(
-        "this build cannot run programs as nodes\nhint: use a Linux build with the `programs` feature".into(),
+        "`--program` requires Linux and the `programs` feature\n\
+         hint: use a default Linux build, or `--library`"
+            .into(),
     )
 }

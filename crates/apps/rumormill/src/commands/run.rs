@@ -63,7 +63,7 @@ pub(crate) struct RunArgs {
     pub(crate) protocol: Option<String>,
     /// Run an unmodified program, such as serf, as each node
     ///
-    /// Accepts a recipe file or the name of a built-in recipe.
+    /// Accepts a recipe file or the name of a built-in recipe. Linux only.
     #[arg(long, value_name = "NAME|FILE.toml", conflicts_with_all = ["protocol", "on", "processes"])]
     pub(crate) program: Option<String>,
     /// Simulate your own library, such as 'python3 gossip.py'

@@ -14,7 +14,7 @@ use rumormill_scenario::{keys, presets};
 /// Commands that users are likely to guess, and their equivalents.
 const COMMAND_SYNONYMS: [(&str, &str); 10] = [
     ("doctor", "check"),
-    ("recipe", "check RECIPE.toml"),
+    ("recipe", "check --program RECIPE.toml"),
     ("library", "check --library COMMAND"),
     ("schema", "keys --schema"),
     ("list", "run --list"),

@@ -14,6 +14,7 @@ use rumormill_scenario::{ScenarioBuilder, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
 use super::{lists, value_file, values::time};
+use crate::backends::programs;
 use crate::terminal::output;
 
 /// The base scenario, before any overrides.
@@ -48,7 +49,7 @@ impl Source {
 }
 
 /// Overrides for individual scenario keys. Numbers stay strings because the scenario builder parses them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(crate) struct ScenarioOptions {
     /// Cluster size, or a list to sweep, such as 100,1k,10k
     ///
@@ -228,11 +229,6 @@ impl ScenarioOptions {
         self.set.splice(0..0, settings.iter().map(|&setting| setting.to_owned()));
     }
 
-    /// Whether the user gave none of these options.
-    pub(crate) fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-
     fn named_options(&self) -> [NamedOption; 9] {
         let duration = self.duration.map(|duration| format_duration(duration).to_string());
         [
@@ -336,6 +332,8 @@ fn hint_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
         "--protocol"
     } else if word.split(',').all(|name| !name.contains('.') && builder.protocols().find(name).is_ok()) {
         "compare --protocols"
+    } else if programs::built_in().any(|program| program == word) {
+        "--program"
     } else {
         return "check the path, or choose a `--preset` from `rumormill run --list`".to_owned();
     };

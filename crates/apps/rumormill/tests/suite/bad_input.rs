@@ -89,12 +89,20 @@ fn scenario_files_cannot_run_shell_commands() {
 }
 
 #[test]
-fn a_scenario_cannot_choose_a_file_as_its_recipe() {
+fn a_scenario_cannot_choose_a_recipe() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(dir.path().join("recipe.toml"), "version = 'touch RAN'\nstart = 'touch RAN'\nready = 'up'")
         .expect("writable");
 
-    for text in ["protocol = 'recipe.toml'", "matrix.protocol = ['./recipe.toml']"] {
+    rejection(dir.path(), &["check", "recipe.toml"]);
+
+    // `cassandra` names both a protocol and a built-in recipe.
+    for text in [
+        "protocol = 'serf.toml'",
+        "protocol = 'cassandra'",
+        "protocol = 'recipe.toml'",
+        "matrix.protocol = ['./recipe.toml']",
+    ] {
         fs::write(dir.path().join("untrusted.toml"), format!("on = 'programs'\n{text}")).expect("writable");
         for name in ["run", "compare", "load", "check"] {
             rejection(dir.path(), &[name, "untrusted.toml"]);
@@ -168,7 +176,7 @@ fn common_mistakes_get_a_hint() {
         "mistakes",
         &[
             ("doctor --nodes 10", "rumormill check"),
-            ("recipe check serf", "rumormill check RECIPE.toml"),
+            ("recipe check serf", "rumormill check --program RECIPE.toml"),
             ("library check ./mine", "rumormill check --library COMMAND"),
             ("schema", "rumormill keys --schema"),
             ("crash.toml", "rumormill run crash.toml"),
@@ -201,7 +209,6 @@ fn common_mistakes_get_a_hint() {
             ("run --json --print", "--print"),
             ("hunt --duration 30s", "--budget"),
             ("explain nowhere", "runs/"),
-            ("check mine --nodes 10", "--program mine"),
             ("compare . .", "rumormill diff"),
             ("run --set network.loss 1%", "key=value"),
             ("run --export-json out.json", "--json > FILE"),
@@ -263,6 +270,7 @@ fn the_name_of_a_program_is_not_a_protocol() {
         &["run", "--preset", "idle", "--protocol", "redis-cluster"],
         &["--program redis-cluster"],
     );
+    assert_rejected(&["check", "serf"], &["--program serf"]);
     assert_rejected(&["compare", "--protocols", "libp2p,foca"], &["--program libp2p-gossipsub"]);
 }
 

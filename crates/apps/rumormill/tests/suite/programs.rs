@@ -144,7 +144,8 @@ fn a_check_ends_with_the_first_step_that_fails_and_shows_the_log() {
     "#;
     fs::write(&recipe, text).expect("the directory is writable");
 
-    let output = Command::new(BINARY).arg("check").arg(&recipe).output().expect("the binary runs");
+    let output =
+        Command::new(BINARY).args(["check", "--program"]).arg(&recipe).output().expect("the binary runs");
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{printed}");
     for part in ["30 s", "events.value", "steady_after", "fixed_detector"] {

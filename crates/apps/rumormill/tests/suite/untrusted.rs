@@ -26,13 +26,12 @@ fn an_untrusted_result_cannot_reach_files_outside_its_directory() {
         hint: check the file and its path, which is relative to the scenario file
     "#]].assert_eq(&printed("run untrusted/other.toml").1);
 
-    fs::write(
-        path("untrusted/other.toml"),
-        format!("start = 'touch {}'\nready = 'up'", path("ran").display()),
-    )
-    .expect("writable");
-    assert!(!printed("check untrusted/other.toml").0);
-    assert!(!path("ran").exists());
+    let recipe = format!("start = 'touch \"{}\"'\nready = 'up'", path("ran").display());
+    for name in ["untrusted/other.toml", "untrusted/delta-tree-r1/histograms/x.toml"] {
+        fs::write(path(name), &recipe).expect("writable");
+        assert!(!printed(&format!("check {name}")).0);
+        assert!(!path("ran").exists());
+    }
 
     assert!(printed("run --on sim -n 5 -d 2s --repetitions 2 --out twice").0);
     fs::rename(path("twice/delta-tree-r2/histograms"), path("mine")).expect("it was saved");

@@ -45,7 +45,7 @@ pub fn read_scenario(path: &Path) -> Result<String, ReadTextError> {
 }
 
 /// Whether `path` appears to be in a result directory. Any `scenario.toml` is assumed to be.
-pub fn is_in_result(path: &Path) -> bool {
+fn is_in_result(path: &Path) -> bool {
     let has = |name| path.with_file_name(name).symlink_metadata().is_ok();
     path.ends_with(SCENARIO) || [RESULT, Summary::FILE, "load.json"].into_iter().any(has)
 }

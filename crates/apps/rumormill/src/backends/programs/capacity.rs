@@ -1,4 +1,4 @@
-//! `check --program`: estimates how many instances of an external program, such as Serf, fit on this machine.
+//! `check --program --nodes`: estimates how many instances of a program, such as Serf, fit on this machine.
 
 use rumormill_harness::{Error, Resources, raise_descriptor_limit};
 use rumormill_programs::{Recipe, ResourceCapacity, capacities};
@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::terminal::{interruption, output};
 
 /// Measures a few idle nodes and extrapolates. Fails if `wanted` nodes wouldn't fit.
-pub(crate) fn estimate_capacity(program: &str, wanted: Option<u64>, json: bool) -> Result<(), Error> {
+pub(crate) fn estimate_capacity(program: &str, wanted: u64, json: bool) -> Result<(), Error> {
     let (name, recipe) = Recipe::load(&super::protocol(program))?;
     let available = Resources::current();
     raise_descriptor_limit();
@@ -36,15 +36,15 @@ pub(crate) fn estimate_capacity(program: &str, wanted: Option<u64>, json: bool) 
     };
     output::print(&text)?;
 
-    match wanted.filter(|&wanted| wanted > tightest.nodes) {
-        Some(wanted) => Err(Error::BadInput(format!(
+    if wanted > tightest.nodes {
+        return Err(Error::BadInput(format!(
             "{} {name} nodes don't fit on this machine (limited by {})\nhint: reduce `--nodes` to about {}",
             units::count(wanted),
             tightest.resource,
             units::count(tightest.nodes)
-        ))),
-        None => Ok(()),
+        )));
     }
+    Ok(())
 }
 
 fn table(name: &str, capacities: &[ResourceCapacity], tightest: &ResourceCapacity) -> String {

@@ -1,5 +1,5 @@
-//! `check RECIPE`: tests a recipe, the file that describes how to run an external program as a node and parse
-//! its log.
+//! `check --program`: tests a recipe, the file that describes how to run an external program as a node and
+//! parse its log.
 
 use rumormill_harness::{ClusterError, Error};
 use rumormill_programs::{CheckReport, PatternCheck, Recipe};
