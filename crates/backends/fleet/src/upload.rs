@@ -223,11 +223,10 @@ mod tests {
     fn program(home: &Path, text: &str) -> OwnExecutable {
         let path = home.join("program");
         fs::write(&path, text).expect("file should be writable");
-        let sum =
-            Command::new("sha256sum").arg(&path).output().expect("sha256sum should be installed").stdout;
+        let sum = ring::digest::digest(&SHA256, text.as_bytes());
         OwnExecutable {
             path,
-            hash: String::from_utf8_lossy(&sum[..64]).into_owned(),
+            hash: sum.as_ref().iter().map(|byte| format!("{byte:02x}")).collect(),
             ..OwnExecutable::default()
         }
     }

@@ -1,15 +1,14 @@
 //! Invalid input prints an error with hints, exits with code 2 and leaves no files behind.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Output},
+use std::{fs, path::Path, process::Output};
+
+use crate::{
+    process::clean_command,
+    support::{BINARY, assert_errors, assert_snapshot, error_message},
 };
 
-use crate::support::{BINARY, assert_errors, assert_snapshot, error_message};
-
 fn rumormill(dir: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(BINARY);
+    let mut command = clean_command(BINARY);
     command.current_dir(dir).args(arguments).output().expect("the binary runs")
 }
 
@@ -112,6 +111,24 @@ fn a_scenario_cannot_choose_a_recipe() {
     }
 }
 
+/// Returns the error for these arguments under a `ulimit` option.
+fn rejection_with_limit(limit: &str, arguments: &str) -> String {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let script = format!("ulimit {limit} && exec \"$0\" {arguments}");
+    let output = clean_command("sh").current_dir(dir.path()).args(["-c", &script, BINARY]).output();
+    assert!(entries(dir.path()).is_empty(), "`{arguments}` created files");
+    error_message(&output.expect("the shell runs"))
+}
+
+/// macOS doesn't enforce `ulimit -v`.
+#[cfg(target_os = "linux")]
+#[test]
+fn the_memory_check_respects_the_address_space_limit() {
+    // 10,000 real nodes need about 2 GB.
+    let message = rejection_with_limit("-v 1000000", "check --nodes 10k");
+    assert!(message.contains("memory"), "{message}");
+}
+
 #[test]
 fn invalid_numbers() {
     assert_errors(
@@ -164,7 +181,7 @@ fn errors_escape_control_characters_and_color_only_their_labels() {
     assert!(!rejection(dir.path(), &arguments).contains('\u{1b}'));
 
     let output =
-        Command::new(BINARY).args(arguments).env("CLICOLOR_FORCE", "1").env_remove("NO_COLOR").output();
+        clean_command(BINARY).args(arguments).env("CLICOLOR_FORCE", "1").env_remove("NO_COLOR").output();
     let colored = String::from_utf8(output.expect("the binary runs").stderr).expect("text");
     assert!(colored.starts_with("\u{1b}[31m"), "{colored:?}");
     assert!(!colored.contains("\u{1b}[2J"), "{colored:?}");
@@ -380,7 +397,11 @@ fn unusable_result_directories() {
 
 #[test]
 fn too_many_real_nodes_error_shows_resource_estimate() {
-    assert_rejected(&["compare", "--nodes", "1000000"], &["cluster.nodes", "1,000,064", "--on sim"]);
+    // Containers often allow more than a million open files.
+    let message = rejection_with_limit("-n 256", "compare --nodes 1000000");
+    for part in ["cluster.nodes", "1,000,064", "--on sim"] {
+        assert!(message.contains(part), "{part} not found in {message}");
+    }
 }
 
 /// Every memberlist node stores the full member list, which adds up to 13 TB.

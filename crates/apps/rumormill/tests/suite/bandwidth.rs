@@ -1,10 +1,13 @@
 //! The bandwidth histogram and `nodes.csv`, for each simulated transport.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, command, measure, messages, run_directory, variant};
+use crate::{
+    process::clean_command,
+    support::{BINARY, codes, command, measure, messages, run_directory, variant},
+};
 
 /// A row of `nodes.csv`.
 struct Node {
@@ -107,7 +110,7 @@ fn a_cassandra_result_states_the_model_limitations_once() {
         "2",
     ];
     let output =
-        Command::new(BINARY).current_dir(dir.path()).args(repeated).output().expect("the binary runs");
+        clean_command(BINARY).current_dir(dir.path()).args(repeated).output().expect("the binary runs");
     assert_eq!(unwrapped(&String::from_utf8_lossy(&output.stdout)).matches(limitations).count(), 1);
 
     let (text, variant, _) = run(dir.path(), "--preset idle --protocol memberlist");

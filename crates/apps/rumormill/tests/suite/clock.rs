@@ -1,11 +1,14 @@
 //! Tests the wall clock and the stepped clock, which advances only when all nodes are idle.
 
-use std::{fs, process::Command};
+use std::fs;
 
 use serde_json::Value;
 
-use crate::support::{
-    BINARY, codes, command, count, measure, normalized_stdout, output, report_skipped, variant, variants,
+use crate::{
+    process::clean_command,
+    support::{
+        BINARY, codes, command, count, measure, normalized_stdout, output, report_skipped, variant, variants,
+    },
 };
 
 const BANDWIDTH: &str = "/bandwidth/wire_bytes_per_node_per_second/mean";
@@ -118,14 +121,15 @@ fn on_loopback(setup: &str) -> Option<Value> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
         "ip link set lo up && {setup} && echo ready && \
-         {BINARY} run --repetitions 1 --nodes 8 --duration 3s --value-size 5kB --force --quiet --out out"
+         '{BINARY}' run --repetitions 1 --nodes 8 --duration 3s --value-size 5kB --force --quiet --out out"
     );
     let ended =
-        Command::new("unshare").current_dir(dir.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
+        clean_command("unshare").current_dir(dir.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
     ended.stdout.starts_with(b"ready").then(|| variant(&dir.path().join("out")))
 }
 
 #[test]
+#[ignore = "requires unshare, iproute2 and nftables; run by .ci/run"]
 fn stepped_clock_tolerates_loopback_delay_and_detects_loss() {
     let Some(baseline) = on_loopback("true") else {
         return report_skipped("network namespaces are unavailable");
@@ -149,13 +153,14 @@ fn stepped_clock_tolerates_loopback_delay_and_detects_loss() {
 }
 
 #[test]
+#[ignore = "requires unshare and iproute2; run by .ci/run"]
 fn parallel_runs_match_kernel_counters() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
-        "ip link set lo up && echo ready && {BINARY} compare --nodes 12 --duration 10s --jobs 4 --quiet \
+        "ip link set lo up && echo ready && '{BINARY}' compare --nodes 12 --duration 10s --jobs 4 --quiet \
          --out out"
     );
-    let ended = Command::new("unshare").current_dir(dir.path()).args(["-rn", "sh", "-c", &script]).output();
+    let ended = clean_command("unshare").current_dir(dir.path()).args(["-rn", "sh", "-c", &script]).output();
     if !ended.is_ok_and(|ended| ended.stdout.starts_with(b"ready")) {
         return report_skipped("network namespaces are unavailable");
     }

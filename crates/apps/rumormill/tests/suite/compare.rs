@@ -1,6 +1,6 @@
 //! Full-state vs. delta gossip, with real and simulated nodes.
 
-use std::{fs, process::Command};
+use std::fs;
 
 use rand::{
     RngExt,
@@ -9,12 +9,15 @@ use rand::{
 use rumormill_protocol::seeded_rng;
 use serde_json::Value;
 
-use crate::support::{BINARY, measure, normalized_stdout, raw_command, read_json, summary, variants};
+use crate::{
+    process::clean_command,
+    support::{BINARY, measure, normalized_stdout, raw_command, read_json, summary, variants},
+};
 
 #[test]
 fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let output = Command::new(BINARY)
+    let output = clean_command(BINARY)
         .current_dir(dir.path())
         .args(["compare", "--nodes", "6", "--seconds", "3", "--json", "--quiet", "--out", "result"])
         .args(["--set", "node.sync_interval=200ms", "--repetitions", "1"])
@@ -199,7 +202,7 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
         "compare --on sim --sync full,delta --nodes 10 --duration 10s --repetitions 3 --quiet --out all";
     for command in [compare, &format!("{compare} --overwrite"), &format!("{compare} --resume"), "report all"]
     {
-        let output = Command::new(BINARY)
+        let output = clean_command(BINARY)
             .current_dir(dir.path())
             .args(command.split(' '))
             .output()

@@ -7,17 +7,21 @@ use std::{
     net::{Ipv6Addr, UdpSocket},
     os::unix::fs::PermissionsExt,
     path::Path,
-    process::{Child, Command, Output, Stdio},
+    process::{Command, Output, Stdio},
     sync::mpsc::{self, Receiver},
     thread,
     time::{Duration, Instant},
 };
 
 use k8s_openapi::api::core::v1::PodSpec;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{self, BINARY, assert_errors, codes, error_message, report_skipped};
+use crate::{
+    process::{ChildGuard, clean_command, is_running, parse_pid},
+    support::{self, BINARY, assert_errors, codes, error_message, report_skipped},
+};
 
 /// Timeout for the next line of output, generous because the machine may be busy.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -48,7 +52,7 @@ exec sh -c \"exec $3\"
 ";
 
 fn command(dir: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(BINARY);
+    let mut command = clean_command(BINARY);
     command.current_dir(dir).args(arguments);
     command
 }
@@ -108,7 +112,7 @@ fn two_processes_run_one_cluster_with_faults() {
 
 /// A run with agents on the fake hosts `a` and `b`. It is killed when dropped.
 struct Coordinator {
-    process: Child,
+    process: ChildGuard,
     /// Its output on standard error.
     lines: Receiver<String>,
     dir: TempDir,
@@ -127,8 +131,7 @@ impl Coordinator {
             ["run", "--preset", "idle", "--on", "fleet", "--hosts", "a,b", "--agent-program", program];
         let mut command = command(dir.path(), &arguments);
         command.args(SHORT).args(options).env("PATH", path).env("ADDRESS", address);
-        let mut process =
-            command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
+        let mut process = ChildGuard::spawn(command.stdout(Stdio::null()).stderr(Stdio::piped()));
 
         let (sender, lines) = mpsc::channel();
         let printed = BufReader::new(process.stderr.take().expect("stderr is piped"));
@@ -137,8 +140,8 @@ impl Coordinator {
     }
 
     /// The process ID of the agent on this host.
-    fn agent(&self, host: &str) -> String {
-        fs::read_to_string(self.dir.path().join(host)).expect("it was started").trim().to_owned()
+    fn agent(&self, host: &str) -> Pid {
+        parse_pid(&fs::read_to_string(self.dir.path().join(host)).expect("it was started"))
     }
 
     /// Waits for a line that contains this text.
@@ -159,29 +162,12 @@ impl Coordinator {
             thread::sleep(Duration::from_millis(20));
             let status = self.process.try_wait().expect("the process was spawned");
             if let Some(status) = status
-                && !["a", "b"].iter().any(|host| is_running(&self.agent(host)))
+                && !["a", "b"].iter().any(|host| is_running(self.agent(host)))
             {
                 return (status.code(), self.lines.iter().collect::<Vec<_>>().join("\n"));
             }
         }
     }
-}
-
-impl Drop for Coordinator {
-    fn drop(&mut self) {
-        // Errors are expected, because most processes have already ended.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
-/// Whether a process is still running. Zombies have an empty command line.
-fn is_running(process: &str) -> bool {
-    fs::read(format!("/proc/{process}/cmdline")).is_ok_and(|line| !line.is_empty())
-}
-
-fn signal(signal: &str, process: &str) {
-    assert!(Command::new("kill").args([signal, process]).status().expect("`kill` is installed").success());
 }
 
 #[test]
@@ -220,7 +206,7 @@ fn the_coordinator_forwards_the_log_of_each_agent() {
 fn agents_exit_when_the_coordinator_is_killed() {
     let mut coordinator = Coordinator::begin("127.0.0.1", &LONG);
     coordinator.wait_for("phase=boot");
-    signal("-KILL", &coordinator.process.id().to_string());
+    coordinator.process.signal(Signal::KILL);
     let (code, _) = coordinator.end();
     assert_eq!(code, None);
 }
@@ -232,7 +218,7 @@ fn a_killed_agent_leaves_a_result_that_names_its_host() {
         let options = ["-v", "--seconds", "3", "--set=fault=[{at='2900ms',kind='crash',nodes=1}]"];
         let mut coordinator = Coordinator::begin("127.0.0.1", &options);
         coordinator.wait_for(phase);
-        signal("-KILL", &coordinator.agent("b"));
+        kill_process(coordinator.agent("b"), Signal::KILL).expect("the agent runs");
         let (code, printed) = coordinator.end();
         assert_eq!(code, Some(3), "{printed}");
 
@@ -257,7 +243,7 @@ fn failure_with(tool: &str, script: &str, options: &str) -> String {
         "printf '#!/bin/sh\\n%s' \"$1\" >{tool}; chmod +x {tool}; PATH=$PWD:$PATH exec \"$0\" run -n 6 \
          {options}"
     );
-    let output = Command::new("sh")
+    let output = clean_command("sh")
         .args(["-c", &line, BINARY, script])
         .current_dir(dir.path())
         .output()
@@ -351,13 +337,14 @@ fn invalid_fleet_options_are_rejected() {
 /// `RLIMIT_NPROC` counts all of a user's processes and doesn't apply to root, so root switches to an unused
 /// UID.
 #[test]
+#[ignore = "requires prlimit and setpriv; run by .ci/run"]
 fn too_few_threads_or_descriptors_cause_an_error_instead_of_a_panic() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     fs::set_permissions(dir.path(), Permissions::from_mode(0o777)).expect("we own the path");
 
     // That user may not have access to the build directory.
     assert!(
-        Command::new("cp")
+        clean_command("cp")
             .arg(BINARY)
             .arg(dir.path().join("rumormill"))
             .status()
@@ -377,7 +364,7 @@ fn too_few_threads_or_descriptors_cause_an_error_instead_of_a_panic() {
         ("--nofile=100", "run --nodes 40 --processes 40", 2, "ulimit -n"),
     ] {
         let line = format!("exec {user} prlimit {limit} ./rumormill {options} --duration 1s --force --quiet");
-        let output = Command::new("sh")
+        let output = clean_command("sh")
             .args(["-c", &line])
             .current_dir(dir.path())
             .output()

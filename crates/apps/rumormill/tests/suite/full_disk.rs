@@ -1,12 +1,11 @@
 //! A full disk causes a clear error and exit code 5, and leaves no partial files.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Output},
-};
+use std::{fs, path::Path, process::Output};
 
-use crate::support::{BINARY, report_skipped};
+use crate::{
+    process::clean_command,
+    support::{BINARY, report_skipped},
+};
 
 /// Runs a script on a 100 KiB tmpfs, or returns `None` if this machine can't mount one.
 fn on_small_disk(dir: &Path, script: &str) -> Option<Output> {
@@ -14,7 +13,7 @@ fn on_small_disk(dir: &Path, script: &str) -> Option<Output> {
     let mount = "mount -t tmpfs -o size=100k none small && cd small";
     let unshared = |script: &str| {
         let arguments = ["--user", "--map-root-user", "--mount", "sh", "-c", script];
-        Command::new("unshare").current_dir(dir).args(arguments).output().ok()
+        clean_command("unshare").current_dir(dir).args(arguments).output().ok()
     };
     unshared(mount).filter(|output| output.status.success())?;
     unshared(&format!("{mount} || exit 1\n{script}"))
@@ -37,11 +36,12 @@ fn check(dir: &Path, script: &str, saved: &str) {
 }
 
 #[test]
+#[ignore = "requires unshare; run by .ci/run"]
 fn full_disk_leaves_no_partial_chart_file() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let run = "run --preset idle --on sim --nodes 5 --seconds 5 --quiet --out result";
-    let ran = Command::new(BINARY).current_dir(dir.path()).args(run.split(' ')).output();
+    let ran = clean_command(BINARY).current_dir(dir.path()).args(run.split(' ')).output();
     assert!(ran.expect("the binary runs").status.success());
     let fill = "head -c 200000 /dev/zero >full 2>/dev/null";
-    check(dir.path(), &format!("{fill}; {BINARY} report ../result --plot page.svg"), "full\n");
+    check(dir.path(), &format!("{fill}; '{BINARY}' report ../result --plot page.svg"), "full\n");
 }

@@ -3,12 +3,14 @@
 use std::{
     net::{Ipv6Addr, UdpSocket},
     path::Path,
-    process::Command,
 };
 
 use serde_json::Value;
 
-use crate::support::{self, BINARY, report_skipped, variant};
+use crate::{
+    process::clean_command,
+    support::{self, BINARY, report_skipped, variant},
+};
 
 /// Runs a simulation and returns its measurements.
 fn simulated(dir: &Path, name: &str, options: &str) -> Value {
@@ -84,12 +86,12 @@ fn results_with_different_ip_versions_are_not_compared() {
 fn run_in_network_namespace(dir: &Path, options: &str) -> Option<String> {
     let unshared = |script: &str| {
         let unshare = ["--user", "--map-root-user", "--net", "sh", "-c", script];
-        Command::new("unshare").current_dir(dir).args(unshare).output().ok()
+        clean_command("unshare").current_dir(dir).args(unshare).output().ok()
     };
     unshared("ip link set lo up").filter(|output| output.status.success())?;
 
     let script = format!(
-        "ip link set lo up; {BINARY} run --repetitions 1 --preset idle --nodes 10 --seconds 5 \
+        "ip link set lo up; '{BINARY}' run --repetitions 1 --preset idle --nodes 10 --seconds 5 \
          --quiet --out result {options} >&2; \
          code=$?; cat /proc/net/snmp6 /proc/net/snmp; exit $code"
     );
@@ -105,6 +107,7 @@ fn has_ipv6() -> bool {
 }
 
 #[test]
+#[ignore = "requires unshare and iproute2; run by .ci/run"]
 fn the_kernel_counts_the_same_bytes_for_real_nodes() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     // `--force` skips the machine calibration, which would send IPv4 packets.

@@ -4,12 +4,16 @@ use std::{
     fs,
     io::{BufRead, BufReader},
     path::Path,
-    process::{Command, Output, Stdio},
+    process::{Output, Stdio},
 };
 
+use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::support::{assert_errors, command, measure, output, read_json};
+use crate::{
+    process::ChildGuard,
+    support::{assert_errors, command, measure, output, read_json},
+};
 
 /// A small cluster with a generous threshold, so that only capacity limits the rate.
 const SMALL: &str = "--on sim --fidelity message --nodes 20 --threshold convergence-p99<=5s";
@@ -131,6 +135,7 @@ fn faults_run_only_in_the_long_step_and_replay_from_saved_scenario() {
 
 /// Four nodes that each send at most 5 writes per second, or lose every 120th write.
 #[test]
+#[ignore = "requires Python; run by .ci/run"]
 fn send_queue_bottleneck_and_lost_writes_are_reported() {
     let dir = dir();
     let planted = |options: &str| {
@@ -140,7 +145,7 @@ fn send_queue_bottleneck_and_lost_writes_are_reported() {
         );
         let manifest = env!("CARGO_MANIFEST_DIR");
         let mut test = command(dir.path(), &options);
-        test.args(["--library", &format!("python3 -B {manifest}/tests/suite/queue.py")]);
+        test.args(["--library", &format!("python3 -B '{manifest}/tests/suite/queue.py'")]);
         json(
             &test
                 .env("PYTHONPATH", format!("{manifest}/../../../examples/library"))
@@ -292,18 +297,12 @@ fn an_interruption_keeps_the_finished_steps_of_real_nodes() {
         dir.path(),
         "load --nodes 4 --max-rate 10 --duration 1h --threshold convergence-p99<=1h --out out",
     );
-    let mut test = test.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
+    let mut test = ChildGuard::spawn(test.stdout(Stdio::null()).stderr(Stdio::piped()));
     let mut lines =
         BufReader::new(test.stderr.take().expect("stderr is piped")).lines().map(|line| line.expect("text"));
     assert!(lines.any(|line| line.contains(" delivered, p99")), "no step has finished");
 
-    assert!(
-        Command::new("kill")
-            .args(["-INT", &test.id().to_string()])
-            .status()
-            .expect("`kill` is installed")
-            .success()
-    );
+    test.signal(Signal::INT);
     // A full pipe would block the process.
     lines.for_each(drop);
     assert_eq!(test.wait().expect("it has started").code(), Some(3));

@@ -27,6 +27,7 @@ mod main_table;
 mod outages;
 mod overwrite;
 mod own_node;
+mod process;
 mod profiles;
 mod programs;
 mod protocols;

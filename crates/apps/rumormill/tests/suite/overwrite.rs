@@ -5,10 +5,15 @@ use std::{
     fs,
     io::{BufRead, BufReader},
     path::Path,
-    process::{Child, Command, Stdio},
+    process::Stdio,
 };
 
-use crate::support::{assert_snapshot, command, error_message, output, summary};
+use rustix::process::Signal;
+
+use crate::{
+    process::ChildGuard,
+    support::{assert_snapshot, command, error_message, output, summary},
+};
 
 const SHORT: &str = "run --preset idle --nodes 5 --seconds 1 --on sim --out out";
 
@@ -21,10 +26,9 @@ fn assert_succeeds(dir: &Path, arguments: &str) {
 }
 
 /// Starts a run and waits until its log contains this text.
-fn begin(dir: &Path, arguments: &str, text: &str) -> Child {
+fn begin(dir: &Path, arguments: &str, text: &str) -> ChildGuard {
     let mut command = command(dir, arguments);
-    let mut run =
-        command.arg("-vv").stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
+    let mut run = ChildGuard::spawn(command.arg("-vv").stdout(Stdio::null()).stderr(Stdio::piped()));
     let mut lines = BufReader::new(run.stderr.take().expect("stderr is piped")).lines();
     assert!(lines.any(|line| line.expect("text").contains(text)), "the run ended before {text}");
     // The run continues even if its standard error is closed.
@@ -32,9 +36,8 @@ fn begin(dir: &Path, arguments: &str, text: &str) -> Child {
 }
 
 /// Sends a signal and returns the exit code.
-fn end(mut run: Child, signal: &str) -> Option<i32> {
-    let sent = Command::new("kill").args([signal, &run.id().to_string()]).status();
-    assert!(sent.expect("`kill` is installed").success());
+fn end(mut run: ChildGuard, signal: Signal) -> Option<i32> {
+    run.signal(signal);
     run.wait().expect("the process was spawned").code()
 }
 
@@ -61,14 +64,14 @@ fn only_a_finished_run_replaces_an_earlier_result() {
     let earlier = results(&out);
     let is_there = |name: &str| out.join(name).exists();
 
-    for (signal, code, unfinished) in [("-KILL", None, false), ("-INT", Some(3), true)] {
+    for (signal, code, unfinished) in [(Signal::KILL, None, false), (Signal::INT, Some(3), true)] {
         let run = begin(dir, &format!("{LONG} --overwrite"), "phase=measure");
         let message = error_message(&output(dir, &format!("{SHORT} --overwrite")));
         assert_snapshot("errors-locked-directory", &message);
 
         assert_eq!(end(run, signal), code);
         let now = results(&out);
-        assert!(earlier.iter().all(|(path, result)| now.get(path) == Some(result)), "after {signal}");
+        assert!(earlier.iter().all(|(path, result)| now.get(path) == Some(result)), "after {signal:?}");
         assert_eq!(now.keys().any(|path| path.contains("/unfinished-")), unfinished);
         assert!(is_there("report.html"));
     }
@@ -88,7 +91,7 @@ fn a_result_survives_if_its_report_cannot_be_written() {
     let run = begin(dir.path(), LONG, "phase=measure");
     // A non-empty directory cannot be replaced by a file.
     fs::create_dir_all(out.join("report.html/mine")).expect("writable");
-    assert_eq!(end(run, "-INT"), Some(5));
+    assert_eq!(end(run, Signal::INT), Some(5));
     assert_eq!(results(&out).len(), 1);
     assert!(out.join("summary.md").exists(), "the other files are written");
     assert!(out.join("delta-tree-r1/metrics.prom").exists(), "the other files are written");
@@ -191,7 +194,7 @@ fn a_matrix_replaces_an_earlier_one_only_when_it_is_complete() {
     let are_preserved =
         |now: &BTreeMap<String, Vec<u8>>| earlier.iter().all(|(path, result)| now.get(path) == Some(result));
     for how in ["--overwrite --jobs 1", "--resume"] {
-        assert_eq!(end(begin(dir, &run("endless", how), "run=2"), "-KILL"), None);
+        assert_eq!(end(begin(dir, &run("endless", how), "run=2"), Signal::KILL), None);
         let now = results(&out);
         assert_eq!(now.len(), 3, "{how}: {:?}", now.keys());
         assert!(are_preserved(&now), "{how}: {:?}", now.keys());

@@ -5,18 +5,22 @@
 use std::{
     fs,
     path::Path,
-    process::{Command, Stdio},
+    process::Stdio,
     thread,
     time::{Duration, Instant},
 };
 
+use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, run_directory, variant};
+use crate::{
+    process::{ChildGuard, clean_command},
+    support::{BINARY, codes, run_directory, variant},
+};
 
 /// Runs a scenario in a directory and returns its variant.
 fn measure(dir: &Path, options: &str) -> Value {
-    let mut command = Command::new(BINARY);
+    let mut command = clean_command(BINARY);
     command.args(["run", "--quiet", "--overwrite", "--out"]).arg(dir).args(options.split_whitespace());
     let output = command.output().expect("the binary runs");
     // Also accept exit code 3, which a run returns if the test machine is overloaded.
@@ -145,7 +149,7 @@ fn a_check_ends_with_the_first_step_that_fails_and_shows_the_log() {
     fs::write(&recipe, text).expect("the directory is writable");
 
     let output =
-        Command::new(BINARY).args(["check", "--program"]).arg(&recipe).output().expect("the binary runs");
+        clean_command(BINARY).args(["check", "--program"]).arg(&recipe).output().expect("the binary runs");
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{printed}");
     for part in ["30 s", "events.value", "steady_after", "fixed_detector"] {
@@ -168,16 +172,15 @@ fn an_interrupted_boot_ends() {
     let recipe = dir.path().join("silent.toml");
     fs::write(&recipe, format!("start = \"exec sleep {mark}\"\nready = 'never'\n")).expect("it is writable");
 
-    let mut command = Command::new(BINARY);
+    let mut command = clean_command(BINARY);
     command.args(["run", "--preset", "idle", "--nodes", "200", "--program"]).arg(&recipe);
-    let mut run = command.arg("--out").arg(dir.path().join("out")).spawn().expect("the binary runs");
+    let mut run = ChildGuard::spawn(command.arg("--out").arg(dir.path().join("out")));
     while count(&mark) == 0 {
         assert!(run.try_wait().expect("a child process").is_none(), "it ended before the boot");
         thread::sleep(Duration::from_millis(10));
     }
 
-    let interrupt = Command::new("kill").args(["-INT", &run.id().to_string()]).status();
-    assert!(interrupt.is_ok_and(|status| status.success()));
+    run.signal(Signal::INT);
     // Without the interruption, the boot would last for 5 minutes.
     let interrupted = Instant::now();
     run.wait().expect("a child process");
@@ -207,9 +210,9 @@ fn a_killed_run_leaves_no_processes_and_the_next_one_removes_its_files() {
 
     let begin = |out: &str| {
         let options = "run --preset idle --program sleeper.toml --nodes 5 --seconds 1 --quiet --out";
-        let mut command = Command::new(BINARY);
+        let mut command = clean_command(BINARY);
         command.current_dir(dir).env("TMPDIR", &temporary).args(options.split(' ')).arg(out);
-        command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary runs")
+        ChildGuard::spawn(command.stdout(Stdio::null()).stderr(Stdio::null()))
     };
     let wait = |is_done: &dyn Fn(usize) -> bool| {
         let started_at = Instant::now();

@@ -1,11 +1,14 @@
 //! Simulated comparisons of several protocols on the command line.
 
-use std::{fs, process::Command, thread};
+use std::{fs, thread};
 
 use rumormill_scenario::presets;
 use serde_json::Value;
 
-use crate::support::{self, BINARY, codes};
+use crate::{
+    process::clean_command,
+    support::{self, BINARY, codes},
+};
 
 /// The coordinator of the protocol central crashes, and later three other nodes.
 const COORDINATOR_CRASH: &str = r#"
@@ -32,7 +35,7 @@ phases = { measure = "60s", cool_down = "60s" }
 fn variants(arguments: &[&str]) -> Vec<Value> {
     let out = tempfile::tempdir().expect("a temporary directory");
     let path = out.path().join("run");
-    let run = Command::new(BINARY)
+    let run = clean_command(BINARY)
         .args(arguments)
         .args(["--on", "sim", "--repetitions", "1", "--quiet", "--out"])
         .arg(&path)
@@ -122,7 +125,7 @@ fn a_preset_applies_to_the_compared_protocols_that_have_it() {
 fn a_setting_that_no_protocol_has_is_rejected() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let rejected = |protocols: &str| {
-        let run = Command::new(BINARY)
+        let run = clean_command(BINARY)
             .args([
                 "compare",
                 "--protocols",
@@ -184,7 +187,7 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let run = |arguments: &[&str], name: &str| {
         let path = out.path().join(name);
-        let run = Command::new(BINARY)
+        let run = clean_command(BINARY)
             .args(arguments)
             .args(["--json", "--quiet", "--out"])
             .arg(&path)
@@ -211,7 +214,7 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
 #[test]
 fn the_help_names_each_protocol() {
     for command in ["run", "compare"] {
-        let output = Command::new(BINARY).args([command, "--help"]).output();
+        let output = clean_command(BINARY).args([command, "--help"]).output();
         let help = String::from_utf8(output.expect("the program runs").stdout).expect("text");
         for protocol in rumormill::standard_registry().protocols().iter() {
             assert!(help.contains(protocol.name), "{command} --help is missing {}", protocol.name);
@@ -230,7 +233,7 @@ fn every_protocol_runs_or_rejects_each_preset_and_mixed_faults() {
         scenarios.extend(presets().map(|preset| vec!["--preset", preset]));
 
         for scenario in scenarios {
-            let run = Command::new(BINARY)
+            let run = clean_command(BINARY)
                 .arg("run")
                 .args(&scenario)
                 .args(["--protocol", protocol, "--nodes", "12", "--on", "sim"])

@@ -1,15 +1,16 @@
 //! The files of a run, and regenerating them with `report`.
 
-use std::{collections::BTreeMap, fs, path::Path, process::Command};
+use std::{collections::BTreeMap, fs, path::Path};
 
 use serde_json::{Value, json};
 
-use crate::support::{
-    BINARY, assert_snapshot, error_message, output, read_json, run_directories, run_directory, variant,
+use crate::{
+    process::clean_command,
+    support::{BINARY, assert_snapshot, error_message, output, read_json, run_directories, run_directory, variant},
 };
 
 fn rumormill(dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
-    let output = Command::new(BINARY).current_dir(dir).args(arguments).output().expect("the binary runs");
+    let output = clean_command(BINARY).current_dir(dir).args(arguments).output().expect("the binary runs");
     let printed = [output.stdout, output.stderr].concat();
     (output.status.code(), String::from_utf8(printed).expect("text"))
 }
@@ -91,7 +92,7 @@ fn a_run_without_writes_has_a_chart() {
     assert!(message.contains(".svg"), "{message}");
 
     // An empty PATH hides the converter.
-    let output = Command::new(BINARY)
+    let output = clean_command(BINARY)
         .current_dir(dir.path())
         .env("PATH", "")
         .args(["report", "idle", "--plot", "p.pdf"])

@@ -43,7 +43,8 @@ fn every_file_is_listed_and_names_existing_metrics_and_points() {
 
     // The metrics and sweep points are checked before the first run.
     let saved = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results/papers");
-    let page = reproduce(dir.path(), &format!("--all --markdown --kept {saved}"));
+    let page = support::command(dir.path(), "reproduce --all --markdown --kept").arg(saved).output();
+    let page = page.expect("the binary runs");
     let error = String::from_utf8_lossy(&page.stderr);
     assert_eq!(error, "");
     let printed = String::from_utf8_lossy(&page.stdout).into_owned();

@@ -28,7 +28,7 @@ impl Process {
     fn start(dir: &Path, id: u16, options: &str) -> Self {
         let log = NamedTempFile::new().expect("a log file");
         let mut command = raw_command(dir, &format!("{} {options}", arguments(id)));
-        command.env_remove("RUST_LOG").stderr(File::create(log.path()).expect("a log file"));
+        command.stderr(File::create(log.path()).expect("a log file"));
         Self { child: command.spawn().expect("the binary runs"), log }
     }
 

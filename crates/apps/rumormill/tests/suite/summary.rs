@@ -292,6 +292,7 @@ fn progress_without_a_terminal_is_one_line_per_run() {
 }
 
 #[test]
+#[ignore = "requires Python; run by .ci/run"]
 fn finished_variants_survive_the_failure_of_another() {
     for jobs in [1, 2] {
         let dir = dir();

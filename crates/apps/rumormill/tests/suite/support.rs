@@ -11,6 +11,8 @@ use std::{
 use expect_test::expect_file;
 use serde_json::Value;
 
+use crate::process::clean_command;
+
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
 
 /// Reports that this machine cannot run the current test, or a part of it. `.ci/run` lists these lines at its
@@ -23,7 +25,7 @@ pub(crate) fn report_skipped(why: &str) {
 
 /// Builds a command that runs in `dir`, splitting `arguments` at whitespace.
 pub(crate) fn raw_command(dir: &Path, arguments: &str) -> Command {
-    let mut command = Command::new(BINARY);
+    let mut command = clean_command(BINARY);
     command.current_dir(dir).args(arguments.split_whitespace());
     command
 }

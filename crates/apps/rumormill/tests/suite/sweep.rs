@@ -11,7 +11,10 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{BINARY, command, output, raw_command, summary};
+use crate::{
+    process::{ChildGuard, clean_command},
+    support::{BINARY, command, output, raw_command, summary},
+};
 
 const FILE: &str = r#"
 name = "many"
@@ -130,11 +133,8 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
     let dir = dir.path();
     fs::write(dir.join("many.toml"), FILE.replace("\"4s\"", "\"60s\"").replace("[10, 20]", "[60, 80]"))
         .expect("writable");
-    let mut run = command(dir, "run many.toml --on sim --out out --quiet")
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .expect("the binary runs");
+    let mut run = command(dir, "run many.toml --on sim --out out --quiet");
+    let mut run = ChildGuard::spawn(run.stdout(Stdio::null()).stderr(Stdio::null()));
 
     let started_at = Instant::now();
     while !dir.join("out/summary.json").exists() || results(dir).len() < 2 {
@@ -213,9 +213,9 @@ fn resume_reruns_changed_inputs_and_keeps_earlier_runs() {
     assert_eq!(resume(dir, "--nodes 4"), 0);
 
     let other_build =
-        format!("cp {BINARY} other && echo >> other && ./other run out/scenario.toml --resume --out out");
+        format!("cp '{BINARY}' other && echo >> other && ./other run out/scenario.toml --resume --out out");
     if cfg!(target_os = "linux") {
-        assert_eq!(measured_runs(Command::new("sh").current_dir(dir).args(["-c", &other_build])), 3);
+        assert_eq!(measured_runs(clean_command("sh").current_dir(dir).args(["-c", &other_build])), 3);
     }
 }
 
@@ -259,7 +259,7 @@ fn a_failed_threshold_causes_exit_code_1() {
     let code_of = |command: &str, threshold: &str| {
         let mut arguments: Vec<_> = command.split(' ').collect();
         arguments.extend(["--threshold", threshold]);
-        let run = Command::new(BINARY).args(arguments).current_dir(dir.path()).output();
+        let run = clean_command(BINARY).args(arguments).current_dir(dir.path()).output();
         let run = run.expect("the program runs");
         (run.status.code(), String::from_utf8_lossy(&run.stdout).into_owned())
     };

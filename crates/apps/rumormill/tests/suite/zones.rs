@@ -1,10 +1,13 @@
 //! Zones through the command line, in virtual time.
 
-use std::{fs, process::Command};
+use std::fs;
 
 use serde_json::Value;
 
-use crate::support::{BINARY, count, run, variant};
+use crate::{
+    process::clean_command,
+    support::{BINARY, count, run, variant},
+};
 
 /// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in
 /// microseconds.
@@ -77,7 +80,7 @@ phases.measure = "10s"
     fs::write(dir.path().join("there/scenario.toml"), SCENARIO).expect("writable");
 
     let run = |scenario: &str, out: &str| -> Value {
-        let mut command = Command::new(BINARY);
+        let mut command = clean_command(BINARY);
         command.current_dir(dir.path()).args([
             "run",
             scenario,

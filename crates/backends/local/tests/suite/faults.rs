@@ -286,6 +286,7 @@ fn packets_that_were_not_lost_are_received() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "requires /proc")]
 fn the_interface_carries_at_least_what_the_nodes_sent() {
     for ip in [IpVersion::V4, IpVersion::V6] {
         if UdpSocket::bind((ip.loopback(), 0)).is_err() {

@@ -72,7 +72,7 @@ fn stray_packets_are_counted_on_the_next_socket_read() {
     assert_eq!(snapshot(&mut cluster).kernel_drops, 0);
 }
 
-#[cfg(target_os = "linux")]
+#[cfg_attr(not(target_os = "linux"), ignore = "requires /proc")]
 #[test]
 fn socket_buffer_overflows_count_as_drops() {
     let mut cluster = launch(Clock::Stepped, 5, &InputLog::default());
