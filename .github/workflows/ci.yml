@@ -56,6 +56,18 @@ jobs:
           name: benchmarks
           path: target/ci
 
+  # The two commands from README.md.
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: |
+          rustup toolchain install 1.95 --profile minimal
+          rustup default 1.95
+      - run: cargo run --release -- compare
+      - run: cargo test --workspace
+
   # The oldest Rust that README.md names. The feature iroh needs a newer one.
   oldest-rust:
     runs-on: ubuntu-latest

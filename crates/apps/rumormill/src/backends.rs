@@ -16,7 +16,7 @@ use rumormill_scenario::{BackendKind, Fidelity, Scenario};
 use rumormill_sim::Sim;
 
 use crate::{
-    options::BackendOptions,
+    options::{BackendOptions, RunOptions},
     terminal::{log, output},
 };
 use fleet::{FleetOptions, VERSION};
@@ -24,6 +24,13 @@ use fleet::{FleetOptions, VERSION};
 /// The options that affect how many real nodes fit on this machine.
 pub(crate) fn capacity(options: &BackendOptions) -> Capacity {
     Capacity { processes: options.processes.unwrap_or(1), force: options.force }
+}
+
+/// Selects the `programs` backend and applies its scenario defaults.
+pub(crate) fn select_programs(options: &mut RunOptions) {
+    options.backend.on = Some(BackendKind::Programs.to_string());
+    // A program joins through one seed node, unless the user sets others.
+    options.scenario.set_defaults(&["cluster.boot=join", "cluster.seeds=1"]);
 }
 
 /// Creates backends from the command-line options.

@@ -11,7 +11,7 @@ use rumormill_node::SyncStrategy;
 use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
 
 use crate::{
-    backends::{BackendChoice, Backends, programs},
+    backends::{BackendChoice, Backends, programs, select_programs},
     clock::{self, ClockPolicy},
     options::RunOptions,
     warm_up,
@@ -96,7 +96,7 @@ impl VariantOptions {
         let mut names = self.protocol_names(registry);
         if !self.programs.is_empty() {
             let on = options.backend.on.take();
-            programs::set_options(options);
+            select_programs(options);
             if !names.is_empty() {
                 // Programs have their own backend, so `--on` only applies to the protocols.
                 options.backend.on = on;

@@ -4,6 +4,10 @@
 //! names one into a runnable variant. [`launch`] gives each node its own network namespace and routes every
 //! packet through a userspace switch that applies the network model. [`enter_sandbox`] wraps the run in a
 //! sandbox so that no program can outlive it.
+//!
+//! Namespaces only exist on Linux, so this crate is empty on other platforms.
+
+#![cfg(target_os = "linux")]
 
 mod address;
 mod backend;

@@ -1,9 +1,7 @@
 //! Stub of the `programs` backend for builds that don't include it, such as on macOS.
 
 use rumormill_harness::{Error, Variant};
-use rumormill_scenario::{BackendKind, Scenario};
-
-use crate::options::RunOptions;
+use rumormill_scenario::Scenario;
 
 pub(crate) const fn serve_as_init() -> bool {
     false
@@ -28,10 +26,6 @@ pub(crate) fn estimate_capacity(_: &str, _: u64, _: bool) -> Result<(), Error> {
 /// The programs with a built-in recipe.
 pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
     std::iter::empty()
-}
-
-pub(crate) fn set_options(options: &mut RunOptions) {
-    options.backend.on = Some(BackendKind::Programs.to_string());
 }
 
 /// The scenario's `protocol` value for a recipe. The extension keeps it distinct from protocol names.

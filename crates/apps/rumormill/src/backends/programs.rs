@@ -5,9 +5,6 @@ mod check;
 
 use rumormill_harness::Error;
 use rumormill_programs::{ProgramError, Recipe};
-use rumormill_scenario::BackendKind;
-
-use crate::options::RunOptions;
 
 pub(crate) use capacity::estimate_capacity;
 pub(crate) use check::check;
@@ -27,11 +24,4 @@ pub(crate) fn enter_sandbox() -> Result<Option<u8>, Error> {
 /// The programs with a built-in recipe.
 pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
     Recipe::built_in()
-}
-
-/// Selects the `programs` backend and applies its scenario defaults.
-pub(crate) fn set_options(options: &mut RunOptions) {
-    options.backend.on = Some(BackendKind::Programs.to_string());
-    // A program joins through one seed node, unless the user sets others.
-    options.scenario.set_defaults(&["cluster.boot=join", "cluster.seeds=1"]);
 }

@@ -8,7 +8,7 @@ use rumormill_sweep::Plan;
 
 use super::presets;
 use crate::{
-    backends::{BackendChoice, Backends, fleet::FleetOptions, programs},
+    backends::{BackendChoice, Backends, fleet::FleetOptions, programs, select_programs},
     clock::{self, ClockPolicy},
     default_experiment,
     exit_code::SUCCESS,
@@ -110,7 +110,7 @@ impl RunArgs {
         if let Some(program) = &self.program {
             self.protocol = Some(programs::protocol(program));
             self.options.backend.recipe.clone_from(&self.protocol);
-            programs::set_options(&mut self.options);
+            select_programs(&mut self.options);
         }
         if self.library.is_some() {
             self.protocol = Some(LIBRARY.to_owned());

@@ -53,8 +53,12 @@ fn measured_packages() -> BTreeSet<String> {
             }
             let manifest = manifest(&directory);
             packages.insert(manifest["package"]["name"].as_str().expect("a name").to_owned());
-            let dependencies = manifest["dependencies"].as_table().expect("a table");
-            packages.extend(dependencies.keys().filter(|name| !name.starts_with("rumormill")).cloned());
+            let targets =
+                manifest.get("target").and_then(Value::as_table).into_iter().flat_map(Table::values);
+            let tables =
+                targets.filter_map(|target| target.get("dependencies")).chain(manifest.get("dependencies"));
+            let dependencies = tables.flat_map(|table| table.as_table().expect("a table").keys());
+            packages.extend(dependencies.filter(|name| !name.starts_with("rumormill")).cloned());
         }
     }
 
