@@ -62,7 +62,7 @@ def tracked_files():
     files = {}
     for name in listed.split("\0")[:-1]:
         is_data = name.endswith((".png", ".csv", ".hlog", ".hex", ".lock", "/result.json", "/index.json"))
-        if (ROOT / name).exists():
+        if (ROOT / name).is_file():
             files[name] = "" if is_data else (ROOT / name).read_text(encoding="utf-8", errors="replace")
     return files
 

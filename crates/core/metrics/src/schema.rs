@@ -2,7 +2,7 @@
 
 /// The JSON Schema (draft 2020-12) of `result.json`. It allows additional keys because later versions may add
 /// some.
-pub const RESULT_SCHEMA: &str = include_str!("../../../../docs/reference/result.schema.json");
+pub const RESULT_SCHEMA: &str = include_str!("../result.schema.json");
 
 #[cfg(test)]
 mod tests {

@@ -8,7 +8,7 @@ type BuiltInScenario = (&'static str, &'static str);
 /// Embeds a file from `scenarios/`.
 macro_rules! preset {
     ($name:literal) => {
-        ($name, include_str!(concat!("../../../../scenarios/", $name, ".toml")))
+        ($name, include_str!(concat!("../scenarios/", $name, ".toml")))
     };
 }
 

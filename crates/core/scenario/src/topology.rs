@@ -11,10 +11,7 @@ const NONE: &str = "none";
 /// Embeds a file from `scenarios/topologies/`.
 macro_rules! topology {
     ($name:literal) => {
-        TextFile {
-            name: $name,
-            text: include_str!(concat!("../../../../scenarios/topologies/", $name, ".csv")),
-        }
+        TextFile { name: $name, text: include_str!(concat!("../scenarios/topologies/", $name, ".csv")) }
     };
 }
 

@@ -9,7 +9,7 @@ use crate::{ScenarioBuilder, ScenarioError, ScenarioKey, keys};
 /// Embeds a file from `scenarios/workloads/`.
 macro_rules! workload {
     ($name:literal) => {
-        ($name, include_str!(concat!("../../../../../scenarios/workloads/", $name, ".toml")))
+        ($name, include_str!(concat!("../../scenarios/workloads/", $name, ".toml")))
     };
 }
 
