@@ -58,11 +58,14 @@ runs:
     - name: Install rumormill
       if: inputs.kind != 'executable'
       shell: bash
+      env:
+        # In a composite action, this is only reliable when passed through `env`.
+        ACTION_REPOSITORY: ${{ github.action_repository }}
       run: |
         if [[ ! -x ~/.rumormill/bin/rumormill ]]; then
           mkdir -p ~/.rumormill/bin
           # The last part of the path is the version, such as v0.1.0. Only a released version has a program to download.
-          release=$GITHUB_SERVER_URL/$GITHUB_ACTION_REPOSITORY/releases/download/$(basename "$GITHUB_ACTION_PATH")
+          release=$GITHUB_SERVER_URL/$ACTION_REPOSITORY/releases/download/$(basename "$GITHUB_ACTION_PATH")
           curl --fail --silent --show-error --location "$release/rumormill-$(uname -m)-unknown-linux-musl.tar.gz" |
             tar --extract --gzip --directory ~/.rumormill/bin rumormill ||
             cargo install --locked --root ~/.rumormill --path "$GITHUB_ACTION_PATH/crates/apps/rumormill"

@@ -1,5 +1,5 @@
-# Builds programs, Python wheels and a container image, and publishes them for a tag such as v0.1.0. CONTRIBUTING.md has the
-# steps before the tag. If you start the workflow by hand on a branch, it only builds the programs and wheels.
+# Builds binaries and a container image, and publishes them for a tag such as v0.1.0. CONTRIBUTING.md has the
+# steps before the tag. If you start the workflow by hand on a branch, it only builds the binaries.
 name: release
 
 on:
@@ -70,22 +70,3 @@ jobs:
               --tag "$image-$platform" --push .
           done
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
-
-  # CONTRIBUTING.md explains how the owner allows this job.
-  pypi:
-    if: github.ref_type == 'tag' && vars.PYPI == 'true'
-    needs: build
-    runs-on: ubuntu-latest
-    timeout-minutes: 20
-    environment: pypi
-    permissions:
-      id-token: write
-    steps:
-      - uses: actions/download-artifact@v4
-        with:
-          path: files
-          merge-multiple: true
-      - run: rm files/*.tar.gz
-      - uses: pypa/gh-action-pypi-publish@release/v1
-        with:
-          packages-dir: files
