@@ -426,7 +426,7 @@ impl<'a> Ticker<'a> {
         run.series.push(SeriesInterval {
             live_member_entries: live.iter().map(|node| node.alive as u64).sum(),
             cpu_fraction: usage.and_then(|usage| usage.machine_busy_fraction),
-            peak_rss_bytes: usage.map(|usage| usage.peak_rss_bytes).filter(|&bytes| bytes > 0),
+            peak_rss_bytes: usage.and_then(|usage| usage.peak_rss_bytes),
             ..self.interval(&status, &sent)
         });
         run.status = Some(status);

@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 
 use crate::{
     process::clean_command,
-    support::{BINARY, assert_snapshot, error_message, output, read_json, run_directories, run_directory, variant},
+    support::{
+        BINARY, assert_snapshot, error_message, output, read_json, run_directories, run_directory, variant,
+    },
 };
 
 fn rumormill(dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
