@@ -19,7 +19,7 @@ pub trait Observer: Send + Sync {
     fn on_action(&self, _at: Time, _node: NodeId, _action: &Action) {}
 
     /// Called for each event. Events are ordered per node, but not across nodes. A remote cluster's batched
-    /// deliveries follow its other events.
+    /// deliveries aren't included.
     fn on_event(&self, _event: &TimedEvent) {}
 
     /// Called once all events up to `now` have been reported.
@@ -85,14 +85,10 @@ impl<'a> ObservedCluster<'a> {
             into(event);
         });
 
-        let batches = self.cluster.remote().map(RemoteCluster::drain_batches).unwrap_or_default();
         for observer in self.observers {
-            for event in batches.iter().flat_map(DeliveryBatch::events) {
-                observer.on_event(&event);
-            }
             observer.on_advance(self.cluster.now(), self.cluster);
         }
-        batches
+        self.cluster.remote().map(RemoteCluster::drain_batches).unwrap_or_default()
     }
 }
 

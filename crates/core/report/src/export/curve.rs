@@ -15,7 +15,7 @@ const HEADER: &str = "variant,seconds,fraction";
 
 /// Computes `(seconds, fraction delivered)` points. Returns `None` without a histogram, or if the number of
 /// missing deliveries is unknown.
-pub(crate) fn curve(variant: &VariantResult, raw_data: &RawData) -> Option<Vec<(f64, f64)>> {
+fn curve(variant: &VariantResult, raw_data: &RawData) -> Option<Vec<(f64, f64)>> {
     let times = raw_data.histograms.get(convergence::DELIVERY)?;
     let convergence = &variant.convergence;
     let expected = match convergence.expected_deliveries {
