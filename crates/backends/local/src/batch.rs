@@ -46,7 +46,9 @@ impl NodeSocket {
 
     /// Tries the receive call, whose failure during a run would look like packet loss.
     pub(crate) fn check_receive(&self) -> io::Result<()> {
-        let mut buffers = [IoSliceMut::new(&mut [])];
+        // On macOS, a read into an empty buffer succeeds without a sender, which makes quinn-udp panic.
+        let mut byte = [0];
+        let mut buffers = [IoSliceMut::new(&mut byte)];
         match self.offloads.recv((&self.socket).into(), &mut buffers, &mut [RecvMeta::default()]) {
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(io::Error::other(format!(
                 "{error}\nhint: allow the `recvmmsg` system call in this sandbox, or use `--on sim`"

@@ -289,7 +289,9 @@ fn memory(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) ->
     let fix = format!("--nodes {fits}, or --on sim");
     let (verdict, remedy) = match machine.memory_available_bytes {
         Some(_) => (CapacityRating::Insufficient, "free some memory"),
-        None => (CapacityRating::LikelyInsufficient, "pass `--force` if this machine has more"),
+        None => {
+            (CapacityRating::LikelyInsufficient, "that figure is assumed, so pass `--force` if there is more")
+        }
     };
     ResourceCheck {
         verdict,

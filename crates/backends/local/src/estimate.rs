@@ -11,8 +11,8 @@ use rumormill_scenario::{Boot, Clock, Scenario};
 
 use crate::{PacketCost, full_state, spec::stepped_threads, write_cost::WriteCost};
 
-/// In real time, each core has up to two threads, whose tokio runtimes need four descriptors each.
-const DESCRIPTORS_PER_CORE: u64 = 8;
+/// In real time, each thread has its own tokio runtime.
+const DESCRIPTORS_PER_THREAD: u64 = 4;
 
 /// Memory of a process without nodes.
 const PROCESS_BYTES: f64 = 20e6;
@@ -110,8 +110,9 @@ impl ResourceEstimate {
 
     /// The part of [`descriptors`](Self::descriptors) that isn't a node's socket.
     pub(crate) fn overhead_descriptors(&self, cores: f64) -> u64 {
+        let threads_max = self.nodes_per_process.min(2 * cores.ceil() as u64);
         match self.clock {
-            Clock::Real => SPARE_DESCRIPTORS + DESCRIPTORS_PER_CORE * cores.ceil() as u64,
+            Clock::Real => SPARE_DESCRIPTORS + DESCRIPTORS_PER_THREAD * threads_max,
             Clock::Stepped => SPARE_DESCRIPTORS,
         }
     }

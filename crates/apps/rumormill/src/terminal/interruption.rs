@@ -1,9 +1,7 @@
 //! Graceful shutdown on SIGINT, SIGTERM and SIGHUP, through a process-wide flag.
 
 use std::{
-    future,
-    io::{self, IsTerminal},
-    process,
+    future, io, process,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -106,9 +104,8 @@ fn start(mut handle: impl FnMut() + Send + 'static) -> io::Result<()> {
 
 fn signals() -> io::Result<Vec<signal::unix::Signal>> {
     use signal::unix::SignalKind;
-    // A handler would undo `nohup`, which never leaves stderr attached to a terminal.
-    let is_detached = ignores_hangups().unwrap_or_else(|| !io::stderr().is_terminal());
-    let hangup = (!is_detached).then(SignalKind::hangup);
+    // A handler would undo `nohup`.
+    let hangup = (!ignores_hangups()).then(SignalKind::hangup);
     let kinds = [SignalKind::interrupt(), SignalKind::terminate()];
     kinds.into_iter().chain(hangup).map(signal::unix::signal).collect()
 }

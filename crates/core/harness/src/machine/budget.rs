@@ -2,10 +2,15 @@
 
 use std::{sync::OnceLock, thread};
 
+use rustix::process::{Resource, getrlimit};
+
 use super::Resources;
 
 /// File descriptors reserved for standard streams, signal handling and files.
 pub const SPARE_DESCRIPTORS: u64 = 64;
+
+/// glibc reserves 64 MB for each thread, and a core has up to two. Half of the space is left for data.
+const ADDRESS_SPACE_BYTES_PER_CORE: u64 = 256 << 20;
 
 /// The user's override for the number of parallel runs.
 static JOBS: OnceLock<usize> = OnceLock::new();
@@ -25,7 +30,8 @@ pub fn max_parallel_runs(memory_bytes: f64) -> usize {
     cores().min((usable / memory_bytes) as usize).max(1)
 }
 
-/// The number of cores that this process may use.
+/// The number of cores that this process may use without its threads exhausting `ulimit -v`.
 pub fn cores() -> usize {
-    thread::available_parallelism().map_or(1, usize::from)
+    let affordable = getrlimit(Resource::As).current.unwrap_or(u64::MAX) / ADDRESS_SPACE_BYTES_PER_CORE;
+    thread::available_parallelism().map_or(1, usize::from).min(affordable.max(1) as usize)
 }

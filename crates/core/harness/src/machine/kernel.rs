@@ -1,6 +1,6 @@
 //! This process's resource limits, status and CPU clocks.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path, process::Command, time::Duration};
 
 use procfs_core::{FromRead, process::Status};
 use rustix::{
@@ -53,10 +53,13 @@ pub(super) fn allowed_cores() -> Option<Vec<u32>> {
     Some(process_status()?.cpus_allowed_list?.into_iter().flat_map(|(first, last)| first..=last).collect())
 }
 
-/// Whether this process ignores SIGHUP, as under `nohup`. `None` without `/proc`.
-pub fn ignores_hangups() -> Option<bool> {
+/// Whether this process ignores SIGHUP, as under `nohup`.
+pub fn ignores_hangups() -> bool {
+    // `sigaction` would need unsafe code, so without `/proc` we ask a child, which inherits the disposition.
+    let ask_child =
+        || Command::new("sh").args(["-c", "kill -HUP $$"]).status().is_ok_and(|end| end.success());
     // The lowest bit belongs to signal 1, SIGHUP.
-    Some(process_status()?.sigign & 1 == 1)
+    process_status().map_or_else(ask_child, |status| status.sigign & 1 == 1)
 }
 
 /// Reads a kernel file that contains a single number.

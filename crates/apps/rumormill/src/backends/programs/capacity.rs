@@ -1,6 +1,6 @@
 //! `check --program --nodes`: estimates how many instances of a program, such as Serf, fit on this machine.
 
-use rumormill_harness::{Error, Resources, raise_descriptor_limit};
+use rumormill_harness::{Error, Resources};
 use rumormill_programs::{Recipe, ResourceCapacity, capacities};
 use rumormill_protocol::units;
 use rumormill_sweep::files::failed;
@@ -12,7 +12,6 @@ use crate::terminal::{interruption, output};
 pub(crate) fn estimate_capacity(program: &str, wanted: u64, json: bool) -> Result<(), Error> {
     let (name, recipe) = Recipe::load(&super::protocol(program))?;
     let available = Resources::current();
-    raise_descriptor_limit();
     let logs = tempfile::tempdir().map_err(|error| failed("failed to create a log directory", &error))?;
     interruption::watch(true)?;
     let interrupted = interruption::flag();
