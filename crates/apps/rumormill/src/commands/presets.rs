@@ -2,16 +2,14 @@
 
 use rumormill_scenario::{PRESETS, presets};
 
-use crate::terminal::output::paragraph;
-
-/// Lists all presets by purpose.
+/// Lists all presets by purpose, one per line.
 pub(crate) fn list() -> String {
     let width = presets().map(str::len).max().unwrap_or(0);
     let mut groups = Vec::new();
     for (purpose, presets) in PRESETS {
         let mut group = format!("{purpose}:\n");
         for (name, file) in presets {
-            group += &paragraph(&format!("  {name:<width$}  "), description(file));
+            group += &format!("  {name:<width$}  {}\n", description(file));
         }
         groups.push(group);
     }
@@ -29,10 +27,9 @@ mod tests {
 
     #[test]
     fn every_preset_has_a_description_that_fits_in_a_line() {
-        for (name, file) in PRESETS.iter().flat_map(|(_, presets)| presets.iter()) {
-            let line = description(file);
-            assert!(line.split_whitespace().count() > 3, "{name}: {line}");
-            assert!(line.chars().count() <= 107, "{name}: {line}");
+        for line in list().lines().filter(|line| line.starts_with("  ")) {
+            assert!(line.split_whitespace().count() > 4, "{line}");
+            assert!(line.chars().count() <= 126, "{line}");
         }
     }
 }
