@@ -338,12 +338,24 @@ impl RecordedRun {
         self.puts.iter().filter(move |put| put.node.0 == node && self.offset_us(put.at) == at_us)
     }
 
-    /// A write's first arrival at each node, in chronological order.
+    /// A write's first arrival at each node, in chronological order. At the nodes that were up when it was
+    /// issued, a superseded write arrives with a successor from before the writer's next stop.
     pub(crate) fn arrivals(&self, write: Dot) -> Vec<&TimedEvent> {
+        let issued = self.events.iter().filter_map(|event| match event.event {
+            Event::Wrote { dot, .. } if dot.writer == write.writer => Some((dot, event.at)),
+            _ => None,
+        });
+        let mut issued = issued.skip_while(|(dot, _)| *dot != write);
+        let issued_at = issued.next().map_or(self.end, |(_, at)| at);
+        let stop = self.lifecycle_events.iter().find(|stop| stop.node == write.writer && stop.at > issued_at);
+        let successors: BTreeMap<_, _> =
+            issued.filter(|(_, at)| stop.is_none_or(|stop| *at <= stop.at)).collect();
+
         let mut nodes = BTreeSet::from([write.writer]);
-        let all = self.events.iter().filter(
-            |event| matches!(event.event, Event::Applied(dot) | Event::Received(dot) if dot == write),
-        );
+        let all = self.events.iter().filter(|event| match event.event {
+            Event::Applied(dot) if successors.contains_key(&dot) => self.is_up(event.node, issued_at),
+            other => other == Event::Applied(write) || other == Event::Received(write),
+        });
         all.filter(|event| nodes.insert(event.node)).collect()
     }
 

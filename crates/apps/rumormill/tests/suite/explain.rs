@@ -83,6 +83,27 @@ fn a_pause_is_the_cause_of_the_slowest_of_many_writes() {
     expect!["write 21 from n1 was the slowest, reaching n3 last"].assert_eq(text(&explanation["headline"]));
 }
 
+/// With one key per node, the isolated node only ever receives a successor of the slowest write.
+#[test]
+fn the_path_of_a_superseded_write_ends_at_its_last_receiver() {
+    let scenario = r#"
+        cluster = { nodes = 4, keys_per_node = 1 }
+        workload = { writes_per_second = 10, writers = 1 }
+        node = { sync = "digest", sync_interval = "200ms", suspicion_mult = 50 }
+        phases = { measure = "20s", cool_down = "10s" }
+        fault = [{ at = "5s", kind = "partition", nodes = [3], for = "4s" }, OTHER]
+    "#;
+    let late_joiner = r#"{ at = "15s", kind = "join_storm", nodes = 1 }"#;
+    let writer_leaves = r#"{ at = "19s", kind = "leave", nodes = [1] }"#;
+
+    for other in ["", late_joiner, writer_leaves] {
+        let explanation = explanation(&scenario.replace("OTHER", other), "");
+        let headline = text(&explanation["headline"]);
+        assert!(headline.ends_with("from n1 was the slowest, reaching n3 last"), "{explanation:#}");
+        assert!(explanation["steps"].to_string().contains("n3 receives write"), "{explanation:#}");
+    }
+}
+
 #[test]
 fn the_first_of_two_pauses_causes_the_first_false_positive() {
     let scenario = r#"
