@@ -19,10 +19,10 @@ use crate::{
 
 /// The text below the title of docs/results/papers.md.
 const INTRODUCTION: &str = "\
-`rumormill reproduce NAME` reproduces one of these results in the simulator, which takes at most three minutes
-on two cores. The scenarios are in `scenarios/papers`. Intervals are 95% confidence intervals for the mean
-across seeds. A value is marked `within` if its mean is within the tolerance, and `differs` if it deviates for
-the reason given below the table.
+Run `rumormill reproduce NAME` to repeat one of these experiments in the simulator. Each takes at most three
+minutes on two cores, and its scenario is in `scenarios/papers`. A value is `within` if its mean across seeds
+is within tolerance, `differs` if the deviation is explained below the table, and `OUTSIDE` otherwise. The
+intervals are 95% confidence intervals for that mean.
 
 This page is generated from saved results by
 `rumormill reproduce --all --kept bench-results/papers --markdown`.";

@@ -97,7 +97,7 @@ impl Agreement {
     const fn name(self) -> &'static str {
         match self {
             Self::Within => "within",
-            Self::Explained => "differs for a stated reason",
+            Self::Explained => "explained deviation",
             Self::Outside => "outside",
         }
     }
@@ -224,7 +224,7 @@ fn matches_point(point: &Point, wanted: &BTreeMap<String, Value>) -> bool {
 
 fn point_label(point: &BTreeMap<String, Value>) -> String {
     let pairs: Vec<_> =
-        point.iter().map(|(key, value)| format!("{} {}", last_key_segment(key), text(value))).collect();
+        point.iter().map(|(key, value)| format!("{} = {}", last_key_segment(key), text(value))).collect();
     pairs.join(", ")
 }
 
@@ -298,10 +298,10 @@ impl Reproduction {
         text += &format!("\n{}\n", terminal::table(&table, line_width));
 
         for reason in reasons(comparisons) {
-            text += &paragraph(line_width, "Deviation: ", &reason);
+            text += &paragraph(line_width, "Deviation ", &reason);
         }
         for assumption in &paper.assumptions {
-            text += &paragraph(line_width, "Assumption: ", assumption);
+            text += &paragraph(line_width, "Note: ", assumption);
         }
         text
     }
@@ -321,39 +321,26 @@ impl Reproduction {
         text += &format!("{}\n", markdown::table(&table));
 
         for reason in reasons(comparisons) {
-            text += &format!("- Deviation: {}\n", escape(&reason));
+            text += &format!("- Deviation {}\n", escape(&reason));
         }
         for assumption in &paper.assumptions {
-            text += &format!("- Assumption: {}\n", escape(assumption));
+            text += &format!("- Note: {}\n", escape(assumption));
         }
         text.trim_end().to_owned() + "\n"
     }
 }
 
-/// Summarizes in one sentence how many results agree with their publications.
+/// Summarizes how many results agree with their publications.
 pub fn agreement_summary(results: &[Reproduction]) -> String {
-    let mut within = 0;
-    let mut explained = 0;
-    for result in results {
-        match result.agreement() {
-            Agreement::Within => within += 1,
-            Agreement::Explained => explained += 1,
-            Agreement::Outside => {}
-        }
-    }
-
-    let outside = results.len() - within - explained;
-    format!(
-        "{within} of {} results are within tolerance, {explained} differ for a stated reason, and \
-         {outside} without one.",
-        results.len()
-    )
+    let [within, explained, outside] = [Agreement::Within, Agreement::Explained, Agreement::Outside]
+        .map(|agreement| results.iter().filter(|result| result.agreement() == agreement).count());
+    format!("Within tolerance: {within}. Explained deviations: {explained}. Unexplained: {outside}.")
 }
 
 /// A Markdown page with all results.
 pub(crate) fn papers_page(introduction: &str, results: &[Reproduction]) -> String {
     let mut page = format!("# Published results\n\n{introduction}\n\n{}\n\n", agreement_summary(results));
-    page += "| result | protocol | source | verdict |\n|---|---|---|---|\n";
+    page += "| Result | Protocol | Source | Verdict |\n|---|---|---|---|\n";
     for result in results {
         let Reproduction { name, protocol, paper, .. } = result;
         let cells = vec![escape(protocol), escape(&paper.source), result.agreement().name().to_owned()];
@@ -391,7 +378,7 @@ fn reasons(comparisons: &[Comparison]) -> Vec<String> {
     let mut texts = Vec::new();
     for (reason, names) in reasons {
         let subject = if names.len() > 2 { format!("{} values", names.len()) } else { list(&names) };
-        texts.push(format!("{subject}: {reason}"));
+        texts.push(format!("({subject}): {reason}"));
     }
     texts
 }
