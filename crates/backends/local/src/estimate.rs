@@ -1,4 +1,4 @@
-//! Estimates the resources that a cluster of real nodes needs. See docs/design/method.md for the constants.
+//! Estimates the resources that a cluster of real nodes needs.
 //!
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 

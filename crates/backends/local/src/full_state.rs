@@ -9,7 +9,7 @@ use rumormill_scenario::{Clock, Scenario};
 
 use crate::{PacketCost, estimate};
 
-/// Full-state throughput of one reference core at [`BUSY_FRACTION`] utilization. See docs/design/method.md.
+/// Full-state throughput of one reference core at [`BUSY_FRACTION`] utilization.
 const BYTES_PER_SECOND_PER_CORE: f64 = 25e6;
 const BUSY_FRACTION: f64 = 0.6;
 

@@ -1,4 +1,4 @@
-//! Estimates the CPU cost of writes on real nodes. See docs/design/method.md for the constants.
+//! Estimates the CPU cost of writes on real nodes.
 //!
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 

@@ -1,4 +1,4 @@
-//! Memory and CPU time estimates for a simulation. See `docs/design/method.md` for the constants.
+//! Memory and CPU time estimates for a simulation.
 
 use rumormill_harness::{Error, NodeFactory, describe_size};
 use rumormill_protocol::units;

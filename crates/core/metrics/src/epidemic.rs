@@ -45,7 +45,6 @@ pub struct EpidemicResult {
     /// Number of nodes that a node calls per tick of its clock.
     pub fanout: u64,
     /// When nodes call others: in `rounds`, or by `poisson` or `periodic` clocks.
-    #[serde(alias = "clock")]
     pub calls: String,
     /// The rule by which nodes stop spreading the rumor.
     pub stop: String,

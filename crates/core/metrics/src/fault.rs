@@ -115,12 +115,14 @@ fn each_fault(variants: &[VariantResult]) -> Vec<Metric> {
     for (index, fault) in all.into_iter().flatten().take(FAULTS_MAX).enumerate() {
         let FaultReport { kind, nodes, at_us, until_us, .. } = fault;
         let until = until_us.map_or_else(String::new, |until| format!(" to {}", format_offset(until)));
+        let at = format_offset(*at_us);
+        let noun = if *nodes == 1 { "node" } else { "nodes" };
         let spec = ItemSpec {
             item: Item::Fault,
             field: "faults",
             key: format!("{index}.healed_us"),
             name: String::new(),
-            label: format!("{}: {kind} of {nodes} nodes, {}{until}", index + 1, format_offset(*at_us)),
+            label: format!("{}: recovery from {kind} of {nodes} {noun}, {at}{until}", index + 1),
             unit: Micros,
             better: Neither,
             level: Full,

@@ -1,5 +1,5 @@
-//! Per-node resource estimates, for both simulated nodes and *real* ones, which use OS sockets. The constants
-//! are documented in `docs/design/method.md`.
+//! Per-node resource estimates, for both simulated nodes and *real* ones, which use OS sockets. See
+//! `docs/design/method.md#resource-estimates` for how they were calibrated.
 
 use std::time::Duration;
 

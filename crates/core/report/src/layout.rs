@@ -145,7 +145,7 @@ impl Layout {
         self.warnings.iter().zip(1..).map(|(warning, number)| {
             let effect = if warning.invalidates { " (invalid)" } else { "" };
             let example = match warning.rows.first() {
-                Some(row) if warning.text_varies => format!(", e.g. in {row}"),
+                Some(row) if warning.text_varies => format!(", e.g. in one run of {row}"),
                 _ => String::new(),
             };
             (

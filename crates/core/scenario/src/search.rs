@@ -129,7 +129,7 @@ pub struct MatchingKeys {
 
 /// The error returned when a [`search`] finds nothing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no keys match \"{word}\"\nhint: try one of these topics: {}", topic_names())]
+#[error("no keys match \"{word}\"\nhint: try `rumormill keys metrics`, or a topic: {}", topic_names())]
 pub struct NoMatchingKey {
     word: String,
 }

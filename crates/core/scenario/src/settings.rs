@@ -105,9 +105,8 @@ settings! {
         price_per_gb: f64 = 0.0, Range::number(0.0, 1_000.0);
         /// Level of detail in a simulation.
         fidelity: Fidelity = Fidelity::Auto, Fidelity::RANGE;
-        /// Clock that drives real nodes. If unset, `compare` uses the stepped clock, and so does `run` when
-        /// this machine can't keep up in real time. `load`, external programs, and multi-host or
-        /// multi-process runs always use real time.
+        /// Clock that drives real nodes. If unset, `run` and `compare` use the stepped clock. `load`,
+        /// external programs, and multi-host or multi-process runs always use real time.
         clock: Clock = Clock::Real, Clock::RANGE;
     }
 }
@@ -130,7 +129,7 @@ settings! {
         owners: Owners = Owners::All, Owners::RANGE;
         /// Number of keys that each node owns at startup. A node's writes update these keys.
         keys_per_node: usize = 8, Range::integer(0, KEYS_PER_NODE_MAX as u64);
-        /// Size of each initial value, in bytes. Follows `workload.write_bytes` if only that is set.
+        /// Size of each initial value, in bytes. Defaults to `workload.write_bytes` if you set that key.
         value_bytes: usize = 128, VALUE_BYTES;
         /// Size of an extra random value per node that never changes, like hash ring tokens, in bytes.
         constant_bytes: usize = 0, CONSTANT_BYTES;
@@ -218,7 +217,7 @@ settings! {
         /// Cluster-wide write rate. The number of writes is exact, but their times and writers are random.
         /// Append "/node" for a per-writer rate, or a unit such as "/min" for another time base.
         writes_per_second: f64 = 0.0, WRITE_RATE;
-        /// Size of each written value, in bytes. Follows `cluster.value_bytes` if only that is set.
+        /// Size of each written value, in bytes. Defaults to `cluster.value_bytes` if you set that key.
         write_bytes: usize = 128, VALUE_BYTES;
         /// Interval between write bursts, or 0 for a steady rate. Each burst takes the first fifth of its
         /// interval, up to 1 s. The interval is adjusted to divide each phase evenly.

@@ -26,7 +26,7 @@ pub(crate) const KEYS: [(&str, &str, Range); 4] = [
     ("count", "Number of writes, all issued at once by the same node.", Range::integer(1, COUNT_MAX)),
     (
         "bytes",
-        "Size of each written value, in bytes. Defaults to `workload.write_bytes`.",
+        "Value size in bytes, at most 64 KiB for the built-in node. Defaults to `workload.write_bytes`.",
         Range::integer(1, WRITE_BYTES_MAX as u64),
     ),
 ];

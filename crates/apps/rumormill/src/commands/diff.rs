@@ -39,8 +39,8 @@ Examples:
   rumormill diff runs/compare --across variant=full,delta";
 
 pub(crate) const DETAILS: &str = "\
-`diff` checks bandwidth, convergence-mean, detection-mean and recovery, and the failure counts
-undelivered, undetected, false-positives, diverged and lost-keys. Other metrics are informational.
+`diff` checks bandwidth, convergence-mean, detection-mean, recovery, catch-up and catch-up-bytes,
+and the failure counts undelivered, undetected, false-positives, diverged and lost-keys.
 
 A metric regresses if its mean is more than 5% worse and a t-test, paired by seed where the seeds
 match, gives p <= 0.05 after the Benjamini-Hochberg correction. A failure count also regresses if it

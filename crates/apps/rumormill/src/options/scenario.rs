@@ -116,8 +116,8 @@ pub(crate) struct ScenarioOptions {
     pub(crate) seed: Option<String>,
     /// Set any scenario key (see `rumormill keys`)
     ///
-    /// For example, network.loss=1%. A list such as network.loss=0,1%,5% runs a parameter sweep. May be
-    /// repeated.
+    /// For example, network.loss=1%, or stage.2.duration=5s for the second stage. A list such as
+    /// network.loss=0,1%,5% runs a parameter sweep. May be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
     pub(crate) set: Vec<String>,
 }

@@ -113,7 +113,7 @@ impl fmt::Display for Problem {
                  duration. Increase phases.warm_up, unless the cause is overload or writes at fixed times.",
                 if *change < 0.0 { "shrank" } else { "grew" }, percent(change.abs())),
             Self::RepeatedValues { distinct, needed } => write!(out,
-                "The run reused too few distinct values ({}), so its bandwidth may be off by 10% or more. \
+                "The run had too few distinct values ({}), so its bandwidth may be off by 10% or more. \
                  Pass --values at least {} distinct records, unless your real data repeats this often.",
                 count(*distinct), count(*needed)),
             Self::ReplacedValues => write!(out,
@@ -196,8 +196,8 @@ impl fmt::Display for Problem {
                 percent(*core_fraction), micros(TYPICAL_CPU_PER_PACKET)),
             Self::NoCongestionControl => write!(out,
                 "Message fidelity has no congestion control, so real nodes may be much slower in this \
-                 scenario. Use --fidelity quic, which takes longer. If the fidelity isn't set, that is the \
-                 default for up to {AUTO_QUIC_NODES_MAX} nodes."),
+                 scenario. Use --fidelity quic, which takes longer. It is chosen automatically \
+                 for up to {AUTO_QUIC_NODES_MAX} nodes."),
             Self::OversizedDatagrams { datagrams } => write!(out,
                 "{} datagrams exceeded UDP's limit of 65,507 B and were dropped, as they would be on a real \
                  network. Send smaller datagrams or use TCP.",
@@ -307,8 +307,8 @@ impl fmt::Display for Problem {
                  {SOCKET_HINT}",
                 pluralize(*packets, "packet", "packets")),
             Self::ForeignPackets { packets } => write!(out,
-                "Nodes dropped {} from outside the cluster. These are not counted in any metric, but \
-                 can delay nodes in large numbers. Use different ports, and avoid NAT between hosts.",
+                "Nodes dropped {} from outside the cluster. Metrics exclude them, but a flood \
+                 can slow the nodes down. Use different ports, and avoid NAT between hosts.",
                 pluralize(*packets, "packet", "packets")),
             Self::ByteCountMismatch { node_bytes, kernel_bytes } => write!(out,
                 "The nodes passed {} to the kernel, but the kernel counted {}. Don't rely on this run's \

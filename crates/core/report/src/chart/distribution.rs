@@ -43,18 +43,18 @@ impl Headline {
             Distribution::Bandwidth => (
                 bandwidth::WIRE,
                 "mean",
-                "Bandwidth has one sample for each node and second, and a line at the mean.",
+                "Bandwidth has one sample per node per second, and a line at the mean.",
             ),
             Distribution::Convergence => (
                 convergence::TIME_TO_ALL.at(Statistic::P50),
                 "median",
-                "Convergence has one sample for each write, and a line at the median.",
+                "Convergence has one sample per write, and a line at the median.",
             ),
             Distribution::Detection => (
                 detection::ALL_DEAD.at(Statistic::Max),
                 "all know after",
-                "Detection has one sample for each pair of a live and a dead node. At its line, all \
-                 nodes know of all deaths.",
+                "Detection has one sample per observer per crash, and a line where every \
+                 node has detected every crash.",
             ),
         };
         Self { metric: row.metric(), words, caption }

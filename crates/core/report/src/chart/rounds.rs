@@ -39,8 +39,8 @@ pub(super) fn rounds(epidemic: &EpidemicResult, size: Size) -> Option<Chart> {
         kind: "rounds",
         title: "Dissemination of the rumor".into(),
         captions: vec![
-            "Share of the nodes that knew after each round, averaged over the repetitions. \
-                  Dots: mean rounds until 50, 90, 99 and 100% knew. Grey rings: theory."
+            "Fraction of nodes informed after each round, averaged over the repetitions. \
+                  Dots: mean rounds to reach 50, 90, 99 and 100%. Gray rings: theory."
                 .into(),
         ],
         legend: Vec::new(),

@@ -133,8 +133,8 @@ fn individual_faults_and_crashes_have_rows() {
             .into();
     })]);
 
-    assert_eq!(row(&text, "1: partition of 20 nodes, 5.00 s to 25.0 s"), ["3.00 s"]);
-    assert_eq!(row(&text, "2: crash of 20 nodes, 6.00 s"), ["–"]);
+    assert_eq!(row(&text, "1: recovery from partition of 20 nodes, 5.00 s to 25.0 s"), ["3.00 s"]);
+    assert_eq!(row(&text, "2: recovery from crash of 20 nodes, 6.00 s"), ["–"]);
     assert_eq!(row(&text, "Detection latency for node 3"), ["7.00 s"]);
 
     let restarts = (1..=50).map(|at| fault(FaultKind::Restart, at, Some(at + 1), Some(1))).collect();

@@ -1,4 +1,4 @@
-//! Estimates the memory that the nodes' keys and values occupy. `docs/design/method.md` has the formula.
+//! Estimates the memory that the nodes' keys and values occupy.
 
 use crate::{Boot, Scenario};
 

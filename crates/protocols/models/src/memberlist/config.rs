@@ -52,9 +52,9 @@ settings! {
         /// dead, for up to three times the maximum suspicion timeout. This is a proposed fix that no
         /// memberlist release includes.
         defer_dead_when_isolated: Switch = Switch::Off, Switch::RANGE;
-        /// Maximum factor by which an unhealthy node extends its probes (Lifeguard). 1 disables this.
+        /// Maximum factor by which an unhealthy node slows its probing (Lifeguard). 1 disables this.
         awareness_max_multiplier: usize = 8, Range::integer(1, 64);
-        /// Interval between a node's push/pulls with up to 32 nodes. It doubles at 33 nodes, triples at
+        /// Push/pull interval for clusters of up to 32 nodes. It doubles at 33 nodes, triples at
         /// 65, and so on.
         push_pull_interval: Duration = Duration::from_secs(30), Range::INTERVAL;
         /// Whether to run Serf on top of memberlist, as Consul and Nomad do. Serf adds user events and

@@ -1,6 +1,4 @@
 //! Integration with the harness: configuration, connection parameters and resource estimates.
-//!
-//! The constants are documented in docs/design/method.md.
 
 use std::{sync::Arc, time::Duration};
 
