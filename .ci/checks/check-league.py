@@ -20,7 +20,6 @@ RESULTS = "entries/foca/results/crash.jsonl"
 OTHER_HASH = (RESULTS, '"event_hash": "', '"event_hash": "0')
 OTHER_METRIC = (RESULTS, '"bandwidth": ', '"bandwidth": 1')
 INEXACT = (ENTRY, "notes =", "repeats_exactly = false\nnotes =")
-PENDING = (ENTRY, "notes =", "pending = true\nnotes =")
 NO_RESULTS = (RESULTS, "", None)
 # The edits, the exit code, and a part of the message.
 CASES = [
@@ -36,8 +35,6 @@ CASES = [
     ([(ENTRY, 'version = "', 'version = "1')], 2, "does not pin"),
     ([(RESULTS, '"seed"', "seed")], 2, "damaged"),
     ([NO_RESULTS], 1, "missing"),
-    ([PENDING, NO_RESULTS], 0, "NOT RUN"),
-    ([PENDING, OTHER_HASH], 1, "event_hash"),
 ]
 
 

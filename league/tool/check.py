@@ -13,7 +13,6 @@ COUNT_TOLERANCE = 1
 
 def repeat(points):
     """Returns a message for each difference."""
-    points = skip_outdated(results.skip_pending(points))
     if problems := results.outdated(points):
         return problems
 
@@ -29,17 +28,6 @@ def repeat(points):
 
     print(f"{len(points) - len(problems)} of {len(points)} points agree with their results")
     return problems
-
-
-def skip_outdated(points):
-    """Prints a NOT RUN line for each point whose entry lists it as outdated, and returns the others."""
-    current = []
-    for point in points:
-        if point.scenario in point.entry.outdated:
-            print(f"NOT RUN: {point}: the saved results are outdated. {results.hint(point)}")
-        else:
-            current.append(point)
-    return current
 
 
 def must_repeat(point, saved_toolchain, toolchain):

@@ -33,8 +33,6 @@ class Entry:
     command: str = ""
     toolchain: str = ""
     repeats_exactly: bool = True
-    pending: bool = False
-    outdated: list = dataclasses.field(default_factory=list)
     cannot: dict = dataclasses.field(default_factory=dict)
     node: dict = dataclasses.field(default_factory=dict)
     grid: dict = dataclasses.field(default_factory=dict)

@@ -138,20 +138,7 @@ def to_saved_unit(name, value):
     return round(value, 4) if unit else round(value)
 
 
-def steps_hash(steps):
-    """Hashes `superseded` under its former name.
-
-    The steps aren't saved, so changing the key would mean rerunning every load test.
-    """
-    return short_hash(
-        [
-            {"skipped" if name == "superseded" else name: value for name, value in step.items()}
-            for step in steps
-        ]
-    )
-
-
-def read_load_test(_cell, directory):
+def read_load_test(_point, directory):
     result = json.loads((directory / "load.json").read_text())
     [variant] = result["variants"]
     rate = variant["sustained_writes_per_second"]
@@ -170,7 +157,7 @@ def read_load_test(_cell, directory):
         "loss": 0.0,
         "seed": result["seed"],
         "commit": result["machine"]["commit"],
-        "event_hash": steps_hash(steps),
+        "event_hash": short_hash(steps),
         "verdict": variant["limited_by"],
         "warnings": [] if variant["confirmed"] else ["unconfirmed"],
         "metrics": next((step for step in reversed(steps) if step["sustained"] == rate), {"sustained": rate}),

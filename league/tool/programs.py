@@ -29,8 +29,8 @@ def rumormill():
     return os.path.abspath(path)
 
 
-def output(subject, arguments, directory=ROOT, codes=(0,), text=""):
-    """Runs a program with `text` as input and returns its output. Its exit code must be in `codes`."""
+def output(subject, arguments, directory=ROOT, codes=(0,)):
+    """Runs a program and returns its output. Its exit code must be in `codes`."""
     pipe = subprocess.PIPE
     with lock:
         if stopped.is_set():
@@ -40,7 +40,7 @@ def output(subject, arguments, directory=ROOT, codes=(0,), text=""):
         )
         running.add(process)
 
-    printed, errors = process.communicate(text)
+    printed, errors = process.communicate()
     with lock:
         running.remove(process)
     if process.returncode not in codes:

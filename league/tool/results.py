@@ -71,18 +71,6 @@ def is_current(point):
     }
 
 
-def is_pending(point):
-    """Whether a point awaits its first measurement. This is opt-in, so that lost results still fail."""
-    return point.entry.pending and not file(point.entry, point.scenario).exists()
-
-
-def skip_pending(points):
-    """Prints a NOT RUN line for each pending point, and returns the others."""
-    for point in filter(is_pending, points):
-        print(f"NOT RUN: {point}: not yet measured. {hint(point)}")
-    return [point for point in points if not is_pending(point)]
-
-
 def outdated(points):
     """Returns a message for each missing or outdated results file."""
     return list(

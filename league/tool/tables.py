@@ -37,7 +37,7 @@ def figure(runs, name, unit):
     factor, symbol = max(
         (multiple for multiple in MULTIPLES[unit] if multiple[0] <= mean), default=MULTIPLES[unit][0]
     )
-    text = f"{mean / factor:,g} {symbol}".strip()
+    text = f"{mean / factor:,g} {symbol}".strip().replace(" %", "%")
 
     if any(name in run.bounds for run in runs):
         return f"&gt; {text}"
@@ -57,11 +57,11 @@ def of_points(scenario, heading, named_points):
             [run] = results.read(point)
             figures = [figure([run], *metric) for metric in LOAD_UNITS.items()]
             if not run.metrics.get("sustained"):
-                figures[0] = "no rate"
+                figures[0] = "none"
             elif run.warnings:
                 figures[0] += ", not confirmed"
             rows.append([name, *figures, plain(run.verdict)])
-        return table([heading, *LOAD_UNITS, "limited by"], rows)
+        return table([heading, *LOAD_UNITS, "bottleneck"], rows)
 
     for loss in scenarios.losses(scenario):
         for name, point in named_points:
@@ -72,12 +72,7 @@ def of_points(scenario, heading, named_points):
 
 
 def of_defaults(scenario, entries):
-    points = [
-        point
-        for entry in entries
-        for point in entry.points([scenario])
-        if point.setting == DEFAULT and not results.is_pending(point)
-    ]
+    points = [point for entry in entries for point in entry.points([scenario]) if point.setting == DEFAULT]
     return of_points(scenario, "default settings", [(point.entry.name, point) for point in points])
 
 
@@ -87,6 +82,4 @@ def omitted(scenario, entries):
     for entry in entries:
         if scenario in entry.cannot:
             names.setdefault(plain(entry.cannot[scenario]), []).append(entry.name)
-        elif any(map(results.is_pending, entry.points([scenario]))):
-            names.setdefault("Not yet measured.", []).append(entry.name)
-    return "\n".join(f"- Without {' and '.join(group)}: {reason}" for reason, group in names.items())
+    return "\n".join(f"- Not measured for {' and '.join(group)}. {reason}" for reason, group in names.items())
