@@ -4,7 +4,6 @@
   agents      100 Serf agents (needs the serf package, root, a quiet machine and 35 minutes)
   lifeguard   the Go library in virtual time (needs Go 1.25, golang-github-hashicorp-memberlist-dev
               and 8 minutes)
-  storm       a gossip storm among 1,000 nodes, with and without Lifeguard's suspicion
 
 Each comparison prints means ± the standard deviation across runs. After its last run, it replaces its table
 in bench-results/memberlist. RUMORMILL names the binary. Otherwise target/release/rumormill runs.
@@ -31,19 +30,18 @@ def main():
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("comparison", choices=["agents", "lifeguard", "storm"])
-    parser.add_argument("--runs", type=int, help="runs on each side: 5, or 20 of a storm")
+    parser.add_argument("comparison", choices=["agents", "lifeguard"])
+    parser.add_argument("--runs", type=int, default=5, help="runs on each side [5]")
     parser.add_argument(
         "--first-seed", type=int, default=1, help="append runs to the saved ones, starting at this seed"
     )
     args = parser.parse_args()
 
-    runs = args.runs or (20 if args.comparison == "storm" else 5)
-    seeds = range(args.first_seed, args.first_seed + runs)
-    path = SAVED / {"agents": "agents.csv", "lifeguard": "runs.csv", "storm": "storm.csv"}[args.comparison]
+    seeds = range(args.first_seed, args.first_seed + args.runs)
+    path = SAVED / {"agents": "agents.csv", "lifeguard": "runs.csv"}[args.comparison]
     rows = read(path) if args.first_seed > 1 else []
 
-    for row in {"agents": agents, "lifeguard": lifeguard, "storm": storm}[args.comparison](seeds):
+    for row in {"agents": agents, "lifeguard": lifeguard}[args.comparison](seeds):
         rows.append(row)
         print(*row.values(), sep=",", file=sys.stderr)
 
@@ -117,23 +115,6 @@ def run_go(config, duration):
         sys.exit(f"{done.stdout}compare-memberlist: {' '.join(command)} exited with code {done.returncode}")
     [line] = [line for line in done.stdout.splitlines() if line.startswith(config + ",")]
     return line.split(",")
-
-
-def storm(seeds):
-    """Healthy nodes that are declared dead while a quarter of the nodes is short of CPU time."""
-    for seed in seeds:
-        for config, suspicion in [("swim", 1), ("suspicion", 6)]:
-            setting = f"node.suspicion_max_timeout_mult={suspicion}"
-            variant = measure(SAVED / "storm.toml", seed, *SIMULATED, "--set", setting)
-            detection = variant["detection"]
-            yield {
-                "config": config,
-                "seed": seed,
-                "false_suspicions": detection["false_suspicions"],
-                "fp": detection["false_positives_of_healthy"],
-                "fp_healthy": detection["false_positives_of_healthy_at_healthy"],
-                "bytes_per_second": round(variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"], 1),
-            }
 
 
 def measure(scenario, seed, *options):

@@ -107,7 +107,7 @@ def tables(writes, their_ratio, seed):
         expected *= factor
     ratio = wire(full) / wire(push)
     return {
-        "keys written per second": {
+        "Keys written per second": {
             "**Enes et al., state-based / BP+RR**": their_ratio,
             **factors,
             "= expected": expected,
@@ -115,7 +115,7 @@ def tables(writes, their_ratio, seed):
             "residual (measured / expected)": ratio / expected,
             "`full` / `delta`": wire(full) / wire(delta),
         },
-        "counts": {
+        "Counts": {
             "links": links,
             "copies of a value, `delta-push`": copies,
             "copies of a value, `delta`": (NODES - 1) * (1 + delta["duplicates_per_write"]),

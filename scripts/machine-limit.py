@@ -54,7 +54,7 @@ def main():
         loads = [cache.get(f"load {nodes}, run {run}", load, program, nodes, run) for run in runs]
         rows.append(
             ratios(
-                f"deliveries of 1 kB per CPU-second, {nodes:,} nodes",
+                f"1 kB deliveries per CPU-second, {nodes:,} nodes",
                 loads,
                 "deliveries_per_cpu_second",
                 "floor",
@@ -65,8 +65,8 @@ def main():
         cache.get(f"idle {IDLE_NODES}, run {run}", idle_with_references, program, options.base, run)
         for run in runs
     ]
-    rows.append(ratios(f"cores of {IDLE_NODES:,} idle nodes", idles, "cores", "floor", ".2f"))
-    rows.append(ratios(f"seconds for the boot of {IDLE_NODES:,} nodes", idles, "boot_seconds", "base", ".1f"))
+    rows.append(ratios(f"cores used by {IDLE_NODES:,} idle nodes", idles, "cores", "floor", ".2f"))
+    rows.append(ratios(f"seconds to boot {IDLE_NODES:,} nodes", idles, "boot_seconds", "base", ".1f"))
     if options.largest:
         sizes = {"nodes": largest(cache, "size", program, options.largest)}
         if options.base:
@@ -83,11 +83,16 @@ def main():
 
     costs = cache.get("coordinator", coordinator, program)
     rows.append(
-        ["events that a coordinator records per CPU-second", f"{costs['events_per_cpu_second']:,.0f}", "", ""]
+        [
+            "coordinator: deliveries per CPU-second, 100 nodes",
+            f"{costs['events_per_cpu_second']:,.0f}",
+            "",
+            "",
+        ]
     )
     rows.append(
         [
-            "idle nodes that a coordinator follows with one core",
+            "coordinator: idle nodes per core",
             f"{costs['idle_nodes_per_core']:,.0f}",
             "",
             "",

@@ -179,7 +179,7 @@ def main():
 
     passed = [
         print_table("B/s per node", "bandwidth", ",.0f", processes, harness | new, BANDWIDTH_TOLERANCE),
-        print_table("median detection (s)", "detection", ".1f", processes, harness, DETECTION_TOLERANCE),
+        print_table("Median detection (s)", "detection", ".1f", processes, harness, DETECTION_TOLERANCE),
     ]
     print_table("CPU per node (µs/s)", "cpu_us", ",.0f", processes, harness)
     print_table("RSS per node (MB)", "rss_mb", ".1f", processes, harness)

@@ -5,31 +5,31 @@
 #   scripts/regenerate-results.sh --list      lists the names, with a description and the time on two cores
 #   scripts/regenerate-results.sh --quick     smoke-tests all of them at a small size, without saving
 #
-# RUMORMILL names the program. Without it the script builds one. The tables of docs/results/measurements.md
-# come from these results. A test compares them and prints the correct table (cargo test -p rumormill-report
-# published).
-#
-# The script saves each run's result.json, plus summary.json if there are several. For compare-10000 it also
-# saves the chart data. Simulated nodes give the same values on any machine, except for metrics about the
-# machine itself. Real nodes need a machine that runs nothing else.
+# RUMORMILL names the program. Without it the script builds one. Afterward, run scripts/update-docs.py to
+# regenerate the tables and plots. Simulations give the same values on any machine, but runs in real time need
+# an otherwise idle one.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Name, minutes, description. The name is that of a function, and of a directory in bench-results/.
 RESULTS="
-compare-10000 6 full state, deltas and digests at 10,000 nodes
-sizes-and-rates 3 the first chart of the README
-state 8 full state, deltas and digests by size, compression and kind of digest
+compare 1 the default comparison and its terminal recording (needs the Python package pyte)
+partition 1 examples/partition.toml and the screenshot of its report (needs chromium)
+sizes 15 the sync strategies from 10 to 10,000 nodes
+rates 2 the sync strategies by write rate and state size
+regions 1 the sync strategies across six AWS regions
+compression 1 full state and digests with and without zstd
 detection 1 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
 backends 3 the same scenario in virtual time and on real nodes
-real-10000 10 10,000 real nodes: idle, with writes and with crashes (needs 10,100 open files)
+real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
 hosts-10000 3 10,000 idle nodes on four test hosts vs. the simulation (needs root and sshd)
 hosts-compare 7 compare with 40 nodes on four test hosts vs. one process (needs root and sshd)
 cassandra 1 simulated Cassandra nodes
 cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
-real-load 8 load tests of real nodes (needs the programs of serf, chitchat and libp2p-gossipsub)
-library 3 simulated and real memberlist (needs ./ml, which examples/library/go/README.md builds)
+real-load 2 a load test of 100 real nodes
+machine-limit 15 real nodes vs. the floor benchmark
+library 3 simulated and real memberlist (needs Go and golang-github-hashicorp-memberlist-dev)
 "
 
 main() {
@@ -56,7 +56,10 @@ main() {
         RUMORMILL=target/release/rumormill
     fi
 
+    RUMORMILL=$(realpath "$(command -v "$RUMORMILL")")
     scratch=$(mktemp -d)
+    images=docs/images
+    [[ -z $quick ]] || images=$scratch
     trap "rm -rf '$scratch'" EXIT
     for name in "${names[@]}"; do
         local started_at=$SECONDS
@@ -66,55 +69,64 @@ main() {
     done
 }
 
-compare_10000() {
-    local nodes=10000
+compare() {
+    local recorder=$PWD/scripts/record-demo.py
+    (cd "$scratch" && "$recorder" "$RUMORMILL" compare ${quick:+--nodes 10} >recording.svg)
+    mv "$scratch/recording.svg" "$images/demo.svg"
+    save_from "$scratch"/runs/*-compare summary.json scenario.toml
+}
+
+partition() {
+    run run examples/partition.toml
+    save summary.json scenario.toml
+    chromium --headless --no-sandbox --hide-scrollbars --window-size=1280,868 --log-level=3 \
+        --screenshot="$images/report.png" "$scratch/run/report.html"
+}
+
+sizes() {
+    local nodes=10,100,1k,10k
+    [[ -z $quick ]] || nodes=10,20
+    run compare --on sim --nodes "$nodes"
+    save summary.json scenario.toml
+}
+
+rates() {
+    run compare --on sim --sync full,delta,delta-tree --state-size 1024B,128B --rate 1,10,100,1k ${quick:+--nodes 10}
+    save summary.json scenario.toml
+}
+
+regions() {
+    run compare --on sim --topology aws-6 ${quick:+--nodes 12}
+    save summary.json scenario.toml
+}
+
+compression() {
+    local nodes=1k
     [[ -z $quick ]] || nodes=20
-    run compare --nodes "$nodes" --on sim
-    save_all scenario.toml '*/scenario.toml' 'histograms/*.hlog' '*/histograms/*.hlog' '*/series.csv' '*/convergence.csv'
-}
-
-sizes_and_rates() {
-    local nodes=10,100,1k chart=docs/images/sizes-and-rates.svg
-    [[ -z $quick ]] || { nodes=10,20 && chart=$scratch/chart.svg; }
-    run compare --on sim --nodes "$nodes" --rate 0.1,1,10,100
-    save summary.json scenario.toml summary.csv
-    "$RUMORMILL" report "$scratch/run" --plot "$chart" --metric bandwidth \
-        --title 'Full state grows with the nodes, and deltas with the writes' >/dev/null
-}
-
-state() {
-    run run "$directory/scenario.toml" --on sim --repetitions 1 ${quick:+--set matrix.nodes=[20] --duration 20s}
-    save_all
+    run compare --on sim --nodes "$nodes" --sync full,digest,delta --set node.compression=zstd,none
+    save summary.json scenario.toml
 }
 
 detection() {
     run run "$directory/scenario.toml" --on sim --fidelity message ${quick:+--nodes 40 --duration 65s --repetitions 1}
-    save_all
+    save summary.json
 }
 
 epidemics() {
     run run "$directory/scenario.toml" ${quick:+--set repetitions=5}
-    save_all
+    save summary.json
 }
 
 backends() {
     run compare "$directory/scenario.toml" --backends sim,local --clock real --fidelity quic ${quick:+--nodes 40 --duration 115s}
-    save_all
+    save summary.json
 }
 
 real_10000() {
-    local results=$directory nodes=10000 preset options
+    local nodes=10k
     [[ -z $quick ]] || nodes=20
-    while read -r preset options; do
-        # shellcheck disable=SC2086
-        run run --preset "$preset" --nodes "$nodes" --duration 30s $options
-        directory=$results/$preset
-        save_run result.json scenario.toml
-    done <<END
-idle --clock real
-writes
-crash
-END
+    run run --nodes "$nodes" --sync delta
+    save_all scenario.toml
 }
 
 hosts_10000() {
@@ -132,9 +144,8 @@ hosts_compare() {
 # hosts_versus BACKEND ARGUMENT...: runs a command on four sshd hosts in network namespaces and on BACKEND.
 # Fails unless all runs are valid and their bandwidths agree within 5%.
 hosts_versus() {
-    local results=$directory backend=$1 program
+    local results=$directory backend=$1 program=$RUMORMILL
     shift
-    program=$(realpath "$(command -v "$RUMORMILL")")
 
     RUMORMILL=on_test_hosts run "$@" --repetitions 1
     directory=$results/hosts
@@ -175,39 +186,34 @@ cassandra_with() {
 }
 
 real_load() {
-    local results=$directory name rates options
-    # Name of the result, the option that shortens its search, and further options.
-    while read -r name rates options; do
-        [[ -z $quick ]] || rates=--max-rate=10
-        # shellcheck disable=SC2086
-        run load --nodes 20 --set workload.write_bytes=256 --threshold 'convergence-p99 <= 5s' --duration 10s "$rates" $options
-        directory=$results/$name
-        save load.json
-    done <<END
-rumormill --rate=2500
-chitchat --rate=640 --program chitchat
-libp2p --rate=40 --program libp2p-gossipsub
-serf --max-rate=14 --program serf
-END
+    run load --nodes 100 ${quick:+--max-rate 10}
+    save load.json scenario.toml
+}
+
+machine_limit() {
+    [[ -z $quick ]] || return 0
+    scripts/machine-limit.py --out "$scratch" >"$scratch/table.md"
+    save_from "$scratch" measurements.json table.md
 }
 
 library() {
-    local scenarios=$directory nodes
+    local scenarios=$directory debian=/usr/share/gocode nodes
+    GO111MODULE=off GOPATH=$debian examples/library/go/build.sh "$debian/src/github.com/hashicorp/memberlist" "$scratch/ml"
     for nodes in 100 1000; do
         [[ -z $quick ]] || nodes=20
-        run compare "$scenarios/crash.toml" --protocols memberlist --libraries ./ml --nodes "$nodes" --repetitions 1
+        PATH=$scratch:$PATH run compare "$scenarios/crash.toml" --protocols memberlist --libraries ml --nodes "$nodes" --repetitions 1
         directory=$scenarios/$nodes
         save_all
     done
 }
 
-# run ARGUMENT...: runs the program with a temporary result directory. Invalid results (exit code 3) are saved
-# too, because the documentation tests report them.
+# run ARGUMENT...: runs the program with a temporary result directory. An invalid result (exit code 3) is
+# only acceptable in a smoke test.
 run() {
     local code=0
     rm -rf "$scratch/run"
     "$RUMORMILL" "$@" --quiet --out "$scratch/run" >/dev/null || code=$?
-    ((code == 0 || code == 3)) || { echo "regenerate-results: rumormill $* exited with code $code" >&2; return 1; }
+    [[ $code == 0 || $code == 3 && -n $quick ]] || { echo "regenerate-results: rumormill $* exited with code $code" >&2; return 1; }
 }
 
 # save_from SOURCE PATTERN...: copies the matching files to the result's directory in bench-results/, with

@@ -6,8 +6,7 @@
 
 Rerunning everything takes an hour, but the check takes seconds: simulations are deterministic, so it only
 compares a small run of each scenario with its fingerprint in bench-results/fingerprints.json. If one differs,
-renew that result. If you don't have the time, delete its fingerprint, and the check will list the result as
-outdated instead of failing.
+renew that result.
 
 RUMORMILL names the program [target/release/rumormill]. Results that need the `iroh` feature are skipped
 without it. Exits with code 1 if a saved result doesn't match.
@@ -124,16 +123,13 @@ def main():
         FINGERPRINTS.write_text(text + "\n")
         return 0
 
-    outdated = [key for key, value in found.items() if value and key not in known]
-    if outdated:
-        print(f"NOT RUN: saved results: older code measured {', '.join(outdated)}")
     if unsupported := [key for key, value in found.items() if not value]:
         print(f"NOT RUN: saved results: {', '.join(unsupported)} cannot run without the iroh feature")
 
-    changed = [key for key, value in found.items() if value and key in known and known[key] != value]
+    changed = [key for key, value in found.items() if value and known.get(key) != value]
     for key in changed:
         print(f"{key}: the saved result is outdated. Run .ci/checks/check-saved.py --renew {key}")
-    print(f"{len(found) - len(outdated) - len(unsupported)} saved results checked, {len(changed)} outdated")
+    print(f"{len(found) - len(unsupported)} saved results checked, {len(changed)} outdated")
     return 1 if changed else 0
 
 

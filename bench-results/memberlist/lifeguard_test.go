@@ -1,4 +1,4 @@
-// The experiment of Lifeguard's paper with HashiCorp's memberlist itself, in virtual time: see README.md beside this file.
+// Runs the Lifeguard paper's experiment on HashiCorp's memberlist in virtual time. See scripts/compare-memberlist.py.
 package lifeguard
 
 import (

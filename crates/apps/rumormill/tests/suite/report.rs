@@ -31,41 +31,6 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-/// If this fails, regenerate the chart with the command in the README.
-#[test]
-fn the_chart_in_the_readme_matches_the_saved_result() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let saved = root.join("bench-results/sizes-and-rates");
-    let title = "Full state grows with the nodes, and deltas with the writes";
-    let (code, printed) = rumormill(
-        dir.path(),
-        &[
-            "report",
-            &saved.display().to_string(),
-            "--plot",
-            "p.svg",
-            "--metric",
-            "bandwidth",
-            "--title",
-            title,
-        ],
-    );
-    assert_eq!(code, Some(0), "{printed}");
-    assert!(printed.contains("p.svg"), "{printed}");
-
-    let drawn = fs::read_to_string(dir.path().join("p.svg")).expect("the file was written");
-    let committed =
-        fs::read_to_string(root.join("docs/images/sizes-and-rates.svg")).expect("it is committed");
-    assert!(drawn == committed, "docs/images/sizes-and-rates.svg is not what the saved result gives");
-
-    let (_, rest) = drawn.split_once("aria-label=\"").expect("an alternative text");
-    let (words, _) = rest.split_once('"').expect("a closing quote");
-    let readme = fs::read_to_string(root.join("README.md")).expect("the path exists");
-    let image = format!("![{words}](docs/images/sizes-and-rates.svg)");
-    assert!(readme.contains(&image), "README should show {image}");
-}
-
 #[test]
 fn a_run_without_writes_has_a_chart() {
     let dir = tempfile::tempdir().expect("a temporary directory");

@@ -6,5 +6,5 @@ mod collector;
 mod epidemic;
 mod exports;
 mod layout;
-mod published;
+mod models;
 mod support;

@@ -1,0 +1,268 @@
+"""Markdown tables of the results in bench-results/, which scripts/update-docs.py inserts into the pages."""
+
+import csv
+import itertools
+import json
+import pathlib
+import statistics
+
+SAVED = pathlib.Path(__file__).resolve().parents[1] / "bench-results"
+
+
+def read_json(name):
+    return json.loads((SAVED / name).read_text())
+
+
+def read_csv(name):
+    return list(csv.DictReader((SAVED / name).read_text().splitlines()))
+
+
+def read_valid(result):
+    """A result's summary.json or load.json. Failed, invalid and unfinished results must not be quoted."""
+    name = "load.json" if (SAVED / result / "load.json").exists() else "summary.json"
+    summary = read_json(f"{result}/{name}")
+    if summary["status"] not in ("OK", "PASS") or not summary.get("finished", True):
+        raise ValueError(f"bench-results/{result} is not a complete, valid result")
+    return summary
+
+
+def summary_rows(result):
+    return read_valid(result)["rows"]
+
+
+def significant(value):
+    """Three significant digits, as in rumormill's own output."""
+    return f"{value:,.0f}" if value >= 99.95 else f"{value:#.3g}"
+
+
+def size(count):
+    for factor, unit in ((1e9, "GB"), (1e6, "MB"), (1e3, "kB")):
+        if count >= factor:
+            return f"{significant(count / factor)} {unit}"
+    return f"{significant(count)} B"
+
+
+def bandwidth(bytes_per_second):
+    return f"{size(bytes_per_second)}/s"
+
+
+def duration(seconds):
+    return f"{significant(seconds)} s" if seconds >= 1 else f"{significant(seconds * 1e3)} ms"
+
+
+def table(head, rows):
+    lines = [head, ["---", *["--:"] * (len(head) - 1)], *rows]
+    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+def versus(label, show, reference, value):
+    """A row with two values and their relative difference."""
+    return [label, show(reference), show(value), f"{value / reference - 1:+.1%}".replace("-", "−")]
+
+
+METRICS = {
+    "bandwidth": ("Bandwidth per node", bandwidth),
+    "packets": ("Packets per node per second", significant),
+    "convergence": ("Median convergence latency", duration),
+    "detection": ("Median detection latency", duration),
+}
+VERSUS_HEAD = ["Metric", "Real", "Simulated", "Difference"]
+
+
+def real_versus_simulated(real, simulated):
+    real, simulated = real["metrics"], simulated["metrics"]
+    return [
+        versus(label, show, real[name], simulated[name])
+        for name, (label, show) in METRICS.items()
+        if name in real and name in simulated
+    ]
+
+
+def ratios():
+    sent = {}
+    for row in summary_rows("rates"):
+        workload = row["conditions"]["workload"]
+        key = workload["writes_per_second"], workload["state_bytes_per_node"], row["variant"]
+        sent[key] = row["metrics"]["bandwidth"]
+
+    rates = sorted({rate for rate, _, _ in sent})
+    states = sorted({state for _, state, _ in sent}, reverse=True)
+    rows = []
+    for variant, state in itertools.product(("delta", "delta-tree"), states):
+        factors = (sent[rate, state, "full"] / sent[rate, state, variant] for rate in rates)
+        rows.append(
+            [f"`full` / `{variant}`", size(state), *(f"{significant(factor)}×" for factor in factors)]
+        )
+
+    columns = (f"{rate:,.0f} {'write' if rate == 1 else 'writes'}/s" for rate in rates)
+    return table(["Bandwidth ratio", "State per node", *columns], rows)
+
+
+def sizes(metric):
+    _, show = METRICS[metric]
+    cells = {}
+    for row in summary_rows("sizes"):
+        cells.setdefault(row["conditions"]["nodes"], {})[row["variant"]] = show(row["metrics"][metric])
+
+    variants = next(iter(cells.values()))
+    rows = [[f"{nodes:,}", *map(values.get, variants)] for nodes, values in cells.items()]
+    return table(["Nodes", *(f"`{variant}`" for variant in variants)], rows)
+
+
+def tree_across_regions():
+    [row] = [row for row in summary_rows("regions") if row["variant"] == "delta-tree"]
+    return duration(row["metrics"]["convergence"])
+
+
+def compression():
+    sent = {}
+    for row in summary_rows("compression"):
+        sent.setdefault(row["variant"], {})[row["point"]["node.compression"]] = row["metrics"]["bandwidth"]
+
+    rows = [versus(f"`{variant}`", bandwidth, pair["none"], pair["zstd"]) for variant, pair in sent.items()]
+    return table(["Strategy", "Uncompressed", "With zstd", "Difference"], rows)
+
+
+def detection():
+    rows = [
+        [
+            f"{row['point']['network.loss']:.0%}",
+            *(duration(row["metrics"][name]) for name in ("first-suspect", "detection")),
+            *(f"{row['metrics'][name]:.0f}" for name in ("undetected", "false-positives")),
+        ]
+        for row in summary_rows("detection")
+    ]
+    return table(["Packet loss", "First suspicion", "Detection", "Undetected", "False positives"], rows)
+
+
+def epidemics():
+    rounds = {}
+    for row in summary_rows("epidemics"):
+        rounds.setdefault(row["point"]["spread"], {})[row["point"]["calls"]] = row["metrics"]["rounds"]
+
+    schedules = {"rounds": "Synchronous rounds", "poisson": "Poisson timers", "periodic": "Periodic timers"}
+    rows = [[spread, *(f"{means[name]:.1f}" for name in schedules)] for spread, means in rounds.items()]
+    return table(["Mode", *schedules.values()], rows)
+
+
+def backends():
+    simulated, real = summary_rows("backends")
+    return table(VERSUS_HEAD, real_versus_simulated(real, simulated))
+
+
+def backends_10000():
+    [real] = summary_rows("real-10000")
+    [simulated] = [
+        row
+        for row in summary_rows("sizes")
+        if row["variant"] == real["variant"] and row["conditions"]["nodes"] == real["conditions"]["nodes"]
+    ]
+    return table(VERSUS_HEAD, real_versus_simulated(real, simulated))
+
+
+def hosts():
+    rows = []
+    for result, backend, name in (
+        ("hosts-compare", "local", "one process"),
+        ("hosts-10000", "sim", "simulator"),
+    ):
+        for reference, row in zip(summary_rows(f"{result}/{backend}"), summary_rows(f"{result}/hosts")):
+            label = f"{row['conditions']['nodes']:,} nodes, `{row['variant']}`, vs. {name}"
+            rows.append(
+                versus(label, bandwidth, reference["metrics"]["bandwidth"], row["metrics"]["bandwidth"])
+            )
+    return table(["Bandwidth per node", "Reference", "Four hosts", "Difference"], rows)
+
+
+def memberlist():
+    rows = []
+    for nodes in (100, 1_000):
+        simulated, real = summary_rows(f"library/{nodes}")
+        rows += [
+            [f"{label}, {nodes:,} nodes", *cells] for label, *cells in real_versus_simulated(real, simulated)
+        ]
+    return table(VERSUS_HEAD, rows)
+
+
+def serf():
+    runs = read_csv("memberlist/agents.csv")
+
+    def means(column, scale):
+        for side in ("agents", "simulated"):
+            yield scale * statistics.mean(float(run[column]) for run in runs if run["side"] == side)
+
+    rows = [
+        versus("Idle bandwidth per node", bandwidth, *means("idle_bytes_per_second", 1)),
+        versus("Mean convergence latency", duration, *means("event_at_all_ms", 1e-3)),
+        versus("Mean detection latency", duration, *means("known_to_all_ms", 1e-3)),
+    ]
+    return table(VERSUS_HEAD, rows)
+
+
+def memberlist_false_positives():
+    counts = {}
+    for run in read_csv("memberlist/runs.csv"):
+        case = run["config"].replace("swim", "off"), duration(int(run["duration_ms"]) / 1e3)
+        counts.setdefault(case, {"go": [], "simulated": []})[run["side"]].append(int(run["fp"]))
+
+    rows = [
+        [*case, *(f"{statistics.mean(side):.0f} ({min(side)}–{max(side)})" for side in sides.values())]
+        for case, sides in counts.items()
+    ]
+    return table(["Lifeguard", "Blocked for", "Real", "Simulated"], rows)
+
+
+def cassandra():
+    rows = []
+    for nodes in (6, 12):
+        runs = [
+            read_json(f"cassandra/{side}-{nodes}/result.json")["variants"][0]
+            for side in ("real", "simulated")
+        ]
+        idle = [run["bandwidth"]["fault_free_wire_bytes_per_node_per_second"] for run in runs]
+        seconds = [run["detection"]["all_dead_us"]["mean"] / 1e6 for run in runs]
+        rows.append(versus(f"Idle bandwidth per node, {nodes} nodes", bandwidth, *idle))
+        rows.append(versus(f"Mean detection latency, {nodes} nodes", duration, *seconds))
+    return table(VERSUS_HEAD, rows)
+
+
+def lifeguard():
+    rows = [
+        [
+            f"`{name}`",
+            *(f"{own:g}% ({paper:g}%)" for own, paper in zip(row["percent_of_swim"], row["paper_percent"])),
+        ]
+        for name, row in read_json("lifeguard/table.json").items()
+        if name != "off"
+    ]
+    return table(["`node.lifeguard`", "False positives", "At healthy nodes", "Messages", "Bytes"], rows)
+
+
+def load():
+    result = read_valid("real-load")
+    [variant] = result["variants"]
+    rate = variant["sustained_writes_per_second"]
+    if not variant["confirmed"]:
+        raise ValueError("bench-results/real-load has no confirmed rate")
+
+    *_, step = (step for step in variant["steps"] if step["offered_per_second"] == rate)
+    cells = [
+        f"{rate:,.0f} writes/s",
+        f"{round(step['delivered_per_second'] * (result['nodes'] - 1), -3):,.0f}/s",
+        duration(step["convergence_p99"]["us"] / 1e6),
+        variant["limited_by"],
+    ]
+    return table(["Sustained rate", "Deliveries", "p99 convergence latency", "Bottleneck"], [cells])
+
+
+def machine_limit():
+    return (SAVED / "machine-limit/table.md").read_text().strip()
+
+
+TABLES = {
+    function.__name__.replace("_", "-"): function
+    for function in (
+        backends, backends_10000, cassandra, compression, detection, epidemics, hosts, lifeguard, load,
+        machine_limit, memberlist, memberlist_false_positives, ratios, serf, sizes, tree_across_regions,
+    )
+}  # fmt: skip
