@@ -1,4 +1,4 @@
-# Compares two built versions of a gossip program: docs/guide/authors.md#guard-a-pull-request
+# Compares two built versions of a gossip program: docs/guide/ci.md#the-pull-request-action
 name: rumormill
 description: Fails if a change makes a gossip program send more bytes, detect failures later, or declare live nodes dead
 branding:

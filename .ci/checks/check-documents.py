@@ -3,13 +3,13 @@
 
     .ci/checks/check-documents.py [PAGE...]
 
-A code block is executed if it begins with `rumormill` or `cargo`. A following block without a language is
+A code block is executed if it begins with `rumormill` or `cargo`. A `text` block that follows it is
 sample output, whose rows must appear in the real output. Words after the language, which readers don't see,
 change how a block is treated:
 
-    ```sh skip        commands that do not run here
+    ```sh skip        a block that isn't checked
     ```sh needs serf  commands that run only if the program serf is installed and may run
-    ```toml cut.toml  a file for the following commands, in any language. >>cut.toml appends to it
+    ```toml wan.toml  a TOML, CSV or YAML file for the following commands. >>wan.toml appends to it
     ```yaml steps     a GitHub workflow. The commands of its steps run
 
 The blocks of one section (##) share a directory and run in order. RUMORMILL names the program
@@ -93,7 +93,7 @@ def check(heading: str, section: str) -> list[str]:
                 state = "skip" if is_skipped else "ok  " if code == 0 else "FAIL"
                 report.append(f"{state} {heading}: {commands.splitlines()[0]}")
                 report += output.splitlines() if state == "FAIL" else []
-            elif not language and output:
+            elif info == "text" and output:
                 missing = [label for label in labels(text) if label not in output]
                 report += [f'FAIL {heading}: the output has no row "{label}"' for label in missing]
     return report

@@ -29,7 +29,7 @@ FENCE = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 # A fragment becomes a part of a generated page, so its links start there.
 FRAGMENTS = {"league/page.template": "docs/results/comparison.md"}
 # Documents that the program, a script or a test writes.
-WRITTEN_DOCUMENTS = {"comment.md", "notes.md", "report.md", "result.md", "summary.md"}
+WRITTEN_DOCUMENTS = {"comment.md", "index.md", "notes.md", "report.md", "result.md", "summary.md"}
 # Paths in other repositories.
 EXTERNAL = {
     "crates/plum-foca/tests/sim.rs",  # in the repository of Corrosion

@@ -49,7 +49,7 @@ print(f"{len(results)} results match the schema")
 PYTHON
     "$python" .ci/checks/read-histograms.py "${runs[@]}"
     # The example script from the guide.
-    sed -n '/^```python$/,/^```$/{/^```/!p}' docs/guide/histograms.md | "$python" - "$home/compare/histograms/delta.hlog"
+    sed -n '/^```python$/,/^```$/{/^```/!p}' docs/reference/results.md | "$python" - "$home/compare/histograms/delta.hlog"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
         --charts bandwidth,convergence,detection,message-types,percentiles,timeline \
         "$home/compare" "$home/faults" "$home/seeds" "$home/diff"

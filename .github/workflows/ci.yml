@@ -15,7 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: format lints structure workflows rustdoc
+          - steps: format lints structure workflows rustdoc book
           - steps: tests real-run
           - steps: instructions benchmarks
           - steps: slow-tests laws guides node
@@ -25,9 +25,7 @@ jobs:
           # Parts of these report that they did not run: without cgroup v1, without the feature iroh, or on a busy machine.
           - steps: results action kubernetes
             require: none
-          # The league reports entries that have not been measured yet.
           - steps: league
-            require: none
     runs-on: ubuntu-latest
     timeout-minutes: 40
     steps:

@@ -1,4 +1,4 @@
-# Publishes the league on GitHub Pages.
+# Publishes the book on GitHub Pages.
 # The repository needs "GitHub Actions" as the source of its pages (Settings, Pages).
 name: pages
 
@@ -24,12 +24,9 @@ jobs:
       url: ${{ steps.publish.outputs.page_url }}
     steps:
       - uses: actions/checkout@v4
-      - run: |
-          sudo apt-get update -qq
-          sudo apt-get install -y -qq --no-install-recommends pandoc
-      - run: league/run site site
+      - run: .ci/run book
       - uses: actions/upload-pages-artifact@v3
         with:
-          path: site
+          path: target/book
       - id: publish
         uses: actions/deploy-pages@v4

@@ -1,4 +1,4 @@
-// Shows the find of docs/results/found.md with two real libp2p hosts on this machine, without rumormill:
+// Reproduces the bug from docs/results/found.md with two real libp2p hosts on this machine, without rumormill:
 //
 //     node real.js            closes one of two connections. Then no message arrives
 //     node real.js --redial   does the same with the workaround
