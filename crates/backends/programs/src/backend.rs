@@ -288,6 +288,7 @@ fn remove_unsupported(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupport
         unsupported.push(UnsupportedSetting::FailureDetection);
         // Otherwise the run would wait until all nodes report the crash.
         remove_faults(&mut scenario.faults, true, |kind| *kind == FaultKind::Crash);
+        scenario.phases.crash_rounds = 0;
     }
 
     unsupported
@@ -377,14 +378,15 @@ mod tests {
     fn crashes_are_removed_without_a_dead_pattern() {
         let mut builder = crate::testing::builder("idle");
         builder.set(r#"fault=[{at = "1s", kind = "crash", nodes = 1}]"#).expect("a valid fault");
+        builder.set("phases.crash_rounds=1").expect("a valid setting");
         let scenario = builder.finish().expect("a valid scenario");
-        let faults = |events: &str| {
+        let crashes = |events: &str| {
             let recipe = Recipe::parse(&format!("start = 'a'\nready = 'up'\n{events}"));
             let mut scenario = scenario.clone();
             remove_unsupported(&mut scenario, &recipe.expect("a valid recipe"));
-            scenario.faults.len()
+            (scenario.faults.len(), scenario.phases.crash_rounds)
         };
-        assert_eq!([faults(""), faults(r"events.dead = '(\S+)'")], [0, 1]);
+        assert_eq!([crashes(""), crashes(r"events.dead = '(\S+)'")], [(0, 0), (1, 1)]);
     }
 
     #[test]
