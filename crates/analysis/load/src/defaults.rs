@@ -31,11 +31,14 @@ pub(crate) const REAL_TIME_LONG_STEP: Duration = Duration::from_secs(15);
 const SIMULATED_UPLINK: &str = "10mbit";
 
 /// Fills in load test defaults for the keys that are still unset. Pass `has_full_state` if any variant uses
-/// full-state sync.
+/// full-state sync. Returns the keys that it set but that protocols without state ignore.
 ///
 /// # Errors
 /// If the scenario is not valid.
-pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Result<(), ScenarioError> {
+pub fn add_defaults(
+    builder: &mut ScenarioBuilder,
+    has_full_state: bool,
+) -> Result<Vec<&'static str>, ScenarioError> {
     if !builder.has_value_size() {
         builder.set_default_size(WRITE_BYTES)?;
     }
@@ -46,6 +49,7 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
         builder.set(&format!("workload.writes_per_second={FIRST_RATE}"))?;
     }
 
+    let mut state_keys = Vec::new();
     if !builder.has_state_size() {
         let cluster_keys = if has_full_state {
             FULL_STATE_KEYS
@@ -62,8 +66,10 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
         let keys = cluster_keys.div_ceil(writers).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
         if writers < scenario.cluster.nodes && builder.get("cluster.owners").is_none() {
             builder.set("cluster.owners=writers")?;
+            state_keys.push("cluster.owners");
         }
         builder.set(&format!("cluster.keys_per_node={keys}"))?;
+        state_keys.push("cluster.keys_per_node");
     }
 
     if builder.get("phases.warm_up").is_none() {
@@ -82,14 +88,14 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
     }
 
     if !is_simulated || has_limited_resource(&scenario) {
-        return Ok(());
+        return Ok(state_keys);
     }
 
     // With unlimited links and CPUs, a simulated cluster would have no resource to saturate.
     let cpu_us = TYPICAL_CPU_PER_PACKET.as_micros() as u64;
     builder.set(&format!("network.rate={SIMULATED_UPLINK}"))?;
     builder.set(&format!("cluster.cpu_per_packet={cpu_us}us"))?;
-    Ok(())
+    Ok(state_keys)
 }
 
 /// Whether the scenario limits a link or the CPU of a node.

@@ -41,6 +41,8 @@ pub struct LoadTest {
     pub thresholds: LoadThresholds,
     /// The highest rate to try, in writes per second. Defaults to the maximum that a scenario allows.
     pub max_rate: Option<f64>,
+    /// The keys returned by [`add_defaults`](crate::add_defaults), which are never reported as unused.
+    pub defaulted_keys: Vec<&'static str>,
 }
 
 /// The finished steps of a load test.
@@ -205,7 +207,8 @@ impl LoadTest {
             let ended = step_through(variant, &stepper, progress);
             let stepper = stepper.lock().expect("lock should not be poisoned");
 
-            let mut problems = Vec::from_iter(self.experiment.unused_settings_warning(registry));
+            let mut problems =
+                Vec::from_iter(self.experiment.unused_settings_warning(registry, &self.defaulted_keys));
             match ended {
                 Ok(()) | Err(Error::Interrupted) if stepper.is_finished() => {}
                 Ok(()) | Err(Error::Interrupted) => problems.push(Problem::Interrupted),

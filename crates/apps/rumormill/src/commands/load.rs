@@ -120,7 +120,8 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
 
     let mut tests = Vec::new();
     for (matrix_point, point) in matrix.points.iter().zip(Point::all(&matrix)) {
-        let builder = args.with_defaults(builder.clone(), matrix_point)?;
+        let mut builder = builder.clone();
+        let defaulted_keys = args.apply_point(&mut builder, matrix_point)?;
         // The default warm-up of a load test is only a minimum.
         let scenario =
             Scenario { has_fixed_warm_up: matrix_point.scenario.has_fixed_warm_up, ..builder.finish()? };
@@ -138,6 +139,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
             point,
             thresholds: thresholds.clone(),
             max_rate: args.max_rate,
+            defaulted_keys,
         };
         test.check()?;
         tests.push(test);
@@ -225,12 +227,12 @@ fn measure_and_print(
 }
 
 impl LoadArgs {
-    /// Applies a sweep point's values and the load-test defaults.
-    fn with_defaults(
+    /// Applies a sweep point's values and the load-test defaults. Returns the keys from [`add_defaults`].
+    fn apply_point(
         &self,
-        mut builder: ScenarioBuilder,
+        builder: &mut ScenarioBuilder,
         matrix_point: &MatrixPoint,
-    ) -> Result<ScenarioBuilder, Error> {
+    ) -> Result<Vec<&'static str>, Error> {
         reject_epidemic(&matrix_point.scenario, "load")?;
         for (key, value) in &matrix_point.values {
             builder.set(&format!("{key}={value}"))?;
@@ -238,8 +240,7 @@ impl LoadArgs {
 
         let own = matrix_point.scenario.node.read::<NodeSettings>().sync;
         let has_full_state = self.options.sync.iter().chain([&own]).any(|sync| sync.sends_full_state());
-        add_defaults(&mut builder, has_full_state)?;
-        Ok(builder)
+        Ok(add_defaults(builder, has_full_state)?)
     }
 
     /// Rejects shared options that don't apply to load tests.

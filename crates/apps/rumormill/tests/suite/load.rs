@@ -50,6 +50,16 @@ fn dir() -> tempfile::TempDir {
 }
 
 #[test]
+fn only_the_users_settings_are_reported_as_unused() {
+    let warns = |options: &str| {
+        let stateless = "--on sim --nodes 5 --writers 2 --protocol memberlist --rate 1 --max-rate 1";
+        let result = json(&output(dir().path(), &format!("load --json --quiet {stateless} {options}")));
+        result.to_string().contains("settings-without-effect")
+    };
+    assert_eq!(["", "--state-size 100kB"].map(warns), [false, true]);
+}
+
+#[test]
 fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
     let variant = load(dir().path(), &format!("{SMALL} --protocols central --set network.rate=10mbit"), 0);
 

@@ -19,7 +19,7 @@ impl Experiment {
     /// Warns about unused settings, very long runs and a busy machine, while the user can still cancel.
     pub fn warn(&self, registry: &Registry, progress: &mut dyn Progress) {
         let name = &self.scenario.name;
-        if let Some(problem) = self.unused_settings_warning(registry) {
+        if let Some(problem) = self.unused_settings_warning(registry, &[]) {
             progress.notify(&format!("{name}: {problem}"));
         }
         if let Some(warning) = self.long_variants_warning() {
@@ -73,8 +73,10 @@ impl Experiment {
     }
 
     /// Returns a warning if the user set any keys that affect none of the variants.
-    pub fn unused_settings_warning(&self, registry: &Registry) -> Option<Problem> {
-        let settings = self.unused_settings(registry);
+    /// Keys in `exempt` are left out, because the user didn't set them.
+    pub fn unused_settings_warning(&self, registry: &Registry, exempt: &[&str]) -> Option<Problem> {
+        let mut settings = self.unused_settings(registry);
+        settings.retain(|key| !exempt.contains(&key.as_str()));
         (!settings.is_empty()).then_some(Problem::SettingsWithoutEffect { settings })
     }
 
@@ -90,7 +92,7 @@ impl Experiment {
     ) -> Result<(RunResult, RawData), Error> {
         let subject = &self.variants[index];
         let MeasuredVariant { mut variant, raw_data, capabilities } = subject.measure(progress)?;
-        if let Some(problem) = self.unused_settings_warning(registry) {
+        if let Some(problem) = self.unused_settings_warning(registry, &[]) {
             variant.verdict.add(problem);
         }
 
