@@ -20,9 +20,13 @@ use crate::{
 /// The text below the title of docs/results/papers.md.
 const INTRODUCTION: &str = "\
 Run `rumormill reproduce NAME` to repeat one of these experiments in the simulator. Each takes at most three
-minutes on two cores, and its scenario is in `scenarios/papers`. A value is `within` if its mean across seeds
-is within tolerance, `differs` if the deviation is explained below the table, and `OUTSIDE` otherwise. The
-intervals are 95% confidence intervals for that mean.
+minutes on two cores. The scenarios are in `scenarios/papers`.
+
+The tables show our mean across seeds, its 95% confidence interval and one of three verdicts:
+
+- `within`: The mean is within the stated tolerance of the published value, or meets the published bound.
+- `differs`: It isn't, for a reason given below the table.
+- `OUTSIDE`: It isn't, and we don't know why.
 
 This page is generated from saved results by
 `rumormill reproduce --all --kept bench-results/papers --markdown`.";

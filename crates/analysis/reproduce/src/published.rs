@@ -4,11 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, bail};
 use rumormill_metrics::Metric;
-use rumormill_protocol::{
-    Unit,
-    text::{list, paragraph},
-    units,
-};
+use rumormill_protocol::{Unit, text::paragraph, units};
 use rumormill_report::{
     Summary, Table,
     export::markdown::{self, escape, line},
@@ -97,8 +93,8 @@ impl Agreement {
     const fn name(self) -> &'static str {
         match self {
             Self::Within => "within",
-            Self::Explained => "explained deviation",
-            Self::Outside => "outside",
+            Self::Explained => "differs",
+            Self::Outside => "OUTSIDE",
         }
     }
 }
@@ -190,9 +186,8 @@ impl PublishedValue {
             point += &format!(", relative to {}", point_label(base));
         }
         let verdict = match agreement {
-            Agreement::Within => format!("within{within}"),
-            Agreement::Explained => "differs".to_owned(),
-            Agreement::Outside => format!("OUTSIDE{within}"),
+            Agreement::Explained => agreement.name().to_owned(),
+            Agreement::Within | Agreement::Outside => format!("{}{within}", agreement.name()),
         };
 
         Ok(Comparison {
@@ -298,7 +293,7 @@ impl Reproduction {
         text += &format!("\n{}\n", terminal::table(&table, line_width));
 
         for reason in reasons(comparisons) {
-            text += &paragraph(line_width, "Deviation ", &reason);
+            text += &paragraph(line_width, "", &reason);
         }
         for assumption in &paper.assumptions {
             text += &paragraph(line_width, "Note: ", assumption);
@@ -321,10 +316,10 @@ impl Reproduction {
         text += &format!("{}\n", markdown::table(&table));
 
         for reason in reasons(comparisons) {
-            text += &format!("- Deviation {}\n", escape(&reason));
+            text += &format!("- {}\n", escape(&reason));
         }
         for assumption in &paper.assumptions {
-            text += &format!("- Note: {}\n", escape(assumption));
+            text += &format!("- {}\n", escape(assumption));
         }
         text.trim_end().to_owned() + "\n"
     }
@@ -334,7 +329,9 @@ impl Reproduction {
 pub fn agreement_summary(results: &[Reproduction]) -> String {
     let [within, explained, outside] = [Agreement::Within, Agreement::Explained, Agreement::Outside]
         .map(|agreement| results.iter().filter(|result| result.agreement() == agreement).count());
-    format!("Within tolerance: {within}. Explained deviations: {explained}. Unexplained: {outside}.")
+    format!(
+        "Experiments: {within} within tolerance, {explained} with an explained deviation, {outside} unexplained."
+    )
 }
 
 /// A Markdown page with all results.
@@ -364,21 +361,16 @@ impl Comparison {
     }
 }
 
-/// The distinct reasons for deviations and wider tolerances, each prefixed with the values it explains.
+/// The distinct reasons for deviations and wider tolerances, each labeled with which of the two it explains.
 fn reasons(comparisons: &[Comparison]) -> Vec<String> {
-    let mut reasons: Vec<(&String, Vec<String>)> = Vec::new();
+    let mut texts = Vec::new();
     for comparison in comparisons {
         let Some(reason) = &comparison.deviation_reason else { continue };
-        match reasons.iter_mut().find(|(known, _)| *known == reason) {
-            Some((_, names)) => names.push(comparison.name()),
-            None => reasons.push((reason, vec![comparison.name()])),
+        let label = if comparison.agreement == Agreement::Within { "Wider tolerance" } else { "Deviation" };
+        let text = format!("{label}: {reason}");
+        if !texts.contains(&text) {
+            texts.push(text);
         }
-    }
-
-    let mut texts = Vec::new();
-    for (reason, names) in reasons {
-        let subject = if names.len() > 2 { format!("{} values", names.len()) } else { list(&names) };
-        texts.push(format!("({subject}): {reason}"));
     }
     texts
 }

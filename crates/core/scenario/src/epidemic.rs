@@ -73,13 +73,13 @@ choices! {
     pub enum StopRule {
         /// Never. The epidemic ends when all nodes know the rumor.
         Never = "never",
-        /// After k cycles without a useful copy. A useful cycle resets the count.
+        /// After k consecutive rounds in which it informs no new node.
         FeedbackCounter = "feedback-counter",
-        /// With probability 1/k after each cycle without a useful copy.
+        /// With probability 1/k after each round in which it informs no new node.
         FeedbackCoin = "feedback-coin",
-        /// After k cycles.
+        /// After k rounds.
         BlindCounter = "blind-counter",
-        /// With probability 1/k after each cycle.
+        /// With probability 1/k after each round.
         BlindCoin = "blind-coin",
     }
 }

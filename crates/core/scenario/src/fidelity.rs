@@ -20,8 +20,8 @@ const SMALL_WRITE_BYTES_MAX: usize = 10_000;
 choices! {
     /// The level of detail in a simulation.
     pub enum Fidelity {
-        /// Use `message` for writes of up to 10 kB on a clean, fast network. Otherwise, and for a single
-        /// catch-up such as `new-node`, use `quic` for up to 200 nodes.
+        /// Use `quic` for up to 200 nodes if congestion control matters, as it does with loss, slow links,
+        /// WAN latency, large writes or a joining node. Otherwise, use `message`.
         Auto = "auto",
         /// Simulate whole messages, and model the QUIC packets that would carry them.
         Message = "message",

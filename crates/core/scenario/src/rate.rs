@@ -24,7 +24,7 @@ const BITS_PER_SECOND_MAX: u64 = 1_000_000_000_000;
 impl Rate {
     /// The allowed values in a scenario.
     pub(crate) const EXPECTED: &str =
-        "\"none\" or a rate from \"1kbit\" to \"1000gbit\", such as \"10Mbit\" for 10 Mbps";
+        "\"none\" or a rate from \"1kbit\" to \"1000gbit\", such as \"10Mbit\" for 10 Mbit/s";
 }
 
 /// The error returned when a string is not a valid [`Rate`].

@@ -119,8 +119,8 @@ settings! {
         /// How the cluster is bootstrapped.
         boot: Boot = Boot::Warm, Boot::RANGE;
         /// Seed nodes that new and restarted nodes join through, as a count or a list such as `[0, 1, 2]`. A
-        /// count selects the lowest node IDs that no fault stops, while listed nodes remain seeds regardless
-        /// of faults.
+        /// count selects the lowest-numbered nodes that aren't stopped by a fault, while listed nodes remain
+        /// seeds regardless of faults.
         seeds: usize = 3, Range::integer(1, SEEDS_MAX as u64);
         /// Number of random peers that each node dials. Applies only to programs without peer discovery, such
         /// as `--program libp2p-gossipsub`.
@@ -136,8 +136,8 @@ settings! {
         /// How long the workload is assumed to have run before a warm boot. Older clusters have higher
         /// version numbers, and therefore larger digests.
         age: Duration = Duration::from_secs(60 * 60), AGE;
-        /// CPU time to send or receive one packet. Simulation only. Acknowledgments count, as does every
-        /// packet of a large message. Nodes process packets sequentially, so this caps their combined send
+        /// CPU time to send or receive one packet. Simulation only. The cost applies to every packet,
+        /// including acknowledgments. Nodes process packets sequentially, so this caps their combined send
         /// and receive rate, and they drop packets once the backlog exceeds 1 s. Real nodes take about
         /// "25us", and 0 disables the limit.
         cpu_per_packet: Duration = Duration::ZERO, CPU_PER_PACKET;
@@ -215,7 +215,7 @@ settings! {
     /// `[workload]`: writes, proposals, joins and leaves.
     pub struct WorkloadSettings {
         /// Cluster-wide write rate. The number of writes is exact, but their times and writers are random.
-        /// Append "/node" for a per-writer rate, or a unit such as "/min" for another time base.
+        /// Append "/node" for a per-writer rate, or a unit such as "/min" for a different time unit.
         writes_per_second: f64 = 0.0, WRITE_RATE;
         /// Size of each written value, in bytes. Defaults to `cluster.value_bytes` if you set that key.
         write_bytes: usize = 128, VALUE_BYTES;
@@ -263,16 +263,16 @@ settings! {
         /// Start the fault schedule this long before the measured phase, so that `fault.at` counts from
         /// there. Must not exceed `warm_up`.
         fault_lead_time: Duration = Duration::ZERO, UP_TO_A_DAY;
-        /// Duration of the measured phase. The default experiment uses `"auto"`, which is 35 s, or longer if
-        /// writes are rare or the sync interval is long.
+        /// Duration of the measured phase. Without a scenario or preset, the default is `"auto"`, which is 35
+        /// s, or longer if writes are rare or the sync interval is long.
         measure: Duration = Duration::from_secs(30), Range::INTERVAL;
         /// How long to wait after the measured phase for writes to converge and failures to be detected. The
         /// wait is extended while writes are still arriving, by up to 300 gossip rounds or an hour (less in
-        /// `load`). A value below the default is a hard limit.
+        /// `load`). If you set less than the default, the wait is never extended.
         cool_down: Duration = Duration::from_secs(30), UP_TO_A_DAY;
         /// Set to 1 to measure detection latency after the cool-down, by crashing 10% of the nodes (at most
-        /// 30) with no writes running. The default experiment does this, except in a parameter sweep. Ignored
-        /// in scenarios with faults or churn. Use `repetitions` for more samples.
+        /// 30) with no writes running. This is the default without a scenario or preset, except in a
+        /// parameter sweep. Ignored in scenarios with faults or churn. Use `repetitions` for more samples.
         crash_rounds: usize = 0, Range::integer(0, 1);
     }
 }

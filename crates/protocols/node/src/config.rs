@@ -13,8 +13,8 @@ const CONFIRMED_SCALE: f64 = 1.55;
 /// Parameters for a [`Node`](crate::Node).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
-    /// Probe interval (SWIM's T'). With sticky peers, a node only probes every other period as long as none
-    /// of its neighbors is suspected.
+    /// Probe interval (SWIM's T'). With `peers = "sticky"`, a node only probes every other period as long as
+    /// none of its neighbors is suspected.
     pub protocol_period: Duration,
     /// How long to wait for an ack before probing indirectly. Must be shorter than `protocol_period`.
     pub probe_timeout: Duration,

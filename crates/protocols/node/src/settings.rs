@@ -17,21 +17,21 @@ settings! {
     pub struct NodeSettings {
         /// Sync strategy, which determines how writes propagate. Also set by `--sync`.
         sync: SyncStrategy = SyncStrategy::DEFAULT, SyncStrategy::RANGE, Cluster;
-        /// Interval between anti-entropy rounds of a periodic strategy. An unfinished exchange delays the
-        /// next one.
+        /// Interval between anti-entropy rounds of a periodic strategy (`full`, `digest`, `delta` or
+        /// `delta-push`). An unfinished exchange delays the next one.
         sync_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// Number of distinct peers per round of a periodic strategy. A node with fewer neighbors syncs with
         /// all of them.
         fanout: usize = 1, Range::integer(1, 64);
-        /// Probe interval. With sticky peers, a node only probes every other period as long as none of its
-        /// neighbors is suspected.
+        /// Probe interval. With `peers = "sticky"`, a node only probes every other period as long as none of
+        /// its neighbors is suspected.
         protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// How long to wait for an ack before probing indirectly.
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
         /// Number of nodes asked to probe an unresponsive node indirectly.
         indirect_probes: usize = 3, Range::integer(0, 32);
-        /// Suspicion timeout multiplier. The timeout is suspicion_mult × max(1, log10(nodes)) ×
-        /// protocol_period, with 1.55 in place of the logarithm once neighbors confirm the suspicion.
+        /// Suspicion timeout multiplier. The timeout is `suspicion_mult` × max(1, log10(nodes)) ×
+        /// `protocol_period`. Once neighbors confirm the suspicion, the logarithmic factor is fixed at 1.55.
         suspicion_mult: f64 = 4.0, MULTIPLIER;
         /// Lifeguard's additional timeout multiplier for suspicions that no other node has confirmed.
         suspicion_max_mult: f64 = 6.0, MULTIPLIER;
@@ -40,8 +40,8 @@ settings! {
         /// Interval between gossip rounds while updates are pending. Periodic strategies use `sync_interval`
         /// instead.
         gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
-        /// Number of peers per gossip round. These rounds carry rumors, membership updates between uniform
-        /// peers, and the broadcast tree's announcements under load.
+        /// Number of peers per gossip round. These rounds carry rumors, the broadcast tree's announcements
+        /// under load and, with `peers = "uniform"`, membership updates.
         gossip_fanout: usize = 3, Range::integer(1, 64);
         /// How a node selects peers to probe and sync with. Only strategies without per-link state, such as
         /// full and digest, support both sticky and uniform peers.
@@ -70,7 +70,7 @@ settings! {
         }, Cluster;
         /// Compression of large messages.
         compression: Compression = Compression::Zstd, Compression::RANGE;
-        /// Retransmission multiplier. Each node sends a membership update retransmit_mult × ⌈log10(nodes +
+        /// Retransmission multiplier. Each node sends a membership update `retransmit_mult` × ⌈log10(nodes +
         /// 1)⌉ times.
         retransmit_mult: usize = 4, Range::integer(1, 100);
         /// Whether nodes elect a leader.
@@ -204,12 +204,12 @@ impl Settings for NodeSettings {
         },
         Preset {
             name: "memberlist-lan",
-            description: "rumormill's node configured like memberlist's DefaultLANConfig (Consul, Serf).",
+            description: "The built-in node, configured like memberlist's DefaultLANConfig (Consul, Serf).",
             values: MEMBERLIST_LAN,
         },
         Preset {
             name: "memberlist-wan",
-            description: "rumormill's node configured like memberlist's DefaultWANConfig.",
+            description: "The built-in node, configured like memberlist's DefaultWANConfig.",
             values: MEMBERLIST_WAN,
         },
     ];

@@ -105,7 +105,7 @@ fn lines(key: &ScenarioKey) -> String {
     }
 
     if !key.kinds.is_empty() {
-        text += &paragraph("    ", &format!("Fault kinds: {}.", kinds(key)));
+        text += &paragraph("    ", &format!("Applies to: {}.", kinds(key)));
     }
     text
 }
@@ -148,14 +148,14 @@ fn markdown(all: &[ScenarioKey]) -> String {
     for keys in all.chunk_by(|key, next| table(key) == table(next) && key.protocols == next.protocols) {
         text += &match table(&keys[0]) {
             "" if keys[0].path == "name" => "\n## Top-level keys\n".to_owned(),
-            "" => "\n## Epidemics\n\nSetting `spread` turns a scenario into an epidemic.\n".to_owned(),
+            "" => "\n## Epidemics\n\nSet `spread` to simulate one rumor instead of a cluster.\n".to_owned(),
             "fault" => "\n## `[[fault]]`: injected faults\n".to_owned(),
             "zones" => "\n## `[[zones]]`: zones and regions\n".to_owned(),
             "stage" => "\n## `[[stage]]`: varying write rates\n".to_owned(),
             "write" => "\n## `[[write]]`: writes at fixed times\n".to_owned(),
             "group" => GROUPS.to_owned(),
             "network.between" => "\n## `[[network.between]]`: links between zones\n".to_owned(),
-            "node" => format!("\n## `[node]` with the protocol {}\n", keys[0].protocols.join(" or ")),
+            "node" => format!("\n## `[node]`: {} settings\n", keys[0].protocols.join(" and ")),
             name => format!("\n## `[{name}]`\n"),
         };
 
@@ -176,7 +176,7 @@ fn row(key: &ScenarioKey) -> String {
     let values: Vec<_> =
         key.values.iter().map(|(name, description)| format!("`\"{name}\"`: {description}")).collect();
     let takes = if values.is_empty() { key.takes.clone() } else { values.join("<br>") };
-    let kinds = if key.kinds.is_empty() { String::new() } else { format!(" Fault kinds: {}.", kinds(key)) };
+    let kinds = if key.kinds.is_empty() { String::new() } else { format!(" Applies to: {}.", kinds(key)) };
     format!("| `{name}` | {default} | {takes} | {}{kinds} |\n", key.description)
 }
 

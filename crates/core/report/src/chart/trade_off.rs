@@ -102,7 +102,7 @@ fn caption(
     let failed = format!("A hollow mark failed {}.", thresholds.join(" or "));
 
     let sentences = [
-        (has_order(sweep, metrics), "A line joins the best settings of a variant, and the others are pale."),
+        (has_order(sweep, metrics), "Lines follow each variant's Pareto front. Other settings are faded."),
         (!nouns.is_empty(), labels.as_str()),
         (has(|setting| setting.is_default), "A ring marks the default."),
         (all_series.iter().any(|series| series.is_model), "A dashed line marks a model."),

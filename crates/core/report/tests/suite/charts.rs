@@ -188,7 +188,7 @@ fn pareto_front_does_not_compare_cluster_sizes() {
     let runs = [trade("cluster.nodes=10", 1.0, 1.0), trade("cluster.nodes=20", 2.0, 2.0)];
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
     assert_eq!(attributes(&chart, "data-best"), ["true"; 2]);
-    assert!(!chart.contains("best settings"));
+    assert!(!chart.contains("Pareto front"));
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub(crate) fn keys() -> Vec<FaultKey> {
     for (name, description, takes) in [
         (
             "at",
-            "Start time, relative to the start of the measured phase minus `phases.fault_lead_time`.",
+            "Start time, relative to the start of the measured phase. `phases.fault_lead_time` shifts it.",
             FaultValueRange::In(duration(Duration::ZERO, DAY)),
         ),
         ("kind", "Type of fault to inject.", FaultValueRange::In(FaultKind::RANGE)),

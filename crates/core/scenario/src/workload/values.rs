@@ -16,7 +16,7 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
     accept: |value| Values::read(value).map(|values| values.to_value()),
     describe: || ScenarioKey {
         description: "Payload to write. `--values FILE` reads values from a file and records its hash \
-            and sizes here, after which the scenario only runs with `--values` and that same file."
+            and sizes here. You must then pass the same file whenever you run the scenario."
             .to_owned(),
         takes: "\"random\" or \"json\" (use `--values` to read a file)".to_owned(),
         default: Some(Values::Random.to_value().to_string()),

@@ -13,7 +13,7 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
     describe: || ScenarioKey {
         description: "Number of nodes that issue writes, chosen at random from the initial cluster. A \
             percentage also applies to nodes that join later. If only some nodes write, random crashes \
-            and leaves spare one of them."
+            and leaves always exempt one writer."
             .to_owned(),
         takes: "a positive count, or a percentage above \"0%\" and up to \"100%\"".to_owned(),
         default: Some(Writers::default().to_value().to_string()),

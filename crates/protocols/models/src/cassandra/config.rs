@@ -9,8 +9,8 @@ use super::GOSSIP_INTERVAL;
 settings! {
     /// Cassandra settings, with the names and defaults of `cassandra.yaml` and its system properties.
     pub struct CassandraSettings {
-        /// Phi above which a member is declared dead. Phi is the time since its last heartbeat divided
-        /// by 2.3 mean heartbeat intervals, so each increment adds 2.3 to 3 s of detection latency.
+        /// Phi above which a member is declared dead. Phi is the time since its last heartbeat divided by
+        /// (2.3 × the mean heartbeat interval), so each increment adds 2.3 to 3 s of detection latency.
         phi_convict_threshold: f64 = 8.0, Range::number(5.0, 16.0);
         /// Tokens per node. Most messages carry all of their sender's tokens. The default was 256
         /// before Cassandra 4.0.

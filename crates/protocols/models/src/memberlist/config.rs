@@ -25,8 +25,8 @@ settings! {
         gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
         /// How long a dead member keeps receiving gossip, which gives it a chance to refute.
         gossip_to_the_dead_time: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// How long a member must be dead before it can return at a new address, as a restarted pod
-        /// does. With 0s, it is ignored until the dead member has been reaped.
+        /// How long a member must be dead before it can return at a new address, as a restarted pod does. If
+        /// 0, the new address is ignored until the dead member has been reaped.
         dead_node_reclaim_time: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
         /// Interval between a node's probes.
         probe_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
@@ -156,12 +156,12 @@ impl Settings for MemberlistSettings {
         },
         Preset {
             name: "serf",
-            description: "A Serf agent's defaults: lan with the Serf layer.",
+            description: "A Serf agent's defaults: `lan` with the Serf layer.",
             values: &[("serf", SettingValue::Flag(true))],
         },
         Preset {
             name: "consul",
-            description: "A Consul 1.17 client's defaults: serf with Consul's tags and reclaim time.",
+            description: "A Consul 1.17 client's defaults: `serf` with Consul's tags and reclaim time.",
             values: &[
                 ("serf", SettingValue::Flag(true)),
                 ("tags", SettingValue::Name(Tags::Consul.name())),
@@ -170,7 +170,7 @@ impl Settings for MemberlistSettings {
         },
         Preset {
             name: "consul-wan",
-            description: "Like consul, with the timing that Consul uses between datacenters.",
+            description: "Like `consul`, with the timing that Consul uses between datacenters.",
             values: &[
                 ("serf", SettingValue::Flag(true)),
                 ("tags", SettingValue::Name(Tags::Consul.name())),
