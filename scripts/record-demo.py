@@ -25,6 +25,8 @@ CELL_WIDTH_PX, CELL_HEIGHT_PX, MARGIN_PX = 8.4, 19, 18
 SPEED = 8
 # Playback times.
 KEYSTROKE_SECONDS, FRAME_SECONDS, HOLD_SECONDS = 0.06, 0.12, 15
+# The loop opens on the result, so that the first thing a reader sees isn't an empty terminal.
+OPENING_SECONDS = 4
 COLORS = {"red": "#ff7b72", "green": "#7ee787", "brown": "#e3b341", "blue": "#79c0ff", "cyan": "#56d4dd"}
 
 
@@ -91,7 +93,7 @@ xml:space="preserve">
 <style>
 text {{ font: 14px Menlo, Consolas, "DejaVu Sans Mono", monospace; white-space: pre }}
 @media (prefers-reduced-motion: no-preference) {{
-#strip {{ animation: play {duration:.1f}s step-end infinite }}
+#strip {{ animation: play {duration:.1f}s step-end {OPENING_SECONDS - duration:.1f}s infinite }}
 }}
 @keyframes play {{
 {keyframes}}}

@@ -19,7 +19,8 @@ sizes 15 the sync strategies from 10 to 10,000 nodes
 rates 2 the sync strategies by write rate and state size
 regions 1 the sync strategies across six AWS regions
 compression 1 full state and digests with and without zstd
-detection 1 detection latency and false positives vs. loss, 1,000 nodes
+intervals 1 the periodic strategies by sync interval
+detection 2 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
@@ -107,8 +108,13 @@ compression() {
     save summary.json scenario.toml
 }
 
+intervals() {
+    run compare --on sim --sync full,delta,delta-push --set node.sync_interval=500ms,1s,2s ${quick:+--nodes 10}
+    save summary.json scenario.toml
+}
+
 detection() {
-    run run "$directory/scenario.toml" --on sim --fidelity message ${quick:+--nodes 40 --duration 65s --repetitions 1}
+    run run "$directory/scenario.toml" --on sim --fidelity quic ${quick:+--nodes 40 --duration 65s --repetitions 1}
     save summary.json
 }
 

@@ -123,6 +123,19 @@ def compression():
     return table(["Strategy", "Uncompressed", "With zstd", "Difference"], rows)
 
 
+def intervals():
+    rows = [
+        [
+            f"`{row['variant']}`",
+            f"`{row['point']['node.sync_interval']}`",
+            bandwidth(row["metrics"]["bandwidth"]),
+            duration(row["metrics"]["convergence"]),
+        ]
+        for row in summary_rows("intervals")
+    ]
+    return table(["Strategy", "Sync interval", "Per-node bandwidth", "Median convergence"], rows)
+
+
 def detection():
     rows = [
         [
@@ -246,8 +259,9 @@ def load():
         raise ValueError("bench-results/real-load has no confirmed rate")
 
     *_, step = (step for step in variant["steps"] if step["offered_per_second"] == rate)
+    bound = "≥ " if variant["limited_by"] in ("machine", "coordinator", "generator", "none") else ""
     cells = [
-        f"{rate:,.0f} writes/s",
+        f"{bound}{rate:,.0f} writes/s",
         f"{round(step['delivered_per_second'] * (result['nodes'] - 1), -3):,.0f}/s",
         duration(step["convergence_p99"]["us"] / 1e6),
         variant["limited_by"],
@@ -262,7 +276,7 @@ def machine_limit():
 TABLES = {
     function.__name__.replace("_", "-"): function
     for function in (
-        backends, backends_10000, cassandra, compression, detection, epidemics, hosts, lifeguard, load,
-        machine_limit, memberlist, memberlist_false_positives, ratios, serf, sizes, tree_across_regions,
+        backends, backends_10000, cassandra, compression, detection, epidemics, hosts, intervals, lifeguard,
+        load, machine_limit, memberlist, memberlist_false_positives, ratios, serf, sizes, tree_across_regions,
     )
 }  # fmt: skip
