@@ -470,3 +470,13 @@ fn help_version_and_printed_scenarios_are_not_errors() {
         assert!(printed.contains(&format!("\nlatency = \"{latency}\"\n")), "{printed}");
     }
 }
+
+#[test]
+fn check_rejects_an_invalid_threshold() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("p95.toml"), "thresholds = ['convergence-p95 < 1s']").expect("a writable file");
+
+    let output = rumormill(dir.path(), &["check", "p95.toml"]);
+    assert_eq!(output.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("convergence-p95"), "{output:?}");
+}

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use rumormill_harness::{Backend, Error, NodeFactory, Registry, Resources};
+use rumormill_load::LoadThresholds;
 use rumormill_local::{
     Capacity, CapacityRating, Local, PacketCost, ResourceCheck, ResourceEstimate, check_processes,
 };
@@ -38,6 +39,7 @@ pub(super) fn check(
     let capacity = backends::capacity(&options.backend);
     let available = Resources::current();
     let mut builder = options.builder(protocols, registry)?;
+    LoadThresholds::parse(&builder.thresholds())?;
     clock::choose(ClockPolicy::PreferStepped, true, &mut builder, &options.backend)?;
     let mut matrix = builder.into_matrix()?;
 
