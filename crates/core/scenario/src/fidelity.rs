@@ -21,7 +21,7 @@ choices! {
     /// The level of detail in a simulation.
     pub enum Fidelity {
         /// Use `quic` for up to 200 nodes if congestion control matters, as it does with loss, slow links,
-        /// WAN latency, large writes or a joining node. Otherwise, use `message`.
+        /// WAN latency, large writes or a single catch-up. Otherwise, use `message`.
         Auto = "auto",
         /// Simulate whole messages, and model the QUIC packets that would carry them.
         Message = "message",
