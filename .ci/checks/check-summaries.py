@@ -73,7 +73,7 @@ NOT_REPLAYABLE = {"drift", "not-converged", "short-warm-up", "handshake-overhead
 
 # Each metric's path in result.json, its factor to the base unit, and its table heading.
 METRICS = {
-    "bandwidth": ("bandwidth.wire_bytes_per_node_per_second.mean", 1, "bandwidth per node"),
+    "bandwidth": ("bandwidth.wire_bytes_per_node_per_second.mean", 1, "bandwidth sent per node"),
     "convergence": ("convergence.reach_all_us.p50", 1e-6, "convergence p50"),
     "convergence-p99": ("convergence.reach_all_us.p99", 1e-6, "convergence p99"),
     "detection": ("detection.all_dead_us.p50", 1e-6, "detection p50"),
@@ -429,7 +429,7 @@ def table_rows(view):
             }
             rows[0] |= view.facts | {
                 "variant": headings[0],
-                "bandwidth per node": rows[0].get("bandwidth/node mean", "–"),
+                "bandwidth sent per node": rows[0].get("bandwidth sent/node mean", "–"),
             }
     return list(rows.values())
 

@@ -36,7 +36,7 @@ SAMPLES = f"JSON.parse(document.querySelector('{TIMELINE} metadata').textContent
 
 # The column of summary.csv behind each card.
 CARDS = {
-    "bandwidth per node": "bandwidth",
+    "bandwidth sent per node": "bandwidth",
     "convergence p50": "convergence",
     "detection p50": "detection",
     "delivered writes/s": "delivered",

@@ -11,7 +11,7 @@ use rumormill_report::{
 };
 use rumormill_scenario::{KeyDifference, Protocols, differences};
 
-use crate::{ComparedPoint, Sides};
+use crate::{ComparedPoint, Sides, sides::row_name};
 
 /// The error returned when invalid runs prevent a comparison, with one message per run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +40,8 @@ pub struct SettingDifferences {
     pub experiment_settings: Vec<String>,
     /// Keys that differ only because the two rumormill builds have different defaults.
     pub default_settings: Vec<String>,
+    /// The variants that only the old side has, each with its sweep point.
+    pub vanished_rows: Vec<String>,
 }
 
 /// Pairs sweep points and variants across the two sides, drops unmatched ones, and returns the settings that
@@ -63,6 +65,9 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols)
         let names =
             Sides { old: &*old, new: &*new }.map(|point| point.variant_names().map(str::to_owned).collect());
         let variants = NamePairs::new(&names, "variant", &mut differing.node_settings);
+        let vanished = names.old.iter().filter(|name| !variants.old.contains_key(*name));
+        differing.vanished_rows.extend(vanished.map(|name| row_name(&old.name, name)));
+
         for (point, names) in [(&mut *old, &variants.old), (&mut *new, &variants.new)] {
             point
                 .runs

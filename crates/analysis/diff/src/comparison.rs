@@ -8,8 +8,8 @@ use rumormill_scenario::Protocols;
 use serde::Serialize;
 
 use crate::{
-    ComparedPoint, Diff, Finding, InvalidResults, SettingDifferences, Sides, comparable, regression, report,
-    thresholds,
+    ComparedPoint, Diff, Failures, Finding, InvalidResults, SettingDifferences, Sides, comparable,
+    failures::Outcomes, regression, report, thresholds,
 };
 
 /// The user's definition of a regression.
@@ -35,7 +35,7 @@ impl Criteria {
 pub enum Conclusion {
     /// None of the evaluated metrics regressed.
     NoRegression,
-    /// A metric regressed or a threshold failed.
+    /// A metric regressed, a metric or a row vanished, or a threshold failed.
     Regression,
     /// Two settings were compared without thresholds, so any trade-off is left to the user.
     NotEvaluated,
@@ -71,6 +71,8 @@ pub struct Comparison {
     pub diff: Diff,
     /// The user's thresholds, followed by a failed entry for each regression that they don't cover.
     pub thresholds: Vec<ThresholdResult>,
+    /// The names of those that failed.
+    pub failures: Failures,
     /// The conclusion as a status.
     pub status: Status,
     /// The differences between the scenarios.
@@ -118,6 +120,7 @@ impl Comparison {
         self.conclusion = conclusion;
         self.status = conclusion.status(false);
         self.thresholds.clear();
+        self.failures = Failures::default();
     }
 
     fn new(
@@ -137,7 +140,9 @@ impl Comparison {
 
         let diff = regression::evaluate(&sides, criteria);
         let both_sides = report::collect(&sides);
-        let thresholds = thresholds::evaluate(criteria, &diff, &sides, &both_sides.summary);
+        let mut outcomes = thresholds::evaluate(criteria, &diff, &sides, &both_sides.summary);
+        outcomes.add_vanished_rows(&settings.vanished_rows);
+        let Outcomes { results: thresholds, failures } = outcomes;
 
         let is_undecided =
             thresholds.is_empty() && diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns);
@@ -151,7 +156,7 @@ impl Comparison {
             Conclusion::from_thresholds(&thresholds)
         };
         let status = conclusion.status(criteria.is_explicit());
-        Ok(Self { conclusion, diff, thresholds, status, settings, sides, both_sides })
+        Ok(Self { conclusion, diff, thresholds, failures, status, settings, sides, both_sides })
     }
 }
 

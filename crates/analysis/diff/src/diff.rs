@@ -18,6 +18,19 @@ pub struct Diff {
     pub significance: f64,
     /// The compared metrics, grouped by sweep point and variant.
     pub rows: Vec<ComparedMetric>,
+    /// The evaluated metrics that the old side has and the new side lacks.
+    pub vanished: Vec<VanishedMetric>,
+}
+
+/// A metric that the new side no longer reports.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct VanishedMetric {
+    /// The sweep point's name. Empty outside a sweep.
+    pub point: String,
+    /// Name of the variant.
+    pub variant: String,
+    /// The metric, serialized as its path within a variant of `result.json`.
+    pub metric: Metric,
 }
 
 /// One metric on both sides.

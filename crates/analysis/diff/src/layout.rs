@@ -1,6 +1,8 @@
 //! Terminal and Markdown layout for a comparison.
 
-use rumormill_protocol::units;
+use std::collections::BTreeSet;
+
+use rumormill_protocol::{text::list, units};
 use rumormill_report::{
     Layout, Summary, Table,
     export::markdown,
@@ -9,7 +11,7 @@ use rumormill_report::{
 };
 
 use crate::{
-    ComparedMetric, Comparison, Conclusion, Diff, Finding, report::find_row, samples::RUNS_MIN,
+    ComparedMetric, Comparison, Conclusion, Diff, Failures, Finding, report::find_row, samples::RUNS_MIN,
     sides::row_name,
 };
 
@@ -69,7 +71,11 @@ impl Comparison {
         let has_other_window =
             self.settings.experiment_settings.iter().any(|line| line.starts_with("phases.measure "));
 
+        let worse: BTreeSet<_> = self.diff.regressions().map(|row| row.metric.name.clone()).collect();
+        let result = self.conclusion.fact(&self.failures, &Vec::from_iter(worse));
+
         let (result, hint) = match self.conclusion {
+            Conclusion::NoRegression if self.diff.regressions().next().is_some() => return vec![result],
             Conclusion::NoRegression if is_worse(Finding::TooFewRuns) => {
                 (Fact::new("result", "thresholds passed; too few runs to evaluate anything else"), repeat)
             }
@@ -80,14 +86,13 @@ impl Comparison {
                 Fact::new("result", "no regression, but values marked with ! were not evaluated"),
                 "compare latencies with --clock stepped or --on sim".to_owned(),
             ),
-            Conclusion::TooFewRuns => (
-                self.conclusion.fact(),
-                format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"),
-            ),
-            Conclusion::NotComparable if has_other_window => {
-                (self.conclusion.fact(), "run both sides with the same --duration".to_owned())
+            Conclusion::TooFewRuns => {
+                (result, format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"))
             }
-            _ => return vec![self.conclusion.fact()],
+            Conclusion::NotComparable if has_other_window => {
+                (result, "run both sides with the same --duration".to_owned())
+            }
+            _ => return vec![result],
         };
         vec![result, Fact::new("hint", hint)]
     }
@@ -130,10 +135,12 @@ impl Comparison {
 }
 
 impl Conclusion {
-    pub(crate) fn fact(self) -> Fact {
+    /// The result in one line. `worse` names the metrics that the table marks as worse.
+    pub(crate) fn fact(self, failures: &Failures, worse: &[String]) -> Fact {
         let text = match self {
-            Self::NoRegression => "no regression",
-            Self::Regression => "regression or failed threshold",
+            Self::NoRegression if worse.is_empty() => "no regression",
+            Self::NoRegression => &format!("{} got worse, but all thresholds passed", list(worse)),
+            Self::Regression => &failures.to_string(),
             Self::NotEvaluated => "not evaluated: --across needs --threshold or --only to pass or fail",
             Self::TooFewRuns => "undecided: too few runs to tell a change from noise",
             Self::Marked => "undecided: values marked with ! depend on the machine",

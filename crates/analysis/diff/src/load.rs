@@ -11,7 +11,12 @@ use rumormill_report::{
 };
 use serde::Serialize;
 
-use crate::{Conclusion, Finding, InvalidResults, Sides, comparable::NamePairs};
+use crate::{
+    Conclusion, Failures, Finding, InvalidResults, Sides, comparable::NamePairs, failures::Outcomes,
+};
+
+/// The name of the only metric that is compared.
+const SUSTAINED: &str = "sustained";
 
 /// The default tolerance in virtual time, where the search resolves the breaking point only to within 10%.
 const SIMULATED_TOLERANCE: f64 = 0.15;
@@ -31,6 +36,8 @@ pub struct LoadComparison {
     pub conclusion: Conclusion,
     /// The rates of both tests.
     pub diff: LoadDiff,
+    /// What failed.
+    pub failures: Failures,
     /// The table, thresholds, warnings and status.
     pub layout: Layout,
 }
@@ -99,13 +106,20 @@ impl LoadComparison {
 
         let mut layout = layout(tests, &pairs, &diff);
         let mut conclusion = Conclusion::NotComparable;
+        let mut failures = Failures::default();
         if diff.reasons.is_empty() {
-            layout.thresholds = evaluate(thresholds, &pairs, &diff.variants);
-            conclusion = Conclusion::from_thresholds(&layout.thresholds);
+            let mut outcomes = evaluate(thresholds, &pairs, &diff.variants);
+            outcomes.add_vanished_rows(&vanished_rows(old, &pairs));
+            conclusion = Conclusion::from_thresholds(&outcomes.results);
+            layout.thresholds = outcomes.results;
+            failures = outcomes.failures;
         }
+
+        let is_worse = diff.variants.iter().any(|change| change.finding == Finding::Worse);
+        let worse = Vec::from_iter(is_worse.then(|| SUSTAINED.to_owned()));
         layout.status = conclusion.status(!thresholds.is_empty());
-        layout.blocks.push(Block::Facts(vec![conclusion.fact()]));
-        Ok(Self { conclusion, diff, layout })
+        layout.blocks.push(Block::Facts(vec![conclusion.fact(&failures, &worse)]));
+        Ok(Self { conclusion, diff, failures, layout })
     }
 }
 
@@ -120,6 +134,12 @@ fn pairs(tests: Sides<&LoadResult>) -> Vec<Pair<'_>> {
         pairs.extend(old.map(|old| (name.clone(), Sides { old, new })));
     }
     pairs
+}
+
+/// The rows of the old test that have no counterpart.
+fn vanished_rows(old: &LoadResult, pairs: &[Pair<'_>]) -> Vec<String> {
+    let labels = old.variants.iter().map(VariantLoad::label);
+    labels.filter(|label| pairs.iter().all(|(_, pair)| pair.old.label() != *label)).collect()
 }
 
 /// The differences that make a comparison meaningless.
@@ -201,11 +221,7 @@ fn fails_earlier(one: &VariantLoad, other: &VariantLoad, min_effect: f64) -> boo
     middle < other_middle * (1.0 - min_effect) && middle < other_low && high < other_middle
 }
 
-fn evaluate(
-    thresholds: &[RateThreshold],
-    pairs: &[Pair<'_>],
-    changes: &[RateChange],
-) -> Vec<ThresholdResult> {
+fn evaluate(thresholds: &[RateThreshold], pairs: &[Pair<'_>], changes: &[RateChange]) -> Outcomes {
     let rows = pairs.iter().map(|(_, pair)| pair.new).zip(changes);
     let selects =
         |threshold: &RateThreshold, row: &VariantLoad| row.point.is_selected(&row.name, &threshold.selector);
@@ -213,21 +229,18 @@ fn evaluate(
         Check::new(change.name.clone(), passed, Some(Value::exact(change.new)), Unit::Count)
     };
 
-    let mut results = Vec::new();
+    let mut outcomes = Outcomes::default();
     for threshold in thresholds {
         let selected = rows.clone().filter(|(row, _)| selects(threshold, row));
         let checks = selected.map(|(_, change)| check(change, threshold.accepts(change.new, change.old)));
-        results.push(ThresholdResult::new(threshold, checks.collect()));
+        outcomes.add_threshold(ThresholdResult::new(threshold, checks.collect()));
     }
 
     let regressions = rows.filter(|(row, change)| {
         change.finding == Finding::Worse && !thresholds.iter().any(|threshold| selects(threshold, row))
     });
-    let checks: Vec<_> = regressions.map(|(_, change)| check(change, false)).collect();
-    if !checks.is_empty() {
-        results.push(ThresholdResult::new(&"sustained must not regress", checks));
-    }
-    results
+    outcomes.add_regression(SUSTAINED, regressions.map(|(_, change)| check(change, false)).collect());
+    outcomes
 }
 
 fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Layout {

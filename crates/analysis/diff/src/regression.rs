@@ -2,34 +2,40 @@
 //!
 //! A metric regresses if its mean is worse by more than the tolerance and a t-test, paired by seed where the
 //! seeds match, gives p ≤ 0.05 after the Benjamini-Hochberg correction. A count of failures also regresses if
-//! it is zero in every old run and positive in every new one.
+//! it is zero in every old run and positive in every new one. For lost data, a single new run is enough.
 
 use rumormill_metrics::{
-    Better, EpidemicRun, Metric, MetricGroup, MetricSpec, Statistic, bandwidth, catch_up, consistency,
-    convergence, detection, metrics, sections,
+    Better, EpidemicRun, Metric, MetricGroup, MetricSpec, Statistic, VariantResult, bandwidth, catch_up,
+    consistency, convergence, detection, metrics, sections,
 };
+use rumormill_report::summary::Value;
 
 use crate::{
-    ComparedMetric, ComparedPoint, Criteria, Diff, Finding, Sides,
-    samples::{Samples, seeded_runs},
+    ComparedMetric, ComparedPoint, Criteria, Diff, Finding, Sides, VanishedMetric,
+    samples::{Samples, SeededRuns, paired_runs, seeded_runs},
     statistics::benjamini_hochberg,
 };
 
-/// The cluster metrics evaluated by default. Convergence and detection are means, because their medians jump
-/// in whole hops.
-const EVALUATED: [MetricSpec; 11] = [
+/// The cluster metrics evaluated by default. They include the means of convergence and detection, because the medians jump in whole hops.
+const EVALUATED: [MetricSpec; 13] = [
     bandwidth::WIRE,
     convergence::TIME_TO_ALL_MEAN,
+    convergence::TIME_TO_ALL.at(Statistic::P99),
     detection::ALL_DEAD_MEAN,
     detection::NO_FALSE_POSITIVE,
     catch_up::TIME.at(Statistic::P50),
     catch_up::BYTES.at(Statistic::P50),
     convergence::UNDELIVERED,
+    convergence::REJECTED,
     detection::UNDETECTED,
     detection::FALSE_POSITIVES,
     consistency::DIVERGED,
     consistency::LOST_KEYS,
 ];
+
+/// The counts that stay zero in a healthy cluster whatever the seed, so they need no statistical test.
+const DATA_LOSSES: [MetricSpec; 3] =
+    [convergence::UNDELIVERED, consistency::DIVERGED, consistency::LOST_KEYS];
 
 /// The default tolerance, relative to the old value.
 const TOLERANCE: f64 = 0.05;
@@ -44,6 +50,7 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
         min_effect: criteria.min_effect.unwrap_or(TOLERANCE),
         significance: SIGNIFICANCE,
         rows: Vec::new(),
+        vanished: Vec::new(),
     };
 
     let evaluated = evaluated_metrics(criteria);
@@ -116,18 +123,31 @@ impl Diff {
         }
 
         for name in points.old.variant_names() {
-            let runs = seeded_runs(points, name);
+            let all_runs = points.map(|point| seeded_runs(point, name));
+            let runs = paired_runs(&all_runs);
             self.count_runs(runs.as_ref().map(Vec::len));
 
-            let all: Vec<_> = runs.iter().flatten().map(|(_, run)| (*run).clone()).collect();
-            let measured = sections(&all).into_iter().flat_map(|section| section.metrics);
+            for metric in evaluated.iter().filter(|metric| has_vanished(metric, &all_runs)) {
+                let point = points.old.name.clone();
+                self.vanished.push(VanishedMetric {
+                    point,
+                    variant: name.to_owned(),
+                    metric: metric.clone(),
+                });
+            }
+
+            let variants: Vec<_> = runs.iter().flatten().map(|(_, run)| (*run).clone()).collect();
+            let measured = sections(&variants).into_iter().flat_map(|section| section.metrics);
             for metric in listed_metrics(evaluated, criteria, measured) {
-                let Some(samples) = Samples::from_cluster_runs(&metric, &runs) else { continue };
-                self.add_row(
-                    ComparedMetric::new(&points.old.name, name, metric, samples.means),
-                    &samples,
-                    evaluated,
-                );
+                if evaluated.contains(&metric)
+                    && let Some(means) = new_data_loss(&metric, &all_runs)
+                {
+                    let row = ComparedMetric::new(&points.old.name, name, metric, means);
+                    self.rows.push(ComparedMetric { finding: Finding::Worse, ..row });
+                } else if let Some(samples) = Samples::from_cluster_runs(&metric, &runs) {
+                    let row = ComparedMetric::new(&points.old.name, name, metric, samples.means);
+                    self.add_row(row, &samples, evaluated);
+                }
             }
         }
     }
@@ -152,6 +172,35 @@ impl Diff {
             }
         };
         self.rows.push(row);
+    }
+}
+
+/// The means of a count of lost data, if some new run lost data and no old run is known to have.
+fn new_data_loss(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> Option<Sides<Value>> {
+    if !DATA_LOSSES.into_iter().any(|spec| metric.is(spec)) {
+        return None;
+    }
+
+    let means = runs.as_ref().map(|side| {
+        let counts: Vec<_> = side.iter().map(|(_, run)| metric.value(run).unwrap_or(0.0)).collect();
+        let is_lower_bound = side.iter().any(|(_, run)| metric.value(run).is_none());
+        Value { is_lower_bound, ..Value::mean(&counts) }
+    });
+    (means.old.number == 0.0 && means.new.number > 0.0).then_some(means)
+}
+
+/// Whether the old runs have a metric that the new ones lack.
+fn has_vanished(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> bool {
+    let is_measured = |(_, run): &(u64, &VariantResult)| metric.compared(run).is_some();
+    let in_all = runs.as_ref().map(|side| side.iter().all(is_measured));
+    let in_any = runs.as_ref().map(|side| side.iter().any(is_measured));
+
+    match metric.group {
+        // A single unchecked run can hide any amount of divergence.
+        MetricGroup::Consistency if in_all.old => !in_all.new,
+        // Whether a short outage leaves a node behind depends on the seed.
+        MetricGroup::CatchUp => in_all.old && !in_any.new,
+        _ => in_any.old && !in_any.new,
     }
 }
 

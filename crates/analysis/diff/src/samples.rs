@@ -30,25 +30,25 @@ pub(crate) struct Samples {
     pub(crate) is_order_unknown: bool,
 }
 
-/// Returns a variant's runs, ordered by seed. If the sides share enough seeds for a paired test, the
-/// remaining runs are dropped.
-pub(crate) fn seeded_runs<'a>(points: Sides<&'a ComparedPoint>, name: &str) -> Sides<SeededRuns<'a>> {
-    let all = points.map(|point| {
-        let runs = point
-            .runs
-            .iter()
-            .filter_map(|run| Some((run.seed, run.variants.iter().find(|variant| variant.name == name)?)));
-        let mut runs: SeededRuns<'_> = runs.collect();
-        runs.sort_by_key(|(seed, _)| *seed);
-        runs
-    });
+/// Returns a variant's runs, ordered by seed.
+pub(crate) fn seeded_runs<'a>(point: &'a ComparedPoint, name: &str) -> SeededRuns<'a> {
+    let runs = point
+        .runs
+        .iter()
+        .filter_map(|run| Some((run.seed, run.variants.iter().find(|variant| variant.name == name)?)));
+    let mut runs: SeededRuns<'_> = runs.collect();
+    runs.sort_by_key(|(seed, _)| *seed);
+    runs
+}
 
+/// The runs to test. If the sides share enough seeds for a paired test, the remaining runs are dropped.
+pub(crate) fn paired_runs<'a>(all: &Sides<SeededRuns<'a>>) -> Sides<SeededRuns<'a>> {
     let is_common =
         |seed: u64| all.iter().all(|side| side.binary_search_by_key(&seed, |(other, _)| *other).is_ok());
     let common = all
         .as_ref()
         .map(|side| side.iter().copied().filter(|(seed, _)| is_common(*seed)).collect::<Vec<_>>());
-    if common.old.len() >= RUNS_MIN { common } else { all }
+    if common.old.len() >= RUNS_MIN { common } else { all.clone() }
 }
 
 impl Samples {

@@ -1,66 +1,64 @@
-//! Applies `--threshold` to a comparison.
+//! Applies `--threshold` to a comparison, and turns its findings into failed checks.
 
 use rumormill_metrics::{Metric, Statistic, Threshold};
 use rumormill_protocol::Unit;
 use rumormill_report::summary::{Check, Summary, ThresholdResult, Value};
 
 use crate::{
-    ComparedMetric, ComparedPoint, Criteria, Diff, Sides, regression::is_tail_percentile, report::find_row,
-    sides::row_name,
+    ComparedMetric, ComparedPoint, Criteria, Diff, Sides, failures::Outcomes, regression::is_tail_percentile,
+    report::find_row, sides::row_name,
 };
 
-/// Evaluates the user's thresholds, and appends a failed entry for each regression that they don't cover.
+/// Evaluates the user's thresholds, and appends a failed entry for each regression that they don't cover and
+/// for each metric that has vanished.
 pub(crate) fn evaluate(
     criteria: &Criteria,
     diff: &Diff,
     sides: &Sides<Vec<ComparedPoint>>,
     summary: &Summary,
-) -> Vec<ThresholdResult> {
-    let mut results: Vec<_> =
-        criteria.thresholds.iter().map(|threshold| check(threshold, diff, sides, summary)).collect();
+) -> Outcomes {
+    let mut outcomes = Outcomes::default();
+    for threshold in &criteria.thresholds {
+        outcomes.add_threshold(check(threshold, criteria, diff, sides, summary));
+    }
 
-    let mut regressions: Vec<_> =
-        diff.regressions().filter(|row| !has_threshold(row, criteria, &results)).collect();
-    regressions.sort_by_key(|row| &row.metric.name);
-    for rows in regressions.chunk_by(|left, right| left.metric == right.metric) {
-        let metric = &rows[0].metric;
+    // A metric that the user asked for can't pass without having been evaluated.
+    let mut failed: Vec<_> = diff
+        .regressions()
+        .filter(|row| !has_threshold(row, criteria, &outcomes.results))
+        .chain(diff.rows.iter().filter(|row| row.is_marked() && criteria.only.contains(&row.metric)))
+        .collect();
+    failed.sort_by_key(|row| &row.metric.name);
+    for rows in failed.chunk_by(|left, right| left.metric == right.metric) {
         let checks = rows.iter().map(|row| {
-            Check::new(row_name(&row.point, &row.variant), false, Some(row.means().new), metric.unit)
+            let value = Value { is_invalid: row.is_marked(), ..row.means().new };
+            Check::new(row_name(&row.point, &row.variant), false, Some(value), row.metric.unit)
         });
-        results.push(ThresholdResult::new(&format!("{} must not regress", metric.name), checks.collect()));
+        outcomes.add_regression(&rows[0].metric.name, checks.collect());
     }
 
-    results.extend(criteria.only.iter().filter_map(|metric| unmeasured(metric, diff, sides, summary)));
-    results
-}
-
-/// Returns a failure if a metric selected with `--only` is marked, has disappeared from a row, or can't be
-/// compared in any.
-fn unmeasured(
-    metric: &Metric,
-    diff: &Diff,
-    sides: &Sides<Vec<ComparedPoint>>,
-    summary: &Summary,
-) -> Option<ThresholdResult> {
-    let compared: Vec<_> = diff.rows.iter().filter(|row| row.metric == *metric).collect();
-
-    let mut checks = Vec::new();
-    for row in compared.iter().filter(|row| row.is_marked()) {
-        let value = Value { is_invalid: true, ..row.means().new };
-        checks.push(Check::new(row_name(&row.point, &row.variant), false, Some(value), metric.unit));
+    let mut vanished: Vec<_> = diff.vanished.iter().collect();
+    vanished.sort_by_key(|row| &row.metric.name);
+    for rows in vanished.chunk_by(|left, right| left.metric == right.metric) {
+        let checks = rows.iter().map(|row| not_measured(&row.point, &row.variant, &row.metric));
+        outcomes.add_vanished(&rows[0].metric.name, checks.collect());
     }
 
-    for point in &sides.old {
-        for variant in point.variant_names() {
-            let was_measured = find_row(summary, "old", point, variant)
-                .is_some_and(|index| summary.rows[index].values.get(metric).is_some());
-            let is_compared = compared.iter().any(|row| row.point == point.name && row.variant == variant);
-            if !is_compared && (was_measured || compared.is_empty()) {
-                checks.push(Check::new(row_name(&point.name, variant), false, None, metric.unit));
-            }
+    for metric in &criteria.only {
+        let mut found = diff.rows.iter().map(|row| &row.metric).chain(vanished.iter().map(|row| &row.metric));
+        if !found.any(|other| other == metric) {
+            let checks = sides.new.iter().flat_map(|point| {
+                point.variant_names().map(|variant| not_measured(&point.name, variant, metric))
+            });
+            outcomes
+                .add_threshold(ThresholdResult::new(&format!("--only {}", metric.name), checks.collect()));
         }
     }
-    (!checks.is_empty()).then(|| ThresholdResult::new(&format!("{} must not regress", metric.name), checks))
+    outcomes
+}
+
+fn not_measured(point: &str, variant: &str, metric: &Metric) -> Check {
+    Check::new(row_name(point, variant), false, None, metric.unit)
 }
 
 /// Whether a threshold covers this row. A threshold on a median latency, such as `convergence <= +20%`, also
@@ -81,6 +79,7 @@ fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: &[Threshold
 /// shown in the table.
 fn check(
     threshold: &Threshold,
+    criteria: &Criteria,
     diff: &Diff,
     sides: &Sides<Vec<ComparedPoint>>,
     summary: &Summary,
@@ -96,8 +95,8 @@ fn check(
                 .rows
                 .iter()
                 .find(|row| row.point == point.name && row.variant == variant && row.metric == *metric);
-            let aggregate =
-                |side, point| summary.rows[find_row(summary, side, point, variant)?].values.get(metric);
+            let values = |side, point| Some(&summary.rows[find_row(summary, side, point, variant)?].values);
+            let aggregate = |side, point| values(side, point)?.get(metric);
 
             let value = match row {
                 _ if !threshold.is_change() => aggregate("new", point),
@@ -108,7 +107,16 @@ fn check(
             let passed = value.is_some_and(|value| {
                 !value.is_invalid && threshold.accepts(value.number, value.is_lower_bound)
             });
-            checks.push(Check::new(row_name(&point.name, variant), passed, value, unit));
+
+            let mut check = Check::new(row_name(&point.name, variant), passed, value, unit);
+            if let Some(values) = values("new", point) {
+                let row_thresholds = criteria
+                    .thresholds
+                    .iter()
+                    .filter(|other| point.point.is_selected(variant, other.selector()));
+                check = check.require_all_samples(threshold, values, row_thresholds);
+            }
+            checks.push(check);
         }
     }
     ThresholdResult::new(threshold, checks)

@@ -1,32 +1,26 @@
 //! `--junit`: exports thresholds as JUnit test cases for CI systems.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::PathBuf};
 
 use clap::Args;
 use rumormill_harness::Error;
 use rumormill_report::{Layout, export::junit};
-use rumormill_sweep::files::failed;
+use rumormill_sweep::files::{failed, write};
+
+use crate::export_path;
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct JunitOption {
     /// Write a JUnit XML report with one test per threshold and row
-    #[arg(long, hide_short_help = true, value_name = "FILE")]
+    #[arg(long, hide_short_help = true, value_name = "FILE.xml")]
     junit: Option<PathBuf>,
 }
 
 impl JunitOption {
     /// Validates the path up front, so that a mistake doesn't waste a run.
     pub(crate) fn check(&self) -> Result<(), Error> {
-        let Some(file) = &self.junit else { return Ok(()) };
-        let is_below_file = file.ancestors().skip(1).any(Path::is_file);
-        if file.is_dir() || file.file_name().is_none() || is_below_file {
-            return Err(Error::BadInput(format!(
-                "invalid value `{}` for `--junit`\nhint: expected a file path, such as `thresholds.xml`",
-                file.display()
-            )));
+        if let Some(file) = &self.junit {
+            export_path::check("--junit", file, &["xml"])?;
         }
         Ok(())
     }
@@ -37,7 +31,7 @@ impl JunitOption {
         let written = file
             .parent()
             .map_or(Ok(()), fs::create_dir_all)
-            .and_then(|()| fs::write(file, junit::render(layout)));
+            .and_then(|()| write(file, junit::render(layout).as_bytes()));
         written.map_err(|error| failed(&format!("failed to write {}", file.display()), &error))
     }
 }

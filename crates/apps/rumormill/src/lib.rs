@@ -16,6 +16,7 @@ mod clock;
 mod commands;
 mod default_experiment;
 mod exit_code;
+mod export_path;
 mod invocation;
 mod junit;
 mod monitor;

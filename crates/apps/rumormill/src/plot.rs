@@ -9,26 +9,14 @@ use std::{
 use rumormill_harness::Error;
 use rumormill_sweep::files::{user_path_error, write};
 
+use crate::export_path;
+
 /// librsvg's command-line converter.
 const CONVERTER: &str = "rsvg-convert";
 
-/// Returns the lowercase extension, which must be `svg`, `pdf` or `png`.
-pub(crate) fn check_chart_name(file: &Path) -> Result<String, Error> {
-    let extension =
-        file.extension().and_then(|extension| extension.to_str()).unwrap_or_default().to_lowercase();
-    if !["svg", "pdf", "png"].contains(&extension.as_str()) {
-        let problem = format!(
-            "invalid value `{}` for `--plot`\nhint: expected a file name ending in .svg, .pdf or .png",
-            file.display()
-        );
-        return Err(Error::BadInput(problem));
-    }
-    Ok(extension)
-}
-
 /// Writes an SVG chart to a file whose name ends in `.svg`, `.pdf` or `.png`.
 pub(crate) fn save_chart(file: &Path, svg: &str) -> Result<(), Error> {
-    let extension = check_chart_name(file)?;
+    let extension = export_path::check("--plot", file, &["svg", "pdf", "png"])?;
     let content = if extension == "svg" { svg.as_bytes().to_vec() } else { convert_svg(svg, &extension)? };
     write(file, &content)
         .map_err(|error| user_path_error(&format!("failed to write {}", file.display()), &error))

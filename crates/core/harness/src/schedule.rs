@@ -298,7 +298,7 @@ mod tests {
                 };
                 assert_eq!((*at, value.len()), (fixed, if number < 12 { 700 } else { 128 }));
                 writers.extend((number < 12).then_some(*writer));
-                keys.insert(key.clone());
+                keys.insert((*writer, key.clone()));
             }
             assert_eq!((writers.len(), keys.len()), (1, 13));
             assert!(node.is_none_or(|node| writers.contains(&node)));

@@ -2,6 +2,7 @@
 //!
 //! Each generator has its own module and random stream, and is registered in [`from_scenario`].
 
+mod deletes;
 mod fixed_writes;
 mod initial;
 mod json;

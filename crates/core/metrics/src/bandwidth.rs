@@ -84,14 +84,10 @@ pub struct Bandwidth {
     /// The reported bytes between nodes of different zones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cross_zone_wire_bytes: Option<u64>,
-    /// Projected cost of cross-zone traffic for a 730-hour month, in the currency of `price_per_gb`. It is
-    /// based on the fault-free part of the measured phase, and absent if there is none.
+    /// The cost of sending `cross_zone_wire_bytes` at the same rate for a 730-hour month, in the currency of
+    /// `price_per_gb`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cross_zone_cost_per_month: Option<f64>,
-    /// Cost of cross-zone traffic during the measured phase, in the currency of `price_per_gb`. Only present
-    /// if the scenario has faults.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cross_zone_cost: Option<f64>,
     /// Applied writes, counted once per node. The bytes for writes depend on this number.
     pub writes_applied: u64,
     /// Copies of a write that were sent, per node that applied it. At least 1. Absent if a message can carry
@@ -219,17 +215,15 @@ impl Bandwidth {
         self.cross_zone_wire_bytes = Some(cross_zone_bytes);
     }
 
-    /// Fills in the cost of cross-zone traffic. `fault_free` holds the cross-zone bytes and the duration in
-    /// seconds of the fault-free period.
-    pub fn add_cost(&mut self, price_per_gb: f64, fault_free: (u64, f64), has_faults: bool) {
+    /// Fills in the monthly cost of the cross-zone traffic that was sent in `seconds`.
+    pub fn add_cost(&mut self, price_per_gb: f64, seconds: f64) {
         const SECONDS_PER_MONTH: f64 = 730.0 * 3_600.0;
-        if let Some(cross_zone_bytes) = self.cross_zone_wire_bytes
+        if let Some(bytes) = self.cross_zone_wire_bytes
             && price_per_gb > 0.0
+            && seconds > 0.0
         {
-            let (bytes, seconds) = fault_free;
             self.cross_zone_cost_per_month =
-                (seconds > 0.0).then(|| bytes as f64 / 1e9 * price_per_gb * SECONDS_PER_MONTH / seconds);
-            self.cross_zone_cost = has_faults.then(|| cross_zone_bytes as f64 / 1e9 * price_per_gb);
+                Some(bytes as f64 / 1e9 * price_per_gb * SECONDS_PER_MONTH / seconds);
         }
     }
 }
@@ -397,10 +391,8 @@ pub(crate) fn section() -> Section {
             .one(field!(bandwidth.cross_zone_wire_bytes), Bytes, Lower, Compared))
         .with(DEFAULTS.named("cost-cross-zone", "Monthly cross-zone cost")
             .one(field!(bandwidth.cross_zone_cost_per_month), Precise, Lower, Matrix))
-        .with(DEFAULTS.named("cost-cross-zone-measured", "Cross-zone cost of the measured phase")
-            .one(field!(bandwidth.cross_zone_cost), Precise, Lower, Full))
         .with(DEFAULTS.named("kernel-total", "Total bytes sent (kernel count)")
-            .one(field!(bandwidth.kernel_wire_bytes), Bytes, Neither, Full))
+            .one(field!(bandwidth.kernel_wire_bytes), Bytes, Lower, Full))
         .with(DROPPED)
         .with(LIVENESS_CHECKS)
 }

@@ -53,7 +53,7 @@ const DEFAULTS: MetricDefaults = MetricDefaults {
 
 /// The catalog entry for `boot.seconds`.
 pub const ALL_UP: MetricSpec =
-    DEFAULTS.named("boot", "Boot time").one(field!(boot.seconds), Seconds, Lower, Full);
+    DEFAULTS.named("boot", "Boot time").one(field!(boot.seconds), Seconds, Lower, Full).worst_case();
 
 /// The catalog entry for `boot.discovery_us`.
 #[rustfmt::skip]

@@ -150,7 +150,8 @@ pub const TIME_TO_ALL_MEAN: MetricSpec = DEFAULTS.named("convergence-mean", "Con
 /// The catalog entry for `convergence.min_reliability`.
 pub const LOWEST_RELIABILITY: MetricSpec = DEFAULTS
     .named("reliability-min", "Reliability, worst of 50 windows")
-    .one(field!(convergence.min_reliability), Fraction, Higher, Full);
+    .one(field!(convergence.min_reliability), Fraction, Higher, Full)
+    .worst_case();
 
 /// The catalog entry for `convergence.reach_50_us`.
 pub const TIME_TO_50_PERCENT: DistributionSpec = DEFAULTS
@@ -187,6 +188,14 @@ pub const TIME_TO_ALL: DistributionSpec = DEFAULTS
 pub const UNDELIVERED: MetricSpec = DEFAULTS
     .named("undelivered", "Undelivered writes")
     .one(field!(convergence.undelivered_writes), Count, Lower, Matrix);
+
+/// Writes that their nodes refused.
+pub const REJECTED: MetricSpec = DEFAULTS.named("rejected-writes", "Rejected writes").one(
+    field!(convergence.rejected_writes),
+    Count,
+    Lower,
+    Full,
+);
 
 /// The catalog entry for `convergence.unissued_writes`.
 pub const UNISSUED: MetricSpec = DEFAULTS.named("unissued-writes", "Unissued writes").one(
@@ -235,8 +244,7 @@ pub(crate) fn section() -> Section {
             .one(field!(convergence.deliveries_lost_later), Count, Lower, Compared))
         .with(DEFAULTS.named("disappeared-healthy", "Deliveries later lost, healthy nodes only")
             .one(field!(convergence.deliveries_lost_later_between_healthy), Count, Lower, Full))
-        .with(DEFAULTS.named("rejected-writes", "Rejected writes")
-            .one(field!(convergence.rejected_writes), Count, Lower, Full))
+        .with(REJECTED)
         .with(UNISSUED)
         .with(STALE_READS)
 }

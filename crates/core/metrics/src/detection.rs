@@ -198,26 +198,22 @@ pub const UNDETECTED: MetricSpec = DEFAULTS
     .one(field!(detection.undetected), Count, Lower, Matrix);
 
 /// The catalog entry for `detection.partition_detected_50_us`.
-pub const PARTITION_50: MetricSpec = DEFAULTS.named("partition-50", "Partition detection, 50% of views").one(
-    field!(detection.partition_detected_50_us),
-    Micros,
-    Lower,
-    Validated,
-);
+pub const PARTITION_50: MetricSpec = DEFAULTS
+    .named("partition-50", "Partition detection, 50% of views")
+    .one(field!(detection.partition_detected_50_us), Micros, Lower, Validated)
+    .worst_case();
 
 /// The catalog entry for `detection.partition_detected_99_us`.
-pub const PARTITION_99: MetricSpec = DEFAULTS.named("partition-99", "Partition detection, 99% of views").one(
-    field!(detection.partition_detected_99_us),
-    Micros,
-    Lower,
-    Validated,
-);
+pub const PARTITION_99: MetricSpec = DEFAULTS
+    .named("partition-99", "Partition detection, 99% of views")
+    .one(field!(detection.partition_detected_99_us), Micros, Lower, Validated)
+    .worst_case();
 
 /// The catalog entry for `detection.partition_detected_us`.
 #[rustfmt::skip]
 pub const PARTITION: MetricSpec = DEFAULTS
     .named("partition", "Partition detection, all views")
-    .one(field!(detection.partition_detected_us), Micros, Lower, Validated);
+    .one(field!(detection.partition_detected_us), Micros, Lower, Validated).worst_case();
 
 /// The catalog entry for `detection.false_suspicions`.
 pub const FALSE_SUSPICIONS: MetricSpec = DEFAULTS.named("false-suspicions", "False suspicions").one(
@@ -242,7 +238,7 @@ pub const FALSE_POSITIVES_OF_HEALTHY: MetricSpec = DEFAULTS
 #[rustfmt::skip]
 pub const RECOVERY: MetricSpec = DEFAULTS
     .named("recovery-100", "Membership recovery, all views")
-    .one(field!(detection.recovery_us), Micros, Lower, Validated);
+    .one(field!(detection.recovery_us), Micros, Lower, Validated).worst_case();
 
 /// The mean of `detection.all_dead_us`.
 pub const ALL_DEAD_MEAN: MetricSpec = DEFAULTS.named("detection-mean", "Detection latency, mean").one(
@@ -253,12 +249,15 @@ pub const ALL_DEAD_MEAN: MetricSpec = DEFAULTS.named("detection-mean", "Detectio
 );
 
 /// The catalog entry for `detection.false_positives_cleared_us`.
-pub const NO_FALSE_POSITIVE: MetricSpec = DEFAULTS.named("recovery", "Membership recovery time").one(
-    field!(detection.false_positives_cleared_us).read_by(|variant, _| recovery(variant)),
-    Micros,
-    Lower,
-    Matrix,
-);
+pub const NO_FALSE_POSITIVE: MetricSpec = DEFAULTS
+    .named("recovery", "Membership recovery time")
+    .one(
+        field!(detection.false_positives_cleared_us).read_by(|variant, _| recovery(variant)),
+        Micros,
+        Lower,
+        Matrix,
+    )
+    .worst_case();
 
 /// This group's metrics, in display order.
 #[rustfmt::skip]
@@ -285,9 +284,9 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(DEFAULTS.named("false-positives-both-healthy", "False positives between healthy nodes")
             .one(field!(detection.false_positives_of_healthy_at_healthy), Count, Lower, Full))
         .with(DEFAULTS.named("recovery-95", "Membership recovery, 95% of views")
-            .one(field!(detection.recovery_95_us), Micros, Lower, Validated))
+            .one(field!(detection.recovery_95_us), Micros, Lower, Validated).worst_case())
         .with(DEFAULTS.named("recovery-99", "Membership recovery, 99% of views")
-            .one(field!(detection.recovery_99_us), Micros, Lower, Validated))
+            .one(field!(detection.recovery_99_us), Micros, Lower, Validated).worst_case())
         .with(RECOVERY)
         .with(NO_FALSE_POSITIVE)
 }

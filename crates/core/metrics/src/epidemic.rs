@@ -355,6 +355,7 @@ pub(crate) fn section() -> Section {
         label: definition.label.to_owned(),
         unit: definition.unit,
         better: definition.better,
+        is_worst_case: false,
         level: definition.level,
         basis: MeasurementKind::Times,
         group: MetricGroup::Epidemic,

@@ -23,6 +23,8 @@ pub struct Metric {
     pub unit: Unit,
     /// Whether lower or higher is better.
     pub better: Better,
+    /// Whether a run's value is a worst case, such as its slowest recovery. The worst run then stands for all.
+    pub is_worst_case: bool,
     /// Determines which tables and exports include the metric.
     pub level: Level,
     /// The kind of measurement behind it.
@@ -60,7 +62,7 @@ pub enum Better {
     Lower,
     /// More is better.
     Higher,
-    /// The metric describes the run. Comparisons skip it.
+    /// The metric describes the run, so it can't regress.
     Neither,
 }
 

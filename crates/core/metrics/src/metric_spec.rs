@@ -44,7 +44,17 @@ impl SpecBuilder {
     /// Declares a single metric.
     pub(crate) const fn one(self, field: Field, unit: Unit, better: Better, level: Level) -> MetricSpec {
         let Self { defaults, name, label } = self;
-        MetricSpec { defaults, field, name, label, suffix: Suffix::None, unit, better, level }
+        MetricSpec {
+            defaults,
+            field,
+            name,
+            label,
+            suffix: Suffix::None,
+            unit,
+            better,
+            level,
+            is_worst_case: false,
+        }
     }
 
     /// Declares a latency distribution with separate levels for p50 and p99. The bare name refers to the
@@ -67,6 +77,7 @@ pub struct MetricSpec {
     unit: Unit,
     better: Better,
     level: Level,
+    is_worst_case: bool,
 }
 
 /// Where to append the statistic's key, such as `p99`.
@@ -88,7 +99,7 @@ impl MetricSpec {
 
     /// Builds the metric.
     pub fn metric(self) -> Metric {
-        let Self { defaults, field, name, label, suffix, unit, better, level } = self;
+        let Self { defaults, field, name, label, suffix, unit, better, level, is_worst_case } = self;
         let key = field.statistic.map_or("", Statistic::key);
         Metric {
             path: self.path(),
@@ -96,6 +107,7 @@ impl MetricSpec {
             label: if suffix == Suffix::None { label.to_owned() } else { format!("{label}, {key}") },
             unit,
             better,
+            is_worst_case,
             level,
             basis: defaults.basis,
             group: defaults.group,
@@ -112,6 +124,11 @@ impl MetricSpec {
     /// The [`UnsupportedMetric`] that marks this metric as unreported.
     pub fn as_unsupported(self) -> UnsupportedMetric {
         UnsupportedMetric::Field(self.field.path.to_owned())
+    }
+
+    /// Declares that a run's value is a [worst case](Metric::is_worst_case).
+    pub(crate) const fn worst_case(self) -> Self {
+        Self { is_worst_case: true, ..self }
     }
 
     /// Replaces the basis of the group.
@@ -250,6 +267,7 @@ impl ItemSpec {
             label,
             unit,
             better,
+            is_worst_case: false,
             level,
             basis: defaults.basis,
             group: defaults.group,

@@ -64,8 +64,11 @@ pub enum Problem {
     UnsteadyTraffic { change: f64 },
     /// The state or the bandwidth grew or shrank during the measured phase.
     Drift(Drift),
-    /// The `--values` file has so few distinct values that it distorts the bandwidth.
-    RepeatedValues { distinct: u64, needed: u64 },
+    /// The `--values` file has so few distinct values that it distorts the bandwidth. `is_severe` is set
+    /// if the error may be half or more.
+    RepeatedValues { distinct: u64, needed: u64, is_severe: bool },
+    /// Some of the `due` deletes became writes, because there was no key left to delete.
+    TooFewKeys { replaced: u64, due: u64 },
     /// The nodes can't store the configured values, so they were given alphanumeric text instead.
     ReplacedValues,
     /// The recipe doesn't specify when its program reaches a steady state.
@@ -167,7 +170,7 @@ pub enum Problem {
     /// The coordinator lost contact with an agent, which last reported `at_us` into the run.
     LostHost { host: String, at_us: u64, why: String },
     /// Some latencies are smaller than the clock uncertainty between hosts.
-    ClockUncertainty { severity: Severity, uncertainty_us: u64 },
+    ClockUncertainty { uncertainty_us: u64 },
     /// The coordinator took `busy_fraction` seconds to record each second of the measured phase.
     SlowCoordinator { busy_fraction: f64 },
     /// Attributes `problem` to the worst-affected host, keeping its code and severity. `others` lists the
@@ -219,6 +222,7 @@ impl Problem {
             Self::SyncBehind { .. } => "sync-behind",
             Self::Drift(_) => "drift",
             Self::RepeatedValues { .. } => "repeated-values",
+            Self::TooFewKeys { .. } => "too-few-keys",
             Self::ReplacedValues => "replaced-values",
             Self::RecipeWithoutSteadyAfter => "recipe-without-steady-after",
             Self::RecipeChangesDefaults { .. } => "recipe-changes-defaults",
@@ -277,7 +281,6 @@ impl Problem {
             | Self::Throttled { severity, .. }
             | Self::MemoryWaits { severity, .. }
             | Self::KernelDrops { severity, .. }
-            | Self::ClockUncertainty { severity, .. }
             | Self::LateActions { severity, .. }
             | Self::NetworkLoss { severity, .. } => *severity,
             Self::OnHost { problem, .. } => problem.severity(),

@@ -5,7 +5,7 @@ use std::fmt;
 use rumormill_protocol::{ParseNumberError, Unit};
 use thiserror::Error;
 
-use crate::{Metric, VariantResult};
+use crate::{Metric, MetricGroup, VariantResult, convergence::UNDELIVERED, detection::UNDETECTED};
 
 /// A bound on a metric, or on its change between two results (`bandwidth <= +10%`).
 #[derive(Clone, Debug)]
@@ -136,6 +136,19 @@ impl Threshold {
     /// Whether a single run passes, or `None` if it didn't measure the metric.
     pub fn is_met_by(&self, run: &VariantResult) -> Option<bool> {
         self.metric.get(run).map(|measured| self.accepts(measured.value, measured.is_lower_bound))
+    }
+
+    /// If this is an absolute upper bound on the latency of writes or crashes, the metric that counts those that
+    /// never arrived. A percentile can look fine however many of the slowest are missing.
+    pub fn missing_samples(&self) -> Option<Metric> {
+        if !self.is_upper || self.is_change() || self.metric.statistic.is_none() {
+            return None;
+        }
+        match self.metric.group {
+            MetricGroup::Convergence => Some(UNDELIVERED.metric()),
+            MetricGroup::Detection => Some(UNDETECTED.metric()),
+            _ => None,
+        }
     }
 
     /// Whether the bound is relative to an earlier result.

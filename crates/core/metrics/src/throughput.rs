@@ -75,11 +75,10 @@ pub const OFFERED: MetricSpec = DEFAULTS
     .one(field!(throughput?.offered_per_second), Plain, Neither, Compared)
     .basis(MeasurementKind::Facts);
 
-/// The catalog entry for `throughput.delivered_per_second`. Comparisons skip it because it tracks the offered
-/// rate.
+/// The catalog entry for `throughput.delivered_per_second`.
 pub const DELIVERED: MetricSpec = DEFAULTS
     .named("delivered", "Delivered writes per second")
-    .one(field!(throughput?.delivered_per_second), Plain, Neither, Compared)
+    .one(field!(throughput?.delivered_per_second), Plain, Higher, Listed)
     .basis(MeasurementKind::Facts);
 
 /// The catalog entry for `throughput.superseded_fraction`.
@@ -118,7 +117,7 @@ pub(crate) fn section() -> Section {
             .one(field!(throughput?.backlog_grows), Count, Lower, Full))
         .with(BACKLOG_GROWTH)
         .with(DEFAULTS.named("backlog-recovery", "Backlog drain time")
-            .one(field!(throughput?.recovery_us), Micros, Lower, Full))
+            .one(field!(throughput?.recovery_us), Micros, Lower, Full).worst_case())
         .with(DEFAULTS.named("deliveries-per-cpu", "Deliveries per CPU-second")
             .one(field!(throughput?.deliveries_per_cpu_second), Count, Higher, Listed)
             .basis(MeasurementKind::Facts))

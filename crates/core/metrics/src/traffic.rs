@@ -45,8 +45,6 @@ pub(crate) struct Traffic<'a> {
 pub(crate) struct IntervalCounts {
     /// Traffic that was sent.
     pub(crate) traffic_counters: TrafficCounters,
-    /// The part of the traffic that was sent to other zones.
-    pub(crate) cross_zone_bytes: u64,
     /// How long the nodes were up, in seconds over all nodes.
     pub(crate) node_seconds: f64,
     /// Applied writes, counted once per node. The bytes for writes depend on this number.

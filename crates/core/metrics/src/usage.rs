@@ -101,5 +101,5 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(DEFAULTS.named("other-cpu", "Cores busy with other programs")
             .one(other_cpu, Fraction, Neither, Full))
         .with(DEFAULTS.named("memory", "Peak memory (harness)")
-            .one(field!(@ [peak_rss_bytes], |variant| variant.load.peak_rss_bytes), Bytes, Lower, Compared))
+            .one(field!(@ [peak_rss_bytes], |variant| variant.load.peak_rss_bytes), Bytes, Lower, Compared).worst_case())
 }

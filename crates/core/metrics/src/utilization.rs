@@ -58,21 +58,21 @@ pub(crate) fn section() -> Section {
 
     Section::new("Busiest nodes")
         .with(DEFAULTS.named("uplink", "Busiest uplink, utilization")
-            .one(field!(utilization.uplink?.fraction), Fraction, Lower, Full))
+            .one(field!(utilization.uplink?.fraction), Fraction, Lower, Full).worst_case())
         .with(DEFAULTS.named("uplink-imbalance", "Busiest uplink, relative to the mean")
-            .one(field!(utilization.uplink?.imbalance), Plain, Lower, Full))
+            .one(field!(utilization.uplink?.imbalance), Plain, Lower, Full).worst_case())
         .with(DEFAULTS.named("downlink", "Busiest downlink, utilization")
-            .one(field!(utilization.downlink?.fraction), Fraction, Lower, Full))
+            .one(field!(utilization.downlink?.fraction), Fraction, Lower, Full).worst_case())
         .with(DEFAULTS.named("downlink-imbalance", "Busiest downlink, relative to the mean")
-            .one(field!(utilization.downlink?.imbalance), Plain, Lower, Full))
+            .one(field!(utilization.downlink?.imbalance), Plain, Lower, Full).worst_case())
         .with(DEFAULTS.named("node-cpu", "Busiest simulated CPU, utilization")
-            .one(field!(utilization.cpu?.fraction), Fraction, Lower, Full))
+            .one(field!(utilization.cpu?.fraction), Fraction, Lower, Full).worst_case())
         .with(DEFAULTS.named("node-cpu-imbalance", "Busiest simulated CPU, relative to the mean")
-            .one(field!(utilization.cpu?.imbalance), Plain, Lower, Full))
+            .one(field!(utilization.cpu?.imbalance), Plain, Lower, Full).worst_case())
         .with(DEFAULTS.named("dropped-by-cpu", "Packets dropped by busy CPUs")
             .one(cpu_drops, Count, Lower, Full))
         .with(DEFAULTS.named("packets-node-max", "Packets sent and received per second, busiest node")
-            .one(packet_rate, Plain, Lower, Full))
+            .one(packet_rate, Plain, Lower, Full).worst_case())
 }
 
 impl Utilization {

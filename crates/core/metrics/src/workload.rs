@@ -24,6 +24,13 @@ pub struct WorkloadResult {
     /// What `--values` read. Absent for generated values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_file: Option<ValueFileStats>,
+    /// Whether that file has so few distinct values that the bandwidth may be off by half or more.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_too_few_values: bool,
+    /// How long the workload is assumed to have run before the boot (`cluster.age`). Absent if the nodes start
+    /// without a history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub age_seconds: Option<f64>,
     /// The number of nodes that may write. Absent if all may.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writers: Option<u64>,

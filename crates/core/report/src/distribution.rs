@@ -47,7 +47,7 @@ impl Distribution {
     /// A heading that also describes the samples.
     pub(crate) const fn title(self) -> &'static str {
         match self {
-            Self::Bandwidth => "Bandwidth per node, in one-second samples",
+            Self::Bandwidth => "Bandwidth sent per node, in one-second samples",
             Self::Convergence => "Convergence: time until all nodes have a write",
             Self::Detection => "Detection per observer: time until one node knows of a crash",
         }

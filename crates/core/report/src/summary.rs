@@ -28,7 +28,7 @@ pub use self::{
     parameter::{Parameter, last_key_segment},
     point::Point,
     status::Status,
-    thresholds::{Check, ThresholdResult, UnmatchedSelector, check_selector},
+    thresholds::{Check, MissingSamples, ThresholdResult, UnmatchedSelector, check_selector},
     values::{P99_SAMPLES_MIN, Samples, Value, Values},
     warnings::{Warning, is_sync_behind, merge_warnings},
 };

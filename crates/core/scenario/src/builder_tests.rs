@@ -164,12 +164,12 @@ fn later_layers_replace_only_their_own_keys() {
         .overlay("[node]\nfanout = 5\nprotocol_period = \"2s\"\n[workload]\nwrites_per_second = 3")
         .expect("valid");
     builder.set("node.protocol_period = 1500ms").expect("valid");
-    builder.set("node={neighbors=4}").expect("valid");
+    builder.set("node={neighbors=6}").expect("valid");
     builder.set("fault=[{at=\"1s\",kind=\"crash\",nodes=\"2.5%\"}]").expect("valid");
     let scenario = builder.finish().expect("valid");
 
     assert_eq!(node(&scenario).fanout, 5);
-    assert_eq!(node(&scenario).neighbors, 4);
+    assert_eq!(node(&scenario).neighbors, 6);
     assert_eq!(node(&scenario).protocol_period, Duration::from_millis(1500));
     assert_eq!(scenario.workload.writes_per_second, 3.0);
     assert_eq!(scenario.workload.write_bytes, 1024);

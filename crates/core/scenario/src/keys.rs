@@ -37,8 +37,9 @@ const REGIONS_DESCRIPTION: &str = "Latency matrix between regions, such as laten
     region sizes. Further tables in the same file can set `ms jitter`, `% loss` and `mbit/s`.";
 
 const TRACE_DESCRIPTION: &str = "Churn trace with three columns: time, node, and `joins` or `leaves`. \
-    Times are in seconds from the start of the measured phase. A node whose first event is a leave \
-    belongs to the initial cluster, and one that rejoins counts as a new node.";
+    Times are in seconds from the start of the measured phase, unless a header such as `time (ms)` names \
+    `ms` or `us`. A node whose first event is a leave belongs to the initial cluster, and one that \
+    rejoins counts as a new node.";
 
 /// Top-level tables that [`nearest_at_top`] may also suggest.
 const LISTS: [&str; 6] = ["fault", "group", "matrix", "stage", "write", "zones"];

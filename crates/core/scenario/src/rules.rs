@@ -99,10 +99,12 @@ fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
         return conflict("cluster.keys_per_node", problem, hint);
     }
 
-    // A node's later writes overwrite its earlier ones.
+    // A node's later writes overwrite its earlier ones, and only a burst can add keys.
     let fixed_bytes = scenario.fixed_writes().bytes;
-    let bytes_max = scenario.writes.iter().map(|write| write.all_bytes(scenario)).max();
-    let stored = fixed_bytes.min(nodes * bytes_max.unwrap_or(0));
+    let bytes_per_node = scenario.writes.iter().map(|write| {
+        write.count.max(cluster.keys_per_node) * write.bytes.unwrap_or(scenario.workload.write_bytes)
+    });
+    let stored = fixed_bytes.min(nodes * bytes_per_node.max().unwrap_or(0));
     if stored > STATE_BYTES_MAX {
         let problem = format!("results in up to {stored} bytes of state (the maximum is {STATE_BYTES_MAX})");
         return conflict("write.count", problem, "lower `write.count` or `write.bytes`");

@@ -259,7 +259,7 @@ fn shortage(fault: &Fault, requested: usize, left: usize) -> ScenarioError {
 
 impl Fault {
     /// The interval in which the fault is active, ending at `Duration::MAX` if it is permanent.
-    fn span(&self) -> Range<Duration> {
+    pub(crate) fn span(&self) -> Range<Duration> {
         self.at..self.ends_after().map_or(Duration::MAX, |duration| self.at + duration)
     }
 

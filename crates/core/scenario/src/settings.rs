@@ -134,7 +134,7 @@ settings! {
         /// Size of an extra random value per node that never changes, like hash ring tokens, in bytes.
         constant_bytes: usize = 0, CONSTANT_BYTES;
         /// How long the workload is assumed to have run before a warm boot. Older clusters have higher
-        /// version numbers, and therefore larger digests.
+        /// version numbers, and therefore larger digests. The built-in workloads assume a day.
         age: Duration = Duration::from_secs(60 * 60), AGE;
         /// CPU time to send or receive one packet. Simulation only. The cost applies to every packet,
         /// including acknowledgments. Nodes process packets sequentially, so this caps their combined send
@@ -214,7 +214,7 @@ choices! {
 settings! {
     /// `[workload]`: writes, proposals, joins and leaves.
     pub struct WorkloadSettings {
-        /// Cluster-wide write rate. The number of writes is exact, but their times and writers are random.
+        /// Cluster-wide write rate. The number of writes is exact, but by default their times and writers are random.
         /// Append "/node" for a per-writer rate, or a unit such as "/min" for a different time unit.
         writes_per_second: f64 = 0.0, WRITE_RATE;
         /// Size of each written value, in bytes. Defaults to `cluster.value_bytes` if you set that key.
@@ -222,7 +222,8 @@ settings! {
         /// Interval between write bursts, or 0 for a steady rate. Each burst takes the first fifth of its
         /// interval, up to 1 s. The interval is adjusted to divide each phase evenly.
         burst_interval: Duration = Duration::ZERO, UP_TO_A_DAY;
-        /// Whether the writers take turns, so that each one writes at regular intervals.
+        /// Whether writes are evenly spaced and the writers take turns, so that each one writes at regular
+        /// intervals.
         round_robin: bool = false, Range::Flag;
         /// Consensus slots started per second. In each slot, nodes propose values and the cluster decides on
         /// one.
@@ -233,7 +234,7 @@ settings! {
         hot_keys: usize = 0, Range::integer(0, 65_536);
         /// Fraction of writes that go to a hot key, if there are any.
         hot_fraction: f64 = 1.0, FRACTION;
-        /// Fraction of writes that delete their key.
+        /// Fraction of writes that delete an existing key.
         delete_fraction: f64 = 0.0, FRACTION;
         /// Which nodes the write metrics cover, both as writers and as receivers.
         measured_nodes: MeasuredNodes = MeasuredNodes::All, MeasuredNodes::RANGE;
@@ -390,6 +391,12 @@ impl Scenario {
         }
         self.plan = FaultPlan::new(self)?;
         Ok(())
+    }
+
+    /// How long the workload is assumed to have run before the boot, or `None` if nodes start without a history.
+    pub fn assumed_age(&self) -> Option<Duration> {
+        let has_history = self.node.capabilities.preloads_write_history && self.cluster.boot == Boot::Warm;
+        has_history.then_some(self.cluster.age)
     }
 
     /// The total node count, including nodes that join later.

@@ -11,8 +11,21 @@ use crate::{FaultPlan, Scenario, ScenarioError, limits::JOINING_NODES_MAX, table
 
 pub(crate) const KEY: &str = "workload.trace";
 
-/// Time units that the header may specify. The default is seconds.
-const UNITS: [&str; 3] = ["us", "ms", "s"];
+/// The time units that a header may specify, as in `time (ms)`. The default is seconds.
+const UNITS: [(&str, &str); 8] = [
+    ("us", "us"),
+    ("µs", "us"),
+    ("microseconds", "us"),
+    ("ms", "ms"),
+    ("milliseconds", "ms"),
+    ("s", "s"),
+    ("sec", "s"),
+    ("seconds", "s"),
+];
+
+/// The other words that the time column's header may contain. Any further word may be a unit.
+const HEADER_WORDS: [&str; 11] =
+    ["at", "elapsed", "in", "offset", "since", "start", "t", "time", "timestamp", "ts", "when"];
 
 /// A join or leave in a churn trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,12 +54,15 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<ChurnEvent>, ScenarioError>
             "join" | "joins" => true,
             "leave" | "leaves" => false,
             // The first row may be a header.
-            _ if index == 0 => {
-                let words = at.text.split(|letter: char| !letter.is_alphanumeric());
-                unit = words
-                    .filter_map(|word| UNITS.into_iter().find(|unit| *unit == word))
-                    .next_back()
-                    .unwrap_or("s");
+            _ if index == 0 && !at.text.starts_with(|letter: char| letter.is_ascii_digit()) => {
+                unit = header_unit(&at.text).ok_or_else(|| {
+                    let problem = format!(
+                        "unknown time unit in the header {:?}\n\
+                         hint: expected \"time (s)\", \"time (ms)\" or \"time (us)\"",
+                        at.text
+                    );
+                    file.error(at, problem)
+                })?;
                 continue;
             }
             _ => {
@@ -72,6 +88,21 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<ChurnEvent>, ScenarioError>
 
     events.sort_by_key(|step| step.at);
     Ok(events)
+}
+
+/// The unit that a header names, or `None` if it contains a word that we don't know.
+fn header_unit(header: &str) -> Option<&'static str> {
+    let header = header.to_lowercase();
+    let words = header.split(|letter: char| !letter.is_alphanumeric());
+
+    let mut unit = None;
+    for word in words.filter(|word| !word.is_empty() && !HEADER_WORDS.contains(word)) {
+        let (_, symbol) = UNITS.into_iter().find(|(name, _)| *name == word)?;
+        if unit.replace(symbol).is_some_and(|earlier| earlier != symbol) {
+            return None;
+        }
+    }
+    Some(unit.unwrap_or("s"))
 }
 
 /// The inverse of [`to_toml_value`].
@@ -205,6 +236,8 @@ mod tests {
         let cases = [
             ("1,a\n", &[][..]),
             ("t,n,e\n1,a,dies\n", &[]),
+            ("1,a,dies\n", &[]),
+            ("time (min),node,event\n1,a,joins\n", &[]),
             ("soon,a,joins\n", &[]),
             ("1,a,joins\n2,a,joins\n", &[]),
             ("1,a,leaves\n2,a,leaves\n", &[]),

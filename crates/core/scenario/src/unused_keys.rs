@@ -4,8 +4,8 @@ use rumormill_protocol::{DeclaredSettings, NodeKind, Range};
 use toml::{Table, Value};
 
 use crate::{
-    Boot, DeclaredProtocol, Fault, FaultKind, Fidelity, ProtocolSettings, Protocols, Scenario, builder::join,
-    protocols::PRESET, settings::SIMULATED_LATENCY, values, workload::named,
+    Boot, DeclaredProtocol, Fault, FaultKind, FaultSettings, HostState, ProtocolSettings, Protocols,
+    Scenario, builder::join, protocols::PRESET, settings::SIMULATED_LATENCY, values, workload::named,
 };
 
 /// Lists the keys that the scenario changes to no effect. `behave_the_same` reports whether two node
@@ -51,6 +51,26 @@ pub fn unused_keys(
         unused.push("group.connections".to_owned());
     }
 
+    unused.extend(unused_fault_keys(scenario));
+    unused
+}
+
+/// The `[[fault]]` keys that real nodes ignore.
+fn unused_fault_keys(scenario: &Scenario) -> Vec<String> {
+    let backend = scenario.run.on;
+    if backend.has_virtual_time() {
+        return Vec::new();
+    }
+
+    let mut unused = Vec::new();
+    let default_drain = FaultSettings::default().drain_per_packet;
+    if scenario.faults.iter().any(|fault| fault.settings.drain_per_packet != default_drain) {
+        unused.push("fault.drain_per_packet".to_owned());
+    }
+    // A host that stays up differs only in how it answers TCP.
+    if !backend.has_host_tcp() && scenario.faults.iter().any(|fault| fault.settings.host == HostState::Up) {
+        unused.push("fault.host".to_owned());
+    }
     unused
 }
 
@@ -139,10 +159,6 @@ fn is_used(scenario: &Scenario, table: &str, key: &str) -> bool {
 
     match (table, key) {
         ("", "price_per_gb") => !scenario.zones.is_empty(),
-        // Saved runs and `hunt` findings set this, and are often repeated with real nodes.
-        ("", "fidelity") if scenario.run.fidelity == Fidelity::Message || scenario.needs_quic_fidelity() => {
-            true
-        }
         ("", "fidelity") | ("cluster", "cpu_per_packet") => scenario.run.on.has_virtual_time(),
         ("cluster", "seeds") => {
             // Programs get a seed node, even if they do not need it.
@@ -153,7 +169,7 @@ fn is_used(scenario: &Scenario, table: &str, key: &str) -> bool {
         ("cluster", "keys_per_node") if scenario.name == "join" => true,
         ("cluster", "keys_per_node" | "constant_bytes" | "owners") => has_state,
         ("cluster", "value_bytes") => has_values || has_one_size && scenario.uses_write_bytes(),
-        ("cluster", "age") => capabilities.preloads_write_history && scenario.cluster.boot == Boot::Warm,
+        ("cluster", "age") => scenario.assumed_age().is_some(),
         ("cluster", "connections") => capabilities.dials_random_members,
         // A simulation sets this latency implicitly.
         ("network", "latency") => {

@@ -101,8 +101,7 @@ impl Config {
 
     /// Number of exchanges each node initiates per round in a healthy cluster of this size.
     pub(crate) fn exchanges_per_round(&self, nodes: usize) -> usize {
-        let peers = if self.has_persistent_neighbors() { self.neighbors } else { usize::MAX };
-        self.fanout.min(peers).min(nodes.saturating_sub(1)).max(1)
+        self.fanout.min(nodes.saturating_sub(1)).max(1)
     }
 
     pub(crate) fn has_persistent_neighbors(&self) -> bool {

@@ -20,8 +20,8 @@ settings! {
         /// Interval between anti-entropy rounds of a periodic strategy (`full`, `digest`, `delta` or
         /// `delta-push`). An unfinished exchange delays the next one.
         sync_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// Number of distinct peers per round of a periodic strategy. A node with fewer neighbors syncs with
-        /// all of them.
+        /// Number of distinct peers per round of a periodic strategy. With sticky peers, it can't exceed
+        /// `neighbors`.
         fanout: usize = 1, Range::integer(1, 64);
         /// Probe interval. With `peers = "sticky"`, a node only probes every other period as long as none of
         /// its neighbors is suspected.
@@ -256,6 +256,15 @@ impl Settings for NodeSettings {
                 "peers",
                 problem,
                 "remove `node.peers`, or use `--sync full` or `--sync digest`, which support either value",
+            );
+        }
+
+        if is_sticky && self.fanout > self.neighbors {
+            let problem = format!("is {}, but each node has only {} neighbors", self.fanout, self.neighbors);
+            return conflict(
+                "fanout",
+                problem,
+                "raise `node.neighbors`, or set `node.peers=uniform` with `--sync full` or `--sync digest`",
             );
         }
 

@@ -64,7 +64,7 @@ impl LoadResult {
         });
         add(["fails", "between"], |row| Some(row.breaking_point?.map(rate).join("–")));
         add(["convergence", "p99"], |row| p99(row.sustained_step()?));
-        add(["bandwidth", "per node"], |row| {
+        add(["bandwidth", "sent per node"], |row| {
             Some(units::bytes_per_second(row.sustained_step()?.bandwidth_bytes_per_second))
         });
         add(["", "bottleneck"], |row| (row.status != Status::Invalid).then(|| row.limited_by.to_string()));
@@ -92,7 +92,11 @@ impl VariantLoad {
         Some([
             Card::new("sustained writes/s", self.sustained(), limit.unwrap_or_default()),
             Card::new("convergence p50", step.convergence_p50?.to_string(), p99.unwrap_or_default()),
-            Card::new("bandwidth per node", units::bytes_per_second(step.bandwidth_bytes_per_second), ""),
+            Card::new(
+                "bandwidth sent per node",
+                units::bytes_per_second(step.bandwidth_bytes_per_second),
+                "",
+            ),
             Card::new("bottleneck", self.limited_by.to_string(), ""),
         ])
     }
@@ -109,7 +113,9 @@ impl VariantLoad {
         add(["", "writes"], |step| Some(units::count(step.writes)));
         add(["convergence", "p50"], |step| Some(step.convergence_p50?.to_string()));
         add(["convergence", "p99"], p99);
-        add(["bandwidth", "per node"], |step| Some(units::bytes_per_second(step.bandwidth_bytes_per_second)));
+        add(["bandwidth", "sent per node"], |step| {
+            Some(units::bytes_per_second(step.bandwidth_bytes_per_second))
+        });
         add(["link", "use"], |step| step.link_utilization.map(percent));
         add(["CPU", "use"], |step| step.cpu_utilization.map(percent));
         add(["", "step"], |step| Some(step.outcome().to_owned()));

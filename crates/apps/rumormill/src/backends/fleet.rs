@@ -1,5 +1,7 @@
 //! Command-line options for multi-host runs (the `fleet` backend).
 
+mod host_list;
+
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -53,7 +55,7 @@ pub(crate) struct FleetOptions {
     pub(crate) engine: Option<Engine>,
     /// Run on these hosts over SSH, such as a,b,user@c:2222
     ///
-    /// Use @FILE to read the hosts from a file, one per line.
+    /// Ranges such as `node[01-04,07]` are expanded as in Slurm. Use @FILE to read the hosts from a file, one per line.
     #[arg(long, value_name = "HOSTS")]
     pub(crate) hosts: Option<String>,
     /// Restrict the nodes to a UDP port range, such as 40000-50000 [default: any]
@@ -282,24 +284,9 @@ fn hosts(text: &str) -> Result<Vec<String>, Error> {
                  hint: `--hosts @FILE` expects a file with one host per line"
             ))
         })?,
-        None => text.replace(',', "\n"),
+        None => text.to_owned(),
     };
-    let lines = list.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let hosts: Vec<String> = lines.map(str::to_owned).collect();
-
-    // ssh would interpret a leading dash as an option.
-    match hosts.iter().find(|host| host.starts_with('-') || host.contains(char::is_whitespace)) {
-        Some(host) => Err(bad_input(format!(
-            "invalid host `{}` in `--hosts`\n\
-             hint: expected a comma-separated list, such as `a,b,user@c:2222`",
-            host.escape_debug()
-        ))),
-        None if hosts.len() > AGENTS_MAX => Err(bad_input(format!(
-            "too many hosts in `--hosts` ({})\nhint: the maximum is {AGENTS_MAX}",
-            hosts.len()
-        ))),
-        None => Ok(hosts),
-    }
+    host_list::parse(&list, AGENTS_MAX).map_err(Error::bad_input)
 }
 
 fn read(file: &Path) -> io::Result<String> {

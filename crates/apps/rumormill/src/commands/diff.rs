@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rumormill_diff::{
-    ComparedPoint, Comparison, Conclusion, Criteria, InvalidResults, LoadComparison, SettingDifferences,
-    Sides, split_by_setting,
+    ComparedPoint, Comparison, Conclusion, Criteria, Failures, InvalidResults, LoadComparison,
+    SettingDifferences, Sides, split_by_setting,
 };
 use rumormill_harness::{Error, Registry};
 use rumormill_load::{LoadResult, RateThreshold, files};
+use rumormill_metrics::{Better, Metric};
 use rumormill_protocol::{parse_fraction, split_hints};
 use rumormill_report::{
     Export, Layout, Report, Status, Summary, export::markdown, histogram_files, summary::check_selector,
@@ -33,18 +34,20 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill diff runs/before runs/after
   rumormill diff before after --json > diff.json
-  rumormill diff before after --min-effect 0.1
+  rumormill diff before after --min-effect 10%
   rumormill diff before after --markdown > comment.md
   rumormill diff runs/sweep --across node.sync=rumor,delta-tree
   rumormill diff runs/compare --across variant=full,delta";
 
 pub(crate) const DETAILS: &str = "\
-`diff` checks bandwidth, convergence-mean, detection-mean, recovery, catch-up and catch-up-bytes,
-and the failure counts undelivered, undetected, false-positives, diverged and lost-keys.
+`diff` checks bandwidth, convergence-mean, convergence-p99, detection-mean, recovery, catch-up and
+catch-up-bytes, and the failure counts undelivered, diverged, lost-keys, rejected-writes, undetected
+and false-positives. It fails if one of these metrics or a whole row is missing from NEW.
 
 A metric regresses if its mean is more than 5% worse and a t-test, paired by seed where the seeds
 match, gives p <= 0.05 after the Benjamini-Hochberg correction. A failure count also regresses if it
-is zero in every old run and positive in every new one.
+is zero in every old run and positive in every new one. For undelivered, diverged and lost-keys,
+a single new run is enough.
 
 The test needs three runs per side. With fewer, `diff` passes identical results and checks
 --threshold, and otherwise exits with code 4.
@@ -54,7 +57,7 @@ a regression.
 
 Exit codes:
   0  No regression
-  1  Regression or failed threshold
+  1  Regression, missing metric or row, or failed threshold
   2  Invalid input
   3  One of the results is invalid
   4  Too few runs, or the cluster, network or workload differs";
@@ -74,7 +77,7 @@ pub(crate) struct DiffArgs {
     #[arg(long, value_name = "KEY=A,B", conflicts_with = "new")]
     pub(crate) across: Option<String>,
     /// Largest relative change to tolerate [default: 5%]
-    #[arg(long, value_name = "FRACTION", allow_negative_numbers = true)]
+    #[arg(long, value_name = "PERCENT", allow_negative_numbers = true)]
     pub(crate) min_effect: Option<String>,
     /// Fail unless NEW meets this, such as 'bandwidth <= +10%'
     ///
@@ -114,7 +117,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     let criteria = Criteria {
         min_effect,
         thresholds: thresholds(&args.threshold, true)?,
-        only: metrics("--only", &args.only)?,
+        only: parse_only(&args.only)?,
     };
 
     let mut saved = vec![read_runs("OLD", &args.old)?];
@@ -167,7 +170,11 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     } else if args.markdown {
         output::print(&comparison.markdown(&report.summary))?;
     } else {
-        output::print_summary(&layout, Vec::new(), location)?;
+        output::print_summary(
+            &layout,
+            Vec::new(),
+            last_line(comparison.conclusion, &comparison.failures, &location),
+        )?;
     }
     Ok(exit_code(comparison.conclusion))
 }
@@ -207,11 +214,16 @@ fn save(args: &DiffArgs, report: &Report, layout: &Layout) -> Result<String, Err
     Ok(sweep::location(Some(out_dir.path())))
 }
 
-fn print(args: &DiffArgs, layout: &Layout) -> Result<(), Error> {
+/// The text after the status, which is all that the tail of a CI log may show.
+fn last_line(conclusion: Conclusion, failures: &Failures, location: &str) -> String {
+    if conclusion == Conclusion::Regression { format!("{failures}  {location}") } else { location.to_owned() }
+}
+
+fn print(args: &DiffArgs, layout: &Layout, last_line: String) -> Result<(), Error> {
     if args.markdown {
         output::print(&markdown::render(layout))
     } else {
-        output::print_summary(layout, Vec::new(), String::new())
+        output::print_summary(layout, Vec::new(), last_line)
     }
 }
 
@@ -246,7 +258,7 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
         };
         print_json(comparison.conclusion, &comparison.diff, &comparison.layout, &settings)?;
     } else {
-        print(args, &comparison.layout)?;
+        print(args, &comparison.layout, last_line(comparison.conclusion, &comparison.failures, ""))?;
     }
     Ok(exit_code(comparison.conclusion))
 }
@@ -288,19 +300,31 @@ fn reject(args: &DiffArgs, rejection: &InvalidResults) -> Result<u8, Error> {
         "different_defaults": [],
         }))?;
     } else {
-        print(args, &rejection.layout())?;
+        print(args, &rejection.layout(), String::new())?;
     }
     Ok(NOT_VALID)
 }
 
+/// Requires a percent sign, because a bare `5` could mean either 5% or 500%.
 fn parse_min_effect(text: &str) -> Result<f64, Error> {
-    parse_fraction(text).ok().filter(|fraction| (0.0..=10.0).contains(fraction)).ok_or_else(|| {
-        let problem = format!(
+    match parse_fraction(text) {
+        Ok(fraction) if text.ends_with('%') && (0.0..=10.0).contains(&fraction) => Ok(fraction),
+        _ => Err(Error::BadInput(format!(
             "invalid value `{text}` for `--min-effect`\n\
-             hint: expected a fraction from 0 to 10, such as `0.05` or `5%`"
-        );
-        Error::BadInput(problem)
-    })
+             hint: expected a percentage from 0% to 1000%, such as `5%`"
+        ))),
+    }
+}
+
+fn parse_only(names: &[String]) -> Result<Vec<Metric>, Error> {
+    let only = metrics("--only", names)?;
+    if let Some(Metric { name, .. }) = only.iter().find(|metric| metric.better == Better::Neither) {
+        return Err(Error::BadInput(format!(
+            "`{name}` can't be passed to `--only`, because neither direction is better\n\
+             hint: bound its change instead, as in `--threshold '{name} <= +10%'`"
+        )));
+    }
+    Ok(only)
 }
 
 /// Reads one side of the comparison.

@@ -225,7 +225,7 @@ fn larger_deltas_are_a_bandwidth_regression() {
         assert!(metrics_with(&reversed, "better").contains(&BANDWIDTH), "{reversed}");
     }
 
-    let (code, text) = diff(dir, "seed-1 heavier --min-effect 0.5");
+    let (code, text) = diff(dir, "seed-1 heavier --min-effect 50%");
     assert_eq!(code, 0, "{text}");
 }
 

@@ -52,35 +52,29 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, _) = run(dir.path(), "--preset crash --nodes 20 --repetitions 2 --seconds 20");
     let table = text.split("\n\n").nth(1).expect("a table");
-    assert!(table.contains("bandwidth/node"), "{text}");
+    assert!(table.contains("bandwidth sent/node"), "{text}");
     assert!(["convergence", "cost", "undelivered"].iter().all(|row| !text.contains(row)), "{text}");
     assert!(table.lines().all(|line| line.chars().count() <= 80), "{text}");
     assert_eq!(table.matches("delta-tree").count(), 1, "{text}");
 }
 
 #[test]
-fn the_monthly_cost_comes_from_time_without_faults() {
+fn the_monthly_cost_and_the_cross_zone_traffic_cover_the_same_seconds() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let zones = "--preset idle --nodes 12 --set topology=three-zones --set price_per_gb=0.02";
-    let (text, variant) = run(dir.path(), zones);
-    let month = |variant: &Value| variant["bandwidth"]["cross_zone_cost_per_month"].as_f64();
-    let quiet = month(&variant).expect("a cost");
-    let idle = variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a rate");
-    assert!(text.contains("cost/month"), "{text}");
-    assert!(variant["bandwidth"]["cross_zone_cost"].is_null());
+    let zones =
+        "--preset writes --nodes 12 --duration 40s --set topology=three-zones --set price_per_gb=0.02";
+    let partition = r#"--set fault=[{at="5s",kind="partition",nodes="zone:c",for="15s"}]"#;
 
-    let (text, variant) = run(dir.path(), &zones.replace("idle", "crash"));
-    assert!(!text.contains("cost/month"), "{text}");
-    let bandwidth = &variant["bandwidth"];
-    let bytes = bandwidth["cross_zone_wire_bytes"].as_f64().expect("a number");
-    let cost = bandwidth["cross_zone_cost"].as_f64().expect("a cost");
-    assert!((cost / (bytes * 0.02e-9) - 1.0).abs() < 1e-9, "{cost} for {bytes} B");
+    for fault in ["", partition] {
+        let (text, variant) = run(dir.path(), &format!("{zones} {fault}"));
+        assert!(text.contains("cost/month"), "{text}");
 
-    let (_, variant) = run(dir.path(), &(zones.replace("idle", "crash") + " --set fault.at=25s"));
-    let before = month(&variant).expect("a cost");
-    assert!((before / quiet - 1.0).abs() < 0.3, "{before} and not {quiet}");
-    let before = variant["bandwidth"]["fault_free_wire_bytes_per_node_per_second"].as_f64().expect("a rate");
-    assert!((before / idle - 1.0).abs() < 0.3, "{before} and not {idle}");
+        let bandwidth = &variant["bandwidth"];
+        let gigabytes = bandwidth["cross_zone_wire_bytes"].as_f64().expect("a number") / 1e9;
+        let cost = bandwidth["cross_zone_cost_per_month"].as_f64().expect("a cost");
+        let expected = gigabytes / 40.0 * 730.0 * 3_600.0 * 0.02;
+        assert!((cost / expected - 1.0).abs() < 1e-9, "{cost} instead of {expected}");
+    }
 }
 
 #[test]

@@ -135,7 +135,7 @@ fn a_setting_that_no_protocol_has_is_rejected() {
                 "--on",
                 "sim",
                 "--set",
-                "node.fanout=9",
+                "node.fanout=2",
             ])
             .args(["--seconds", "5", "--json", "--quiet", "--out"])
             .arg(out.path().join("run"))

@@ -5,7 +5,7 @@ use rand_distr::Poisson;
 use rumormill_protocol::{
     Dot, Entry, Key, NodeId, RandomStream, RngExt, WriteMetadata, derive_seed, seeded_rng,
 };
-use rumormill_scenario::{Boot, Scenario};
+use rumormill_scenario::Scenario;
 
 use super::{
     key,
@@ -74,14 +74,12 @@ pub(crate) fn initial_version(scenario: &Scenario, writer: NodeId) -> u64 {
 fn superseded_writes(scenario: &Scenario, writer: NodeId) -> u64 {
     let cluster = &scenario.cluster;
     let writers = scenario.writers.nodes();
-    let has_history = scenario.node.capabilities.preloads_write_history
-        && cluster.boot == Boot::Warm
-        && !cluster.age.is_zero();
-    if !has_history || cluster.keys_per_node == 0 || writers.binary_search(&writer).is_err() {
+    let age = scenario.assumed_age().unwrap_or_default();
+    if age.is_zero() || cluster.keys_per_node == 0 || writers.binary_search(&writer).is_err() {
         return 0;
     }
 
-    let writes = scenario.workload.writes_per_second.max(1.0) * cluster.age.as_secs_f64();
+    let writes = scenario.workload.writes_per_second.max(1.0) * age.as_secs_f64();
     let mean = (writes / writers.len() as f64).min(SUPERSEDED_MAX);
     let per_writer = Poisson::new(mean).expect("the mean is above 0 and finite");
     seeded_rng(derive_seed(scenario.run.seed, RandomStream::History, Some(writer))).sample(per_writer) as u64

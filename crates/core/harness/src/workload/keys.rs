@@ -6,10 +6,17 @@ use rumormill_scenario::Scenario;
 
 /// The key space: each writer's private keys, plus the hot keys that all writers share.
 pub(super) struct Keys {
-    private_count: u32,
+    pub(super) private_count: u32,
     shared_count: u32,
     /// The fraction of writes that go to shared keys.
     shared_fraction: f64,
+}
+
+/// A position in the key space.
+#[derive(Clone, Copy)]
+pub(super) enum KeyIndex {
+    Private(u32),
+    Shared(u32),
 }
 
 impl Keys {
@@ -21,18 +28,25 @@ impl Keys {
         }
     }
 
-    /// Picks a shared key for the next write, or returns `None` if it should use a private one.
-    pub(super) fn draw_shared(&self, random: &mut Random) -> Option<Key> {
-        let is_multi_writer = self.shared_count > 0 && random.random_bool(self.shared_fraction);
-        if !is_multi_writer {
-            return None;
-        }
-        Some(format!("{SHARED_KEY_PREFIX}h{}", random.random_range(0..self.shared_count)).into())
+    /// Picks the key for the next write.
+    pub(super) fn draw(&self, random: &mut Random) -> KeyIndex {
+        self.draw_shared(random)
+            .unwrap_or_else(|| KeyIndex::Private(random.random_range(0..self.private_count)))
     }
 
-    /// Picks one of the writer's private keys.
-    pub(super) fn draw_own(&self, random: &mut Random) -> Key {
-        key(random.random_range(0..self.private_count))
+    /// Picks a shared key for the next write, or returns `None` if it should use a private one.
+    pub(super) fn draw_shared(&self, random: &mut Random) -> Option<KeyIndex> {
+        let is_shared = self.shared_count > 0 && random.random_bool(self.shared_fraction);
+        is_shared.then(|| KeyIndex::Shared(random.random_range(0..self.shared_count)))
+    }
+}
+
+impl KeyIndex {
+    pub(super) fn name(self) -> Key {
+        match self {
+            Self::Private(number) => key(number),
+            Self::Shared(number) => format!("{SHARED_KEY_PREFIX}h{number}").into(),
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Randomly timed writes at a target rate.
+//! Writes at a target rate.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::{
 };
 use crate::schedule::ScheduledStep;
 
-/// Generates one phase's puts and deletes at random times.
+/// Generates one phase's puts and deletes, at random times or evenly spaced.
 ///
 /// Each [`Slot`] has an exact write count, so the total doesn't depend on the seed.
 pub(super) struct RandomWrites {
@@ -21,6 +21,8 @@ pub(super) struct RandomWrites {
     bytes: usize,
     delete_fraction: f64,
     keys: Keys,
+    /// With even spacing, how far into its interval each write falls, from 0 to 1.
+    even_offset: Option<f64>,
     /// Slots whose write times haven't been drawn yet.
     slots: Box<dyn Iterator<Item = Slot>>,
     /// The current slot's remaining write times, latest first.
@@ -36,17 +38,16 @@ impl RandomWrites {
         purpose: RandomStream,
         writers: &Writers,
     ) -> Self {
+        let mut random = seeded_rng(derive_seed(scenario.run.seed, purpose, None));
+        let even_offset = if scenario.workload.round_robin { Some(random.random()) } else { None };
+
         let mut writes = Self {
-            random: seeded_rng(derive_seed(scenario.run.seed, purpose, None)),
+            random,
+            even_offset,
             bytes: scenario.workload.write_bytes,
             delete_fraction: scenario.workload.delete_fraction,
             keys: Keys::new(scenario),
-            slots: Box::new(slots(
-                stages,
-                start,
-                scenario.workload.writes_per_second,
-                scenario.workload.burst_interval,
-            )),
+            slots: Box::new(slots(stages, start, &scenario.workload)),
             times: Vec::new(),
         };
         writes.draw_times(writers);
@@ -58,8 +59,14 @@ impl RandomWrites {
         while self.times.is_empty()
             && let Some(slot) = self.slots.next()
         {
-            for _ in 0..slot.writes {
-                let at = slot.start + Duration::from_nanos(self.random.random_range(0..slot.length_ns));
+            for number in 0..slot.writes {
+                let since_ns = match self.even_offset {
+                    Some(offset) => {
+                        ((number as f64 + offset) / slot.writes as f64 * slot.length_ns as f64) as u64
+                    }
+                    None => self.random.random_range(0..slot.length_ns),
+                };
+                let at = slot.start + Duration::from_nanos(since_ns);
                 if writers.any_at(at) {
                     self.times.push(at);
                 }
@@ -78,10 +85,18 @@ impl StepGenerator for RandomWrites {
         let at = self.times.pop()?;
         self.draw_times(writers);
         let writer = writers.next(&mut self.random, at);
-        let shared = self.keys.draw_shared(&mut self.random);
-        let key = shared.unwrap_or_else(|| self.keys.draw_own(&mut self.random));
-        let deletes = self.delete_fraction > 0.0 && self.random.random_bool(self.delete_fraction);
-        let value = if deletes { None } else { Some(values.next(&mut self.random, self.bytes)) };
-        Some(ScheduledStep::Write { writer, key, value })
+        let key = self.keys.draw(&mut self.random);
+
+        if self.delete_fraction > 0.0 {
+            if self.random.random_bool(self.delete_fraction)
+                && let Some((writer, key)) = values.deletable.take(writer, key, at, &self.keys, writers)
+            {
+                return Some(ScheduledStep::Write { writer, key: key.name(), value: None });
+            }
+            values.deletable.record_put(writer, key, at);
+        }
+
+        let value = Some(values.next(&mut self.random, self.bytes));
+        Some(ScheduledStep::Write { writer, key: key.name(), value })
     }
 }

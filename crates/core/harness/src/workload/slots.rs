@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use rumormill_protocol::Time;
-use rumormill_scenario::WriteStage;
+use rumormill_scenario::{WorkloadSettings, WriteStage};
 
 /// A burst takes `1 / BURST_PARTS` of its interval, up to [`BURST_MAX`].
 const BURST_PARTS: u64 = 5;
 const BURST_MAX: Duration = Duration::from_secs(1);
 
-/// An interval with an exact number of writes, covering about one second or one burst.
+/// An interval with an exact number of writes, covering about one second, one burst or one write.
 ///
 /// At constant rates below one write per second, slots are stretched to hold one write each.
 pub(super) struct Slot {
@@ -20,19 +20,48 @@ pub(super) struct Slot {
 
 /// Returns the slots for consecutive stages beginning at `start`.
 ///
-/// If the first stage is a ramp, it starts from `rate_before` writes per second. A zero `burst_interval`
-/// disables bursts.
+/// If the first stage is a ramp, it starts from the workload's rate.
 pub(super) fn slots(
     stages: Vec<WriteStage>,
     mut start: Time,
-    mut rate_before: f64,
-    burst_interval: Duration,
-) -> impl Iterator<Item = Slot> {
+    workload: &WorkloadSettings,
+) -> impl Iterator<Item = Slot> + use<> {
+    let &WorkloadSettings { writes_per_second: mut rate_before, burst_interval, round_robin, .. } = workload;
     stages.into_iter().flat_map(move |stage| {
-        let slots = stage_slots(&stage, start, rate_before, burst_interval);
+        let slots: Box<dyn Iterator<Item = Slot>> = if round_robin && burst_interval.is_zero() {
+            Box::new(single_write_slots(&stage, start, rate_before))
+        } else {
+            Box::new(stage_slots(&stage, start, rate_before, burst_interval))
+        };
         start += stage.duration;
         rate_before = stage.writes_per_second;
         slots
+    })
+}
+
+/// Divides a stage into one slot per write, whose length follows the rate at that time.
+fn single_write_slots(
+    stage: &WriteStage,
+    start: Time,
+    rate_before: f64,
+) -> impl Iterator<Item = Slot> + use<> {
+    let &WriteStage { duration, writes_per_second: last_rate, ramp } = stage;
+    let first_rate = if ramp { rate_before } else { last_rate };
+    let mean_rate = f64::midpoint(first_rate, last_rate);
+    let writes = (mean_rate * duration.as_secs_f64()).round() as u64;
+
+    // On a linear ramp, the square of the rate grows linearly with the number of writes.
+    let start_ns = move |write: u64| {
+        let fraction = write as f64 / writes as f64;
+        let rate = (first_rate.powi(2) * (1.0 - fraction) + last_rate.powi(2) * fraction).sqrt();
+        let elapsed = if write == 0 { 0.0 } else { fraction * mean_rate / f64::midpoint(first_rate, rate) };
+        (elapsed * duration.as_nanos() as f64) as u64
+    };
+
+    (0..writes).map(move |write| Slot {
+        start: start + Duration::from_nanos(start_ns(write)),
+        length_ns: start_ns(write + 1).saturating_sub(start_ns(write)),
+        writes: 1,
     })
 }
 
@@ -91,9 +120,24 @@ mod tests {
             WriteStage::constant(seconds(2), 500.0),
             WriteStage { duration: seconds(2), writes_per_second: 100.0, ramp: true },
         ];
-        let found: Vec<_> = slots(stages, Time::ZERO, 10.0, Duration::ZERO)
+        let workload = WorkloadSettings { writes_per_second: 10.0, ..WorkloadSettings::default() };
+        let found: Vec<_> = slots(stages, Time::ZERO, &workload)
             .map(|slot| ((slot.start - Time::ZERO).as_secs(), slot.writes))
             .collect();
         assert_eq!(found, [(0, 20), (1, 40), (2, 60), (3, 80), (6, 500), (7, 500), (8, 400), (9, 200)]);
+    }
+
+    /// A ramp from 0 to 2 writes/s over 100 s has issued t² / 100 writes after t seconds.
+    #[test]
+    fn evenly_spaced_writes_follow_a_ramp() {
+        let ramp = WriteStage { duration: Duration::from_secs(100), writes_per_second: 2.0, ramp: true };
+        let workload = WorkloadSettings { round_robin: true, ..WorkloadSettings::default() };
+
+        let found: Vec<_> = slots(vec![ramp], Time::ZERO, &workload).collect();
+        assert_eq!(found.len(), 100);
+        for (writes, slot) in found.iter().enumerate() {
+            let seconds = (slot.start - Time::ZERO).as_secs_f64();
+            assert!((seconds.powi(2) / 100.0 - writes as f64).abs() < 1e-6, "write {writes} at {seconds} s");
+        }
     }
 }

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use rand::{Rng, RngExt};
-use rumormill_metrics::{Recording, ValueFileStats, VariantResult};
+use rumormill_metrics::{Problem, Recording, ValueFileStats, VariantResult};
 use rumormill_protocol::{NodeId, Random, RandomStream, Value, derive_seed, seeded_rng};
 use rumormill_scenario::{Scenario, Values};
 
 use super::{
+    deletes::DeletableKeys,
     json::json,
     sample::{Sample, compression_ratio},
 };
@@ -110,12 +111,13 @@ pub(crate) fn random_value(random: &mut Random, bytes: usize) -> Value {
 pub(crate) struct WrittenValues<'a> {
     source: ValueSource<'a>,
     next_number: u64,
+    pub(super) deletable: DeletableKeys,
 }
 
 impl<'a> WrittenValues<'a> {
     pub(crate) fn new(scenario: &'a Scenario) -> Self {
         let next_number = scenario.owner_count() as u64 * scenario.cluster.keys_per_node as u64;
-        Self { source: ValueSource::new(scenario), next_number }
+        Self { source: ValueSource::new(scenario), next_number, deletable: DeletableKeys::default() }
     }
 
     /// Returns the next value, which is `bytes` long unless it comes from a file.
@@ -125,15 +127,20 @@ impl<'a> WrittenValues<'a> {
         value
     }
 
-    /// Describes the values file in a finished run's result, and warns if the file was too small.
+    /// Describes the values file in a finished run's result, and warns if there were too few values or keys.
     pub(crate) fn report(&self, scenario: &Scenario, run: &mut VariantResult, recording: &Recording) {
+        if let Some(problem) = self.deletable.problem() {
+            run.verdict.add(problem);
+        }
+
         let ValueSource::File(file) = self.source else { return };
+        let sample = Sample::new(file.cycle(), self.next_number as usize);
+        let problem = sample.and_then(|sample| sample.problem(scenario, run, recording));
+
         let Some(workload) = &mut run.workload else { return };
         workload.value_file = Some(file.stats());
-
-        if let Some(sample) = Sample::new(file.cycle(), self.next_number as usize)
-            && let Some(problem) = sample.problem(scenario, run, recording)
-        {
+        if let Some(problem) = problem {
+            workload.has_too_few_values = matches!(problem, Problem::RepeatedValues { is_severe: true, .. });
             run.verdict.add(problem);
         }
     }

@@ -1,6 +1,9 @@
 //! Chooses the node that issues each write.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{
+    collections::BTreeMap,
+    ops::{Range, RangeInclusive},
+};
 
 use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{NodeId, Random, RandomStream, Time, derive_seed, seeded_rng};
@@ -59,6 +62,12 @@ impl Writers {
 
     /// Whether `node` is up at time `at`.
     pub(super) fn is_active(&self, node: NodeId, at: Time) -> bool {
-        self.down.get(&node).is_none_or(|down| !down.iter().any(|down| down.contains(&at)))
+        self.stays_up(node, at..=at)
+    }
+
+    /// Whether `node` is up throughout `span`.
+    pub(super) fn stays_up(&self, node: NodeId, span: RangeInclusive<Time>) -> bool {
+        let mut outages = self.down.get(&node).into_iter().flatten();
+        outages.all(|down| down.end <= *span.start() || *span.end() < down.start)
     }
 }

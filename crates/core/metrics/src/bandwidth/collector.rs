@@ -31,9 +31,8 @@ pub(crate) fn finish(
     bandwidth.cluster_wire_bytes_per_second =
         (seconds > 0.0).then(|| bandwidth.reported_wire_bytes as f64 / seconds);
 
-    let fault_free = fault_free_parts(traffic, faults);
-    if let Some((parts, _)) = &fault_free
-        && !faults.is_empty()
+    if !faults.is_empty()
+        && let Some(parts) = fault_free_parts(traffic, faults)
     {
         let bytes: u64 = parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip)).sum();
         let node_seconds: f64 = parts.iter().map(|part| part.node_seconds).sum();
@@ -46,12 +45,7 @@ pub(crate) fn finish(
             .zip(counters_by_node)
             .filter_map(|(id, traffic_counters)| Some((zones.name(NodeId(id))?, traffic_counters)));
         bandwidth.add_zones(zones.names(), nodes);
-        let cross_zone = match (&fault_free, bandwidth.cross_zone_wire_bytes) {
-            (_, Some(bytes)) if faults.is_empty() => (bytes, traffic.seconds()),
-            (Some((parts, seconds)), _) => (parts.iter().map(|part| part.cross_zone_bytes).sum(), *seconds),
-            _ => (0, 0.0),
-        };
-        bandwidth.add_cost(scenario.run.price_per_gb, cross_zone, !faults.is_empty());
+        bandwidth.add_cost(scenario.run.price_per_gb, seconds);
     }
 
     let mut total = TrafficCounters::default();
@@ -97,11 +91,8 @@ pub(crate) fn finish(
     bandwidth
 }
 
-/// Returns the fault-free parts of the phase and their total seconds, or `None` if they are too short.
-fn fault_free_parts<'a>(
-    traffic: &'a Traffic<'_>,
-    faults: &[FaultReport],
-) -> Option<(Vec<&'a IntervalCounts>, f64)> {
+/// Returns the fault-free parts of the phase, or `None` if they are too short.
+fn fault_free_parts<'a>(traffic: &'a Traffic<'_>, faults: &[FaultReport]) -> Option<Vec<&'a IntervalCounts>> {
     // An interrupted run has fewer parts.
     let length_us = traffic.scenario.phases.measure.as_secs_f64() * 1e6 / SNAPSHOT_INTERVALS as f64;
     let mut parts = Vec::new();
@@ -120,5 +111,5 @@ fn fault_free_parts<'a>(
     }
 
     let seconds = length_us / 1e6 * parts.len() as f64;
-    (seconds >= FAULT_FREE_SECONDS_MIN).then_some((parts, seconds))
+    (seconds >= FAULT_FREE_SECONDS_MIN).then_some(parts)
 }

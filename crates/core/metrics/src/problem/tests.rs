@@ -39,7 +39,8 @@ fn examples() -> Vec<Problem> {
         ShortWarmUp { warm_up: Duration::from_secs(30), needed: Duration::from_secs(90) },
         UnsteadyTraffic { change: 0.3 },
         Drift(crate::Drift::State { from_bytes: 1_000.0, to_bytes: 450.0 }),
-        RepeatedValues { distinct: 50, needed: 1_000 },
+        RepeatedValues { distinct: 50, needed: 1_000, is_severe: false },
+        TooFewKeys { replaced: 120, due: 280 },
         ReplacedValues,
         RecipeWithoutSteadyAfter,
         RecipeChangesDefaults { changes: vec!["a small heap".into()] },
@@ -102,8 +103,7 @@ fn examples() -> Vec<Problem> {
             packets: lost(100, 500),
         },
         LostHost { host: "b".into(), at_us: 42_000_000, why: "its connection has ended".into() },
-        ClockUncertainty { severity: Warning, uncertainty_us: 2_000 },
-        ClockUncertainty { severity: Delayed, uncertainty_us: 104_000 },
+        ClockUncertainty { uncertainty_us: 2_000 },
         SlowCoordinator { busy_fraction: 1.6 },
     ]
 }

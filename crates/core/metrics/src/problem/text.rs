@@ -112,10 +112,16 @@ impl fmt::Display for Problem {
                 "Bandwidth {} by {} between the two halves of the measured phase, so it depends on the \
                  duration. Increase phases.warm_up, unless the cause is overload or writes at fixed times.",
                 if *change < 0.0 { "shrank" } else { "grew" }, percent(change.abs())),
-            Self::RepeatedValues { distinct, needed } => write!(out,
-                "The run had too few distinct values ({}), so its bandwidth may be off by 10% or more. \
+            Self::RepeatedValues { distinct, needed, is_severe } => write!(out,
+                "The run had too few distinct values ({}), so its bandwidth may be off by {}. \
                  Pass --values at least {} distinct records, unless your real data repeats this often.",
-                count(*distinct), count(*needed)),
+                count(*distinct),
+                if *is_severe { "half or more and gets no ratio" } else { "10% or more" },
+                count(*needed)),
+            Self::TooFewKeys { replaced, due } => write!(out,
+                "{} of {} deletes were issued as writes, because no key was left to delete. Lower \
+                 workload.delete_fraction, or give the nodes more keys.",
+                count(*replaced), count(*due)),
             Self::ReplacedValues => write!(out,
                 "These nodes can't store the configured values, so each byte was replaced with a letter or \
                  digit. Such text has 25% less entropy than random bytes. Use --values json or a text \
@@ -337,7 +343,7 @@ impl fmt::Display for Problem {
                 "The agent on {host} was lost {} into the run: {why}. The metrics cover only the time before \
                  that. Check the host and rerun.",
                 duration_us(*at_us)),
-            Self::ClockUncertainty { uncertainty_us, .. } => write!(out,
+            Self::ClockUncertainty { uncertainty_us } => write!(out,
                 "Host clocks may differ by up to {}, so shorter latencies are marked with !. List a \
                  centrally located host first in --hosts, and check for clock drift.",
                 duration_us(*uncertainty_us)),

@@ -100,8 +100,6 @@ impl Verdict {
         let severity = problem.severity();
         let delay_us = match problem {
             Problem::DelayedTimes { delay_us, .. } => Some(delay_us),
-            // `VariantResult::trusts` checks each latency against the clock error separately.
-            Problem::ClockUncertainty { severity: Severity::Delayed, .. } => Some(0),
             _ => None,
         };
 

@@ -3,14 +3,11 @@
 use std::ops::Range;
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::Time;
 use rumormill_scenario::Scenario;
 
 use super::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic, samples::BandwidthSamples};
-use crate::{
-    CounterSnapshot, TimedSnapshot,
-    truth::{GroundTruth, ZoneMap},
-};
+use crate::{CounterSnapshot, TimedSnapshot, truth::GroundTruth};
 
 /// Takes a full snapshot after each part of the phase, and the byte counts after each second.
 #[derive(Debug)]
@@ -29,7 +26,6 @@ pub(crate) struct Meter {
 #[derive(Debug)]
 struct Totals {
     traffic_counters: TrafficCounters,
-    cross_zone_bytes: u64,
     applied_writes: u64,
 }
 
@@ -44,7 +40,7 @@ impl Meter {
                 truth.measured.start,
                 before.snapshot.sent_wire_bytes(scenario.network.ip),
             ),
-            totals: Totals::new(&before.snapshot, &truth.zones, applied),
+            totals: Totals { traffic_counters: before.snapshot.total(), applied_writes: applied },
             before,
         }
     }
@@ -72,11 +68,10 @@ impl Meter {
         reading: TimedSnapshot,
         applied: u64,
     ) {
-        let now = Totals::new(&reading.snapshot, &truth.zones, applied);
+        let now = Totals { traffic_counters: reading.snapshot.total(), applied_writes: applied };
         let before = &self.totals;
         self.parts.push(IntervalCounts {
             traffic_counters: now.traffic_counters.since(&before.traffic_counters),
-            cross_zone_bytes: now.cross_zone_bytes - before.cross_zone_bytes,
             node_seconds: truth.generations.seconds(time).iter().sum(),
             applied_writes: applied - before.applied_writes,
         });
@@ -113,22 +108,5 @@ impl Meter {
             sent_per_second: self.samples.into_histogram(),
             ..Traffic::between(scenario, truth, self.before, after)
         }
-    }
-}
-
-impl Totals {
-    fn new(snapshot: &CounterSnapshot, zones: &ZoneMap, applied: u64) -> Self {
-        let mut cross_zone_bytes = 0;
-        for (id, node) in (0..).zip(&snapshot.nodes) {
-            let node_zone = zones.zone_index(NodeId(id)).map(usize::from);
-            let to_others = node
-                .traffic_counters
-                .wire_bytes_to_zones
-                .iter()
-                .enumerate()
-                .filter(|(zone, _)| Some(*zone) != node_zone);
-            cross_zone_bytes += to_others.map(|(_, bytes)| bytes).sum::<u64>();
-        }
-        Self { traffic_counters: snapshot.total(), cross_zone_bytes, applied_writes: applied }
     }
 }

@@ -3,7 +3,7 @@
 use rumormill_protocol::Unit;
 
 use crate::{
-    Level, MeasurementKind, Metric, MetricGroup, Problem, Severity, StallEffect, VariantResult, Verdict,
+    Level, MeasurementKind, Metric, MetricGroup, Problem, StallEffect, VariantResult, Verdict,
     catalog::metrics,
 };
 
@@ -31,16 +31,14 @@ pub(super) fn distorts_latency(variant: &VariantResult, delay_us: u64) -> bool {
     compared.any(|metric| metric.value(variant).is_some_and(|value| metric.is_delayed(value, delay_us)))
 }
 
-/// Reports clock uncertainty that exceeds a latency that users compare. Up to [`EXPLAINED_US`] this is only a
-/// warning, since a busy machine causes errors of the same size.
+/// Warns if the clock uncertainty exceeds a latency that users compare. Only those latencies are marked, so
+/// the run stays valid.
 pub(super) fn check_clocks(verdict: &mut Verdict, variant: &VariantResult, uncertainty_us: u64) {
     if metrics()
         .iter()
         .any(|metric| metric.level >= Level::Validated && variant.is_within_clock_error(metric))
     {
-        let severity =
-            if uncertainty_us as f64 > EXPLAINED_US { Severity::Delayed } else { Severity::Warning };
-        verdict.add(Problem::ClockUncertainty { severity, uncertainty_us });
+        verdict.add(Problem::ClockUncertainty { uncertainty_us });
     }
 }
 

@@ -709,7 +709,7 @@ fn equal_loss_of_many_hosts_blames_none_of_them() {
 #[test]
 fn latency_below_the_clock_uncertainty_is_untrusted() {
     for (time_us, time_uncertainty_us, expected) in [
-        (84_000, 104_000, "saturated clock-uncertainty"),
+        (84_000, 104_000, "valid clock-uncertainty"),
         (840, 1_040, "valid clock-uncertainty"),
         (840, 800, VALID),
     ] {

@@ -82,6 +82,8 @@ impl Collector for WorkloadCollector {
         Some(WorkloadResult {
             values: end.scenario.values.name().to_owned(),
             value_file: None,
+            has_too_few_values: false,
+            age_seconds: end.scenario.assumed_age().map(|age| age.as_secs_f64()),
             writers: (writers < end.scenario.cluster.nodes).then_some(writers as u64),
             state_bytes_per_node: state_bytes,
             writes_per_node_per_second: writes as f64 / node_seconds,

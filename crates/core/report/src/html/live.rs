@@ -42,7 +42,7 @@ fn cards(latest: &SeriesInterval) -> [Card; 4] {
     let bandwidth = units::bytes_per_second(latest.wire_bytes_per_node_per_second.mean);
 
     [
-        Card::new("bandwidth per node", bandwidth, "latest sample"),
+        Card::new("bandwidth sent per node", bandwidth, "latest sample"),
         Card::new("convergence p50", p50, format!("p99 {p99}")),
         Card::new(
             "live nodes",

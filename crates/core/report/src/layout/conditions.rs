@@ -43,6 +43,7 @@ pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
         Fact::new("cluster", format!("{nodes} {}", kinds.join("; "))),
         Fact::new("network", network(clusters)),
         Fact::new("workload", workload(clusters)),
+        Fact::new("state", state(clusters)),
         Fact::new("values", value_files(clusters)),
         Fact::new("events", faults(clusters)),
         Fact::new("settings", common_settings(clusters.iter().map(|cluster| &cluster.settings))),
@@ -134,8 +135,7 @@ fn workload(clusters: &[&Cluster]) -> String {
     let workloads = clusters.iter().map(|cluster| &cluster.workload);
     let mut parts = Vec::new();
 
-    let rate = nonzero_range(workloads.clone().map(|workload| workload.writes_per_second), short_number);
-    parts.push(rate.map_or_else(|| "no writes".to_owned(), |rate| rate + " writes/s"));
+    parts.push(write_rate(clusters).unwrap_or_else(|| "no writes".to_owned()));
     parts.extend(counted(workloads.clone().filter_map(|workload| workload.writers), "writer", "writers"));
 
     let kinds = distinct(workloads.clone().filter_map(|workload| match workload.values.as_str() {
@@ -148,10 +148,52 @@ fn workload(clusters: &[&Cluster]) -> String {
         let size = range(workloads.clone().filter_map(|workload| workload.write_bytes), bytes);
         parts.push(size.map(|size| size + " ").unwrap_or_default() + &kinds.join(" or "));
     }
-
-    let state = nonzero_range(workloads.map(|workload| workload.state_bytes_per_node.unwrap_or(0.0)), bytes);
-    parts.extend(state.map(|size| size + " of state per node"));
     parts.join(", ")
+}
+
+/// The cluster-wide rate and each writer's part of it, or `None` without writes.
+fn write_rate(clusters: &[&Cluster]) -> Option<String> {
+    let total =
+        nonzero_range(clusters.iter().map(|cluster| cluster.workload.writes_per_second), short_number)?;
+    let per_writer = clusters.iter().map(|cluster| {
+        cluster.workload.writes_per_second / cluster.workload.writers.unwrap_or(cluster.nodes).max(1) as f64
+    });
+
+    let has_readers = clusters.iter().any(|cluster| cluster.workload.writers.is_some());
+    let noun = if has_readers { "writer" } else { "node" };
+    Some(format!("{total} writes/s ({} per {noun})", range(per_writer, frequency)?))
+}
+
+/// Formats a rate per second, minute or hour, as in `6/min`.
+fn frequency(per_second: f64) -> String {
+    let (seconds, unit) = match per_second {
+        0.0 => return "0".to_owned(),
+        0.995.. => (1.0, "s"),
+        _ if per_second * 60.0 >= 0.995 => (60.0, "min"),
+        _ => (3_600.0, "h"),
+    };
+    let rounded = format!("{:.2e}", per_second * seconds).parse().unwrap_or_default();
+    format!("{}/{unit}", short_number(rounded))
+}
+
+/// The size of each node's data, and the history that its version numbers assume.
+fn state(clusters: &[&Cluster]) -> String {
+    let sizes = clusters.iter().map(|cluster| cluster.workload.state_bytes_per_node.unwrap_or(0.0));
+    let Some(size) = nonzero_range(sizes, bytes) else { return String::new() };
+
+    match range(clusters.iter().filter_map(|cluster| cluster.workload.age_seconds), age) {
+        Some(age) => format!("{size} per node, with an assumed history of {age} (cluster.age)"),
+        None => format!("{size} per node"),
+    }
+}
+
+fn age(seconds: f64) -> String {
+    match seconds / 3_600.0 {
+        ..1.0 => time(seconds),
+        24.0 => "1 day".to_owned(),
+        hours @ ..48.0 => format!("{} h", short_number(hours)),
+        hours => format!("{} days", short_number(hours / 24.0)),
+    }
 }
 
 fn value_files(clusters: &[&Cluster]) -> String {

@@ -14,7 +14,7 @@ use crate::{
 };
 
 const MAIN_COLUMNS: [(&str, [&str; 2]); 4] = [
-    ("bandwidth", ["bandwidth", "per node"]),
+    ("bandwidth", ["bandwidth", "sent per node"]),
     ("convergence", ["convergence", "p50"]),
     ("convergence-p99", ["convergence", "p99"]),
     ("detection", ["detection", "p50"]),

@@ -17,14 +17,14 @@ const STATISTICS: [&str; 5] = ["mean", "p50", "p90", "p99", "max"];
 
 /// The label of each line, the prefix of its metrics, and the name of its mean.
 const LINES: [(&str, &str, &str); 3] = [
-    ("bandwidth/node", "bandwidth", "bandwidth"),
+    ("bandwidth sent/node", "bandwidth", "bandwidth"),
     ("convergence", "convergence", "convergence-mean"),
     ("detection", "detection", "detection-mean"),
 ];
 
 /// The label and metric of each card, followed by those of its detail.
 const CARDS: [[&str; 4]; 4] = [
-    ["bandwidth per node", "bandwidth", "busiest node", "bandwidth-node-max"],
+    ["bandwidth sent per node", "bandwidth", "busiest node", "bandwidth-node-max"],
     ["convergence p50", "convergence", "max", "convergence-max"],
     ["detection p50", "detection", "max", "detection-max"],
     ["delivered writes/s", "delivered", "offered", "offered"],

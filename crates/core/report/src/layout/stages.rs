@@ -41,7 +41,7 @@ pub(super) fn table(summary: &Summary) -> Option<Table> {
     add(["convergence", "p99"], |stage| {
         latency(stage, stage.convergence_us.including_missing().p99, P99_SAMPLES_MIN)
     });
-    add(["bandwidth", "per node"], |stage| {
+    add(["bandwidth", "sent per node"], |stage| {
         Some(units::bytes_per_second(stage.wire_bytes_per_node_per_second))
     });
     add(["spike", "recovery"], |stage| match stage.recovery_us {

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use rumormill_metrics::{
-    DistributionSpec, Histogram, Histograms, Metric, MetricGroup, Statistic, VariantResult, metrics,
+    Better, DistributionSpec, Histogram, Histograms, Metric, MetricGroup, Statistic, VariantResult, metrics,
 };
+use rumormill_protocol::Unit;
 
 use super::{Value, Values};
 
@@ -57,6 +58,7 @@ impl MergedHistograms {
 ///
 /// - Counts of lost or wrong data are summed, so that a single bad run can't be averaged away.
 /// - Tail percentiles come from the merged histogram, or from the worst run if it is incomplete.
+/// - A worst case within a run, such as the slowest recovery, comes from the worst run.
 /// - Everything else is the mean, with the standard deviation across runs.
 ///
 /// Except in sums, invalid values count only if no run has a valid one. If all runs are valid, their marked
@@ -91,8 +93,10 @@ pub(super) fn aggregate(runs: &[&Values], merged: &MergedHistograms, are_all_val
 
 fn combine(metric: &Metric, runs: &[&Values], histogram: Option<&Histogram>, are_all_valid: bool) -> Value {
     let mut values: Vec<Value> = runs.iter().filter_map(|run| run.get(metric)).collect();
-    // A run whose replicas weren't compared may hide any amount of divergence.
-    let is_partly_checked = metric.group == MetricGroup::Consistency && values.len() < runs.len();
+    // A run that wasn't checked may hide any amount of divergence, and one that never recovered any delay.
+    let may_be_hidden =
+        metric.group == MetricGroup::Consistency || metric.is_worst_case && metric.unit == Unit::Micros;
+    let is_partly_checked = may_be_hidden && values.len() < runs.len();
     if !are_all_valid && !metric.is_error_count() && values.iter().any(|value| !value.is_invalid) {
         values.retain(|value| !value.is_invalid);
     }
@@ -101,9 +105,12 @@ fn combine(metric: &Metric, runs: &[&Values], histogram: Option<&Histogram>, are
     let tail = metric.statistic.and_then(Statistic::quantile).filter(|quantile| *quantile > 0.5);
     let combined = match (tail, histogram) {
         _ if metric.is_error_count() => Value::exact(numbers.iter().sum()),
+        _ if metric.is_worst_case && metric.better == Better::Higher => {
+            Value::exact(numbers.iter().copied().fold(f64::INFINITY, f64::min))
+        }
         (Some(quantile), Some(histogram)) => Value::exact(histogram.quantile(quantile) as f64),
-        (Some(_), None) => Value::exact(numbers.iter().copied().fold(0.0, f64::max)),
-        (None, _) => Value::mean(&numbers),
+        (None, _) if !metric.is_worst_case => Value::mean(&numbers),
+        _ => Value::exact(numbers.iter().copied().fold(0.0, f64::max)),
     };
 
     Value {

@@ -50,6 +50,8 @@ struct RowData {
     runs: Vec<usize>,
     histograms: MergedHistograms,
     first_run: Option<Measurement>,
+    /// Whether repeated values may have changed the traffic of some run by half or more.
+    has_too_few_values: bool,
 }
 
 struct RunData {
@@ -141,6 +143,8 @@ impl Collector {
                 let variant = &result.variants[0];
                 run.event_hash.clone_from(&variant.event_hash);
                 self.rows[data.row].histograms.add(variant, &record.histograms);
+                self.rows[data.row].has_too_few_values |=
+                    variant.workload.as_ref().is_some_and(|workload| workload.has_too_few_values);
 
                 row.samples.add(variant);
                 row.not_checked = row.not_checked.or(variant.consistency.not_checked);
@@ -227,7 +231,7 @@ impl Collector {
         summary.thresholds = self
             .thresholds
             .iter()
-            .map(|threshold| thresholds::evaluate(threshold, &mut summary.rows))
+            .map(|threshold| thresholds::evaluate(threshold, &self.thresholds, &mut summary.rows))
             .collect();
         summary.status = summary.rows.iter().map(|row| row.status).max().unwrap_or(Status::Invalid);
 
@@ -289,7 +293,8 @@ impl Collector {
 
     /// The mean of the per-seed ratios, or `None` if either row's traffic can't be taken at face value.
     fn ratio(&self, metric: RatioMetric, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
-        if !is_comparable(&rows[numerator]) || !is_comparable(&rows[denominator]) {
+        let is_unfit = |index: usize| !is_comparable(&rows[index]) || self.rows[index].has_too_few_values;
+        if is_unfit(numerator) || is_unfit(denominator) {
             return None;
         }
 

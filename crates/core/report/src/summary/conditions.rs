@@ -108,6 +108,9 @@ pub struct Workload {
     pub write_bytes: Option<f64>,
     /// The mean size of all values that a node owns.
     pub state_bytes_per_node: Option<f64>,
+    /// How long the workload is assumed to have run before the boot, if the nodes start with a history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub age_seconds: Option<f64>,
 }
 
 /// The population and rules of an epidemic.
@@ -191,6 +194,7 @@ impl Cluster {
                 value_file: workload.value_file,
                 write_bytes: workload.write_bytes,
                 state_bytes_per_node: workload.state_bytes_per_node,
+                age_seconds: workload.age_seconds,
             },
             measured_seconds: run.measured_seconds,
             faults,

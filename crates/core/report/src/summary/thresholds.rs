@@ -6,7 +6,7 @@ use rumormill_metrics::{Selector, Threshold};
 use rumormill_protocol::{Unit, units};
 use serde::{Deserialize, Serialize};
 
-use super::{Point, Row, Status, Value, values::to_base_unit, warnings::is_clock_uncertainty};
+use super::{Point, Row, Status, Value, Values, values::to_base_unit, warnings::is_clock_uncertainty};
 
 /// A threshold's outcome across all rows that it applies to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -44,6 +44,18 @@ pub struct Check {
     /// The sample count, if the value is a percentile that has too few samples to appear in the table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub insufficient_sample_count: Option<u64>,
+    /// Set if a latency threshold failed because some events never arrived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing_samples: Option<MissingSamples>,
+}
+
+/// Writes that were never delivered, or crashes that were never detected.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissingSamples {
+    /// The metric that counts them.
+    pub metric: String,
+    /// Their number, summed over the runs.
+    pub count: u64,
 }
 
 impl Check {
@@ -57,7 +69,27 @@ impl Check {
             is_lower_bound: value.is_some_and(|value| value.is_lower_bound),
             is_invalid: value.is_some_and(|value| value.is_invalid),
             insufficient_sample_count: None,
+            missing_samples: None,
         }
+    }
+
+    /// Fails this check of `threshold` if the row has [missing samples](Threshold::missing_samples), unless one
+    /// of the row's own thresholds says how many may be missing.
+    #[must_use]
+    pub fn require_all_samples<'a>(
+        mut self,
+        threshold: &Threshold,
+        values: &Values,
+        mut row_thresholds: impl Iterator<Item = &'a Threshold>,
+    ) -> Self {
+        let Some(metric) = threshold.missing_samples() else { return self };
+        let count = values.get(&metric).map_or(0, |missing| missing.number as u64);
+
+        if count > 0 && !row_thresholds.any(|other| *other.metric() == metric) {
+            self.passed = false;
+            self.missing_samples = Some(MissingSamples { metric: metric.name, count });
+        }
+        self
     }
 }
 
@@ -71,15 +103,18 @@ impl fmt::Display for Check {
             Value { number, stddev: None, is_lower_bound: self.is_lower_bound, is_invalid: self.is_invalid };
         out.write_str(&value.show(unit))?;
 
-        match self.insufficient_sample_count {
-            Some(samples) => write!(out, " from only {} samples", units::count(samples)),
-            None => Ok(()),
+        if let Some(samples) = self.insufficient_sample_count {
+            write!(out, " from only {} samples", units::count(samples))?;
         }
+        if let Some(MissingSamples { metric, count }) = &self.missing_samples {
+            write!(out, ", but {} {metric}", units::count(*count))?;
+        }
+        Ok(())
     }
 }
 
 /// Checks each selected row's aggregate and updates its status. A missing or invalid value fails.
-pub(super) fn evaluate(threshold: &Threshold, rows: &mut [Row]) -> ThresholdResult {
+pub(super) fn evaluate(threshold: &Threshold, all: &[Threshold], rows: &mut [Row]) -> ThresholdResult {
     let metric = threshold.metric();
     let mut checks = Vec::new();
     for row in rows.iter_mut().filter(|row| row.point.is_selected(&row.variant, threshold.selector())) {
@@ -91,11 +126,15 @@ pub(super) fn evaluate(threshold: &Threshold, rows: &mut [Row]) -> ThresholdResu
             (accepts_marks || !value.is_invalid) && threshold.accepts(value.number, value.is_lower_bound)
         });
 
-        row.status = row.status.max(Status::from_passed(passed));
-        checks.push(Check {
+        let row_thresholds = all.iter().filter(|other| row.point.is_selected(&row.variant, other.selector()));
+        let check = Check {
             insufficient_sample_count: row.samples.too_few_for(metric),
             ..Check::new(row.name(), passed, value, metric.unit)
-        });
+        };
+        let check = check.require_all_samples(threshold, &row.values, row_thresholds);
+
+        row.status = row.status.max(Status::from_passed(check.passed));
+        checks.push(check);
     }
     ThresholdResult::new(threshold, checks)
 }

@@ -1,6 +1,6 @@
 //! Merges the warnings of many runs, so that each problem is reported once.
 
-use rumormill_metrics::{Problem, Severity, Verdict};
+use rumormill_metrics::{Problem, Verdict};
 use serde::{Deserialize, Serialize};
 
 /// A problem that occurred in at least one run.
@@ -54,7 +54,7 @@ pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
 
 /// Whether `code` reports latencies that are too short for the hosts' clocks to measure.
 pub(super) fn is_clock_uncertainty(code: &str) -> bool {
-    code == Problem::ClockUncertainty { severity: Severity::Warning, uncertainty_us: 0 }.code()
+    code == Problem::ClockUncertainty { uncertainty_us: 0 }.code()
 }
 
 /// Whether `code` reports skipped sync rounds, which make a strategy look cheaper than it is.

@@ -27,7 +27,6 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
 
     // A node stops at most once, so no two faults can list it.
     let mut stopped = BTreeSet::new();
-    let mut stopped_count = 0usize;
     for fault in &scenario.faults {
         recurrence(fault, nodes)?;
         check_times(fault, &scenario.phases)?;
@@ -36,16 +35,34 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
         }
         if fault.kind.stops_nodes() {
             listed_nodes(fault, nodes, &mut stopped)?;
-            stopped_count = stopped_count.saturating_add(down_at_once(fault, nodes));
         } else {
             listed_nodes(fault, nodes, &mut BTreeSet::new())?;
         }
     }
 
-    if stopped_count >= nodes {
-        let problem = format!("stops {stopped_count} of {nodes} nodes");
-        let hint = format!("stop at most {} in total, so that one node stays up", nodes - 1);
-        return conflict("fault.nodes", problem, &hint);
+    check_outages(&scenario.faults, nodes)
+}
+
+/// Checks that at least one node is up at all times.
+fn check_outages(faults: &[Fault], nodes: usize) -> Result<(), ScenarioError> {
+    let mut changes = Vec::new();
+    for fault in faults.iter().filter(|fault| fault.kind.stops_nodes()) {
+        let span = fault.span();
+        let count = down_at_once(fault, nodes).min(nodes) as i64;
+        changes.push((span.start, count));
+        changes.push((span.end.saturating_add(fault.over), -count));
+    }
+    // At equal times, nodes come back before others stop.
+    changes.sort_unstable();
+
+    let mut down = 0;
+    for (at, change) in changes {
+        down += change;
+        if down >= nodes as i64 {
+            let problem = format!("stops all {nodes} nodes at once at {}", format_duration(at));
+            let hint = format!("stop at most {} at a time, so that one node stays up", nodes - 1);
+            return conflict("fault.nodes", problem, &hint);
+        }
     }
     Ok(())
 }

@@ -66,7 +66,7 @@ pub(super) const PANELS: [Panel; 7] = [
     Panel {
         metrics: &["bandwidth"],
         ..panel(
-            "Bandwidth per node",
+            "Bandwidth sent per node",
             Unit::Rate,
             TALL,
             &[solid("bandwidth", |at| Some(at.wire_bytes_per_node_per_second))],

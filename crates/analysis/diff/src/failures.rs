@@ -1,0 +1,68 @@
+//! Names what made a comparison fail.
+
+use std::fmt;
+
+use rumormill_protocol::{Unit, text::list};
+use rumormill_report::summary::{Check, ThresholdResult};
+
+/// The metrics, rows and thresholds that failed. `Display` names them in one line.
+#[derive(Clone, Debug, Default)]
+pub struct Failures {
+    regressed: Vec<String>,
+    vanished: Vec<String>,
+    thresholds: Vec<String>,
+}
+
+/// The outcomes of the user's thresholds, followed by a failed one for each built-in rule that was broken.
+#[derive(Debug, Default)]
+pub(crate) struct Outcomes {
+    pub(crate) results: Vec<ThresholdResult>,
+    pub(crate) failures: Failures,
+}
+
+impl Outcomes {
+    pub(crate) fn add_threshold(&mut self, result: ThresholdResult) {
+        if !result.passed {
+            self.failures.thresholds.push(format!("'{}'", result.threshold));
+        }
+        self.results.push(result);
+    }
+
+    /// Adds the failed checks of a metric, if there are any.
+    pub(crate) fn add_regression(&mut self, metric: &str, checks: Vec<Check>) {
+        if !checks.is_empty() {
+            self.failures.regressed.push(metric.to_owned());
+            self.results.push(ThresholdResult::new(&format!("{metric} must not regress"), checks));
+        }
+    }
+
+    /// Adds the checks that failed because the new side lacks a metric or a row, if there are any.
+    pub(crate) fn add_vanished(&mut self, subject: &str, checks: Vec<Check>) {
+        if !checks.is_empty() {
+            self.failures.vanished.push(subject.to_owned());
+            self.results.push(ThresholdResult::new(&format!("{subject} must be measured"), checks));
+        }
+    }
+
+    /// Fails the rows that only the old side has.
+    pub(crate) fn add_vanished_rows(&mut self, rows: &[String]) {
+        for row in rows {
+            let check = Check::new(row.clone(), false, None, Unit::Count);
+            self.add_vanished(&format!("row {row}"), vec![check]);
+        }
+    }
+}
+
+impl fmt::Display for Failures {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut parts = Vec::new();
+        for (names, verb) in
+            [(&self.regressed, "regressed"), (&self.vanished, "vanished"), (&self.thresholds, "failed")]
+        {
+            if !names.is_empty() {
+                parts.push(format!("{} {verb}", list(names)));
+            }
+        }
+        out.write_str(&parts.join("; "))
+    }
+}

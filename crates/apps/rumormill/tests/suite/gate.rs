@@ -1,0 +1,178 @@
+//! Thresholds and `diff` fail closed: lost data, a vanished metric or a missing row never passes by default.
+
+use std::{fs, path::Path};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::support::{command, error_message, normalized_stdout, output, raw_command, summary};
+
+fn dir() -> TempDir {
+    tempfile::tempdir().expect("a temporary directory")
+}
+
+fn run(dir: &Path, arguments: &str, code: i32) -> String {
+    normalized_stdout(&mut raw_command(dir, &format!("{arguments} --quiet --overwrite")), code)
+}
+
+/// Simulates `regress.py` with this bug, and saves the result under the bug's name.
+fn run_library(dir: &Path, bug: &str, options: &str, code: i32) -> String {
+    let manifest = env!("CARGO_MANIFEST_DIR");
+    let mut run = raw_command(dir, &format!("run --nodes 10 --quiet --overwrite --out {bug} {options}"));
+    run.args(["--library", &format!("python3 -B '{manifest}/tests/suite/regress.py' {bug}")])
+        .env("PYTHONPATH", format!("{manifest}/../../../examples/library"));
+    normalized_stdout(&mut run, code)
+}
+
+/// Runs a diff that must fail, and returns its last line.
+fn failed_diff(dir: &Path, arguments: &str) -> String {
+    let printed = output(dir, &format!("diff {arguments}"));
+    let text = String::from_utf8_lossy(&printed.stdout);
+    assert_eq!(printed.status.code(), Some(1), "{text}{}", String::from_utf8_lossy(&printed.stderr));
+    text.lines().last().expect("a status line").to_owned()
+}
+
+/// A metric's value in each run of a result.
+fn per_run(out: &Path, metric: &str) -> Vec<f64> {
+    let summary = summary(out);
+    let runs = summary["runs"].as_array().expect("a list").iter();
+    runs.map(|run| run["metrics"][metric].as_f64().expect("a number")).collect()
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn data_loss_in_a_single_run_is_a_regression() {
+    let directory = dir();
+    let dir = directory.path();
+    run_library(dir, "none", "--repetitions 3", 0);
+
+    for (bug, metric) in [("lose", "undelivered"), ("corrupt", "diverged")] {
+        run_library(dir, bug, "--repetitions 6", 0);
+        let counts = per_run(&dir.join(bug), metric);
+        assert!(counts.contains(&0.0) && counts.iter().any(|count| *count > 0.0), "{counts:?}");
+
+        let last_line = failed_diff(dir, &format!("none {bug}"));
+        assert!(last_line.contains(&format!("{metric} regressed")), "{last_line}");
+        normalized_stdout(&mut command(dir, &format!("diff {bug} none")), 0);
+    }
+
+    // Even if there are too few runs for a test, and a threshold lets the comparison go ahead.
+    run_library(dir, "lose-many", "--repetitions 1", 0);
+    assert!(failed_diff(dir, "none lose-many --threshold bandwidth<=+10%").contains("undelivered"));
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn a_vanished_metric_fails_the_diff() {
+    let directory = dir();
+    let dir = directory.path();
+    run_library(dir, "none", "", 0);
+
+    for (bug, metric) in [("mute", "undelivered"), ("blind", "undetected"), ("unchecked", "diverged")] {
+        run_library(dir, bug, "", 0);
+        let last_line = failed_diff(dir, &format!("none {bug}"));
+        assert!(last_line.contains(&format!("{metric} vanished")), "{last_line}");
+    }
+    normalized_stdout(&mut command(dir, "diff unchecked none"), 0);
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn a_slow_tail_is_a_regression() {
+    let directory = dir();
+    let dir = directory.path();
+    for bug in ["none", "tail"] {
+        run_library(dir, bug, "--repetitions 5", 0);
+    }
+    assert!(failed_diff(dir, "none tail").contains("convergence-p99"));
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn missing_samples_fail_a_latency_threshold_unless_they_have_their_own() {
+    let directory = dir();
+    let dir = directory.path();
+    let crashes = r#"--set fault=[{at="1s",kind="crash",nodes=[0,1,2]}]"#;
+
+    for (bug, faults, latency, missing) in
+        [("lose-many", "", "convergence", "undelivered"), ("overlook", crashes, "detection", "undetected")]
+    {
+        let options = format!("--repetitions 1 {faults} --threshold {latency}<=10s");
+        let text = run_library(dir, bug, &options, 1);
+        assert!(text.contains(&format!("{missing} (library)")), "{text}");
+        failed_diff(dir, &format!("{bug} {bug} --threshold {latency}<=10s"));
+        normalized_stdout(&mut command(dir, &format!("diff {bug} {bug} --threshold {latency}<=+10%")), 0);
+
+        run_library(dir, bug, &format!("{options} --threshold {missing}<=1000"), 0);
+    }
+}
+
+#[test]
+fn a_vanished_row_fails_the_diff() {
+    let directory = dir();
+    let dir = directory.path();
+    let load = "load --max-rate 10 --duration 3s --threshold convergence<1m";
+
+    for measure in ["run --duration 5s", load] {
+        for (out, sync) in [("both", "delta,delta-tree"), ("one", "delta-tree")] {
+            let name = measure.split(' ').next().expect("a command");
+            run(dir, &format!("{measure} --on sim --nodes 5 --sync {sync} --out {name}/{out}"), 0);
+        }
+    }
+
+    for name in ["run", "load"] {
+        let last_line = failed_diff(dir, &format!("{name}/both {name}/one"));
+        assert!(last_line.contains("row delta vanished"), "{last_line}");
+        normalized_stdout(&mut command(dir, &format!("diff {name}/one {name}/both")), 0);
+    }
+}
+
+#[test]
+fn lower_throughput_is_a_regression() {
+    let directory = dir();
+    let dir = directory.path();
+    let options = "run --on sim --nodes 5 --sync delta --duration 5s --set phases.warm_up=1s";
+    run(dir, &format!("{options} --set node.sync_interval=100ms --out fast"), 0);
+    run(dir, &format!("{options} --set node.sync_interval=10s --out slow"), 0);
+
+    assert!(failed_diff(dir, "fast slow --only delivered").contains("delivered regressed"));
+    normalized_stdout(&mut command(dir, "diff slow fast --only delivered"), 0);
+
+    for (option, expected) in [("--only offered", "neither direction"), ("--min-effect 5", "5%")] {
+        let message = error_message(&output(dir, &format!("diff fast slow {option}")));
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
+#[test]
+fn a_tolerated_regression_is_not_called_no_regression() {
+    let directory = dir();
+    let dir = directory.path();
+    for compression in ["zstd", "none"] {
+        let options = "run --on sim --nodes 5 --sync full --duration 5s";
+        run(dir, &format!("{options} --set node.compression={compression} --out {compression}"), 0);
+    }
+
+    assert!(failed_diff(dir, "zstd none").contains("bandwidth regressed"));
+    let text = normalized_stdout(&mut command(dir, "diff zstd none --threshold bandwidth<=+900%"), 0);
+    assert!(text.contains("WORSE") && text.contains("bandwidth got worse"), "{text}");
+    assert!(!text.contains("no regression"), "{text}");
+}
+
+#[test]
+fn a_worst_case_comes_from_the_worst_run() {
+    let directory = dir();
+    let dir = directory.path();
+    let partition = r#"fault = [{ at = "1s", kind = "partition", nodes = 3, for = "20s" }]"#;
+    fs::write(dir.join("partition.toml"), partition).expect("writable");
+    let options = "run partition.toml --on sim --nodes 10 --repetitions 4 --out out";
+
+    run(dir, options, 0);
+    let times = per_run(&dir.join("out"), "recovery");
+    let worst = times.iter().copied().fold(0.0, f64::max);
+    let mean = times.iter().sum::<f64>() / times.len() as f64;
+    assert!(mean < worst, "{times:?}");
+    assert_eq!(summary(&dir.join("out"))["rows"][0]["metrics"]["recovery"], Value::from(worst));
+
+    run(dir, &format!("{options} --threshold recovery<{}s", f64::midpoint(mean, worst)), 1);
+}
