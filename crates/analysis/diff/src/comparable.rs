@@ -22,7 +22,7 @@ impl InvalidResults {
     pub fn layout(&self) -> Layout {
         let reasons = self.0.iter().map(|reason| Fact::new("not compared", reason)).collect();
         Layout {
-            title: "diff".to_owned(),
+            title: "Results that can't be compared".to_owned(),
             blocks: vec![Block::Facts(reasons)],
             status: Status::Invalid,
             ..Layout::default()
@@ -99,15 +99,15 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols)
 pub(crate) type NamePairs = Sides<BTreeMap<String, String>>;
 
 impl NamePairs {
-    /// Pairs equal names first and the rest by position. Unmatched names are reported in `lines`.
+    /// Pairs equal names, or all names by position if none are equal. Unmatched names are reported in `lines`.
     pub(crate) fn new(names: &Sides<Vec<String>>, noun: &str, lines: &mut Vec<String>) -> Self {
         let is_common = |name: &&String| names.iter().all(|side| side.contains(name));
         let mut name_pairs = names.as_ref().map(|side| {
             side.iter().filter(is_common).map(|name| (name.clone(), name.clone())).collect::<BTreeMap<_, _>>()
         });
 
-        let others = names.as_ref().map(|side| side.iter().filter(|name| !is_common(name)));
-        for (old, new) in others.old.zip(others.new) {
+        let is_by_position = name_pairs.old.is_empty();
+        for (old, new) in names.old.iter().zip(&names.new).filter(|_| is_by_position) {
             let both = if old.is_empty() || new.is_empty() {
                 format!("{old}{new}")
             } else {

@@ -16,7 +16,8 @@ use crate::{
     statistics::benjamini_hochberg,
 };
 
-/// The cluster metrics evaluated by default. They include the means of convergence and detection, because the medians jump in whole hops.
+/// The cluster metrics evaluated by default. Latencies are judged by their means, because the medians jump in
+/// whole hops, and convergence also by its p99, because a slow tail barely moves the mean.
 const EVALUATED: [MetricSpec; 13] = [
     bandwidth::WIRE,
     convergence::TIME_TO_ALL_MEAN,
@@ -198,8 +199,11 @@ fn has_vanished(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> bool {
     match metric.group {
         // A single unchecked run can hide any amount of divergence.
         MetricGroup::Consistency if in_all.old => !in_all.new,
-        // Whether a short outage leaves a node behind depends on the seed.
-        MetricGroup::CatchUp => in_all.old && !in_any.new,
+        // Whether a short outage leaves a node behind depends on the seed and on the protocol. Runs with stale
+        // reads have the versions that would show it.
+        MetricGroup::CatchUp => {
+            in_all.old && !in_any.new && runs.new.iter().any(|(_, run)| run.staleness.is_none())
+        }
         _ => in_any.old && !in_any.new,
     }
 }

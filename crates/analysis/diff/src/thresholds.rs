@@ -71,7 +71,7 @@ fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: &[Threshold
             && metric.unit == Unit::Micros
             && metric.statistic == Some(Statistic::P50);
         let is_covered = *metric == row.metric || is_median && row.metric.statistic == Some(Statistic::Mean);
-        is_covered && result.checks.iter().any(|check| check.row == name)
+        is_covered && threshold.tolerates(metric) && result.checks.iter().any(|check| check.row == name)
     })
 }
 

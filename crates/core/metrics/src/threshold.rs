@@ -5,7 +5,7 @@ use std::fmt;
 use rumormill_protocol::{ParseNumberError, Unit};
 use thiserror::Error;
 
-use crate::{Metric, MetricGroup, VariantResult, convergence::UNDELIVERED, detection::UNDETECTED};
+use crate::{Better, Metric, MetricGroup, VariantResult, convergence::UNDELIVERED, detection::UNDETECTED};
 
 /// A bound on a metric, or on its change between two results (`bandwidth <= +10%`).
 #[derive(Clone, Debug)]
@@ -149,6 +149,11 @@ impl Threshold {
             MetricGroup::Detection => Some(UNDETECTED.metric()),
             _ => None,
         }
+    }
+
+    /// Whether the bound limits how bad `metric` may get, which replaces the built-in rule for that metric.
+    pub fn tolerates(&self, metric: &Metric) -> bool {
+        *self.metric == *metric && self.is_upper != (metric.better == Better::Higher)
     }
 
     /// Whether the bound is relative to an earlier result.

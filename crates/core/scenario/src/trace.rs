@@ -12,20 +12,40 @@ use crate::{FaultPlan, Scenario, ScenarioError, limits::JOINING_NODES_MAX, table
 pub(crate) const KEY: &str = "workload.trace";
 
 /// The time units that a header may specify, as in `time (ms)`. The default is seconds.
-const UNITS: [(&str, &str); 8] = [
+const UNITS: [(&str, &str); 11] = [
     ("us", "us"),
-    ("µs", "us"),
+    // The micro sign, and the Greek letter.
+    ("\u{b5}s", "us"),
+    ("\u{3bc}s", "us"),
     ("microseconds", "us"),
     ("ms", "ms"),
     ("milliseconds", "ms"),
     ("s", "s"),
     ("sec", "s"),
+    ("secs", "s"),
+    ("second", "s"),
     ("seconds", "s"),
 ];
 
 /// The other words that the time column's header may contain. Any further word may be a unit.
-const HEADER_WORDS: [&str; 11] =
-    ["at", "elapsed", "in", "offset", "since", "start", "t", "time", "timestamp", "ts", "when"];
+const HEADER_WORDS: [&str; 16] = [
+    "arrival",
+    "at",
+    "elapsed",
+    "event",
+    "in",
+    "offset",
+    "relative",
+    "sim",
+    "simulation",
+    "since",
+    "start",
+    "t",
+    "time",
+    "timestamp",
+    "ts",
+    "when",
+];
 
 /// A join or leave in a churn trace.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -56,6 +56,8 @@ fn data_loss_in_a_single_run_is_a_regression() {
         normalized_stdout(&mut command(dir, &format!("diff {bug} none")), 0);
     }
 
+    failed_diff(dir, "none lose --threshold undelivered>=0");
+
     // Even if there are too few runs for a test, and a threshold lets the comparison go ahead.
     run_library(dir, "lose-many", "--repetitions 1", 0);
     assert!(failed_diff(dir, "none lose-many --threshold bandwidth<=+10%").contains("undelivered"));
@@ -108,21 +110,57 @@ fn missing_samples_fail_a_latency_threshold_unless_they_have_their_own() {
 }
 
 #[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn a_rolling_restart_does_not_hide_lost_writes() {
+    let directory = dir();
+    let dir = directory.path();
+    let scenario = r#"
+        stage = [{ duration = "10s", writes_per_second = 10 }, { duration = "30s", writes_per_second = 0 }]
+        fault = [
+            { at = "25s", kind = "restart", nodes = "0-4", for = "2s" },
+            { at = "35s", kind = "restart", nodes = "5-9", for = "2s" },
+        ]"#;
+    fs::write(dir.join("deploy.toml"), scenario).expect("writable");
+
+    let options = "deploy.toml --repetitions 1 --threshold undelivered<=0";
+    run_library(dir, "none", options, 0);
+    run_library(dir, "lose-many", options, 1);
+}
+
+#[test]
+fn a_protocol_that_needs_no_catch_up_passes_the_diff() {
+    let directory = dir();
+    let dir = directory.path();
+    let pause = r#"--set fault=[{at="5s",kind="pause",nodes=3,for="200ms"}]"#;
+    for sync in ["full", "delta-tree"] {
+        run(dir, &format!("run --on sim -n 10 -d 15s --rate 0.5 {pause} --sync {sync} --out {sync}"), 0);
+    }
+
+    let has_catch_up = |out| summary(&dir.join(out))["rows"][0]["metrics"].get("catch-up").is_some();
+    assert!(has_catch_up("full") && !has_catch_up("delta-tree"));
+    normalized_stdout(&mut command(dir, "diff full delta-tree"), 0);
+}
+
+#[test]
 fn a_vanished_row_fails_the_diff() {
     let directory = dir();
     let dir = directory.path();
     let load = "load --max-rate 10 --duration 3s --threshold convergence<1m";
 
     for measure in ["run --duration 5s", load] {
-        for (out, sync) in [("both", "delta,delta-tree"), ("one", "delta-tree")] {
+        for (out, sync) in
+            [("both", "delta,delta-tree"), ("one", "delta-tree"), ("other", "digest,delta-tree")]
+        {
             let name = measure.split(' ').next().expect("a command");
             run(dir, &format!("{measure} --on sim --nodes 5 --sync {sync} --out {name}/{out}"), 0);
         }
     }
 
     for name in ["run", "load"] {
-        let last_line = failed_diff(dir, &format!("{name}/both {name}/one"));
-        assert!(last_line.contains("row delta vanished"), "{last_line}");
+        for new in ["one", "other"] {
+            let last_line = failed_diff(dir, &format!("{name}/both {name}/{new}"));
+            assert!(last_line.contains("row delta vanished"), "{last_line}");
+        }
         normalized_stdout(&mut command(dir, &format!("diff {name}/one {name}/both")), 0);
     }
 }

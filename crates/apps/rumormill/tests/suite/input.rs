@@ -67,11 +67,13 @@ fn a_trace_with_an_unknown_unit_is_rejected() {
         output(dir.path(), "run --on sim --set workload.trace=trace.csv --print")
     };
 
-    for header in ["time (min)", "hours", "time_ns"] {
+    for header in ["time (min)", "hours", "time_ns", "minutes_time"] {
         assert!(error_message(&run(header)).contains(header));
     }
-    let printed = String::from_utf8(run("Time in milliseconds").stdout).expect("text");
-    assert!(printed.contains("1ms,"), "{printed}");
+    for (header, time) in [("Time in milliseconds", "1ms,"), ("event_time", "1s,"), ("time (secs)", "1s,")] {
+        let printed = String::from_utf8(run(header).stdout).expect("text");
+        assert!(printed.contains(time), "{printed}");
+    }
 }
 
 #[test]
@@ -212,4 +214,23 @@ fn the_conditions_state_the_rate_per_node_and_the_assumed_history() {
         let text = normalized_stdout(&mut command(dir.path(), &line), 0);
         assert!(expected.iter().all(|part| text.contains(part)), "{text}");
     }
+}
+
+#[test]
+fn only_outages_that_touch_count_as_simultaneous() {
+    let dir = dir();
+    let run = |second_at: &str| {
+        let batch = |at: &str, nodes: &str| {
+            format!(
+                "[[fault]]\nat = '{at}'\nkind = 'restart'\nnodes = '{nodes}'\nfor = '3s'\n\
+                 every = '20s'\nrepeat_for = '40s'\ntiming = 'synchronized'\n"
+            )
+        };
+        let scenario = format!("phases.measure = '60s'\n{}{}", batch("2s", "0-4"), batch(second_at, "5-9"));
+        fs::write(dir.path().join("deploy.toml"), scenario).expect("writable");
+        output(dir.path(), "run deploy.toml --on sim --nodes 10 --print")
+    };
+
+    assert!(run("12s").status.success());
+    assert!(error_message(&run("5s")).contains("stops all 10 nodes at once at 5s"));
 }

@@ -22,8 +22,7 @@ const COMPLETIONS_MAX: usize = 10_000;
 /// Computes how fast writes reached the nodes.
 ///
 /// Latencies start at the *scheduled* time of a write. If a node never gets a write, the time until the end
-/// of the run counts as a lower bound. A write is ignored if its writer crashed and no live node has the
-/// write.
+/// of the run counts as a lower bound. A write is ignored if its writer crashed before it could spread.
 #[derive(Debug)]
 pub(crate) struct ConvergenceCollector {
     /// Totals over finished writes. Open writes are still in the ground truth.
@@ -153,13 +152,14 @@ impl ConvergenceTotals {
     /// Adds a measured write. Outstanding deliveries are censored at `now`.
     fn add(&mut self, reach: &WriteCoverage<'_>, is_missing: bool, now: Time, truth: &GroundTruth) {
         self.writes += 1;
-        // A write that was lost with its writer can reach no node.
-        if reach.was_lost_with_writer() {
-            return;
+        let is_lost_with_writer = reach.was_lost_with_writer();
+        if is_missing && !is_lost_with_writer || reach.was_lost_before_outage(now, truth) {
+            self.undelivered_writes += 1;
         }
 
-        if is_missing {
-            self.undelivered_writes += 1;
+        // A write that was lost with its writer can reach no node.
+        if is_lost_with_writer {
+            return;
         }
         if truth.generations.transient_nodes().next().is_some() {
             let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_still_up());

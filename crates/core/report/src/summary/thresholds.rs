@@ -85,7 +85,7 @@ impl Check {
         let Some(metric) = threshold.missing_samples() else { return self };
         let count = values.get(&metric).map_or(0, |missing| missing.number as u64);
 
-        if count > 0 && !row_thresholds.any(|other| *other.metric() == metric) {
+        if count > 0 && !row_thresholds.any(|other| other.tolerates(&metric)) {
             self.passed = false;
             self.missing_samples = Some(MissingSamples { metric: metric.name, count });
         }

@@ -1,6 +1,6 @@
 //! Validation of fault timing and target nodes.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, ops::Range, time::Duration};
 
 use humantime::format_duration;
 use rumormill_protocol::NodeId;
@@ -18,6 +18,9 @@ const REKEYED_MAX: usize = 1_000;
 
 /// Limit on the occurrences of one recurring fault, summed over its nodes.
 const PERIODS_MAX: f64 = 1e6;
+
+/// A fault with more periods counts as one long outage.
+const SEPARATE_OUTAGES_MAX: f64 = 100.0;
 
 /// Checks rules that do not depend on the selected nodes.
 pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
@@ -47,13 +50,14 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn check_outages(faults: &[Fault], nodes: usize) -> Result<(), ScenarioError> {
     let mut changes = Vec::new();
     for fault in faults.iter().filter(|fault| fault.kind.stops_nodes()) {
-        let span = fault.span();
         let count = down_at_once(fault, nodes).min(nodes) as i64;
-        changes.push((span.start, count));
-        changes.push((span.end.saturating_add(fault.over), -count));
+        for outage in outages(fault) {
+            changes.push((outage.start, count));
+            changes.push((outage.end.saturating_add(fault.over), -count));
+        }
     }
-    // At equal times, nodes come back before others stop.
-    changes.sort_unstable();
+    // A node that comes back at the moment the others stop has nobody to get its state from.
+    changes.sort_unstable_by_key(|&(at, change)| (at, -change));
 
     let mut down = 0;
     for (at, change) in changes {
@@ -107,7 +111,7 @@ fn check_times(fault: &Fault, phases: &Phases) -> Result<(), ScenarioError> {
 
     if fault.at >= end {
         let problem = format!("is {at}, but the measured phase ends after {last}");
-        let hint = "use a longer `--duration` (`phases.measure`), or schedule the fault earlier";
+        let hint = "increase the duration (`phases.measure`), or schedule the fault earlier";
         return conflict("fault.at", problem, hint);
     }
     if fault.at < phases.fault_lead_time && (fault.restarts() || fault.kind == FaultKind::JoinStorm) {
@@ -146,6 +150,24 @@ fn listed_nodes(fault: &Fault, nodes: usize, taken: &mut BTreeSet<NodeId>) -> Re
         }
     }
     Ok(())
+}
+
+/// When a fault keeps nodes down. Staggered periods count as one long outage.
+fn outages(fault: &Fault) -> Vec<Range<Duration>> {
+    let &FaultSettings { every, repeat_for, timing, .. } = &fault.settings;
+    let periods = repeat_for.div_duration_f64(every).ceil();
+
+    match fault.duration {
+        Some(duration)
+            if fault.recurs()
+                && timing == RecurrenceTiming::Synchronized
+                && periods <= SEPARATE_OUTAGES_MAX =>
+        {
+            let starts = (0..periods as u32).map(|period| fault.at + every * period);
+            starts.map(|start| start..start + duration).collect()
+        }
+        _ => vec![fault.span()],
+    }
 }
 
 /// The maximum number of nodes that a fault keeps down at the same time.

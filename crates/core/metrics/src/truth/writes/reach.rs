@@ -1,11 +1,14 @@
 //! A view of which nodes one write has reached.
 
-use std::cell::OnceCell;
+use std::{cell::OnceCell, time::Duration};
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
 use super::{Arrival, OpenWrite, WAIT_MAX, WAIT_MIN, Writes};
-use crate::truth::{Receiver, Receivers};
+use crate::truth::{GroundTruth, Receiver, Receivers};
+
+/// A node that stays up this long after a write has had its chance to pass it on or to get it.
+const TIME_TO_SPREAD: Duration = Duration::from_secs(10);
 
 /// How far a write has spread.
 #[derive(Debug)]
@@ -180,6 +183,27 @@ impl WriteCoverage<'_> {
         } else {
             self.live().any(|received_at| received_at.is_none())
         }
+    }
+
+    /// Whether an unordered write was lost well before its writer went down, as in a rolling restart. No live
+    /// node has it, and its last receivers never got it although they had the time and a healthy link.
+    pub(crate) fn was_lost_before_outage(&self, now: Time, truth: &GroundTruth) -> bool {
+        if !self.writes.is_unordered || self.live().any(|received_at| received_at.is_some()) {
+            return false;
+        }
+
+        let Self { dot, scheduled_at, .. } = *self;
+        let receivers = || self.others().filter(|(receiver, _)| receiver.must_receive(scheduled_at));
+        let last_down_at = receivers().map(|(receiver, _)| receiver.up.end).max().unwrap_or(Time::ZERO);
+        let writer = self.receivers.index(dot.writer, scheduled_at).map(|index| &self.receivers.all()[index]);
+        let had_time = writer
+            .is_some_and(|writer| writer.up.end.min(last_down_at).min(now) > scheduled_at + TIME_TO_SPREAD);
+
+        had_time
+            && receivers().any(|(receiver, received_at)| {
+                let impaired_at = || truth.faults.last_impaired(dot.writer, receiver.node, now);
+                receiver.up.end == last_down_at && received_at.is_none() && impaired_at() < Some(scheduled_at)
+            })
     }
 
     /// Whether the writer went down before another node had the write.
