@@ -75,6 +75,10 @@ impl SweepProgress for Monitor {
         self.display.clear();
     }
 
+    fn log(&mut self, line: &str) {
+        self.display.log(line);
+    }
+
     fn warn(&mut self, message: &str) {
         output::print_warning(message);
     }

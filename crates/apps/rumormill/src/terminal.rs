@@ -1,5 +1,6 @@
 //! Terminal I/O: results, diagnostics, progress, logging and signal handling.
 
+mod bar;
 pub(crate) mod interruption;
 mod live;
 pub(crate) mod log;

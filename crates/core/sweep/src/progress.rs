@@ -27,6 +27,9 @@ pub trait SweepProgress: Progress {
     /// Clears the progress display so that other output can be printed.
     fn clear(&mut self) {}
 
+    /// Adds a line to the progress log, which a terminal replaces with its progress bar.
+    fn log(&mut self, _line: &str) {}
+
     /// Reports a warning, which must be shown even if progress is hidden.
     fn warn(&mut self, _message: &str) {}
 

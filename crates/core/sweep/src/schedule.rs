@@ -76,7 +76,7 @@ pub(crate) fn execute(
     let queue = Queue::new(shared, queue::limits(plan.jobs));
     let tracker = Tracker::new(&tasks, &queue);
 
-    progress.notify(&start_message(
+    progress.log(&start_message(
         &plan.scenario().name,
         tasks.len(),
         "run",
@@ -225,7 +225,7 @@ impl Batch<'_> {
 
         if let Ok(measurement) = &result {
             let name = task.directory.file_name().unwrap_or_default().display();
-            self.progress.notify(&format!(
+            self.progress.log(&format!(
                 "[{}/{}] {name}: {} after {:.1} s",
                 self.tracker.ended(),
                 self.tasks.len(),

@@ -14,7 +14,7 @@ use std::{
 use rumormill_harness::{ClusterError, Error, Interrupted, ignores_hangups};
 use tokio::{runtime, signal};
 
-use super::output;
+use super::{bar, output};
 
 /// The exit code after a second Ctrl-C: 128 plus the number of SIGINT.
 const ENDED_BY_SIGNAL: i32 = 130;
@@ -36,6 +36,7 @@ pub(crate) fn watch(quiet: bool) -> Result<(), Error> {
 /// Kills all library subprocesses and exits.
 fn exit_now() {
     rumormill_external::kill_all();
+    bar::erase();
     process::exit(ENDED_BY_SIGNAL);
 }
 

@@ -84,5 +84,5 @@ fn print_diagnostic(mut label: StyledObject<&str>, message: &str) {
     }
 
     // A single write keeps the lines together. If stderr is closed, the exit code still reports the error.
-    let _ = io::stderr().write_all(text.as_bytes());
+    super::bar::suspend(|| drop(io::stderr().write_all(text.as_bytes())));
 }

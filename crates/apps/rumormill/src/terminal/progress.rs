@@ -12,7 +12,10 @@ use indicatif::{ProgressBar, ProgressStyle};
 use rumormill_harness::{LiveStatus, Phase};
 use rumormill_protocol::{printable, printable_lines, units};
 
-use super::live::{self, LiveView};
+use super::{
+    bar,
+    live::{self, LiveView},
+};
 
 /// Minimum interval between status lines when stderr is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
@@ -60,18 +63,24 @@ pub(crate) enum Style {
 impl Display<io::Stderr> {
     pub(crate) fn stderr(quiet: bool) -> Self {
         let out = io::stderr();
-        let style = match (quiet, out.is_terminal() && super::log::active_filter().is_none()) {
+        let can_redraw = out.is_terminal() && !console::is_dumb();
+        let style = match (quiet, can_redraw && super::log::active_filter().is_none()) {
             (true, _) => Style::Silent,
             (false, true) => Style::Bar,
             (false, false) => Style::Lines,
         };
-        Self::new(out, style)
+
+        let display = Self::new(out, style);
+        if style == Style::Bar {
+            bar::show(&display.bar);
+        }
+        display
     }
 }
 
 impl<W: Write> Display<W> {
     fn new(out: W, style: Style) -> Self {
-        let bar = if style == Style::Bar { ProgressBar::new(STEPS) } else { ProgressBar::hidden() };
+        let bar = ProgressBar::hidden();
         bar.set_length(STEPS);
         let template = "{elapsed_precise} {bar:10} {percent:>3}% {msg}";
         bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
@@ -98,10 +107,15 @@ impl<W: Write> Display<W> {
 
     /// Prints a message above the progress bar.
     pub(crate) fn notify(&mut self, message: &str) {
-        match self.style {
-            Style::Silent => {}
-            Style::Lines => self.put(message),
-            Style::Bar => self.bar.println(printable_lines(message)),
+        if self.style != Style::Silent {
+            bar::suspend(|| self.put(message));
+        }
+    }
+
+    /// Prints a line unless there is a progress bar, which shows the same information.
+    pub(crate) fn log(&mut self, line: &str) {
+        if self.style == Style::Lines {
+            self.put(line);
         }
     }
 
