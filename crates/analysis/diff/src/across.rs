@@ -29,7 +29,7 @@ pub fn split_by_setting(
     new.retain(|point| old.iter().any(|other| other.name == point.name));
     ensure!(
         !old.is_empty(),
-        "no two finished runs differ only in `{key}`\nhint: finish the sweep with `--resume`"
+        "no two finished runs differ only in `{key}`\nhint: to finish the sweep, repeat `run` or `compare` with `--resume`"
     );
 
     // Variants can be named after the compared setting, so give both sides the same name.

@@ -286,7 +286,7 @@ fn memory(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) ->
 
     // Assume that memory is linear in the cluster size. If it grows faster, the suggestion is conservative.
     let fits = scale_down(scenario.total_nodes(), usable / needed);
-    let fix = format!("--nodes {fits}, or --on sim");
+    let fix = format!("--nodes {fits}, or `run --on sim`");
     let (verdict, remedy) = match machine.memory_available_bytes {
         Some(_) => (CapacityRating::Insufficient, "free some memory"),
         None => {
@@ -330,14 +330,11 @@ fn cores(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> 
 
     let nodes = scenario.cluster.nodes;
     let fitting_nodes = scale_down(nodes, BUSY_WARNING_FRACTION / fraction);
-    let fix = match fitting_rate(scenario, needs, machine.cores * BUSY_WARNING_FRACTION) {
-        Some(rate) => {
-            format!("--rate {rate}, --nodes {fitting_nodes}, smaller writes, --clock stepped, or --on sim")
-        }
-        None => {
-            format!("--nodes {fitting_nodes}, a longer node.protocol_period, --clock stepped, or --on sim")
-        }
+    let changes = match fitting_rate(scenario, needs, machine.cores * BUSY_WARNING_FRACTION) {
+        Some(rate) => format!("--rate {rate}, --nodes {fitting_nodes}, smaller writes"),
+        None => format!("--nodes {fitting_nodes}, a longer node.protocol_period"),
     };
+    let fix = format!("{changes}, or `run --on sim`");
     if fraction <= BUSY_SATURATED_FRACTION {
         return ResourceCheck { verdict: CapacityRating::Tight, fix: Some(fix), ..row };
     }
@@ -354,7 +351,7 @@ fn cores(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> 
         rejection: format!(
             "`cluster.nodes` is {nodes}{writes}, which needs about {} cores, but this machine has \
              {} and should stay below {} utilization\n\
-             hint: use {fix}; --force runs it anyway",
+             hint: use {changes}, or --on sim; --force runs it anyway",
             units::significant(needed),
             machine.cores,
             units::percent(BUSY_WARNING_FRACTION),
@@ -397,10 +394,7 @@ fn state(
     let interval = format_duration(full_state::sustainable_interval(&interval_adjustment));
     Some(ResourceCheck {
         verdict: CapacityRating::LikelyInsufficient,
-        fix: Some(format!(
-            "--set {}={interval}, less state, --clock stepped, or --on sim",
-            exchange.interval_key
-        )),
+        fix: Some(format!("--set {}={interval}, less state, or `run --on sim`", exchange.interval_key)),
         rejection: full_state::rejection(exchange, &interval_adjustment),
         ..row
     })

@@ -73,8 +73,8 @@ pub(crate) fn rejection(exchange: &StateExchange, interval_adjustment: &Interval
     format!(
         "{calculation}, every {}; that is about {} across the cluster, but this machine can handle \
          only about {}\n\
-         hint: use `--set {interval_key}={}`, less state, `--clock stepped` or `--on sim`, or pass \
-         `--force` to run anyway",
+         hint: use `--set {interval_key}={}`, less state or `--on sim`, or pass `--force` to run \
+         anyway",
         format_duration(*interval),
         units::bytes_per_second(interval_adjustment.requested_bytes_per_second),
         units::bytes_per_second(interval_adjustment.capacity_bytes_per_second),

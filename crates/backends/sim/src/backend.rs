@@ -82,8 +82,8 @@ impl Backend for Sim {
             self.check_memory(&variant.scenario, factory, Resources::current().usable_memory_bytes());
         problem.map_err(|why| {
             Error::BadInput(format!(
-                "{why}\nhint: lower `cluster.nodes`, the state size or the write rate, free some memory, \
-                 or pass `--force` to run anyway"
+                "{why}\nhint: lower `cluster.nodes`, the state size or the write rate, or free some memory\n\
+                 hint: `run`, `compare` and `load` skip this check with `--force`"
             ))
         })
     }

@@ -40,7 +40,7 @@ pub(crate) fn long_simulation(scenario: &Scenario) -> Option<String> {
     (seconds >= ANNOUNCED_SECONDS_MIN).then(|| {
         format!(
             "simulating {} deliveries may take {} CPU-minutes; \
-             lower `--nodes`, `--rate` or `--duration` for a faster run",
+             reduce the cluster size, write rate or duration for a faster run",
             units::count(deliveries as u64),
             units::count((seconds / 60.0).round() as u64)
         )

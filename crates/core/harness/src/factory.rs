@@ -56,7 +56,7 @@ impl NodeFactory {
         if changes_address && !(backend.has_virtual_time() && handles_address_changes) {
             return Err(Error::BadInput(format!(
                 "`fault.address` is \"new\", but {protocol} cannot change addresses on `{backend}`\n\
-                 hint: use `--on sim` with `--protocol {RUMORMILL}` or `--protocol memberlist`"
+                 hint: simulate {RUMORMILL} or memberlist, as in `run --on sim --protocol memberlist`"
             )));
         }
 
@@ -65,7 +65,7 @@ impl NodeFactory {
         if filters && backend.has_virtual_time() && !has_packets {
             return Err(Error::BadInput(format!(
                 "`fault.kind` is \"filter\", but {protocol} has no packets to filter at message fidelity\n\
-                 hint: use `--fidelity quic`"
+                 hint: set `fidelity` to \"quic\""
             )));
         }
 

@@ -87,7 +87,7 @@ impl ClusterShape {
             return Ok(());
         }
         Err(Unsupported(format!(
-            "{protocol} only runs in the simulator, not on `{}`\nhint: use `--on sim`",
+            "{protocol} only runs in the simulator, not on `{}`\nhint: simulate it, as in `run --on sim`",
             self.backend
         )))
     }

@@ -145,7 +145,7 @@ impl ScenarioBuilder {
         if scenario.run.on.has_virtual_time() {
             return Ok(());
         }
-        let hint = "use `--on sim`, or remove the key";
+        let hint = "remove the key, or simulate the scenario, as in `run --on sim`";
         Err(ScenarioError::conflict(key, "is only supported in simulation".to_owned(), hint))
     }
 
@@ -461,8 +461,10 @@ fn nest_value(path: &str, value: Value) -> Table {
 
 /// The value of a key such as `cluster.nodes`.
 pub(crate) fn value_at<'a>(layer: &'a Table, path: &str) -> Option<&'a Value> {
-    let (table, key) = path.split_once('.')?;
-    layer.get(table)?.get(key)
+    match path.split_once('.') {
+        Some((table, key)) => layer.get(table)?.get(key),
+        None => layer.get(path),
+    }
 }
 
 /// Removes the value of a key such as `network.matrix`.

@@ -82,7 +82,7 @@ impl Protocols {
     fn unknown_protocol_error(&self, name: &str) -> ScenarioError {
         let names: Vec<_> = self.iter().map(|protocol| protocol.name).collect();
         let choices = format!(
-            "choose one of {}, or measure real code with `--program` or `--library`",
+            "choose one of {}, or measure real code with `run --program` or `run --library`",
             names.join(", ")
         );
         let hint = match self.suggestion(name) {
@@ -373,8 +373,8 @@ mod tests {
         ] {
             let message = protocols.find(name).expect_err("not a protocol").to_string();
             assert!(message.contains(hint), "{message}");
-            assert!(message.contains("`--program`"), "{message}");
-            assert!(message.contains("`--library`"), "{message}");
+            assert!(message.contains("`run --program`"), "{message}");
+            assert!(message.contains("`run --library`"), "{message}");
         }
     }
 

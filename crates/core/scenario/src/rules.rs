@@ -49,7 +49,7 @@ fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
         return conflict(
             "cluster.nodes",
             problem,
-            "lower it, or use `--preset epidemic` for larger populations",
+            "lower it, or use `run --preset epidemic` for larger populations",
         );
     }
 

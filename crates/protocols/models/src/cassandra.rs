@@ -103,7 +103,7 @@ impl ProtocolSpec for Cassandra {
 
     fn limits(_: &CassandraSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
         if let Err(problem) = cluster.require_virtual_time(Self::NAME) {
-            return Err(Unsupported(format!("{problem}, or `--program cassandra` for real nodes")));
+            return Err(Unsupported(format!("{problem}, or use `--program cassandra` for real nodes")));
         }
 
         if cluster.total_nodes > NODES_MAX {

@@ -255,7 +255,7 @@ impl Settings for NodeSettings {
             return conflict(
                 "peers",
                 problem,
-                "remove `node.peers`, or use `--sync full` or `--sync digest`, which support either value",
+                "remove `node.peers`, or set `node.sync` to `full` or `digest`, which support either value",
             );
         }
 
@@ -264,7 +264,7 @@ impl Settings for NodeSettings {
             return conflict(
                 "fanout",
                 problem,
-                "raise `node.neighbors`, or set `node.peers=uniform` with `--sync full` or `--sync digest`",
+                "raise `node.neighbors`, or set `node.peers=uniform` with `full` or `digest` sync",
             );
         }
 

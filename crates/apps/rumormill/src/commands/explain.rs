@@ -216,7 +216,7 @@ fn print_status_changes(
         Subject::Anomaly(anomaly) => (anomaly.to_string(), anomaly.node),
         Subject::Node(node) => (format!("Timeline of {node}"), node.0),
         Subject::Write(_) => {
-            let problem = "`--write` requires a simulated run\nhint: rerun the scenario with `--on sim`";
+            let problem = "`--write` requires a simulated run\nhint: rerun the scenario with `run --on sim`";
             return Err(Error::BadInput(problem.to_owned()));
         }
     };

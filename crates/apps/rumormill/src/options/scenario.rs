@@ -325,7 +325,7 @@ fn hint_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
     } else if word.contains('=') {
         "--set"
     } else if word.split(',').all(|name| SyncStrategy::named(name).is_some()) {
-        "--sync"
+        return format!("use `--sync {word}` with `run`, `compare` or `load`");
     } else if word.parse::<u32>().is_ok() {
         "--nodes"
     } else if path.extension().is_none() && builder.protocols().find(&word).is_ok() {
@@ -333,7 +333,7 @@ fn hint_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
     } else if word.split(',').all(|name| !name.contains('.') && builder.protocols().find(name).is_ok()) {
         "compare --protocols"
     } else if programs::built_in().any(|program| program == word) {
-        "--program"
+        return format!("use `--program {word}` with `run`, `compare`, `load` or `check`");
     } else {
         return "check the path, or choose a `--preset` from `rumormill run --list`".to_owned();
     };

@@ -26,7 +26,7 @@ pub(super) fn variants(
     if !scenario.node.is::<NodeSettings>() {
         let problem = format!(
             "the `{}` protocol has no sync strategies to compare\n\
-             hint: use `--protocols` to compare it with other protocols",
+             hint: use `compare --protocols` to compare it with other protocols",
             scenario.protocol
         );
         return Err(Error::BadInput(problem));

@@ -232,7 +232,7 @@ fn common_mistakes_get_a_hint() {
             ("run --warmup 3", "--set phases.warm_up="),
             ("run --on sim --program serf", "`--on`"),
             ("run --on sim --hosts a,b", "--on fleet"),
-            ("run --preset crash --duration 3s", "--duration"),
+            ("run --preset crash --duration 3s", "phases.measure"),
             ("run --threshold p(95)<500", "convergence-p99 < 500ms"),
             ("run -n 5..10", "5,10"),
             ("run --set network.loss=5", "5%"),
@@ -398,7 +398,7 @@ fn unusable_result_directories() {
 #[test]
 fn too_many_real_nodes_error_shows_resource_estimate() {
     // Containers often allow more than a million open files.
-    let message = rejection_with_limit("-n 256", "compare --nodes 1000000");
+    let message = rejection_with_limit("-n 256", "compare --nodes 1000000 --on local");
     for part in ["cluster.nodes", "1,000,064", "--on sim"] {
         assert!(message.contains(part), "{part} not found in {message}");
     }

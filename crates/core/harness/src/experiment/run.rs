@@ -34,7 +34,7 @@ impl Experiment {
         {
             progress.notify(&format!(
                 "{name}: Other processes are using {} of this machine's CPU, which can invalidate \
-                 latency measurements. Stop them, or use --clock stepped or --on sim.",
+                 latency measurements. Stop them if you can.",
                 units::percent(fraction)
             ));
         }

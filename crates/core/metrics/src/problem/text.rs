@@ -20,8 +20,7 @@ use crate::{Drift, time::micros};
 const HOSTS_NAMED_MAX: usize = 4;
 
 // Reports show one message per code, so problems that share a code also share a hint.
-const RERUN_HINT: &str =
-    "Rerun the command. For run and compare, add --resume and the same --out to skip finished runs.";
+const RERUN_HINT: &str = "Rerun the command.";
 const NODE_EXIT_HINT: &str = "Check the node logs for the cause, then rerun.";
 const WORKLOAD_HINT: &str = "Adjust the workload to what the nodes accept.";
 const LINK_HINT: &str = "Raise the link rates or reduce the traffic.";
@@ -80,8 +79,8 @@ impl fmt::Display for Problem {
                 settings.join(" and ")),
             Self::SyncIntervalRaised(adjustment) => write!(out,
                 "Nodes synced every {} instead of every {}, because the heaviest variant would need about {} \
-                 cluster-wide and this machine can handle about {}. Use --clock stepped or fewer nodes, or \
-                 pass --force to try the requested interval anyway.",
+                 cluster-wide and this machine can handle about {}. Use fewer nodes, or pass --force to try \
+                 the requested interval anyway.",
                 duration_us(adjustment.used_interval_us), duration_us(adjustment.requested_interval_us),
                 bytes_per_second(adjustment.requested_bytes_per_second),
                 bytes_per_second(adjustment.capacity_bytes_per_second)),
@@ -462,13 +461,12 @@ fn hint_for_missing_events(events: &MissingEvents) -> Vec<&'static str> {
 }
 
 fn overload_hint(remedy: Remedy) -> String {
-    let action = match remedy {
+    match remedy {
         Remedy::StopOtherPrograms { fraction } => {
             format!("Stop other programs, which used {} of the CPU", percent(fraction))
         }
         Remedy::FewerNodes { fitting_nodes } => format!("Run {}", fewer_nodes(fitting_nodes)),
-    };
-    format!("{action}, or use --clock stepped if the backend supports it")
+    }
 }
 
 fn pluralize(number: u64, singular: &str, plural: &str) -> String {

@@ -242,17 +242,17 @@ fn overload_hint_depends_on_who_used_the_cpu() {
     // In the second case, the 100 nodes use 0.90 of the CPU, and may use 0.60, so two thirds of them fit.
     expect![[r#"
         Scheduler lag was 200 ms (p99), so both latency and bandwidth depend on this machine.
-          Stop other programs, which used 75.0% of the CPU, or use --clock stepped if the backend supports it.
+          Stop other programs, which used 75.0% of the CPU.
         The machine's CPU utilization was 95.0%, so a burst may overload it.
-          Stop other programs, which used 75.0% of the CPU, or use --clock stepped if the backend supports it.
+          Stop other programs, which used 75.0% of the CPU.
         Scheduler lag was 200 ms (p99), so both latency and bandwidth depend on this machine.
-          Run fewer nodes (about 66 fit on this machine), or use --clock stepped if the backend supports it.
+          Run fewer nodes (about 66 fit on this machine).
         The machine's CPU utilization was 95.0%, so a burst may overload it.
-          Run fewer nodes (about 66 fit on this machine), or use --clock stepped if the backend supports it.
+          Run fewer nodes (about 66 fit on this machine).
         Scheduler lag was 200 ms (p99), so both latency and bandwidth depend on this machine.
-          Run fewer nodes, or use --clock stepped if the backend supports it.
+          Run fewer nodes.
         The machine's CPU utilization was 95.0%, so a burst may overload it.
-          Run fewer nodes, or use --clock stepped if the backend supports it.
+          Run fewer nodes.
     "#]]
     .assert_eq(&texts(&[Some(0.75), Some(0.05), None].map(busy)));
 }
@@ -607,9 +607,9 @@ fn one_slow_host_saturates_the_run_and_is_named() {
     );
     expect![[r#"
         On b: Scheduler lag was 100 ms (p99), so both latency and bandwidth depend on this machine.
-          Run fewer nodes, or use --clock stepped if the backend supports it.
+          Run fewer nodes.
         On b: The machine's CPU utilization was 95.0%, so a burst may overload it.
-          Run fewer nodes (about 20 fit on this machine), or use --clock stepped if the backend supports it.
+          Run fewer nodes (about 20 fit on this machine).
         On b: The container hit its CPU limit of 0 cores in 50.0% of the scheduling periods and was throttled for 0 s.
           Raise the limit or run fewer nodes.
     "#]].assert_eq(&texts(&verdicts));
@@ -635,7 +635,7 @@ fn verdict_names_the_worst_host_and_others_of_equal_severity() {
 
     expect![[r#"
         On b: Scheduler lag was 300 ms (p99), so both latency and bandwidth depend on this machine.
-          Run fewer nodes, or use --clock stepped if the backend supports it.
+          Run fewer nodes.
           This also affects a and d.
     "#]]
     .assert_eq(&texts(&[verdict]));
