@@ -1,19 +1,25 @@
 #!/usr/bin/env bash
-# Checks metrics.prom of several simulated runs with Prometheus' own linter:
+# Checks metrics.prom of several simulated runs with Prometheus' own linter, and the live metrics with its
+# server:
 #
 #   .ci/checks/check-prometheus.sh RUMORMILL
 #
-# If promtool is missing, it is unpacked from Debian's package into a temporary directory. Exit code 69 means
+# If Prometheus is missing, it is unpacked from Debian's packages into a temporary directory. Exit code 69 means
 # that this failed.
 set -euo pipefail
 
 program=$(realpath "$1")
+checks=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 home=$(mktemp -d)
 trap 'rm -rf "$home"' EXIT
 cd "$home"
-if ! command -v promtool >/dev/null; then
-    # Newer systems have a package for it alone.
-    { apt-get download promtool || apt-get download prometheus; } &>download.log && dpkg-deb --extract ./*.deb debian || exit 69
+if ! type prometheus promtool &>/dev/null; then
+    apt-get download prometheus &>download.log || exit 69
+    # Newer systems have a separate package for the linter.
+    apt-get download promtool &>download.log || true
+    for package in ./*.deb; do
+        dpkg-deb --extract "$package" debian
+    done
     PATH=$home/debian/usr/bin:$PATH
 fi
 
@@ -29,3 +35,4 @@ check() {
 check compare --duration 10s
 check run --preset churn --protocol memberlist
 check run --preset epidemic
+"$checks/scrape-live.py" "$program"

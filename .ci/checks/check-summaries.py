@@ -253,8 +253,6 @@ def check_runs(out, arguments):
             for name, (*_, heading) in METRICS.items()
             if name not in ERROR_COUNTS or metrics.get(name)
         }
-        if sum(run["convergence"]["writes"] for run in runs) < 1_000:
-            cells["convergence p99"] = None
         if len(peers) > 1 and metrics.get("superseded", 0) > 0.05:
             cells["superseded writes"] = metrics["superseded"]
         rows.append(Row(warning_codes(runs), cells | {"relative": relative}))
@@ -329,8 +327,6 @@ def check_load(out):
         for name, value in reported.items():
             cells[METRICS[name][2]] = value if sustained else None
             same(f"CSV {name}", number(line[name]), value if sustained else None)
-        if steps[-1]["writes"] < 1_000:
-            cells["convergence p99"] = None
         for key, count in row["errors"].items():
             cells[METRICS[key.replace("_", "-")][2]] = count or None
         same("undelivered", row["errors"]["undelivered"], sum(step["undelivered_writes"] for step in steps))
@@ -423,12 +419,12 @@ def table_rows(view):
             for index, line in enumerate(lines):
                 rows[index].update(zip(headings, line, strict=True))
         elif headings[1] in ("mean", "p50", "p90", "p99", "max"):
-            # A single row has a line per metric and a column per statistic.
+            # A single row has a line per metric and a column per statistic. Only its first table has a title.
             rows[0] |= {
                 f"{line[0]} {heading}": cell for line in lines for heading, cell in zip(headings, line)
             }
             rows[0] |= view.facts | {
-                "variant": headings[0],
+                "variant": rows[0].get("variant", headings[0]),
                 "bandwidth sent per node": rows[0].get("bandwidth sent/node mean", "–"),
             }
     return list(rows.values())
@@ -450,7 +446,7 @@ def terminal_view(text):
             (
                 index
                 for index, line in enumerate(lines[:2])
-                if re.match(r"variant  |\S.*  (p50|p90|max)(  |$)", line)
+                if re.match(r"variant  |.*  (p50  +p90|p90  +p99|max|1 s peak|samples)(  |$)", line)
             ),
             None,
         )
@@ -460,6 +456,8 @@ def terminal_view(text):
         cells = [{cell.end(): cell[0] for cell in re.finditer(r"\S+(?: \S+)*", line)} for line in lines]
         upper = cells[0] if start else {}
         headings = [f"{upper.get(end, '')} {lower}".strip() for end, lower in cells[start].items()]
+        if lines[start].startswith(" "):
+            headings.insert(0, "")
         tables.append([headings, *(list(line.values()) for line in cells[start + 1 :])])
     facts = dict(re.findall(r"^(\S.*?)  +(.*)", text, re.M))
     return View(
@@ -476,7 +474,8 @@ def html_view(out):
     def texts(tag, text):
         return list(map(html.unescape, inside(tag, text)))
 
-    warnings, figures = re.search(r'id="warnings"(.*?)</ul>(.*?)id="details"', page, re.S).groups()
+    warnings = "".join(re.findall(r'id="(?:errors|warnings)"(.*?)</ul>', page, re.S))
+    figures = re.search(r'id="figures"(.*?)id="details"', page, re.S)[1]
     tables = [[texts("t[hd]", line) for line in inside("tr", table)] for table in inside("table", figures)]
     facts = dict(zip(texts("dt", figures), texts("dd", figures)))
     return View(

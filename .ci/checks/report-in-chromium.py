@@ -6,7 +6,7 @@ usage: report-in-chromium.py [--screenshots DIR] [--charts KIND,...] DIR...
 The script checks that
 
 - the console shows no error or warning, and the page requests nothing from the network;
-- the status, the key figures and (on a desktop) the top of the main chart are on the first screen;
+- the status, and the leading chart or else the key figures, are on the first screen;
 - every chart is drawn, and the kinds of --charts exist;
 - nothing is wider than the page, and no text overlaps another one or is cut off;
 - the status and the embedded summary agree with the JSON file. check-summaries.py compares the numbers in the
@@ -30,11 +30,9 @@ VIEWS = [(width, scheme) for width in (1280, 390) for scheme in ("light", "dark"
 INSPECTION = r"""
 (() => {
   const problems = [];
-  const firstScreen = ['#status', '#figures :is(table, .card)'];
-  if (innerWidth > 1000 && document.querySelector('#main-chart svg')) firstScreen.push('#main-chart svg');
-  for (const part of firstScreen) {
-    if (!(document.querySelector(part)?.getBoundingClientRect().top < innerHeight - 50)) {
-      problems.push(`${part} is not on the first screen`);
+  for (const part of ['#status', '#lead-chart figure, #figures :is(table, .card)']) {
+    if (!(document.querySelector(part)?.getBoundingClientRect().top < innerHeight / 2)) {
+      problems.push(`${part} does not start in the upper half of the first screen`);
     }
   }
   if (!/simulated|modeled|real/.test(document.getElementById('conditions').textContent)) {

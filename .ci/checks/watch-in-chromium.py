@@ -39,7 +39,6 @@ CARDS = {
     "bandwidth sent per node": "bandwidth",
     "convergence p50": "convergence",
     "detection p50": "detection",
-    "delivered writes/s": "delivered",
 }
 UNITS = {"": 1, "B/s": 1, "kB/s": 1e3, "s": 1, "ms": 1e-3, "µs": 1e-6}
 

@@ -62,6 +62,8 @@ pub struct ComparedMetric {
     pub change: Option<f64>,
     /// The two-sided p-value after the Benjamini-Hochberg correction, if the metric was tested.
     pub p_value: Option<f64>,
+    /// Whether the metric can fail the comparison, by default or through a threshold.
+    pub is_judged: bool,
     /// The result of the test.
     pub finding: Finding,
 }
@@ -117,6 +119,7 @@ impl ComparedMetric {
             new_is_marked: new.is_invalid,
             change: Some((new.number - old.number) / old.number.abs()).filter(|change| change.is_finite()),
             p_value: None,
+            is_judged: false,
             finding: Finding::NotEvaluated,
         }
     }

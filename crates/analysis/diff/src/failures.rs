@@ -1,6 +1,6 @@
 //! Names what made a comparison fail.
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use rumormill_protocol::{Unit, text::list};
 use rumormill_report::summary::{Check, ThresholdResult};
@@ -11,6 +11,8 @@ pub struct Failures {
     regressed: Vec<String>,
     vanished: Vec<String>,
     thresholds: Vec<String>,
+    /// The metric and the row of each failed check.
+    checks: BTreeSet<(String, String)>,
 }
 
 /// The outcomes of the user's thresholds, followed by a failed one for each built-in rule that was broken.
@@ -21,7 +23,8 @@ pub(crate) struct Outcomes {
 }
 
 impl Outcomes {
-    pub(crate) fn add_threshold(&mut self, result: ThresholdResult) {
+    pub(crate) fn add_threshold(&mut self, metric: &str, result: ThresholdResult) {
+        self.failures.add_checks(metric, &result.checks);
         if !result.passed {
             self.failures.thresholds.push(format!("'{}'", result.threshold));
         }
@@ -32,6 +35,7 @@ impl Outcomes {
     pub(crate) fn add_regression(&mut self, metric: &str, checks: Vec<Check>) {
         if !checks.is_empty() {
             self.failures.regressed.push(metric.to_owned());
+            self.failures.add_checks(metric, &checks);
             self.results.push(ThresholdResult::new(&format!("{metric} must not regress"), checks));
         }
     }
@@ -50,6 +54,17 @@ impl Outcomes {
             let check = Check::new(row.clone(), false, None, Unit::Count);
             self.add_vanished(&format!("row {row}"), vec![check]);
         }
+    }
+}
+
+impl Failures {
+    fn add_checks(&mut self, metric: &str, checks: &[Check]) {
+        let failed = checks.iter().filter(|check| !check.passed);
+        self.checks.extend(failed.map(|check| (metric.to_owned(), check.row.clone())));
+    }
+
+    pub(crate) fn contains(&self, metric: &str, row: &str) -> bool {
+        self.checks.contains(&(metric.to_owned(), row.to_owned()))
     }
 }
 

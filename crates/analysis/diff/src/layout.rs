@@ -1,43 +1,57 @@
 //! Terminal and Markdown layout for a comparison.
 
-use std::collections::BTreeSet;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use rumormill_protocol::{text::list, units};
 use rumormill_report::{
-    Layout, Summary, Table,
+    Detail, Layout, Summary, Table,
     export::markdown,
-    layout::{Block, Fact, with_warning_markers},
-    summary::Row,
+    layout::{Block, Fact, Tone, title, with_warning_markers},
+    summary::{Conditions, Row},
 };
 
 use crate::{
-    ComparedMetric, Comparison, Conclusion, Diff, Failures, Finding, report::find_row, samples::RUNS_MIN,
-    sides::row_name,
+    ComparedMetric, ComparedPoint, Comparison, Conclusion, Diff, Failures, Finding, report::find_row,
+    samples::RUNS_MIN, sides::row_name,
 };
 
 impl Comparison {
-    /// Lays out all compared metrics. `summary` must come from [`report`](Self::report).
-    pub fn layout(&self, summary: &Summary) -> Layout {
-        self.layout_of(summary, |_| true)
+    /// Lays out the judged metrics, and with [`Detail::AllMetrics`] the others too. `summary` must come from
+    /// [`report`](Self::report).
+    pub fn layout(&self, summary: &Summary, detail: Detail) -> Layout {
+        let mut layout = self.layout_of(summary, |row| row.is_judged);
+        let others = self.table(summary, |row| !row.is_judged);
+        if detail == Detail::AllMetrics && !others.is_empty() {
+            layout.blocks.push(Block::Table(others));
+        }
+        layout
     }
 
     /// Renders a pull request comment with the changed metrics, plus the full table in a collapsed section.
-    pub fn markdown(&self, summary: &Summary) -> String {
-        let changed = self.layout_of(summary, |finding| {
+    pub fn markdown(&self, summary: &Summary, detail: Detail) -> String {
+        let changed = self.layout_of(summary, |row| {
             matches!(
-                finding,
+                row.finding,
                 Finding::Worse | Finding::Better | Finding::NotSignificant | Finding::TooFewRuns
             )
         });
-        let all = markdown::table(&self.table(summary, |_| true));
+        let all = markdown::table(&self.table(summary, |row| row.is_judged || detail == Detail::AllMetrics));
         format!(
-            "{}\n<details><summary>All metrics</summary>\n\n{all}\n</details>\n",
+            "{}\n<details><summary>Full table</summary>\n\n{all}\n</details>\n",
             markdown::render(&changed)
         )
     }
 
-    fn layout_of(&self, summary: &Summary, is_shown: fn(Finding) -> bool) -> Layout {
-        let mut layout = Layout::without_blocks(summary);
+    fn layout_of(&self, summary: &Summary, is_shown: fn(&ComparedMetric) -> bool) -> Layout {
+        let variants: Vec<_> = self.sides.new.iter().flat_map(ComparedPoint::variant_names).collect();
+        let conditions = summary.rows.iter().filter_map(|row| row.conditions.as_ref());
+        let clusters: Vec<_> = conditions.filter_map(Conditions::cluster).collect();
+        let mut layout = Layout {
+            title: title("Changes in", &variants, &clusters, &[], &summary.scenario),
+            leads_with_findings: true,
+            ..Layout::without_blocks(summary)
+        };
+
         let differing = self.settings.experiment_settings.iter().chain(&self.settings.node_settings);
         layout.conditions.extend(differing.map(|line| Fact::new("differs", line)));
         layout
@@ -45,16 +59,10 @@ impl Comparison {
             .extend(self.settings.default_settings.iter().map(|line| Fact::new("default", line)));
         layout.conditions.push(Fact::new("rule", rule(&self.diff)));
 
-        // Informational metrics have long names and no finding, so separating them keeps both tables narrow.
-        for is_evaluated in [true, false] {
-            let table = self.table(summary, |finding| {
-                is_shown(finding) && (finding != Finding::NotEvaluated) == is_evaluated
-            });
-            if !table.is_empty() {
-                layout.blocks.push(Block::Table(table));
-            }
+        let table = self.table(summary, is_shown);
+        if !table.is_empty() {
+            layout.blocks.push(Block::Table(table));
         }
-
         layout.blocks.push(Block::Facts(self.outcome()));
         layout
     }
@@ -63,7 +71,7 @@ impl Comparison {
     fn outcome(&self) -> Vec<Fact> {
         let [old, new] = self.diff.repetitions;
         let repetitions = if old.min(new) < RUNS_MIN { RUNS_MIN } else { 2 * old.min(new) };
-        let repeat = format!("run both sides with --repetitions {repetitions}");
+        let repeat = format!("measure both sides with `rumormill run --repetitions {repetitions}`");
 
         let is_worse = |finding| {
             self.diff.rows.iter().any(|row| row.finding == finding && row.direction() == Finding::Worse)
@@ -84,43 +92,82 @@ impl Comparison {
             }
             Conclusion::NoRegression if self.diff.rows.iter().any(ComparedMetric::is_marked) => (
                 Fact::new("result", "no regression, but values marked with ! were not evaluated"),
-                "compare latencies with --clock stepped or --on sim".to_owned(),
+                "to compare latencies, measure both sides with `rumormill run --on sim`".to_owned(),
             ),
             Conclusion::TooFewRuns => {
                 (result, format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"))
             }
             Conclusion::NotComparable if has_other_window => {
-                (result, "run both sides with the same --duration".to_owned())
+                (result, "measure both sides with the same `rumormill run --duration`".to_owned())
             }
             _ => return vec![result],
         };
         vec![result, Fact::new("hint", hint)]
     }
 
-    /// Builds a table with one section per variant and point, omitting metrics that are 0 on both sides.
-    fn table(&self, summary: &Summary, is_shown: impl Fn(Finding) -> bool) -> Table {
-        let rows: Vec<_> =
-            self.diff.rows.iter().filter(|row| is_nonzero(row) && is_shown(row.finding)).collect();
-        let has_findings = rows.iter().any(|row| row.finding != Finding::NotEvaluated);
+    /// Builds a table with one section per variant and point, omitting metrics that are 0 on both sides. The
+    /// worst findings come first.
+    fn table(&self, summary: &Summary, is_shown: impl Fn(&ComparedMetric) -> bool) -> Table {
+        let mut rows: Vec<_> = self.diff.rows.iter().filter(|row| is_nonzero(row) && is_shown(row)).collect();
+        let has_findings = rows.iter().any(|row| row.is_judged);
         let mut table = if has_findings {
-            Table::new("", ["old", "new", "change", "finding"])
+            Table::new("", ["finding", "change", "old", "new"])
         } else {
-            Table::new("not evaluated", ["old", "new", "change"])
+            Table::new("not judged", ["change", "old", "new"])
         };
 
-        for section in rows.chunk_by(|a, b| (&a.point, &a.variant) == (&b.point, &b.variant)) {
+        let mut sections: Vec<_> =
+            rows.chunk_by_mut(|a, b| (&a.point, &a.variant) == (&b.point, &b.variant)).collect();
+        for section in &mut sections {
+            section.sort_by_key(|row| Reverse(self.tone(row)));
+        }
+        sections.sort_by_key(|section| Reverse(self.tone(section[0])));
+
+        for section in sections {
             let ComparedMetric { point, variant, .. } = section[0];
             let sides = self.summary_rows(summary, point, variant);
             let names: Vec<_> = sides.iter().map(|side| side.name()).collect();
             table.heading(&with_warning_markers(&row_name(point, variant), &names, &summary.warnings));
 
             for row in section {
-                let mut cells = figures(row);
-                cells.extend(has_findings.then(|| finding(row, self.conclusion)));
-                table.row(&row.metric.name, cells);
+                if has_findings {
+                    self.add_finding(&mut table, row);
+                } else {
+                    table.row(&row.metric.name, figures(row));
+                }
             }
         }
         table
+    }
+
+    fn add_finding(&self, table: &mut Table, row: &ComparedMetric) {
+        let finding = match row.finding {
+            // Between different experiments, a change is neither better nor worse.
+            Finding::Worse | Finding::Better if self.conclusion == Conclusion::NotComparable => {
+                if row.new > row.old { "higher" } else { "lower" }.to_owned()
+            }
+            Finding::NotEvaluated => String::new(),
+            finding => finding.to_string(),
+        };
+
+        let cells = [finding].into_iter().chain(figures(row)).collect();
+        table.finding(&row.metric.name, self.tone(row), cells);
+    }
+
+    /// Only a row that fails the comparison is bad. One that a threshold tolerates gets a warning.
+    fn tone(&self, row: &ComparedMetric) -> Option<Tone> {
+        match row.finding {
+            _ if self.conclusion == Conclusion::NotComparable => None,
+            _ if self.failures.contains(&row.metric.name, &row_name(&row.point, &row.variant)) => {
+                Some(Tone::Bad)
+            }
+            Finding::Worse | Finding::NotSignificant | Finding::TooFewRuns
+                if row.direction() == Finding::Worse =>
+            {
+                Some(Tone::Warning)
+            }
+            finding => finding.tone(),
+        }
     }
 
     /// Finds the old and new summary rows for a point and variant.
@@ -144,7 +191,7 @@ impl Conclusion {
             Self::NotEvaluated => "not evaluated: --across needs --threshold or --only to pass or fail",
             Self::TooFewRuns => "undecided: too few runs to tell a change from noise",
             Self::Marked => "undecided: values marked with ! depend on the machine",
-            Self::NotComparable => "not comparable: the cluster, network or workload differs",
+            Self::NotComparable => "not comparable: the cluster, network, workload or sweep differs",
         };
         Fact::new("result", text)
     }
@@ -156,17 +203,16 @@ fn is_nonzero(row: &ComparedMetric) -> bool {
 
 fn figures(row: &ComparedMetric) -> Vec<String> {
     let means = row.means().map(|mean| mean.show_with_stddev(row.metric.unit));
-    vec![means.old, means.new, row.change.map_or_else(|| "from 0".to_owned(), units::change)]
+    vec![row.change.map_or_else(|| "from 0".to_owned(), units::change), means.old, means.new]
 }
 
-fn finding(row: &ComparedMetric, conclusion: Conclusion) -> String {
-    match row.finding {
-        // Between different experiments, a change is neither better nor worse.
-        Finding::Worse | Finding::Better if conclusion == Conclusion::NotComparable => {
-            if row.new > row.old { "higher" } else { "lower" }.to_owned()
+impl Finding {
+    pub(crate) const fn tone(self) -> Option<Tone> {
+        match self {
+            Self::Worse => Some(Tone::Bad),
+            Self::Better => Some(Tone::Good),
+            _ => None,
         }
-        Finding::NotEvaluated => String::new(),
-        finding => finding.to_string(),
     }
 }
 

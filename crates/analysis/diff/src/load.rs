@@ -6,7 +6,8 @@ use rumormill_load::{Bottleneck, LimitCause, LoadResult, RateThreshold, VariantL
 use rumormill_protocol::{Unit, units};
 use rumormill_report::{
     Layout, Table,
-    layout::{Block, Fact, describe_clusters, with_warning_markers},
+    format::NO_VALUE,
+    layout::{Block, Fact, describe_clusters, title, with_warning_markers},
     summary::{Check, Point, ThresholdResult, Value, Warning},
 };
 use serde::Serialize;
@@ -233,7 +234,7 @@ fn evaluate(thresholds: &[RateThreshold], pairs: &[Pair<'_>], changes: &[RateCha
     for threshold in thresholds {
         let selected = rows.clone().filter(|(row, _)| selects(threshold, row));
         let checks = selected.map(|(_, change)| check(change, threshold.accepts(change.new, change.old)));
-        outcomes.add_threshold(ThresholdResult::new(threshold, checks.collect()));
+        outcomes.add_threshold(SUSTAINED, ThresholdResult::new(threshold, checks.collect()));
     }
 
     let regressions = rows.filter(|(row, change)| {
@@ -255,30 +256,29 @@ fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Lay
     }
 
     let warnings = warnings(tests);
-    let labels = pairs.iter().map(|(name, Sides { old, new })| {
-        with_warning_markers(
-            name,
-            &[format!("old {}", old.label()), format!("new {}", new.label())],
-            &warnings,
-        )
-    });
-    let range = |row: &VariantLoad| Some(row.breaking_point?.map(rate).join("–"));
+    let mut table = Table::new("sustained writes/s", ["finding", "change", "old", "new", "fails between"]);
+    for ((name, pair), change) in pairs.iter().zip(&diff.variants) {
+        let Sides { old, new } = pair;
+        let sides = [format!("old {}", old.label()), format!("new {}", new.label())];
+        let ranges =
+            pair.map(|row| row.breaking_point.map_or(NO_VALUE.to_owned(), |range| range.map(rate).join("–")));
 
-    let mut table = Table::with_labels("variant", labels);
-    table.column(["old", "writes/s"], pairs.iter().map(|(_, pair)| Some(pair.old.sustained())));
-    table.column(["new", "writes/s"], pairs.iter().map(|(_, pair)| Some(pair.new.sustained())));
-    table.column(
-        ["", "change"],
-        diff.variants.iter().map(|row| (row.old > 0.0).then(|| units::change(row.new / row.old - 1.0))),
-    );
-    table.column(["old fails", "between"], pairs.iter().map(|(_, pair)| range(pair.old)));
-    table.column(["new fails", "between"], pairs.iter().map(|(_, pair)| range(pair.new)));
-    table.column(["", "finding"], diff.variants.iter().map(|row| Some(row.finding.to_string())));
+        let cells = vec![
+            change.finding.to_string(),
+            if change.old > 0.0 { units::change(change.new / change.old - 1.0) } else { NO_VALUE.to_owned() },
+            old.sustained(),
+            new.sustained(),
+            format!("{} → {}", ranges.old, ranges.new),
+        ];
+        table.finding(&with_warning_markers(name, &sides, &warnings), change.finding.tone(), cells);
+    }
 
+    let names: Vec<_> = pairs.iter().map(|(_, pair)| pair.new.name.as_str()).collect();
     Layout {
-        title: "diff".to_owned(),
+        title: title("Change in the sustained rate of", &names, &clusters, &[], &tests.new.scenario),
         conditions,
         blocks: vec![Block::Table(table)],
+        leads_with_findings: true,
         warnings,
         ..Layout::default()
     }

@@ -61,6 +61,11 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
         }
     }
 
+    for row in &mut diff.rows {
+        let has_threshold = criteria.thresholds.iter().any(|threshold| *threshold.metric() == row.metric);
+        row.is_judged = has_threshold || evaluated.contains(&row.metric);
+    }
+
     let tested: Vec<_> = diff.rows.iter_mut().filter(|row| row.p_value.is_some()).collect();
     let p_values: Vec<f64> = tested.iter().filter_map(|row| row.p_value).collect();
     for (row, corrected) in tested.into_iter().zip(benjamini_hochberg(&p_values)) {
@@ -199,8 +204,8 @@ fn has_vanished(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> bool {
     match metric.group {
         // A single unchecked run can hide any amount of divergence.
         MetricGroup::Consistency if in_all.old => !in_all.new,
-        // Whether a short outage leaves a node behind depends on the seed and on the protocol. Runs with stale
-        // reads have the versions that would show it.
+        // Whether a short outage leaves a node behind depends on the seed and on the protocol. Catch-up has
+        // only vanished if a run doesn't track versions, and then it doesn't measure staleness either.
         MetricGroup::CatchUp => {
             in_all.old && !in_any.new && runs.new.iter().any(|(_, run)| run.staleness.is_none())
         }

@@ -19,7 +19,7 @@ pub(crate) fn evaluate(
 ) -> Outcomes {
     let mut outcomes = Outcomes::default();
     for threshold in &criteria.thresholds {
-        outcomes.add_threshold(check(threshold, criteria, diff, sides, summary));
+        outcomes.add_threshold(&threshold.metric().name, check(threshold, criteria, diff, sides, summary));
     }
 
     // A metric that the user asked for can't pass without having been evaluated.
@@ -50,8 +50,10 @@ pub(crate) fn evaluate(
             let checks = sides.new.iter().flat_map(|point| {
                 point.variant_names().map(|variant| not_measured(&point.name, variant, metric))
             });
-            outcomes
-                .add_threshold(ThresholdResult::new(&format!("--only {}", metric.name), checks.collect()));
+            outcomes.add_threshold(
+                &metric.name,
+                ThresholdResult::new(&format!("--only {}", metric.name), checks.collect()),
+            );
         }
     }
     outcomes

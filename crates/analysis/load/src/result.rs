@@ -219,7 +219,8 @@ impl LoadResult {
 
     /// Renders the HTML report.
     pub fn html(&self) -> String {
-        let main_chart = html! { (chart_grid(&self.step_charts())) (chart_grid(&self.curve_chart())) };
+        let lead_chart = chart_grid(&self.curve_chart());
+        let main_chart = chart_grid(&self.step_charts());
         let details = html! {
             @if self.variants.len() > 1 {
                 (collapsed("Steps", html! {
@@ -228,7 +229,7 @@ impl LoadResult {
             }
             (collapsed("Scenario", html! { pre.scroll { (self.changed_settings.join("\n")) } }))
         };
-        Page { main_chart, details, ..Page::default() }.render(&self.layout())
+        Page { lead_chart, main_chart, details, ..Page::default() }.render(&self.layout())
     }
 
     /// Renders the HTML, Markdown, CSV and SVG exports.

@@ -19,6 +19,7 @@ mod exit_code;
 mod export_path;
 mod invocation;
 mod junit;
+mod large_clusters;
 mod monitor;
 mod options;
 mod plot;
@@ -52,7 +53,7 @@ pub fn standard_registry() -> Registry {
     );
     registry.add_unavailable_hint(LIBRARY, "start your library with `--library COMMAND`".to_owned());
     for program in backends::programs::built_in() {
-        registry.add_unavailable_hint(program, format!("use `--program {program}`, without `--on`"));
+        registry.add_unavailable_hint(program, format!("use `run --program {program}`, without `--on`"));
     }
     registry
 }

@@ -15,7 +15,6 @@ use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{Metric, Threshold};
 use rumormill_node::SyncStrategy;
-use rumormill_report::Detail;
 use rumormill_scenario::{Matrix, RUMORMILL, Scenario, ScenarioBuilder};
 use rumormill_sweep::files::OverwritePolicy;
 
@@ -37,12 +36,16 @@ pub(crate) struct BackendOptions {
     /// Backend: local (real nodes), sim or fleet [default: local]
     ///
     /// `local` runs real nodes on this machine, `sim` simulates them in virtual time, and `fleet` spreads
-    /// real nodes over many hosts. --hosts and --engine imply `fleet`.
+    /// real nodes over many hosts. --hosts and --engine imply `fleet`. `run` and `compare` default to `sim`
+    /// where the `full` strategy runs on more than 300 nodes.
     #[arg(long, alias = "backend", value_name = "BACKEND")]
     pub(crate) on: Option<String>,
     /// The `protocol` value of the recipe passed to `run --program`.
     #[arg(skip)]
     pub(crate) recipe: Option<String>,
+    /// Whether the command chose the simulator for some point, because real nodes would be too slow.
+    #[arg(skip)]
+    pub(crate) is_simulated_by_default: bool,
     /// Clock for real nodes
     ///
     /// The stepped clock advances only when all nodes are idle, so a slow machine doesn't distort latencies.
@@ -264,11 +267,6 @@ impl RunOptions {
             (false, true) => OverwritePolicy::Resume,
             (false, false) => OverwritePolicy::Reject,
         }
-    }
-
-    /// The metrics that the terminal shows.
-    pub(crate) const fn detail(&self) -> Detail {
-        if self.all_metrics { Detail::AllMetrics } else { Detail::Summary }
     }
 }
 

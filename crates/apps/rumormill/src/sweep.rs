@@ -4,6 +4,7 @@ use std::path::Path;
 
 use rumormill_harness::{Error, Progress, Variant};
 use rumormill_load::LoadThresholds;
+use rumormill_metrics::Problem;
 use rumormill_report::{Detail, HTML, Layout, Summary, html, summary::RatioVariants};
 use rumormill_sweep::{Destination, Outcome, Plan};
 
@@ -22,6 +23,7 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
     plan.set_thresholds(thresholds.step)?;
     plan.invocation = invocation::current();
     plan.reference = Some(REFERENCE);
+    plan.is_simulated_by_default = options.backend.is_simulated_by_default;
     plan.jobs = options.backend.parallel.jobs;
 
     options.junit.check()?;
@@ -43,10 +45,13 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
     let Outcome { report, directory, failure } =
         rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)?;
 
-    let layout = Layout::new(&report, options.detail());
+    let layout = Layout::new(&report, Detail::new(options.all_metrics));
     let location = location(directory.as_deref());
     if options.output.json {
         output::print(&report.summary.json())?;
+        if let Some(hint) = directory.and_then(|directory| resume_hint(&report.summary, &directory)) {
+            monitor.notify(&format!("hint: {hint}"));
+        }
         monitor.notify(&format!("{}  {location}", layout.status));
     } else {
         let hints = directory.map(|directory| hints(&report.summary, &directory, destination.path()));
@@ -77,5 +82,15 @@ pub(crate) fn hints(summary: &Summary, directory: &Path, requested: &Path) -> Ve
     if directory != requested {
         hints.push(format!("this result is incomplete, so the earlier one stays in {}", requested.display()));
     }
+    hints.extend(resume_hint(summary, directory));
     hints
+}
+
+/// How to finish an interrupted result. The warning itself can't say, because `load` shares it and has no
+/// `--resume`.
+fn resume_hint(summary: &Summary, directory: &Path) -> Option<String> {
+    let is_interrupted = summary.warnings.iter().any(|warning| warning.code == Problem::Interrupted.code());
+    (is_interrupted && !summary.is_diff).then(|| {
+        format!("to skip finished runs, repeat run or compare with --resume --out {}", directory.display())
+    })
 }

@@ -13,7 +13,7 @@ use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
 use crate::{
     backends::{BackendChoice, Backends, programs, select_programs},
     clock::{self, ClockPolicy},
-    options::RunOptions,
+    options::{BackendOptions, RunOptions},
     warm_up,
 };
 
@@ -69,7 +69,6 @@ impl VariantOptions {
     pub(crate) fn builder(
         &self,
         options: &mut RunOptions,
-        clock_rule: ClockPolicy,
         registry: &Registry,
     ) -> Result<ScenarioBuilder, Error> {
         if let Some(name) = self
@@ -108,13 +107,21 @@ impl VariantOptions {
         if self.is_empty() {
             options.adopt_sync_list(&mut builder)?;
         }
+        Ok(builder)
+    }
 
-        let clock_rule =
-            if self.programs.is_empty() { clock_rule } else { ClockPolicy::RequireWallClock("`--programs`") };
+    /// Sets the clock of a scenario from [`Self::builder`].
+    pub(crate) fn choose_clock(
+        &self,
+        rule: ClockPolicy,
+        builder: &mut ScenarioBuilder,
+        options: &BackendOptions,
+    ) -> Result<(), Error> {
+        let rule =
+            if self.programs.is_empty() { rule } else { ClockPolicy::RequireWallClock("`--programs`") };
         let has_unsimulated_variant =
             !self.programs.is_empty() || self.backends.contains(&BackendChoice::Local);
-        clock::choose(clock_rule, has_unsimulated_variant, &mut builder, &options.backend)?;
-        Ok(builder)
+        clock::choose(rule, has_unsimulated_variant, builder, options)
     }
 
     /// Creates the selected variants of a scenario from [`Self::builder`], defaulting to a single variant

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_metrics::{FaultReport, TimeSeries};
+use rumormill_metrics::{FaultReport, Histogram, TimeSeries};
 use rumormill_scenario::Scenario;
 
 use crate::LiveStatus;
@@ -21,6 +21,10 @@ pub struct LiveRun {
     pub stage_starts_seconds: Vec<f64>,
     /// The latest status, or `None` while the nodes are starting.
     pub status: Option<LiveStatus>,
+    /// The latency of the writes that have converged since the warm-up. Only a watched run records it.
+    pub convergence: Histogram,
+    /// The detection latency of the current measurement's crashes. Only a watched run records it.
+    pub detection: Histogram,
     /// Whether a measured phase has begun, which fixes the origin.
     pub(crate) has_measured: bool,
 }

@@ -9,7 +9,7 @@ use std::{
 use rumormill_metrics::{
     BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, Histogram, LAG_SATURATED_US, LAG_WARNING_US,
     MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION, MachineUsage, Phase, RecentWriteStats,
-    SeriesInterval, TimeSeries, wire_bytes_by_category,
+    Recorder, SeriesInterval, TimeSeries, wire_bytes_by_category,
 };
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
@@ -138,11 +138,13 @@ pub struct LiveWrites {
 
 impl LiveWrites {
     fn new(recent: &RecentWriteStats, elapsed: Duration) -> Self {
+        let quantile_us =
+            |fraction| (recent.convergence.count() > 0).then(|| recent.convergence.quantile(fraction));
         Self {
             offered_per_second: recent.offered as f64 / elapsed.as_secs_f64(),
             delivered_per_second: recent.delivered_writes / elapsed.as_secs_f64(),
-            convergence_p50_us: recent.convergence_p50_us,
-            convergence_p99_us: recent.convergence_p99_us,
+            convergence_p50_us: quantile_us(0.5),
+            convergence_p99_us: quantile_us(0.99),
         }
     }
 }
@@ -233,6 +235,8 @@ pub(crate) struct Ticker<'a> {
     /// Nodes that have not joined yet or have left. They count as down.
     absent_nodes: NodeSet,
     run: Arc<Mutex<LiveRun>>,
+    /// Whether another thread reads `run`.
+    is_watched: bool,
     ip: IpVersion,
     wall: Instant,
     /// How much cluster time to advance between interruption checks.
@@ -257,6 +261,7 @@ impl<'a> Ticker<'a> {
         let ip = scenario.network.ip;
         Self {
             run: progress.live_run().upgrade().unwrap_or_default(),
+            is_watched: progress.live_run().strong_count() > 0,
             progress,
             phases: scenario.phases.clone(),
             phase: Phase::Boot,
@@ -416,7 +421,7 @@ impl<'a> Ticker<'a> {
             lag_p99_us,
             nodes_with_full_membership: live.iter().filter(|node| node.alive == nodes_up).count(),
             left: self.time_left(now),
-            writes: recent.map(|recent| LiveWrites::new(&recent, now - self.last)),
+            writes: recent.as_ref().map(|recent| LiveWrites::new(recent, now - self.last)),
             machine_load: usage.map(|usage| MachineLoad::from_usage(lag_p99_us, &usage, dropped_fraction)),
             busiest_host,
         };
@@ -430,11 +435,24 @@ impl<'a> Ticker<'a> {
             ..self.interval(&status, &sent)
         });
         run.status = Some(status);
+        if self.is_watched
+            && run.has_measured
+            && let Some(recent) = &recent
+        {
+            run.convergence.add(&recent.convergence);
+        }
 
         self.last = now;
         self.last_sent = sample.sent.clone();
         self.last_lag = sample.lag.clone();
         self.last_drops = sample.kernel_drops;
+    }
+
+    /// Publishes the detection latencies that `recorder` has seen, if anyone is watching.
+    pub(crate) fn publish_detection(&self, recorder: &Recorder<'_>) {
+        if self.is_watched {
+            LiveRun::lock(&self.run).detection = recorder.detection_latencies();
+        }
     }
 
     /// Describes the time between the last tick and `status`, during which the cluster `sent` this traffic.

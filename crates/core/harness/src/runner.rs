@@ -467,6 +467,7 @@ impl Run<'_, '_> {
         let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
         self.ticker.suspected_nodes = self.recorder.count_suspected_nodes();
         self.ticker.tick(now, &sample, Some(self.recorder.take_recent_write_stats()));
+        self.ticker.publish_detection(&self.recorder);
         self.recorder.sample_progress(now, &sample);
         Ok(())
     }

@@ -50,6 +50,9 @@ pub struct Detection {
     /// phase to the end of the run. Also counts live nodes that such a node considered dead or gone at the
     /// end.
     pub false_positives: u64,
+    /// The time in which `false_positives` were counted, summed over the live nodes.
+    #[serde(default)]
+    pub observed_node_seconds: u64,
     /// The subset of `false_positives` where at least two nodes considered the node dead at the same time.
     pub false_positives_multi_observer: u64,
     /// When and for how long the nodes of `false_positives` were considered dead.

@@ -2,7 +2,7 @@
 
 use rumormill_protocol::units;
 
-/// The placeholder for a value that wasn't measured or has too few samples.
+/// The placeholder for a value that wasn't measured.
 pub const NO_VALUE: &str = "–";
 
 /// Removes repeated items, keeping the order of first appearance.

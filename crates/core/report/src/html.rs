@@ -15,7 +15,7 @@ use rumormill_protocol::is_hidden;
 pub use self::{charts::chart_grid, live::live_page, report::report};
 use crate::{
     chart::{CHARTS, COLORS},
-    layout::{Block, Fact, Layout, Table, machine, threshold_line},
+    layout::{Block, Fact, Layout, Table, Tone, machine, threshold_line},
     summary::Status,
 };
 
@@ -36,7 +36,9 @@ pub(crate) const BEGINNING: &str = concat!(
 /// The parts of a page that don't come from its [`Layout`].
 #[derive(Default)]
 pub struct Page {
-    /// The chart below the key figures.
+    /// The charts that answer the question, above the key figures.
+    pub lead_chart: Markup,
+    /// The chart below the key figures and the conditions.
     pub main_chart: Markup,
     /// The charts below the remaining tables.
     pub other_charts: Markup,
@@ -92,7 +94,10 @@ impl Page {
 
         html! {
             (self.header(layout, status))
+            div id="lead-chart" { (self.lead_chart) }
             div id="figures" { (key_figures(layout, key_table)) }
+            div id="conditions" { (facts(&layout.conditions)) }
+            ul id="warnings" { (warnings(layout, false)) }
             div id="main-chart" { (self.main_chart) }
             (section("Statistics", "statistics", html! { @for content in tables { (table(content)) } }))
             (self.other_charts)
@@ -112,24 +117,30 @@ impl Page {
                     @if let Some(bar) = &self.progress { (bar) }
                 }
                 p.note { time { (layout.invocation.started_at) } " " code { (layout.invocation.command) } }
-                div id="conditions" { (facts(&layout.conditions)) }
+                @for line in layout.conclusion.iter().chain(&layout.headlines) { p.headline { (line) } }
                 ul id="thresholds" {
                     @for result in &layout.thresholds {
                         (item(&threshold_line(result), color(result.passed)))
                     }
                 }
-                ul id="warnings" {
-                    @for (warning, line) in layout.warning_lines() {
-                        (item(&line, if warning.invalidates { "bad" } else { "warn" }))
-                    }
-                }
+                ul id="errors" { (warnings(layout, true)) }
             }
         }
     }
 }
 
+/// The warnings that make the result invalid, or the others.
+fn warnings(layout: &Layout, invalidates: bool) -> Markup {
+    let lines = layout.warning_lines().filter(|(warning, _)| warning.invalidates == invalidates);
+    html! { @for (_, line) in lines { (item(&line, if invalidates { "bad" } else { "warn" })) } }
+}
+
 fn key_figures(layout: &Layout, key_table: Option<&Table>) -> Markup {
+    let all_facts = html! {
+        @for block in &layout.blocks { @if let Block::Facts(content) = block { (facts(content)) } }
+    };
     html! {
+        @if layout.leads_with_findings { (all_facts) }
         @if let Some(content) = key_table {
             (table(content))
             @if content.rows.len() > KEY_ROWS_MAX {
@@ -142,13 +153,20 @@ fn key_figures(layout: &Layout, key_table: Option<&Table>) -> Markup {
                 }
             }
         }
-        @for block in &layout.blocks { @if let Block::Facts(content) = block { (facts(content)) } }
-        @for headline in &layout.headlines { p.headline { (headline) } }
+        @if !layout.leads_with_findings { (all_facts) }
     }
 }
 
 const fn color(is_good: bool) -> &'static str {
     if is_good { "good" } else { "bad" }
+}
+
+const fn tone_class(tone: Tone) -> &'static str {
+    match tone {
+        Tone::Good => "good",
+        Tone::Warning => "warn",
+        Tone::Bad => "bad",
+    }
 }
 
 fn item(line: &Fact, class: &str) -> Markup {
@@ -175,11 +193,13 @@ pub fn table(table: &Table) -> Markup {
                 td { (table.title) }
                 @for heading in table.headings() { th scope="col" { (heading) } }
             } }
-            @for (label, cells) in &table.rows {
+            @for (index, (label, cells)) in table.rows.iter().enumerate() {
                 @if cells.is_empty() {
                     tr { th scope="rowgroup" colspan=(table.columns.len() + 1) { (label) } }
                 } @else {
-                    tr { th scope="row" { (label) } @for cell in cells { td { (cell) } } }
+                    tr class=[table.tones.get(&index).copied().map(tone_class)] {
+                        th scope="row" { (label) } @for cell in cells { td { (cell) } }
+                    }
                 }
             }
         } }

@@ -9,13 +9,18 @@ mod rows;
 mod single;
 mod stages;
 mod table;
+mod title;
 pub(crate) mod zones;
 
 use rumormill_metrics::{Histogram, Measurement};
 use rumormill_protocol::units;
 
 pub(crate) use self::all_metrics::{all_metrics, machine};
-pub use self::{conditions::describe_clusters, table::Table};
+pub use self::{
+    conditions::describe_clusters,
+    table::{Table, Tone},
+    title::title,
+};
 use crate::{
     distribution::Distribution,
     summary::{Check, Headline, Invocation, RatioMetric, Report, Status, Summary, ThresholdResult, Warning},
@@ -28,10 +33,12 @@ const FAILED_ROWS_MAX: usize = 4;
 #[derive(Clone, Debug, Default)]
 pub struct Layout {
     /// The scenario's name.
+    pub scenario: String,
+    /// What was measured, in one line.
     pub title: String,
     /// The date and the command, for formats that are read later.
     pub invocation: Invocation,
-    /// What was measured.
+    /// The cluster, the network and the workload.
     pub conditions: Vec<Fact>,
     /// The key figures of a single row. Only HTML shows them, because the blocks repeat them.
     pub cards: Vec<Card>,
@@ -39,6 +46,10 @@ pub struct Layout {
     pub blocks: Vec<Block>,
     /// The main findings, one line each.
     pub headlines: Vec<String>,
+    /// The cheapest row that passes its thresholds. Text formats end with it, and HTML opens with it.
+    pub conclusion: Option<String>,
+    /// Whether the blocks are findings that come before the conditions.
+    pub leads_with_findings: bool,
     /// The outcome of each threshold.
     pub thresholds: Vec<ThresholdResult>,
     /// The warnings, which tables refer to by their [`with_warning_markers`] numbers.
@@ -98,6 +109,13 @@ pub enum Detail {
     AllMetrics,
 }
 
+impl Detail {
+    /// The level that `--all-metrics` selects.
+    pub const fn new(all_metrics: bool) -> Self {
+        if all_metrics { Self::AllMetrics } else { Self::Summary }
+    }
+}
+
 impl Layout {
     /// Arranges the result of `run` or `compare`.
     pub fn new(report: &Report, detail: Detail) -> Self {
@@ -106,8 +124,8 @@ impl Layout {
         let mut blocks = match (&summary.rows[..], &report.first_runs[..]) {
             ([_], [Measurement::Epidemic(run)]) => epidemic::blocks(run),
             ([row], _) if row.cluster().is_some() => {
-                cards = single::cards(row);
-                single::blocks(row, &summary.warnings, report.histograms.first())
+                cards = single::cards(summary, row);
+                single::blocks(summary, row, report.histograms.first())
             }
             _ => vec![Block::Table(rows::table(summary))],
         };
@@ -128,12 +146,15 @@ impl Layout {
     /// Everything but the blocks, for a command that has its own tables.
     pub fn without_blocks(summary: &Summary) -> Self {
         Self {
-            title: summary.scenario.clone(),
+            scenario: summary.scenario.clone(),
+            title: title::describe(summary),
             invocation: summary.invocation.clone(),
             conditions: conditions::describe(summary),
             cards: Vec::new(),
             blocks: Vec::new(),
             headlines: Vec::from_iter(headline(summary)),
+            conclusion: conclusion(summary),
+            leads_with_findings: false,
             thresholds: summary.thresholds.clone(),
             warnings: summary.warnings.clone(),
             status: summary.status,
@@ -169,6 +190,11 @@ pub fn with_warning_markers(label: &str, rows: &[String], warnings: &[Warning]) 
 
 fn headline(summary: &Summary) -> Option<String> {
     let Headline { subject, baseline, ratio, changed_fraction_per_second } = summary.headline.as_ref()?;
+    // A comparison that only crashes nodes asks about detection.
+    if summary.has_crashes() && *changed_fraction_per_second == 0.0 {
+        return None;
+    }
+
     let ratio = units::significant(*ratio);
     Some(match summary.ratio_metric {
         RatioMetric::Bandwidth => format!(
@@ -177,6 +203,16 @@ fn headline(summary: &Summary) -> Option<String> {
         ),
         RatioMetric::CatchUpBytes => format!("{subject} uses {ratio}× the bytes of {baseline} to catch up"),
     })
+}
+
+fn conclusion(summary: &Summary) -> Option<String> {
+    let name = summary.cheapest_passing.as_ref()?.row.as_ref();
+    let Some(row) = summary.rows.iter().find(|row| Some(&row.name()) == name) else {
+        return Some("no valid row passes its thresholds without losing data".to_owned());
+    };
+    let bandwidth = units::bytes_per_second(row.values.exact("bandwidth")?);
+    let name = with_warning_markers(&row.name(), &[row.name()], &summary.warnings);
+    Some(format!("lowest bandwidth that passes: {name} ({bandwidth})"))
 }
 
 /// Formats a threshold with a pass/fail mark, followed by its value or the rows that failed.

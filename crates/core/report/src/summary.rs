@@ -19,6 +19,7 @@ use rumormill_metrics::{
     Diagnostic, Difference, Histograms, Level, Measurement, Metric, MetricGroup, NotChecked, StageResult,
     Threshold, VariantResult, VerdictStatus, metrics,
 };
+use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
@@ -29,7 +30,7 @@ pub use self::{
     point::Point,
     status::Status,
     thresholds::{Check, MissingSamples, ThresholdResult, UnmatchedSelector, check_selector},
-    values::{P99_SAMPLES_MIN, Samples, Value, Values},
+    values::{Samples, Value, Values},
     warnings::{Warning, is_sync_behind, merge_warnings},
 };
 pub(crate) use self::{
@@ -51,6 +52,9 @@ pub struct Summary {
     /// Whether the rows are the two sides of a `diff`, whose runs are saved elsewhere.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_diff: bool,
+    /// Whether rows were simulated because full-state gossip would be too slow on that many real nodes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_simulated_by_default: bool,
     /// The worst status of any row.
     pub status: Status,
     /// What the headline and each row's `relative` compare.
@@ -59,6 +63,9 @@ pub struct Summary {
     pub headline: Option<Headline>,
     /// The outcome of each threshold.
     pub thresholds: Vec<ThresholdResult>,
+    /// Present if there are thresholds, and the rows differ only in their strategy and `node.*` keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cheapest_passing: Option<CheapestPassing>,
     /// The warnings of all runs, one per code.
     pub warnings: Vec<Warning>,
     /// One row per variant and sweep point.
@@ -99,6 +106,14 @@ pub struct Headline {
     pub ratio: f64,
     /// The fraction of state that changes per second.
     pub changed_fraction_per_second: f64,
+}
+
+/// The outcome of a search for the best settings.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheapestPassing {
+    /// The name of the row with the lowest bandwidth that is valid, passes a threshold, fails none and lost no data.
+    /// `None` if there is none.
+    pub row: Option<String>,
 }
 
 /// One variant at one sweep point, aggregated over its seeds.
@@ -202,6 +217,22 @@ impl Summary {
     /// Whether any row has this metric.
     pub fn has(&self, metric: &Metric) -> bool {
         self.rows.iter().any(|row| row.values.get(metric).is_some())
+    }
+
+    /// Whether the scenario's faults crash nodes, which makes detection its main result. The crash round that
+    /// follows a healthy run doesn't count.
+    pub(crate) fn has_crashes(&self) -> bool {
+        self.fault_kinds().any(|kind| kind == FaultKind::Crash.name())
+    }
+
+    /// Whether the conditions change during a run, other than through crashes.
+    pub(crate) fn changes_over_time(&self) -> bool {
+        self.fault_kinds().any(|kind| kind != FaultKind::Crash.name())
+            || self.rows.iter().any(|row| !row.stages.is_empty())
+    }
+
+    fn fault_kinds(&self) -> impl Iterator<Item = &String> {
+        self.rows.iter().filter_map(Row::cluster).flat_map(|cluster| cluster.faults.keys())
     }
 
     /// Whether some point has several variants.

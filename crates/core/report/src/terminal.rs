@@ -37,9 +37,9 @@ pub fn render(layout: &Layout, options: &Options) -> String {
     let line_width = options.line_width.unwrap_or(WIDTH);
     let plain = || Style::new().force_styling(options.has_color);
 
-    let mut parts = vec![facts(line_width, &layout.conditions, &plain().dim())];
+    let mut parts = Vec::new();
     parts.extend(layout.blocks.iter().map(|block| match block {
-        Block::Table(content) => table(content, line_width),
+        Block::Table(content) => table::render(content, line_width, options.has_color),
         Block::Facts(content) => facts(line_width, content, &plain()),
         Block::Histogram(distribution, histogram) => histograms::render(*distribution, histogram, line_width),
     }));
@@ -59,10 +59,14 @@ pub fn render(layout: &Layout, options: &Options) -> String {
         )
     });
     parts.push(thresholds.collect());
+    let position = if layout.leads_with_findings { parts.len() } else { 0 };
+    parts.insert(position, facts(line_width, &layout.conditions, &plain().dim()));
+
     let warnings = layout.warning_lines().map(|(warning, line)| {
         item(line_width, &line, &if warning.invalidates { plain().red() } else { plain().yellow() })
     });
     parts.push(warnings.collect());
+    parts.extend(layout.conclusion.iter().map(|line| paint(&printable(line), &plain().bold())));
 
     let style = if layout.status >= Status::Fail { plain().red() } else { plain().green() };
     let status = format!("{}  {}", style.bold().apply_to(layout.status), printable(&options.location));

@@ -64,6 +64,7 @@ pub use fault::{
 pub use fidelity::{AUTO_QUIC_NODES_MAX, Fidelity};
 pub use group::Group;
 pub use keys::{ScenarioKey, keys};
+pub use limits::REAL_FULL_STATE_NODES_MAX;
 pub use matrix::{Matrix, MatrixPoint};
 pub use node_selector::{NodeSelector, ParseNodeSelectorError};
 pub use papers::PAPERS;

@@ -128,6 +128,11 @@ impl Matrix {
         if let Some(repetitions) = self.repetitions {
             table.insert("repetitions".to_owned(), Value::Integer(repetitions as i64));
         }
+        if self.points.iter().any(|point| point.scenario.run.on != first.run.on) {
+            // The command chose a backend for each point, and will choose the same ones again.
+            table.remove("on");
+            table.remove("clock");
+        }
         if !self.matrix.is_empty() {
             self.restore_given(&mut table);
             table.insert("matrix".to_owned(), Value::Table(self.matrix.clone()));

@@ -22,6 +22,8 @@ pub struct Plan<'a> {
     pub invocation: Invocation,
     /// The baseline and headline variants for the ratios in the summary.
     pub reference: Option<RatioVariants>,
+    /// Whether the command rather than the user chose the simulator for the simulated points.
+    pub is_simulated_by_default: bool,
     thresholds: Vec<Threshold>,
     /// Never empty.
     pub(crate) points: Vec<PlannedPoint>,
@@ -87,6 +89,7 @@ impl<'a> Plan<'a> {
             jobs: None,
             invocation: Invocation::default(),
             reference: None,
+            is_simulated_by_default: false,
             thresholds: Vec::new(),
             points,
             file: head + &matrix.to_toml(),
@@ -146,6 +149,7 @@ impl<'a> Plan<'a> {
         let mut collector = Collector::new(&self.scenario().name, self.invocation.clone(), runs);
         collector.thresholds.clone_from(&self.thresholds);
         collector.reference = self.reference;
+        collector.is_simulated_by_default = self.is_simulated_by_default;
         if self.points.iter().all(|point| point.scenario().is_single_catch_up()) {
             collector.ratio_metric = RatioMetric::CatchUpBytes;
         }

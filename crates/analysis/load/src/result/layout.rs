@@ -3,8 +3,7 @@
 use rumormill_protocol::units;
 use rumormill_report::{
     Layout, Status, Table,
-    layout::{Block, Card, Fact, describe_clusters},
-    summary::P99_SAMPLES_MIN,
+    layout::{Block, Card, Fact, describe_clusters, title},
 };
 
 use super::{LoadResult, LoadStep, VariantLoad, rate, writes_per_second};
@@ -35,8 +34,10 @@ impl LoadResult {
             headlines.extend(self.variants.iter().filter(|variant| variant.is_comparable).map(headline));
         }
 
+        let names: Vec<_> = self.variants.iter().map(|variant| variant.name.as_str()).collect();
         Layout {
-            title: self.scenario.clone(),
+            scenario: self.scenario.clone(),
+            title: title("Sustained write rate of", &names, &clusters, &self.parameters(), &self.scenario),
             invocation: self.invocation.clone(),
             conditions: describe_clusters(&clusters),
             cards,
@@ -45,7 +46,20 @@ impl LoadResult {
             thresholds: self.thresholds.clone(),
             warnings: self.warnings.clone(),
             status: self.status,
+            ..Layout::default()
         }
+    }
+
+    /// Like [`layout`](Self::layout), but with the steps of every row.
+    pub fn layout_with_all_steps(&self) -> Layout {
+        let mut layout = self.layout();
+        if self.variants.len() > 1 {
+            for variant in &self.variants {
+                layout.blocks.push(Block::Facts(vec![Fact::new("steps of", variant.label())]));
+                layout.blocks.push(Block::Table(variant.step_table()));
+            }
+        }
+        layout
     }
 
     /// Each row at its sustained rate.
@@ -162,9 +176,8 @@ fn first_failure(variant: &VariantLoad) -> Option<Fact> {
     ))
 }
 
-/// `None` if the step has too few writes for a p99. A threshold still shows the value it evaluated.
 fn p99(step: &LoadStep) -> Option<String> {
-    if step.writes < P99_SAMPLES_MIN { None } else { Some(step.convergence_p99?.to_string()) }
+    Some(step.convergence_p99?.to_string())
 }
 
 fn nonzero(count: u64) -> Option<String> {

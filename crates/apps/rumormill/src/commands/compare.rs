@@ -11,6 +11,7 @@ use crate::{
     clock::ClockPolicy,
     default_experiment,
     exit_code::SUCCESS,
+    large_clusters,
     options::{RunOptions, reject_epidemic},
     sweep,
     terminal::output,
@@ -20,7 +21,7 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill compare --sync full,delta
-  rumormill compare --on sim --nodes 100,1k,10k
+  rumormill compare --nodes 10k
   rumormill compare --on sim --protocols rumormill,foca";
 
 pub(crate) const DETAILS: &str = "\
@@ -43,6 +44,8 @@ the previous one.
 
 Bandwidth is bytes sent per node per second. Convergence latency is the time for a write to reach
 every node, and detection latency is the time for every node to declare a crashed node dead.
+
+Where `full` runs on more than 300 nodes, all strategies are simulated, unless you pass --on local.
 
 Real nodes use the stepped clock, so background load doesn't distort the results. With --clock real,
 the periodic strategies get a longer sync interval if this machine can't keep up, unless you pass
@@ -80,7 +83,9 @@ impl CompareArgs {
         default_experiment::select("compare", &mut self.options, !self.variants.programs.is_empty());
         self.fleet.imply_backend(&mut self.options.backend);
 
-        let mut builder = self.variants.builder(&mut self.options, ClockPolicy::PreferStepped, registry)?;
+        let mut builder = self.variants.builder(&mut self.options, registry)?;
+        let is_backend_open = large_clusters::is_backend_open(&builder, &self.options.backend);
+        self.variants.choose_clock(ClockPolicy::PreferStepped, &mut builder, &self.options.backend)?;
         if self.variants.is_empty() && self.options.sync.len() <= 1 {
             self.variants.adopt_protocol_list(&mut builder)?;
         }
@@ -93,6 +98,9 @@ impl CompareArgs {
         if self.variants.is_empty() && !has_chosen {
             self.options.sync = default_strategies(&matrix);
         }
+        self.options.backend.is_simulated_by_default = is_backend_open
+            && large_clusters::simulate(&mut matrix, &self.options.sync, &self.variants.protocols);
+
         self.options.save_sync_list(&mut matrix);
         self.variants.save_protocol_list(&mut matrix);
         Ok(matrix)

@@ -12,8 +12,8 @@ use rumormill_load::{LoadResult, RateThreshold, files};
 use rumormill_metrics::{Better, Metric};
 use rumormill_protocol::{parse_fraction, split_hints};
 use rumormill_report::{
-    Export, Layout, Report, Status, Summary, export::markdown, histogram_files, summary::check_selector,
-    summary_files,
+    Detail, Export, Layout, Report, Status, Summary, export::markdown, histogram_files,
+    summary::check_selector, summary_files,
 };
 use rumormill_sweep::files::{
     OverwritePolicy, RunDirectory, result::load_raw_data, save::save_summary, summary,
@@ -93,6 +93,9 @@ pub(crate) struct DiffArgs {
     /// With --json or --markdown, a report is saved only if you pass this option.
     #[arg(short, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+    /// Also show the metrics that weren't judged
+    #[arg(long)]
+    pub(crate) all_metrics: bool,
     /// Print the comparison as JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -126,7 +129,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         return reject(
             args,
             &InvalidResults(vec![format!(
-                "{side} is invalid, because some of its runs are missing. Finish it with --resume."
+                "{side} is invalid, because some of its runs are missing. To finish it, repeat `run` or `compare` with --resume."
             )]),
         );
     }
@@ -156,7 +159,8 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     }
 
     let report = comparison.report(invocation::current());
-    let layout = comparison.layout(&report.summary);
+    let detail = Detail::new(args.all_metrics);
+    let layout = comparison.layout(&report.summary, detail);
     let location = match &args.out {
         Some(_) => save(args, &report, &layout)?,
         None if args.json || args.markdown => String::new(),
@@ -168,7 +172,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     if args.json {
         print_json(comparison.conclusion, &comparison.diff, &layout, &comparison.settings)?;
     } else if args.markdown {
-        output::print(&comparison.markdown(&report.summary))?;
+        output::print(&comparison.markdown(&report.summary, detail))?;
     } else {
         output::print_summary(
             &layout,
@@ -230,9 +234,9 @@ fn print(args: &DiffArgs, layout: &Layout, last_line: String) -> Result<(), Erro
 /// Compares the sustained rates of two load tests.
 fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Error> {
     let new_path = match &args.new {
-        Some(path) if args.only.is_empty() && args.out.is_none() => path,
+        Some(path) if args.only.is_empty() && args.out.is_none() && !args.all_metrics => path,
         _ => {
-            let problem = "`--across`, `--only` and `--out` don't apply to load tests\n\
+            let problem = "`--across`, `--only`, `--all-metrics` and `--out` don't apply to load tests\n\
                 hint: use `rumormill diff OLD NEW` to compare their sustained rates";
             return Err(Error::BadInput(problem.to_owned()));
         }

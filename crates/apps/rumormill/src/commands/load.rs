@@ -98,8 +98,12 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     args.options.junit.check()?;
 
     args.fleet.imply_backend(&mut args.options.backend);
-    let mut builder =
-        args.variants.builder(&mut args.options, ClockPolicy::RequireWallClock("`load`"), registry)?;
+    let mut builder = args.variants.builder(&mut args.options, registry)?;
+    args.variants.choose_clock(
+        ClockPolicy::RequireWallClock("`load`"),
+        &mut builder,
+        &args.options.backend,
+    )?;
     if !args.options.source.is_given() {
         builder.set("name=load")?;
     }

@@ -18,6 +18,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill report
   rumormill report runs/20260101T120000Z-compare
+  rumormill report compare-300 --all-metrics
   rumormill report compare-300 --plot compare.svg
   rumormill report sizes --plot slide.png --title 'Deltas scale, and full state does not'
   rumormill report compare-300 --plot slide.pdf --chart bandwidth
@@ -44,6 +45,9 @@ pub(crate) struct ReportArgs {
     /// Result directory of run, compare, load or diff [default: list the results in runs/]
     #[arg(value_name = "DIR")]
     pub(crate) directory: Option<PathBuf>,
+    /// Print every saved metric after the summary
+    #[arg(long, requires = "directory", conflicts_with = "plot")]
+    pub(crate) all_metrics: bool,
     /// Save the main chart (.svg, .pdf or .png) instead of printing
     #[arg(long, value_name = "FILE", requires = "directory")]
     pub(crate) plot: Option<PathBuf>,
@@ -91,12 +95,12 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
     let report = results::read_report(directory)?;
     match &args.plot {
         Some(file) => plot(&report, file, args)?,
-        None => print(&report, directory)?,
+        None => print(&report, directory, Detail::new(args.all_metrics))?,
     }
     Ok(SUCCESS)
 }
 
-fn print(report: &Report, directory: &Path) -> Result<(), Error> {
+fn print(report: &Report, directory: &Path, detail: Detail) -> Result<(), Error> {
     let layout = Layout::new(report, Detail::Summary);
     let mut files = if report.summary.is_diff {
         // A saved diff can't be regenerated here, because only `diff` can compute its table of changes.
@@ -115,7 +119,7 @@ fn print(report: &Report, directory: &Path) -> Result<(), Error> {
     restore(directory, files)?;
 
     let hints = sweep::hints(&report.summary, directory, directory);
-    output::print_summary(&layout, hints, sweep::location(Some(directory)))
+    output::print_summary(&Layout::new(report, detail), hints, sweep::location(Some(directory)))
 }
 
 /// Writes the files that are missing or outdated.
@@ -198,7 +202,9 @@ fn report_load_test(file: &Path, args: &ReportArgs) -> Result<(), Error> {
 
     let directory = file.parent().unwrap_or(file);
     restore(directory, result.exports())?;
-    output::print_summary(&result.layout(), Vec::new(), sweep::location(Some(directory)))
+
+    let layout = if args.all_metrics { result.layout_with_all_steps() } else { result.layout() };
+    output::print_summary(&layout, Vec::new(), sweep::location(Some(directory)))
 }
 
 /// Saves the chart and prints its path, or fails with `why` if there is no chart.

@@ -12,6 +12,7 @@ use crate::{
     clock::{self, ClockPolicy},
     default_experiment,
     exit_code::SUCCESS,
+    large_clusters,
     options::RunOptions,
     sweep,
     terminal::output,
@@ -121,10 +122,13 @@ impl RunArgs {
 
         let mut builder = self.options.builder(self.protocol.as_slice(), registry)?;
         self.options.adopt_sync_list(&mut builder)?;
+        let is_backend_open = large_clusters::is_backend_open(&builder, &self.options.backend);
         clock::choose(ClockPolicy::PreferStepped, false, &mut builder, &self.options.backend)?;
         default_experiment::add_crash_round(&self.options, &mut builder)?;
 
         let mut matrix = builder.into_matrix()?;
+        self.options.backend.is_simulated_by_default =
+            is_backend_open && large_clusters::simulate(&mut matrix, &self.options.sync, &[]);
         self.options.save_sync_list(&mut matrix);
         Ok(matrix)
     }

@@ -11,12 +11,15 @@ use rumormill_report::{
     chart::{Timeline, Track},
     export::Exposition,
     html::live_page,
-    layout::{Fact, describe_clusters},
+    layout::{Fact, describe_clusters, title},
     summary::Cluster,
 };
 use rumormill_scenario::{Boot, Scenario};
 
-use super::{lock, metrics};
+use super::{
+    lock,
+    metrics::{self, Latencies},
+};
 use crate::invocation;
 
 /// What a command has measured so far. Pages are rendered on request, so it costs nothing without a browser.
@@ -38,11 +41,19 @@ struct WatchedRun {
     variant: String,
     label: String,
     state: Arc<Mutex<LiveRun>>,
+    /// The latencies of the finished runs that this one replaced.
+    earlier: Latencies,
 }
 
 impl WatchedRun {
     fn is_running(&self) -> bool {
         Arc::strong_count(&self.state) > 1
+    }
+
+    fn add_latencies_to(&self, sum: &mut Latencies) {
+        let state = LiveRun::lock(&self.state);
+        sum.add(&state.convergence, &state.detection);
+        sum.add(&self.earlier.convergence, &self.earlier.detection);
     }
 
     fn has_data(&self) -> bool {
@@ -54,7 +65,8 @@ impl Dashboard {
     /// Creates the dashboard for the `variants` of all sweep points, given the first point's `scenario`.
     pub(crate) fn new(scenario: &Scenario, variants: &[&Variant], progress: ProgressBar) -> Self {
         let clusters: Vec<_> = variants.iter().map(|variant| planned_cluster(variant)).collect();
-        let mut conditions = describe_clusters(&clusters.iter().collect::<Vec<_>>());
+        let clusters: Vec<_> = clusters.iter().collect();
+        let mut conditions = describe_clusters(&clusters);
         // The other conditions are measured, so they only appear in the final report.
         conditions.retain(|fact| ["cluster", "network"].contains(&fact.label.as_str()));
         conditions.extend(scenario.thresholds.iter().map(|threshold| Fact::new("threshold", threshold)));
@@ -68,7 +80,8 @@ impl Dashboard {
 
         Self {
             header: Layout {
-                title: scenario.name.clone(),
+                scenario: scenario.name.clone(),
+                title: title("Live view of", &names, &clusters, &[], &scenario.name),
                 invocation: invocation::current(),
                 conditions,
                 ..Layout::default()
@@ -88,8 +101,12 @@ impl Dashboard {
         let handle = Arc::downgrade(&state);
 
         let mut runs = lock(&self.runs);
-        runs.retain(|run| run.variant != variant || run.is_running() || !run.has_data());
-        runs.push(WatchedRun { variant: variant.to_owned(), label: label.to_owned(), state });
+        let mut earlier = Latencies::default();
+        for run in runs.extract_if(.., |run| run.variant == variant && !run.is_running() && run.has_data()) {
+            run.add_latencies_to(&mut earlier);
+        }
+
+        runs.push(WatchedRun { variant: variant.to_owned(), label: label.to_owned(), state, earlier });
         handle
     }
 
@@ -125,15 +142,22 @@ impl Dashboard {
         }
     }
 
-    /// The gauges of each variant's oldest run in progress, in the Prometheus text format.
+    /// The gauges of each variant's oldest run in progress and the latencies of all its runs, in the Prometheus
+    /// text format.
     pub(super) fn metrics(&self) -> String {
         let runs = lock(&self.runs);
         let mut exposition = Exposition::default();
         for &variant in &self.variants {
             let followed = runs.iter().find(|run| run.variant == variant && run.is_running());
             if let Some(status) = followed.and_then(|run| LiveRun::lock(&run.state).status.clone()) {
-                metrics::add(&mut exposition, &self.header.title, variant, &status);
+                metrics::add(&mut exposition, &self.header.scenario, variant, &status);
             }
+
+            let mut latencies = Latencies::default();
+            for run in runs.iter().filter(|run| run.variant == variant) {
+                run.add_latencies_to(&mut latencies);
+            }
+            latencies.export(&mut exposition, &self.header.scenario, variant);
         }
         exposition.text()
     }

@@ -1,10 +1,35 @@
 //! Live metrics for Prometheus.
 
 use rumormill_harness::{LiveStatus, Phase};
+use rumormill_metrics::Histogram;
 use rumormill_report::export::Exposition;
 
 /// The media type of Prometheus's text format.
 pub(super) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+
+/// A variant's latencies over all its runs. A run often ends between two scrapes, right after it has detected
+/// its crashes.
+#[derive(Default)]
+pub(super) struct Latencies {
+    pub(super) convergence: Histogram,
+    pub(super) detection: Histogram,
+}
+
+impl Latencies {
+    pub(super) fn add(&mut self, convergence: &Histogram, detection: &Histogram) {
+        self.convergence.add(convergence);
+        self.detection.add(detection);
+    }
+
+    pub(super) fn export(&self, exposition: &mut Exposition, scenario: &str, variant: &str) {
+        let labels = [("scenario", scenario), ("variant", variant)];
+        let help = "Time until a write reached all live nodes.";
+        exposition.add_latencies("rumormill_live_convergence_seconds", help, &labels, &self.convergence);
+
+        let help = "Time until all live nodes detected a crash.";
+        exposition.add_latencies("rumormill_live_detection_seconds", help, &labels, &self.detection);
+    }
+}
 
 /// Adds the gauges of a running variant.
 pub(super) fn add(exposition: &mut Exposition, scenario: &str, variant: &str, snapshot: &LiveStatus) {
@@ -38,6 +63,16 @@ pub(super) fn add(exposition: &mut Exposition, scenario: &str, variant: &str, sn
             "rumormill_live_wire_bytes_per_node_per_second",
             "Wire bytes sent per live node per second since the last update.",
             Some(snapshot.wire_bytes_per_node_per_second),
+        ),
+        (
+            "rumormill_live_offered_writes_per_second",
+            "Writes scheduled per second of cluster time since the last update.",
+            snapshot.writes.map(|writes| writes.offered_per_second),
+        ),
+        (
+            "rumormill_live_delivered_writes_per_second",
+            "Writes delivered per second of cluster time since the last update.",
+            snapshot.writes.map(|writes| writes.delivered_per_second),
         ),
         (
             "rumormill_live_scheduler_lag_seconds",

@@ -1,5 +1,6 @@
 //! Integration tests, combined into one binary to save link time.
 
+mod answers;
 mod bad_input;
 mod bandwidth;
 mod bytes;
@@ -18,11 +19,13 @@ mod fidelity;
 mod fleet;
 mod full_disk;
 mod gate;
+mod hints;
 mod hunt;
 mod input;
 mod interruption;
 mod ipv6;
 mod junit;
+mod large_clusters;
 mod layers;
 mod load;
 mod main_table;

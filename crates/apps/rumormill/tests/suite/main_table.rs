@@ -52,7 +52,7 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, _) = run(dir.path(), "--preset crash --nodes 20 --repetitions 2 --seconds 20");
     let table = text.split("\n\n").nth(1).expect("a table");
-    assert!(table.contains("bandwidth sent/node"), "{text}");
+    assert!(table.contains("detection") && text.contains("bandwidth sent/node"), "{text}");
     assert!(["convergence", "cost", "undelivered"].iter().all(|row| !text.contains(row)), "{text}");
     assert!(table.lines().all(|line| line.chars().count() <= 80), "{text}");
     assert_eq!(table.matches("delta-tree").count(), 1, "{text}");

@@ -89,8 +89,8 @@ fn a_run_with_all_histograms_fits_in_45_lines() {
 }
 
 #[test]
-fn a_comparison_fits_in_20_lines() {
-    assert!(check_summary("compare", "compare --nodes 10", 0) <= 20);
+fn a_comparison_fits_in_24_lines() {
+    assert!(check_summary("compare", "compare --nodes 10", 0) <= 24);
 }
 
 #[test]
@@ -331,7 +331,7 @@ fn diff_compares_two_epidemics() {
 
     // Different rules make a different experiment, so the values are shown without a judgment.
     let text = run(&dir, "diff push-pull push --out out", 4);
-    let row = text.lines().find_map(|line| line.strip_prefix("  rounds ")).expect("a row");
+    let row = text.lines().find_map(|line| line.strip_prefix("  · rounds ")).expect("a row");
     let shown: Vec<f64> = row.split_whitespace().filter_map(|cell| cell.parse().ok()).collect();
     assert_eq!(shown, [fast, slow], "{text}");
 

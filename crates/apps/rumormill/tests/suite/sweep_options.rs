@@ -109,10 +109,10 @@ fn a_threshold_must_pass_at_every_selected_point() {
 fn a_comparison_is_short_and_has_colors_only_on_request() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for (lists, lines_max) in [
-        ("-n 10", 20),
-        ("-n 10 --repetitions 2", 25),
-        ("-n 5,10,20", 25),
-        // The 16 rows need a second table for their superseded writes.
+        // These rows need a second table for their superseded writes.
+        ("-n 10", 2 * 4 + 16),
+        ("-n 10 --repetitions 2", 2 * 4 + 17),
+        ("-n 5,10,20", 2 * 12 + 15),
         ("-n 5,10 --rate 1,100", 2 * 16 + 15),
     ] {
         let printed = output(dir.path(), &format!("compare --on sim -d 10s --overwrite --out out {lists}"));

@@ -78,7 +78,9 @@ impl Collector for DetectionCollector {
         }
 
         let observers = generations.up_throughout_by_node();
+        let node_seconds = generations.seconds(&(end.traffic.before.at..end.at));
         let mut detection = Detection {
+            observed_node_seconds: node_seconds.iter().sum::<f64>().round() as u64,
             false_suspicions: end.truth.false_suspicions.counted(),
             by_zone: self.failures.by_zone(end.at, &observers, zones).detection(),
             ..self.failures.detection(end.at, &observers, &mut details.histograms)

@@ -8,7 +8,7 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{Recorder, RunOutcome};
 use crate::{
-    AnomalyKind, Detection, MetricGroup, RawData, VariantResult,
+    AnomalyKind, Detection, Histogram, MetricGroup, RawData, VariantResult,
     collector::{Collector, DepartureKind, Details},
     metrics,
     validity::check_crashes,
@@ -23,6 +23,15 @@ impl Recorder<'_> {
     /// Whether all nodes that never went down know of all crashes.
     pub fn all_crashes_detected(&self) -> bool {
         self.collectors.detection.is_settled(&self.truth)
+    }
+
+    /// The detection latency of each crash that all observers know of so far.
+    pub fn detection_latencies(&self) -> Histogram {
+        let mut latencies = Histogram::default();
+        for span in self.collectors.detection.detection_times(&self.truth) {
+            latencies.record(span.end - span.start);
+        }
+        latencies
     }
 
     /// Ends the crash round, and adds it to the result and the raw data of the preceding run.
@@ -76,6 +85,7 @@ impl Detection {
     /// Merges in an earlier phase's false suspicions and false positives. Counts of distinct nodes come from
     /// the worse phase, since summing them could count a node twice.
     fn merge_false_alarms(mut self, earlier: &Self) -> Self {
+        self.observed_node_seconds += earlier.observed_node_seconds;
         self.false_suspicions += earlier.false_suspicions;
         self.false_positives_of_healthy += earlier.false_positives_of_healthy;
         self.false_positives_of_healthy_at_healthy += earlier.false_positives_of_healthy_at_healthy;

@@ -7,16 +7,14 @@ use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use crate::{Histogram, truth::GroundTruth};
 
 /// Write statistics over a short interval.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub struct RecentWriteStats {
     /// The offered load: the number of writes that the load generator scheduled.
     pub offered: u64,
     /// Writes delivered, counted fractionally: a write that reached half of its receivers adds 0.5.
     pub delivered_writes: f64,
-    /// Median convergence latency of the writes that converged in the interval, if any.
-    pub convergence_p50_us: Option<u64>,
-    /// The corresponding 99th percentile.
-    pub convergence_p99_us: Option<u64>,
+    /// The convergence latency of the writes that converged in the interval.
+    pub convergence: Histogram,
 }
 
 /// Notices the moment at which each write converges. The collectors use the same definition, but only see a
@@ -27,9 +25,7 @@ pub(super) struct RecentWrites {
     receivers: NodeSet,
     /// Indexed by writer, oldest first.
     in_flight: Vec<VecDeque<InFlight>>,
-    offered: u64,
-    delivered_writes: f64,
-    convergence: Histogram,
+    stats: RecentWriteStats,
 }
 
 #[derive(Debug)]
@@ -98,14 +94,12 @@ impl RecentWrites {
         Self {
             in_flight: nodes.clone().map(|_| VecDeque::new()).collect(),
             receivers: nodes.filter(|&node| is_receiver(node)).collect(),
-            offered: 0,
-            delivered_writes: 0.0,
-            convergence: Histogram::default(),
+            stats: RecentWriteStats::default(),
         }
     }
 
     pub(super) const fn record_scheduled(&mut self) {
-        self.offered += 1;
+        self.stats.offered += 1;
     }
 
     pub(super) fn record_write(&mut self, dot: Dot, truth: &GroundTruth) {
@@ -129,7 +123,7 @@ impl RecentWrites {
             _ => return,
         };
         write.scheduled_at = Some(scheduled_at);
-        write.complete(&mut self.convergence);
+        write.complete(&mut self.stats.convergence);
         writes.push_back(write);
     }
 
@@ -156,9 +150,9 @@ impl RecentWrites {
             }
 
             if is_delivered {
-                self.delivered_writes += count as f64 / write.receiver_count as f64;
+                self.stats.delivered_writes += count as f64 / write.receiver_count as f64;
             }
-            write.complete(&mut self.convergence);
+            write.complete(&mut self.stats.convergence);
         }
     }
 
@@ -175,18 +169,11 @@ impl RecentWrites {
         for write in self.in_flight.iter_mut().flatten().filter(|write| write.missing.contains(node)) {
             write.missing.remove(node);
             write.missing_count -= 1;
-            write.complete(&mut self.convergence);
+            write.complete(&mut self.stats.convergence);
         }
     }
 
     pub(super) fn take(&mut self) -> RecentWriteStats {
-        let convergence = std::mem::take(&mut self.convergence);
-        let has_times = convergence.count() > 0;
-        RecentWriteStats {
-            offered: std::mem::take(&mut self.offered),
-            delivered_writes: std::mem::take(&mut self.delivered_writes),
-            convergence_p50_us: has_times.then(|| convergence.quantile(0.5)),
-            convergence_p99_us: has_times.then(|| convergence.quantile(0.99)),
-        }
+        std::mem::take(&mut self.stats)
     }
 }

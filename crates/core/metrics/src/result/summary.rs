@@ -55,6 +55,11 @@ pub struct LowerBounds {
 }
 
 impl Summary {
+    /// The number of samples, including those that only have a lower bound.
+    pub fn samples(&self) -> u64 {
+        self.count.saturating_add(self.lower_bounds.map_or(0, |all| all.missing))
+    }
+
     /// The same summary, but percentiles and maximum include missing events.
     #[must_use]
     pub fn including_missing(&self) -> Self {

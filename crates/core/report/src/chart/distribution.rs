@@ -167,12 +167,11 @@ impl Plot {
         let mut percentiles = Vec::new();
         for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
             let metric = self.distribution.metric().at(statistic).metric();
-            if let Some(value) = row.summary.values.get(&metric)
-                && row.summary.samples.too_few_for(&metric).is_none()
-            {
+            if let Some(value) = row.summary.values.get(&metric) {
                 percentiles.push(format!("{} {}", statistic.key(), value.show(unit)));
             }
         }
+        percentiles.extend(row.histogram.map(|histogram| format!("n = {}", units::count(histogram.count()))));
         let right = percentiles.join(", ");
         if text_width(&left) * BOLD + GAP + text_width(&right) <= width {
             self.svg.text("tick", Anchor::End, (width, y), &right);

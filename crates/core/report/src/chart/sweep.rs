@@ -70,7 +70,7 @@ impl<'a> Sweep<'a> {
             true => "rounds",
         };
 
-        let mut names = vec![primary];
+        let mut names = if self.summary.has_crashes() { vec!["detection", primary] } else { vec![primary] };
         names.extend(self.thresholds.iter().map(|threshold| threshold.metric().name.as_str()));
         if Parameter::axis(&self.parameters).is_none() {
             names.extend(LATENCIES);

@@ -8,16 +8,16 @@ use crate::{layout::Layout, summary::Status};
 /// One test per threshold and row, or a single one for the status if there are no thresholds. In an invalid
 /// result, every test is an error.
 pub fn render(layout: &Layout) -> String {
-    let Layout { title, status, .. } = layout;
+    let Layout { scenario, status, .. } = layout;
     let mut tests = Vec::new();
     for result in &layout.thresholds {
         for check in &result.checks {
             let failure = (!check.passed).then(|| format!("{} {}: {check}", Status::Fail, result.threshold));
-            tests.push((format!("{title}/{}", check.row), result.threshold.as_str(), failure));
+            tests.push((format!("{scenario}/{}", check.row), result.threshold.as_str(), failure));
         }
     }
     if tests.is_empty() {
-        tests.push((title.clone(), "the result is valid", None));
+        tests.push((scenario.clone(), "the result is valid", None));
     }
 
     let is_invalid = *status == Status::Invalid;
@@ -27,7 +27,7 @@ pub fn render(layout: &Layout) -> String {
     let suites = html! {
         testsuites name="rumormill" {
             "\n"
-            testsuite name=(printable(title)) tests=(tests.len()) failures=(failures) errors=(errors) {
+            testsuite name=(printable(scenario)) tests=(tests.len()) failures=(failures) errors=(errors) {
                 @for (class, name, failure) in &tests {
                     "\n  "
                     testcase classname=(printable(class)) name=(printable(name)) {

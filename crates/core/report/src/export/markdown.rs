@@ -9,17 +9,20 @@ pub(crate) const BEGINNING: &str = "### rumormill ";
 
 /// The status as a heading, followed by conditions, tables, headlines, thresholds and warnings.
 pub fn render(layout: &Layout) -> String {
-    let mut parts = vec![format!("{BEGINNING}{}: {}\n", escape(&layout.title), layout.status)];
-    parts.push(list(layout.conditions.iter().cloned()));
+    let mut parts = vec![format!("{BEGINNING}· {}: {}\n", escape(&layout.title), layout.status)];
     parts.extend(layout.blocks.iter().map(|block| match block {
         Block::Table(content) => table(content),
         Block::Facts(facts) => list(facts.iter().cloned()),
         Block::Histogram(..) => String::new(),
     }));
+    let position = if layout.leads_with_findings { parts.len() } else { 1 };
+    parts.insert(position, list(layout.conditions.iter().cloned()));
+
     parts.extend(layout.headlines.iter().map(|headline| format!("**{}**\n", escape(headline))));
     parts.push(list(
         layout.thresholds.iter().map(threshold_line).chain(layout.warning_lines().map(|(_, line)| line)),
     ));
+    parts.extend(layout.conclusion.iter().map(|line| format!("**{}**\n", escape(line))));
 
     parts.retain(|part| !part.is_empty());
     parts.join("\n")

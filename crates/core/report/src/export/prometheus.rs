@@ -1,10 +1,18 @@
 //! Prometheus text exposition format, version 0.0.4. It is used for `metrics.prom` and for the live metrics
 //! of a run.
 
-use rumormill_metrics::{EpidemicRun, Metric, RunResult, Statistic, VerdictStatus, metrics, sections};
+use std::ops::RangeInclusive;
+
+use rumormill_metrics::{
+    EpidemicRun, Histogram, Metric, RunResult, Statistic, VerdictStatus, metrics, sections,
+};
 use rumormill_protocol::printable_lines;
 
 const QUANTILE: &str = "quantile";
+
+/// The bucket bounds of a latency histogram, as exponents of 10^0.05 µs. Twenty per decade from 100 µs to
+/// 1,000 s keep `histogram_quantile` within 13% of the true value.
+const BUCKET_EXPONENTS: RangeInclusive<i32> = 40..=180;
 
 /// Samples grouped by metric. Each metric has its help text and type once, before all its samples.
 #[derive(Debug, Default)]
@@ -22,13 +30,37 @@ struct PrometheusFamily {
 impl Exposition {
     /// Adds a sample. Its metric is a summary if the sample has the label `quantile`, and otherwise a gauge.
     pub fn add(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
+        let kind = if labels.iter().any(|(label, _)| *label == QUANTILE) { "summary" } else { "gauge" };
+        *self.samples(name, help, kind) += &format!("{name}{} {value}\n", self::labels(labels));
+    }
+
+    /// Adds a histogram of latencies, converted from microseconds to seconds.
+    pub fn add_latencies(&mut self, name: &str, help: &str, labels: &[(&str, &str)], latencies: &Histogram) {
+        let count = latencies.count();
+        let samples = self.samples(name, help, "histogram");
+        let mut add_bucket = |bound: &str, count: u64| {
+            *samples +=
+                &format!("{name}_bucket{} {count}\n", self::labels(&[labels, &[("le", bound)]].concat()));
+        };
+        for exponent in BUCKET_EXPONENTS {
+            let bound_us = 10_f64.powf(f64::from(exponent) / 20.0).round();
+            add_bucket(&(bound_us / 1e6).to_string(), latencies.count_at_most(bound_us));
+        }
+        add_bucket("+Inf", count);
+
+        let labels = self::labels(labels);
+        let sum_seconds = latencies.counts().mean() * count as f64 / 1e6;
+        *samples += &format!("{name}_sum{labels} {sum_seconds}\n{name}_count{labels} {count}\n");
+    }
+
+    /// The samples of a metric, which is declared on first use.
+    fn samples(&mut self, name: &str, help: &str, kind: &str) -> &mut String {
         let index = self.families.iter().position(|family| family.name == name).unwrap_or_else(|| {
-            let kind = if labels.iter().any(|(label, _)| *label == QUANTILE) { "summary" } else { "gauge" };
             let head = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
             self.families.push(PrometheusFamily { name: name.to_owned(), head, samples: String::new() });
             self.families.len() - 1
         });
-        self.families[index].samples += &format!("{name}{} {value}\n", self::labels(labels));
+        &mut self.families[index].samples
     }
 
     /// Renders all samples in the exposition format.

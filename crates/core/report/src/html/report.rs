@@ -22,9 +22,13 @@ pub fn report(report: &Report, layout: &Layout) -> String {
     let runs = report.first_clusters();
 
     let mut histograms = html! { @for draw in chart::histogram_charts(report) { (full_width(&draw)) } };
+    // Unless conditions change during the run, the timelines of a comparison are flat lines that hide each other.
+    let leads_with_rows = !summary.is_diff && (summary.is_sweep() || !summary.changes_over_time());
+    let row_charts = chart_grid(&sweep.main_charts());
+    let lead_chart = html! { @if leads_with_rows { (row_charts) } };
     let main_chart = html! {
         (full_width(&|size| timeline.draw(size)))
-        (chart_grid(&sweep.main_charts()))
+        @if !leads_with_rows { (row_charts) }
         (chart_grid(&sweep.latency_charts()))
         // An epidemic has its spread curve in place of histograms.
         @if summary.is_epidemic() { (std::mem::take(&mut histograms)) }
@@ -48,7 +52,7 @@ pub fn report(report: &Report, layout: &Layout) -> String {
         (collapsed("Scenario", scenarios(report)))
         script type="application/json" id="summary" { (embedded_json(&summary.json())) }
     };
-    Page { main_chart, other_charts, details, progress: None }.render(layout)
+    Page { lead_chart, main_chart, other_charts, details, progress: None }.render(layout)
 }
 
 /// The scenario of each variant, or the one that all rows of a sweep share.

@@ -1,6 +1,6 @@
 //! Everything that was measured, for `--all-metrics` and the end of the HTML report.
 
-use rumormill_metrics::{Environment, Level, Metric, Optimization, VariantResult, all_sections, sections};
+use rumormill_metrics::{Environment, Metric, Optimization, VariantResult, all_sections, sections};
 use rumormill_protocol::units;
 
 use super::{Block, Fact, Table, with_warning_markers, zones};
@@ -20,7 +20,7 @@ pub(crate) fn all_metrics(report: &Report) -> Vec<Block> {
     tables.map(Block::Table).chain([Block::Facts(facts)]).collect()
 }
 
-/// Every named metric, with a column per row. It includes percentiles that have few samples.
+/// Every named metric, with a column per row.
 fn aggregates(summary: &Summary) -> Table {
     let rows = &summary.rows;
     let mut table = Table::new(
@@ -35,7 +35,7 @@ fn aggregates(summary: &Summary) -> Table {
 
     let sections = all_sections().into_iter().map(|section| (section.title, section.metrics));
     for (title, mut metrics) in sections.chain([("Bandwidth by message type", categories.collect())]) {
-        metrics.retain(|metric| metric.level >= Level::Full && summary.has(metric));
+        metrics.retain(|metric| summary.has(metric));
         if !metrics.is_empty() {
             table.heading(title);
         }

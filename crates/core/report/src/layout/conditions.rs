@@ -1,7 +1,7 @@
 //! Describes the benchmark conditions. Quantities that differ between rows, zones or groups appear as ranges.
 
 use rumormill_protocol::units;
-use rumormill_scenario::Clock;
+use rumormill_scenario::{Clock, REAL_FULL_STATE_NODES_MAX};
 
 use super::Fact;
 use crate::{
@@ -23,6 +23,13 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     }
 
     let mut facts = describe_clusters(&clusters);
+    if summary.is_simulated_by_default {
+        let reason = format!(
+            "simulated above {REAL_FULL_STATE_NODES_MAX} nodes, where full is too slow on real ones; \
+             pass --on local to run them anyway"
+        );
+        facts.insert(facts.len().min(1), Fact::new("backend", reason));
+    }
     facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
     facts.extend(describe_epidemics(&epidemics).unwrap_or_default());
     facts
@@ -31,16 +38,20 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
 /// The cluster, network and workload of these rows, plus their faults, common settings and models if they
 /// have any.
 pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
-    let Some(nodes) = range(clusters.iter().map(|cluster| cluster.nodes as f64), short_number) else {
+    if clusters.is_empty() {
         return Vec::new();
-    };
+    }
     let fidelities = distinct(clusters.iter().filter_map(|cluster| cluster.fidelity.clone())).join(" or ");
-    let kinds = distinct(clusters.iter().map(|cluster| kind_of_nodes(cluster, &fidelities)));
+    let kind_of = |cluster: &Cluster| kind_of_nodes(cluster, &fidelities);
+    let kinds = distinct(clusters.iter().map(|cluster| kind_of(cluster))).into_iter().filter_map(|kind| {
+        let of_kind: Vec<_> = clusters.iter().copied().filter(|cluster| kind_of(cluster) == kind).collect();
+        Some(format!("{} {kind}", cluster_sizes(&of_kind)?))
+    });
     let programs = distinct(clusters.iter().filter_map(|cluster| cluster.program.clone()));
     let models = distinct(clusters.iter().filter_map(|cluster| cluster.model_of.clone()));
 
     let mut facts = vec![
-        Fact::new("cluster", format!("{nodes} {}", kinds.join("; "))),
+        Fact::new("cluster", kinds.collect::<Vec<_>>().join("; ")),
         Fact::new("network", network(clusters)),
         Fact::new("workload", workload(clusters)),
         Fact::new("state", state(clusters)),
@@ -55,6 +66,10 @@ pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
     facts.extend(caveats.into_iter().map(|text| Fact::new("caveat", text)));
     facts.retain(|fact| !fact.text.is_empty());
     facts
+}
+
+pub(super) fn cluster_sizes(clusters: &[&Cluster]) -> Option<String> {
+    range(clusters.iter().map(|cluster| cluster.nodes as f64), short_number)
 }
 
 fn describe_epidemics(epidemics: &[&Epidemic]) -> Option<Vec<Fact>> {

@@ -35,7 +35,7 @@ fn rounds(epidemic: &EpidemicResult) -> Table {
             with_samples(1, rounds.mean),
             with_samples(2, rounds.standard_error),
             with_samples(2, rounds.sd),
-            with_samples(crate::summary::P99_SAMPLES_MIN, rounds.p99),
+            with_samples(1, rounds.p99),
             units::count(rounds.reached),
             show(theory),
         ];

@@ -1,8 +1,9 @@
 //! Rules for which metrics a summary shows in addition to bandwidth, convergence and detection.
 
 use rumormill_metrics::Metric;
+use rumormill_protocol::units;
 
-use crate::summary::{Row, Value};
+use crate::summary::Row;
 
 /// When a metric is shown.
 #[derive(Clone, Copy)]
@@ -71,12 +72,13 @@ pub(super) fn named(name: &str) -> Metric {
     Metric::find(name).expect("layouts name only metrics of the catalog")
 }
 
-/// `None` if the value is missing, or a percentile with too few samples.
-pub(super) fn shown_value(row: &Row, metric: &Metric) -> Option<Value> {
-    row.values.get(metric).filter(|_| row.samples.too_few_for(metric).is_none())
+/// The time in which a row's false positives were counted, or `None` if the result doesn't say.
+pub(super) fn node_hours(row: &Row) -> Option<String> {
+    let seconds = row.samples.observed_node_seconds;
+    (seconds > 0).then(|| units::significant(seconds as f64 / 3_600.0))
 }
 
 /// A row's value with its standard deviation.
 pub(super) fn cell(row: &Row, metric: &Metric) -> Option<String> {
-    Some(shown_value(row, metric)?.show_with_stddev(metric.unit))
+    Some(row.values.get(metric)?.show_with_stddev(metric.unit))
 }

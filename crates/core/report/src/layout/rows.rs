@@ -1,11 +1,13 @@
 //! The table of a comparison or a sweep, with one line per row.
 
-use rumormill_metrics::{Level, Metric, NotChecked};
+use std::collections::BTreeSet;
+
+use rumormill_metrics::{Level, Metric, NotChecked, detection::FALSE_POSITIVES};
 use rumormill_protocol::units;
 
 use super::{
     Table,
-    extras::{cell, extras, named},
+    extras::{cell, extras, named, node_hours},
     with_warning_markers,
 };
 use crate::{
@@ -19,6 +21,10 @@ const MAIN_COLUMNS: [(&str, [&str; 2]); 4] = [
     ("convergence-p99", ["convergence", "p99"]),
     ("detection", ["detection", "p50"]),
 ];
+
+/// The columns that come first if the scenario crashes nodes.
+const CRASH_COLUMNS: [(&str, [&str; 2]); 2] =
+    [("detection", ["detection", "p50"]), ("false-positives", ["false", "positives"])];
 
 impl Table {
     /// Starts a table whose rows are variants at sweep points, with their warning markers and parameter
@@ -75,25 +81,37 @@ pub(super) fn table(summary: &Summary) -> Table {
     let rows = &summary.rows;
     let variants: Vec<_> = rows.iter().map(|row| (&row.point, row.variant.as_str())).collect();
     let mut table = Table::with_variants(&variants, &summary.warnings);
+    let backends = rows.iter().map(|row| Some(row.cluster()?.backend.to_string()));
+    if summary.is_simulated_by_default && distinct(backends.clone().flatten()).len() > 1 {
+        table.column(["", "backend"], backends);
+    }
     table.fidelity_column(rows.iter().map(Row::cluster));
 
     let thresholds = summary.parsed_thresholds();
-    let mut columns: Vec<(Metric, [&str; 2])> = if summary.is_epidemic() {
-        summary.catalog(Level::Matrix).map(|metric| (metric.clone(), ["", metric.name.as_str()])).collect()
+    let mut columns: Vec<(Metric, [&str; 2])> = Vec::new();
+    if summary.has_crashes() {
+        columns.extend(CRASH_COLUMNS.map(|(name, heading)| (named(name), heading)));
+    }
+    if summary.is_epidemic() {
+        columns.extend(
+            summary.catalog(Level::Matrix).map(|metric| (metric.clone(), ["", metric.name.as_str()])),
+        );
     } else {
-        MAIN_COLUMNS.map(|(name, heading)| (named(name), heading)).into()
-    };
+        columns.extend(MAIN_COLUMNS.map(|(name, heading)| (named(name), heading)));
+    }
     columns.extend(extras(rows));
     for metric in thresholds.iter().map(rumormill_metrics::Threshold::metric) {
-        if columns.iter().all(|(shown, _)| shown != metric) {
-            columns.push((metric.clone(), ["", &metric.name]));
-        }
+        columns.push((metric.clone(), ["", &metric.name]));
     }
 
-    for (metric, heading) in &columns {
+    let mut shown = BTreeSet::new();
+    for (metric, heading) in columns.iter().filter(|(metric, _)| shown.insert(&metric.name)) {
         table.column(*heading, rows.iter().map(|row| cell(row, metric)));
         if metric.name == summary.ratio_metric.name() {
             table.column(["", "relative"], rows.iter().map(|row| row.relative.map(ratio)));
+        }
+        if metric.is(FALSE_POSITIVES) && summary.has(metric) {
+            table.column(["observed", "node-hours"], rows.iter().map(node_hours));
         }
     }
     table.caveat_columns(rows.iter().map(|row| (row.cluster(), row.not_checked)));

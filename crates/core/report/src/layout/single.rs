@@ -1,72 +1,124 @@
 //! Lays out a summary with a single row, which leaves room for percentiles and histograms.
 
 use rumormill_metrics::{Histograms, consistency, detection::FALSE_POSITIVES, throughput};
+use rumormill_protocol::{printable, units};
 
 use super::{
     Block, Card, Fact, Table,
-    extras::{cell, extras, named, shown_value},
+    extras::{cell, extras, named, node_hours},
     with_warning_markers,
 };
 use crate::{
     distribution::Distribution,
     format::NO_VALUE,
-    summary::{Row, Warning},
+    summary::{Row, Summary},
 };
 
-const STATISTICS: [&str; 5] = ["mean", "p50", "p90", "p99", "max"];
+const PERCENTILES: [&str; 4] = ["p50", "p90", "p99", "max"];
 
-/// The label of each line, the prefix of its metrics, and the name of its mean.
-const LINES: [(&str, &str, &str); 3] = [
-    ("bandwidth sent/node", "bandwidth", "bandwidth"),
-    ("convergence", "convergence", "convergence-mean"),
-    ("detection", "detection", "detection-mean"),
-];
-
-/// The label and metric of each card, followed by those of its detail.
-const CARDS: [[&str; 4]; 4] = [
-    ["bandwidth sent per node", "bandwidth", "busiest node", "bandwidth-node-max"],
-    ["convergence p50", "convergence", "max", "convergence-max"],
-    ["detection p50", "detection", "max", "detection-max"],
-    ["delivered writes/s", "delivered", "offered", "offered"],
-];
-
-pub(super) fn cards(row: &Row) -> Vec<Card> {
-    let card = |[label, metric, detail_label, detail]: [&'static str; 4]| {
-        let detail = cell(row, &named(detail)).map(|value| format!("{detail_label} {value}"));
+/// Four key figures, starting with failure detection if the scenario crashes nodes.
+pub(super) fn cards(summary: &Summary, row: &Row) -> Vec<Card> {
+    let card = |label, metric, detail: Option<String>| {
         Some(Card::new(label, cell(row, &named(metric))?, detail.unwrap_or_default()))
     };
-    CARDS.into_iter().filter_map(card).collect()
+    let detail = |label: &str, metric| Some(format!("{label} {}", without_stddev(row, metric)?));
+
+    let bandwidth =
+        card("bandwidth sent per node", "bandwidth", detail("whole cluster", "bandwidth-cluster"));
+    let convergence = card("convergence p50", "convergence", detail("p99", "convergence-p99"));
+    let detection = card("detection p50", "detection", detail("max", "detection-max"));
+
+    let cards = if summary.has_crashes() {
+        let observed = node_hours(row).map(|hours| format!("in {hours} node-hours"));
+        [detection, card("false positives", "false-positives", observed), bandwidth, convergence]
+    } else {
+        [
+            bandwidth,
+            convergence,
+            detection,
+            card("delivered writes/s", "delivered", detail("offered", "offered")),
+        ]
+    };
+    cards.into_iter().flatten().collect()
 }
 
-pub(super) fn blocks(row: &Row, warnings: &[Warning], histograms: Option<&Histograms>) -> Vec<Block> {
-    let mut table = Table::new(&with_warning_markers(&row.variant, &[row.name()], warnings), STATISTICS);
-    for (label, prefix, mean) in LINES {
-        let cells = STATISTICS.map(|statistic| {
-            // Only the mean has room for its standard deviation.
-            if statistic == "mean" {
-                return cell(row, &named(mean));
-            }
-            let metric = named(&format!("{prefix}-{statistic}"));
-            Some(shown_value(row, &metric)?.show(metric.unit))
-        });
-        if cells.iter().any(Option::is_some) {
-            table.row(label, cells.map(|cell| cell.unwrap_or_else(|| NO_VALUE.to_owned())).into());
-        }
+pub(super) fn blocks(summary: &Summary, row: &Row, histograms: Option<&Histograms>) -> Vec<Block> {
+    let has_crashes = summary.has_crashes();
+    let (bandwidth, latency) = (bandwidth_table(row), latency_table(row, has_crashes));
+    let mut tables = if has_crashes { vec![latency, bandwidth] } else { vec![bandwidth, latency] };
+    let mut distributions = Distribution::ALL;
+    distributions.sort_by_key(|distribution| has_crashes && *distribution != Distribution::Detection);
+
+    tables.retain(|table| !table.is_empty());
+    if let Some(first) = tables.first_mut() {
+        first.title = printable(&with_warning_markers(&row.variant, &[row.name()], &summary.warnings));
     }
 
-    let mut blocks = vec![Block::Table(table), Block::Facts(facts(row))];
-    for distribution in Distribution::ALL {
+    let mut blocks: Vec<_> = tables.into_iter().map(Block::Table).collect();
+    blocks.push(Block::Facts(facts(row)));
+    for distribution in distributions {
         let histogram = histograms.and_then(|all| all.get(distribution.metric()));
         blocks.extend(histogram.map(|histogram| Block::Histogram(distribution, histogram.clone())));
     }
     blocks
 }
 
+/// The percentiles are those of one-second samples, so only the first line has them.
+fn bandwidth_table(row: &Row) -> Table {
+    let mut table = Table::new("", ["mean", "p50", "p90", "p99", "1 s peak"]);
+    if let Some(cells) = statistics(row, "bandwidth", "bandwidth") {
+        table.row("bandwidth sent/node", cells);
+    }
+
+    for (label, metric) in [("busiest node", "bandwidth-node-max"), ("whole cluster", "bandwidth-cluster")] {
+        if let Some(mean) = cell(row, &named(metric)) {
+            table.row(label, [mean].into_iter().chain(PERCENTILES.map(|_| String::new())).collect());
+        }
+    }
+    table
+}
+
+fn latency_table(row: &Row, has_crashes: bool) -> Table {
+    let mut lines = [
+        ("convergence", "convergence", row.samples.timed_writes),
+        ("delivery/node", "delivery", row.samples.deliveries),
+        ("detection", "detection", row.samples.crashes),
+    ];
+    lines.sort_by_key(|&(label, ..)| has_crashes && label != "detection");
+
+    let mut table = Table::new("", ["mean"].into_iter().chain(PERCENTILES).chain(["samples"]));
+    for (label, metric, samples) in lines {
+        if let Some(mut cells) = statistics(row, metric, &format!("{metric}-mean")) {
+            cells.push(units::count(samples));
+            table.row(label, cells);
+        }
+    }
+    table
+}
+
+/// A distribution's mean and percentiles, or `None` if it has none. Only the mean has room for its standard
+/// deviation.
+fn statistics(row: &Row, distribution: &str, mean: &str) -> Option<Vec<String>> {
+    let mut cells = vec![cell(row, &named(mean))];
+    cells.extend(PERCENTILES.map(|percentile| without_stddev(row, &format!("{distribution}-{percentile}"))));
+
+    let is_measured = cells.iter().any(Option::is_some);
+    is_measured.then(|| cells.into_iter().map(|cell| cell.unwrap_or_else(|| NO_VALUE.to_owned())).collect())
+}
+
+fn without_stddev(row: &Row, name: &str) -> Option<String> {
+    let metric = named(name);
+    Some(row.values.get(&metric)?.show(metric.unit))
+}
+
 fn facts(row: &Row) -> Vec<Fact> {
     let mut facts = Vec::new();
     facts.extend(throughput(row).map(|text| Fact::new("throughput", text)));
     facts.extend(consistency(row).map(|text| Fact::new("consistency", text)));
-    facts.extend(cell(row, &FALSE_POSITIVES.metric()).map(|text| Fact::new("false positives", text)));
+    if let Some(count) = cell(row, &FALSE_POSITIVES.metric()) {
+        let observed = node_hours(row).map(|hours| format!(" in {hours} node-hours"));
+        facts.push(Fact::new("false positives", count + &observed.unwrap_or_default()));
+    }
 
     for (metric, heading) in extras(std::slice::from_ref(row)) {
         if !metric.is(throughput::SUPERSEDED) && !metric.is(FALSE_POSITIVES) {
@@ -78,10 +130,7 @@ fn facts(row: &Row) -> Vec<Fact> {
 
 fn throughput(row: &Row) -> Option<String> {
     let [delivered, offered, superseded] =
-        [throughput::DELIVERED, throughput::OFFERED, throughput::SUPERSEDED].map(|spec| {
-            let metric = spec.metric();
-            Some(row.values.get(&metric)?.show(metric.unit))
-        });
+        ["delivered", "offered", "superseded"].map(|name| without_stddev(row, name));
     let superseded = superseded.map(|fraction| format!(", {fraction} superseded")).unwrap_or_default();
     Some(format!("{} of {} writes/s{superseded}", delivered?, offered?))
 }

@@ -6,7 +6,7 @@ use rumormill_protocol::{Unit, units};
 use super::Table;
 use crate::{
     format::time,
-    summary::{P99_SAMPLES_MIN, Summary, Value},
+    summary::{Summary, Value},
 };
 
 /// `None` without stages. Sweeps have them only in `summary.json`.
@@ -37,10 +37,9 @@ pub(super) fn table(summary: &Summary) -> Option<Table> {
     add(["", "length"], |stage| Some(time(stage.duration_us as f64 / 1e6)));
     add(["offered", "writes/s"], |stage| Some(units::significant(stage.offered_per_second)));
     add(["delivered", "writes/s"], |stage| Some(units::significant(stage.delivered_per_second)));
-    add(["convergence", "p50"], |stage| latency(stage, stage.convergence_us.including_missing().p50, 1));
-    add(["convergence", "p99"], |stage| {
-        latency(stage, stage.convergence_us.including_missing().p99, P99_SAMPLES_MIN)
-    });
+    add(["", "writes"], |stage| Some(units::count(stage.convergence_us.samples())));
+    add(["convergence", "p50"], |stage| latency(stage, stage.convergence_us.including_missing().p50));
+    add(["convergence", "p99"], |stage| latency(stage, stage.convergence_us.including_missing().p99));
     add(["bandwidth", "sent per node"], |stage| {
         Some(units::bytes_per_second(stage.wire_bytes_per_node_per_second))
     });
@@ -51,10 +50,7 @@ pub(super) fn table(summary: &Summary) -> Option<Table> {
     Some(table)
 }
 
-fn latency(stage: &StageResult, us: u64, samples_min: u64) -> Option<String> {
-    let times = &stage.convergence_us;
-    let samples = times.count.saturating_add(times.lower_bounds.map_or(0, |all| all.missing));
-    (samples >= samples_min).then(|| {
-        Value { is_lower_bound: times.is_lower_bound(us), ..Value::exact(us as f64) }.show(Unit::Micros)
-    })
+fn latency(stage: &StageResult, us: u64) -> Option<String> {
+    let value = Value { is_lower_bound: stage.convergence_us.is_lower_bound(us), ..Value::exact(us as f64) };
+    (stage.convergence_us.samples() > 0).then(|| value.show(Unit::Micros))
 }

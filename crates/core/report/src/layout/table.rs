@@ -1,5 +1,7 @@
 //! A table of formatted values, independent of the output format.
 
+use std::collections::BTreeMap;
+
 use rumormill_protocol::printable;
 
 /// Rows of a label and one cell per column. Control characters are escaped on entry, because names come from
@@ -14,6 +16,19 @@ pub struct Table {
     pub(crate) keys: usize,
     /// A row without cells is a section heading.
     pub(crate) rows: Vec<(String, Vec<String>)>,
+    /// The colored rows, by index.
+    pub(crate) tones: BTreeMap<usize, Tone>,
+}
+
+/// The meaning of a color, in order of urgency.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Tone {
+    /// An improvement.
+    Good,
+    /// An uncertain finding.
+    Warning,
+    /// A regression.
+    Bad,
 }
 
 impl Table {
@@ -57,6 +72,18 @@ impl Table {
     pub fn row(&mut self, label: &str, cells: Vec<String>) {
         assert_eq!(cells.len(), self.columns.len(), "a row has a cell for each column");
         self.rows.push((printable(label), cells.iter().map(|cell| printable(cell)).collect()));
+    }
+
+    /// Appends a row in the color of its tone, with a matching symbol before its label.
+    pub fn finding(&mut self, label: &str, tone: Option<Tone>, cells: Vec<String>) {
+        let symbol = match tone {
+            Some(Tone::Good) => '✓',
+            Some(Tone::Warning) => '?',
+            Some(Tone::Bad) => '✗',
+            None => '·',
+        };
+        self.tones.extend(tone.map(|tone| (self.rows.len(), tone)));
+        self.row(&format!("{symbol} {label}"), cells);
     }
 
     /// Whether the table has no rows.

@@ -8,7 +8,8 @@ use rumormill_metrics::{
 };
 
 use super::{
-    Conditions, Headline, Invocation, Point, RatioMetric, Report, Row, Run, Status, Summary, Values,
+    CheapestPassing, Conditions, Headline, Invocation, Point, RatioMetric, Report, Row, Run, Status, Summary,
+    Values,
     aggregate::{MergedHistograms, aggregate},
     is_sync_behind, merge_warnings, thresholds,
 };
@@ -37,6 +38,8 @@ pub struct Collector {
     pub ratio_metric: RatioMetric,
     /// Metrics to list for each run in addition to the default columns.
     pub extra_metrics: Vec<Metric>,
+    /// See [`Summary::is_simulated_by_default`].
+    pub is_simulated_by_default: bool,
     /// The summary without aggregates and run metrics.
     outline: Summary,
     is_sweep: bool,
@@ -52,6 +55,8 @@ struct RowData {
     first_run: Option<Measurement>,
     /// Whether repeated values may have changed the traffic of some run by half or more.
     has_too_few_values: bool,
+    /// Whether the variant is a sync strategy, rather than a protocol or a backend.
+    is_strategy: bool,
 }
 
 struct RunData {
@@ -105,6 +110,7 @@ impl Collector {
             reference: None,
             ratio_metric: RatioMetric::default(),
             extra_metrics: Vec::new(),
+            is_simulated_by_default: false,
             is_sweep: outline.is_sweep(),
             outline,
             rows,
@@ -145,6 +151,8 @@ impl Collector {
                 self.rows[data.row].histograms.add(variant, &record.histograms);
                 self.rows[data.row].has_too_few_values |=
                     variant.workload.as_ref().is_some_and(|workload| workload.has_too_few_values);
+                self.rows[data.row].is_strategy =
+                    variant.replication.as_ref().is_some_and(|sync| sync.strategy == row.variant);
 
                 row.samples.add(variant);
                 row.not_checked = row.not_checked.or(variant.consistency.not_checked);
@@ -199,6 +207,7 @@ impl Collector {
     /// Aggregates the runs so far and evaluates the thresholds.
     pub fn summary(&self) -> Summary {
         let mut summary = self.outline.clone();
+        summary.is_simulated_by_default = self.is_simulated_by_default;
 
         let listed = metrics().iter().filter(|metric| metric.level >= Level::Listed);
         let listed: Vec<_> =
@@ -234,6 +243,7 @@ impl Collector {
             .map(|threshold| thresholds::evaluate(threshold, &self.thresholds, &mut summary.rows))
             .collect();
         summary.status = summary.rows.iter().map(|row| row.status).max().unwrap_or(Status::Invalid);
+        summary.cheapest_passing = self.cheapest_passing(&summary);
 
         if summary.rows.iter().any(|row| row.values.metrics.contains_key(self.ratio_metric.name())) {
             summary.ratio_metric = self.ratio_metric;
@@ -245,6 +255,31 @@ impl Collector {
             summary.headline = self.headline(&summary, reference.headline);
         }
         summary
+    }
+
+    fn cheapest_passing(&self, summary: &Summary) -> Option<CheapestPassing> {
+        let rows = &summary.rows;
+        let sweeps_settings = summary.parameters().iter().all(|parameter| parameter.key.starts_with("node."));
+        // A row without a result doesn't say what its variant is.
+        let mut measured = self.rows.iter().zip(rows).filter(|(_, row)| row.samples.runs > 0);
+        let varies_settings = !summary.has_variants() || measured.all(|(data, _)| data.is_strategy);
+        if self.thresholds.is_empty() || rows.len() < 2 || !sweeps_settings || !varies_settings {
+            return None;
+        }
+
+        let passing = rows.iter().filter(|row| row.status == Status::Pass && !has_lost_data(row));
+        let bandwidths = passing.filter_map(|row| Some((row.values.exact("bandwidth")?, row)));
+        let cheapest = bandwidths.min_by(|left, right| left.0.total_cmp(&right.0));
+        Some(CheapestPassing { row: cheapest.map(|(_, row)| row.name()) })
+    }
+
+    /// Whether a row's traffic can be taken at face value.
+    fn is_fit(&self, rows: &[Row], index: usize) -> bool {
+        let row = &rows[index];
+        row.status != Status::Invalid
+            && !self.rows[index].has_too_few_values
+            && !row.warnings.iter().any(|code| is_sync_behind(code))
+            && !has_lost_data(row)
     }
 
     /// Compares the variants within each point. If every point has just one, compares the points with the
@@ -293,8 +328,7 @@ impl Collector {
 
     /// The mean of the per-seed ratios, or `None` if either row's traffic can't be taken at face value.
     fn ratio(&self, metric: RatioMetric, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
-        let is_unfit = |index: usize| !is_comparable(&rows[index]) || self.rows[index].has_too_few_values;
-        if is_unfit(numerator) || is_unfit(denominator) {
+        if !self.is_fit(rows, numerator) || !self.is_fit(rows, denominator) {
             return None;
         }
 
@@ -306,10 +340,8 @@ impl Collector {
     }
 }
 
-fn is_comparable(row: &Row) -> bool {
-    row.status != Status::Invalid
-        && !row.warnings.iter().any(|code| is_sync_behind(code))
-        && !LOSSES.iter().any(|name| row.values.exceeds(name, 0.0))
+fn has_lost_data(row: &Row) -> bool {
+    LOSSES.iter().any(|name| row.values.exceeds(name, 0.0))
 }
 
 impl From<Measurement> for Report {

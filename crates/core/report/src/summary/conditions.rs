@@ -145,7 +145,8 @@ impl Conditions {
         }
     }
 
-    pub(super) fn cluster(&self) -> Option<&Cluster> {
+    /// `None` for an epidemic.
+    pub fn cluster(&self) -> Option<&Cluster> {
         match self {
             Self::Cluster(cluster) => Some(cluster),
             Self::Epidemic(_) => None,

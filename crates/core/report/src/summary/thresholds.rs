@@ -41,7 +41,7 @@ pub struct Check {
     pub is_lower_bound: bool,
     /// Whether the value comes from an incomplete run or an overloaded machine.
     pub is_invalid: bool,
-    /// The sample count, if the value is a percentile that has too few samples to appear in the table.
+    /// The sample count, if the value is a percentile that has too few samples to be reliable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub insufficient_sample_count: Option<u64>,
     /// Set if a latency threshold failed because some events never arrived.

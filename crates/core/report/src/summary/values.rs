@@ -11,8 +11,8 @@ use rumormill_metrics::{
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
-/// Tables omit a p99 with fewer samples than this, because fewer than ten would exceed it.
-pub const P99_SAMPLES_MIN: u64 = 1_000;
+/// A p99 is unreliable with fewer samples than this, because fewer than ten would exceed it.
+const P99_SAMPLES_MIN: u64 = 1_000;
 /// The same for a p90. It is more lenient because a run has at most a few dozen crashes.
 const P90_SAMPLES_MIN: u64 = 20;
 
@@ -184,6 +184,12 @@ pub struct Samples {
     pub writes: u64,
     /// Crashed nodes.
     pub crashes: u64,
+    /// The time in which false positives were counted, summed over the live nodes.
+    pub observed_node_seconds: u64,
+    /// The writes that have a convergence latency, or a lower bound for it.
+    pub timed_writes: u64,
+    /// Writes that arrived at a node, counted once per node.
+    pub deliveries: u64,
 }
 
 impl Samples {
@@ -192,9 +198,13 @@ impl Samples {
         self.node_seconds = self.node_seconds.saturating_add(run.bandwidth.sent_bytes_per_second.count);
         self.writes = self.writes.saturating_add(run.convergence.writes);
         self.crashes = self.crashes.saturating_add(run.detection.failures);
+        self.observed_node_seconds =
+            self.observed_node_seconds.saturating_add(run.detection.observed_node_seconds);
+        self.timed_writes = self.timed_writes.saturating_add(run.convergence.reach_all_us.samples());
+        self.deliveries = self.deliveries.saturating_add(run.convergence.delivery_latency_us.samples());
     }
 
-    /// The sample count behind a percentile, if it is too small to show that percentile.
+    /// The sample count behind a percentile, if it is too small for that percentile to be reliable.
     pub fn too_few_for(&self, metric: &Metric) -> Option<u64> {
         let needed = match metric.statistic? {
             Statistic::P90 => P90_SAMPLES_MIN,

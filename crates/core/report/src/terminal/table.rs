@@ -1,8 +1,10 @@
 //! Terminal tables. Columns that don't fit wrap into a second table below.
 
+use console::Style;
 use rumormill_protocol::text::{paragraph, width};
 
-use crate::layout::Table;
+use super::paint;
+use crate::layout::{Table, Tone};
 
 const GAP: usize = 2;
 /// Long labels wrap to keep the columns together, but never below this width.
@@ -10,6 +12,10 @@ const WRAPPED_LABEL_MIN: usize = 32;
 
 /// Renders a table within `line_width` columns. Each continuation repeats the labels and the key columns.
 pub fn table(table: &Table, line_width: usize) -> String {
+    render(table, line_width, false)
+}
+
+pub(super) fn render(table: &Table, line_width: usize, has_color: bool) -> String {
     let widths: Vec<_> = (0..table.columns.len()).map(|column| GAP + column_width(table, column)).collect();
     let indent = if table.rows.iter().any(|(_, cells)| cells.is_empty()) { "  " } else { "" };
 
@@ -46,9 +52,16 @@ pub fn table(table: &Table, line_width: usize) -> String {
         }
         text += &line(&table.title, &lower);
 
-        for (label, (_, cells)) in labels.iter().zip(&table.rows) {
+        for (index, (label, (_, cells))) in labels.iter().zip(&table.rows).enumerate() {
+            let style = match table.tones.get(&index) {
+                Some(Tone::Good) => Style::new().green(),
+                Some(Tone::Warning) => Style::new().yellow(),
+                Some(Tone::Bad) => Style::new().red().bold(),
+                None => Style::new(),
+            };
+
             let mut lines = label.lines();
-            text += &line(lines.next().unwrap_or_default(), cells);
+            text += &paint(&line(lines.next().unwrap_or_default(), cells), &style.force_styling(has_color));
             text.extend(lines.map(|rest| format!("  {rest}\n")));
         }
         parts.push(text);

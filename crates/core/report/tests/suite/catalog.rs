@@ -109,7 +109,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         let [old, new] = runs.map(|run| ComparedPoint::group([(Point::default(), run)]));
         let found = Comparison::of_settings(&Sides { old, new }, &Criteria::default(), &Default::default())
             .expect("both results are valid");
-        let table = found.markdown(&found.report(Invocation::default()).summary);
+        let table = found.markdown(&found.report(Invocation::default()).summary, Detail::AllMetrics);
 
         for metric in all {
             let Metric { name, path, label, level, .. } = metric;
@@ -130,7 +130,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
             }
 
             let is_in_diff = found.diff.rows.iter().any(|row| row.metric == *metric)
-                && table.contains(&format!("| {name} |"));
+                && table.contains(&format!(" {name} |"));
             let is_listed = metric.is_compared() && !metric.is_machine_cost() && !name.ends_with("-p99");
             assert!(is_in_diff || !is_listed, "{path} in diff");
         }

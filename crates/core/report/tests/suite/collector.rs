@@ -274,12 +274,12 @@ fn each_warning_appears_once_in_every_output_and_marks_its_rows() {
 }
 
 #[test]
-fn a_p99_with_too_few_samples_is_omitted_from_the_table_only() {
+fn a_p99_with_too_few_samples_is_shown_and_its_threshold_says_so() {
     let runs = [("few", 500), ("few", 499), ("enough", 500), ("enough", 500)]
         .map(|(name, count)| run(name, 1.0).writes(&[(count - 50, 100), (50, 700)]));
     let report = evaluate(&runs, "convergence-p99 < 1s");
     let text = render(&report, Detail::Summary);
-    assert_eq!([row(&text, "few")[3], row(&text, "enough")[3]], ["–", "700 µs"]);
+    assert_eq!([row(&text, "few")[3], row(&text, "enough")[3]], ["700 µs"; 2]);
 
     let checks = &report.summary.thresholds[0].checks;
     assert_eq!([checks[0].insufficient_sample_count, checks[1].insufficient_sample_count], [Some(999), None]);

@@ -27,7 +27,7 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
     for setting in ["spread=push", "fanout=1", "calls=rounds", "stop=never"] {
         assert!(text.contains(setting), "{text}");
     }
-    assert_eq!(row(&text, "all know"), ["18.50", "0.5000", "0.7071", "–", "2", "17.87"]);
+    assert_eq!(row(&text, "all know"), ["18.50", "0.5000", "0.7071", "19.00", "2", "17.87"]);
     assert_eq!(row(&text, "50% know"), ["–", "–", "–", "–", "0", "–"]);
     assert_eq!(row(&text, "copies per node until the last arrival"), ["7.960", "0", "–"]);
     assert!(text.contains("log2 N + ln N + 1"));

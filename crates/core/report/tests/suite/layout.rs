@@ -21,9 +21,9 @@ fn all_metrics(runs: &[Run]) -> String {
 fn a_busy_machine_invalidates_latencies_and_a_saturated_one_all_metrics() {
     let [full, digest, delta] = ["full", "digest", "delta"].map(|name| run(name, 500.0).writes(&[(30, 800)]));
     let text = summary(&[full.problem(SATURATED), digest.problem(BUSY), delta]);
-    assert_eq!(row(&text, "full [1]"), ["500 B/s !", "–", "800 µs !", "INVALID"]);
-    assert_eq!(row(&text, "digest [1]"), ["500 B/s", "–", "800 µs !", "INVALID"]);
-    assert_eq!(row(&text, "delta"), ["500 B/s", "1.00×", "800 µs", "OK"]);
+    assert_eq!(row(&text, "full [1]"), ["500 B/s !", "–", "800 µs !", "800 µs !", "INVALID"]);
+    assert_eq!(row(&text, "digest [1]"), ["500 B/s", "–", "800 µs !", "800 µs !", "INVALID"]);
+    assert_eq!(row(&text, "delta"), ["500 B/s", "1.00×", "800 µs", "800 µs", "OK"]);
 }
 
 #[test]
@@ -75,14 +75,12 @@ fn a_library_without_checksums_is_marked() {
 }
 
 #[test]
-fn a_detection_p90_needs_20_crashes() {
-    for (crashes, is_shown) in [(19, false), (20, true)] {
-        let text = summary(&[run("delta", 1.0).with(|variant| {
-            variant.detection.failures = crashes;
-            variant.detection.all_dead_us = histogram((1..=crashes).map(|crash| 50 * crash)).summary();
-        })]);
-        assert_eq!(text.contains("900 µs"), is_shown, "{text}");
-    }
+fn a_percentile_of_few_samples_is_shown_with_their_number() {
+    let text = summary(&[run("delta", 1.0).with(|variant| {
+        variant.detection.failures = 10;
+        variant.detection.all_dead_us = histogram((1..=10).map(|crash| 50 * crash)).summary();
+    })]);
+    assert_eq!(row(&text, "detection")[2..], ["450 µs", "500 µs", "500 µs", "10"]);
 }
 
 #[test]

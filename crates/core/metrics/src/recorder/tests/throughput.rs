@@ -103,15 +103,11 @@ fn dropped_writes_count_after_the_warm_up() {
 #[test]
 fn taking_recent_write_stats_resets_them() {
     let mut recorder = steady_workload(|at| at + 2);
-    let time = Some(2_000);
-    let expected = RecentWriteStats {
-        offered: 1_100,
-        delivered_writes: 1_100.0,
-        convergence_p50_us: time,
-        convergence_p99_us: time,
-    };
-    assert_eq!(recorder.take_recent_write_stats(), expected);
-    assert_eq!(recorder.take_recent_write_stats(), RecentWriteStats::default());
+    let RecentWriteStats { offered, delivered_writes, convergence } = recorder.take_recent_write_stats();
+    assert_eq!((offered, delivered_writes, convergence.entries()), (1_100, 1_100.0, vec![(2_000, 1_100)]));
+
+    let RecentWriteStats { offered, delivered_writes, convergence } = recorder.take_recent_write_stats();
+    assert_eq!((offered, delivered_writes, convergence.count()), (0, 0.0, 0));
 }
 
 #[test]
