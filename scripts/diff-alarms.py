@@ -94,7 +94,10 @@ def regressions(old, new):
     done = subprocess.run([PROGRAM, "diff", old, new, "--json"], capture_output=True, text=True, check=False)
     if done.returncode not in (0, 1):
         sys.exit(f"diff exited with code {done.returncode}: {done.stdout}{done.stderr}")
-    return [row["metric"] for row in json.loads(done.stdout)["diff"]["rows"] if row["finding"] == "worse"]
+
+    diff = json.loads(done.stdout)["diff"]
+    worse = [row for row in diff["rows"] if row["finding"] == "worse"]
+    return [row["metric"] for row in worse + diff["vanished"]]
 
 
 if __name__ == "__main__":

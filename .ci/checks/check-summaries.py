@@ -434,7 +434,8 @@ def shows(cell, value):
     """Whether a cell is this value, rounded to the cell's last digit."""
     if cell == "–" or value is None:
         return cell == "–" and value is None
-    digits, unit = re.match(r"(?:[>≥] )?([\d.]+) ?([^ ±!]*)", cell.replace(",", "")).groups()
+    figure = cell.replace(",", "").partition(" in ")[0]
+    digits, unit = re.match(r"(?:[>≥] )?([\d.]+) ?([^ ±!]*)", figure).groups()
     return abs(float(digits) - value / UNITS[unit]) <= 0.501 * 10 ** -len(digits.partition(".")[2])
 
 
