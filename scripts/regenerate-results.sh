@@ -15,7 +15,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 RESULTS="
 compare 1 the default comparison and its terminal recording (needs the Python package pyte)
 partition 1 examples/partition.toml and the screenshot of its report (needs chromium)
-sizes 15 the sync strategies from 10 to 10,000 nodes
+compare-10000 3 the default comparison with 10,000 nodes
+sizes 23 the sync strategies from 10 to 10,000 nodes, at a fixed rate per cluster and per node
 rates 2 the sync strategies by write rate and state size
 regions 1 the sync strategies across six AWS regions
 compression 1 full state and digests with and without zstd
@@ -24,6 +25,7 @@ detection 2 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
+real-10000-per-node 14 the same with one write per node per minute (needs 7 GB of memory)
 hosts-10000 3 10,000 idle nodes on four test hosts vs. the simulation (needs root and sshd)
 hosts-compare 7 compare with 40 nodes on four test hosts vs. one process (needs root and sshd)
 cassandra 1 simulated Cassandra nodes
@@ -38,7 +40,7 @@ main() {
     case ${1:-} in
         --list)
             grep . <<<"$RESULTS" | while read -r name minutes what; do
-                printf '%-14s %s (%s min)\n' "$name" "$what" "$minutes"
+                printf '%-20s %s (%s min)\n' "$name" "$what" "$minutes"
             done
             return
             ;;
@@ -80,14 +82,21 @@ compare() {
 partition() {
     run run examples/partition.toml
     save summary.json scenario.toml
-    chromium --headless --no-sandbox --hide-scrollbars --window-size=1280,868 --log-level=3 \
+    chromium --headless --no-sandbox --hide-scrollbars --window-size=1280,895 --log-level=3 \
         --screenshot="$images/report.png" "$scratch/run/report.html"
+}
+
+compare_10000() {
+    local nodes=10k
+    [[ -z $quick ]] || nodes=301
+    run compare --nodes "$nodes"
+    save summary.json scenario.toml
 }
 
 sizes() {
     local nodes=10,100,1k,10k
     [[ -z $quick ]] || nodes=10,20
-    run compare --on sim --nodes "$nodes"
+    run compare --on sim --nodes "$nodes" --rate 10,1/min/node
     save summary.json scenario.toml
 }
 
@@ -131,8 +140,12 @@ backends() {
 real_10000() {
     local nodes=10k
     [[ -z $quick ]] || nodes=20
-    run run --nodes "$nodes" --sync delta
+    run run --nodes "$nodes" --sync delta "$@"
     save_all scenario.toml
+}
+
+real_10000_per_node() {
+    real_10000 --rate 1/min/node
 }
 
 hosts_10000() {

@@ -50,6 +50,13 @@ def duration(seconds):
     return f"{significant(seconds)} s" if seconds >= 1 else f"{significant(seconds * 1e3)} ms"
 
 
+def rate_per_node(writes_per_second, nodes):
+    """A node's share of the writes, in the shortest unit of time that has at least one."""
+    for seconds, unit in ((1, "s"), (60, "min"), (3_600, "h")):
+        if (count := writes_per_second / nodes * seconds) >= 1 or unit == "h":
+            return f"{count:.3g}/{unit} per node"
+
+
 def table(head, rows):
     lines = [head, ["---", *["--:"] * (len(head) - 1)], *rows]
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
@@ -94,14 +101,30 @@ def ratios():
             [f"`full` / `{variant}`", size(state), *(f"{significant(factor)}×" for factor in factors)]
         )
 
-    columns = (f"{rate:,.0f} {'write' if rate == 1 else 'writes'}/s" for rate in rates)
+    nodes = row["conditions"]["nodes"]
+    columns = (
+        f"{rate:,.0f} {'write' if rate == 1 else 'writes'}/s<br>({rate_per_node(rate, nodes)})"
+        for rate in rates
+    )
     return table(["Bandwidth ratio", "State per node", *columns], rows)
 
 
-def sizes(metric):
+def size_rows(rate):
+    """The rows of the sweep over cluster sizes at one of its write rates."""
+    return [row for row in summary_rows("sizes") if str(row["point"]["workload.writes_per_second"]) == rate]
+
+
+def size_ratio(nodes, rate):
+    [full] = [
+        row for row in size_rows(rate) if (row["variant"], row["conditions"]["nodes"]) == ("full", int(nodes))
+    ]
+    return f"{significant(full['relative'])}×"
+
+
+def sizes(metric, rate):
     _, show = METRICS[metric]
     cells = {}
-    for row in summary_rows("sizes"):
+    for row in size_rows(rate):
         cells.setdefault(row["conditions"]["nodes"], {})[row["variant"]] = show(row["metrics"][metric])
 
     variants = next(iter(cells.values()))
@@ -167,10 +190,15 @@ def backends_10000():
     [real] = summary_rows("real-10000")
     [simulated] = [
         row
-        for row in summary_rows("sizes")
+        for row in size_rows("10.0")
         if row["variant"] == real["variant"] and row["conditions"]["nodes"] == real["conditions"]["nodes"]
     ]
     return table(VERSUS_HEAD, real_versus_simulated(real, simulated))
+
+
+def quick_10000():
+    [row] = summary_rows("real-10000")
+    return bandwidth(row["metrics"]["bandwidth"])
 
 
 def hosts():
@@ -260,13 +288,16 @@ def load():
 
     *_, step = (step for step in variant["steps"] if step["offered_per_second"] == rate)
     bound = "≥ " if variant["limited_by"] in ("machine", "coordinator", "generator", "none") else ""
+    highest = max(step["offered_per_second"] for step in variant["steps"] if step["passed"])
     cells = [
-        f"{bound}{rate:,.0f} writes/s",
+        f"{bound}{rate:,.0f} writes/s ({rate_per_node(rate, result['nodes'])})",
+        f"{highest:,.0f} writes/s ({rate_per_node(highest, result['nodes'])})",
         f"{round(step['delivered_per_second'] * (result['nodes'] - 1), -3):,.0f}/s",
         duration(step["convergence_p99"]["us"] / 1e6),
         variant["limited_by"],
     ]
-    return table(["Sustained rate", "Deliveries", "p99 convergence latency", "Bottleneck"], [cells])
+    head = ["Sustained rate", "Highest passing step", "Sustained deliveries", "p99 convergence", "Bottleneck"]
+    return table(head, [cells])
 
 
 def machine_limit():
@@ -277,6 +308,7 @@ TABLES = {
     function.__name__.replace("_", "-"): function
     for function in (
         backends, backends_10000, cassandra, compression, detection, epidemics, hosts, intervals, lifeguard,
-        load, machine_limit, memberlist, memberlist_false_positives, ratios, serf, sizes, tree_across_regions,
+        load, machine_limit, memberlist, memberlist_false_positives, quick_10000, ratios, serf, size_ratio,
+        sizes, tree_across_regions,
     )
 }  # fmt: skip
