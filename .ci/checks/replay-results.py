@@ -29,7 +29,7 @@ SAVED = ROOT / "bench-results"
 NODES_MAX = 1_000
 README_RESULT = "compare"
 README_METRICS = ["bandwidth", "convergence", "convergence-p99", "detection"]
-# Real nodes differ slightly between runs, even on the stepped clock, because TLS isn't seeded.
+# Stepped runs usually repeat exactly, but real sockets don't guarantee it.
 README_TOLERANCE = 0.005
 
 

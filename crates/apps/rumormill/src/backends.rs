@@ -1,6 +1,7 @@
 //! Selects and configures each variant's backend from the command-line options.
 
 pub(crate) mod fleet;
+pub(crate) mod large_clusters;
 #[cfg(all(feature = "programs", target_os = "linux"))]
 pub(crate) mod programs;
 #[cfg(not(all(feature = "programs", target_os = "linux")))]

@@ -19,7 +19,6 @@ mod exit_code;
 mod export_path;
 mod invocation;
 mod junit;
-mod large_clusters;
 mod monitor;
 mod options;
 mod plot;

@@ -7,11 +7,10 @@ use rumormill_scenario::{Matrix, Scenario};
 use rumormill_sweep::Plan;
 
 use crate::{
-    backends::{Backends, fleet::FleetOptions},
+    backends::{Backends, fleet::FleetOptions, large_clusters},
     clock::ClockPolicy,
     default_experiment,
     exit_code::SUCCESS,
-    large_clusters,
     options::{RunOptions, reject_epidemic},
     sweep,
     terminal::output,

@@ -8,11 +8,10 @@ use rumormill_sweep::Plan;
 
 use super::presets;
 use crate::{
-    backends::{BackendChoice, Backends, fleet::FleetOptions, programs, select_programs},
+    backends::{BackendChoice, Backends, fleet::FleetOptions, large_clusters, programs, select_programs},
     clock::{self, ClockPolicy},
     default_experiment,
     exit_code::SUCCESS,
-    large_clusters,
     options::RunOptions,
     sweep,
     terminal::output,
