@@ -99,10 +99,10 @@ impl WriteCoverage<'_> {
             let mut superseded_times = Vec::new();
             let mut missing_nodes = Vec::new();
             let mut last = (Time::ZERO, NodeId(0));
-            for pair in self.awaited() {
+            // Unlike a `for` loop, this makes no call per receiver if the compiler doesn't inline the filters.
+            self.awaited().for_each(|pair| {
                 let Some(at) = pair.received_at else {
-                    missing_nodes.push(pair.node);
-                    continue;
+                    return missing_nodes.push(pair.node);
                 };
                 times[count] = at;
                 count += 1;
@@ -112,7 +112,7 @@ impl WriteCoverage<'_> {
                 if at >= last.0 {
                     last = last.max((at, pair.node));
                 }
-            }
+            });
 
             times.truncate(count);
             WriteDeliveries { last: (count > 0).then_some(last), times, superseded_times, missing_nodes }
