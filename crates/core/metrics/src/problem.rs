@@ -64,9 +64,9 @@ pub enum Problem {
     UnsteadyTraffic { change: f64 },
     /// The state or the bandwidth grew or shrank during the measured phase.
     Drift(Drift),
-    /// The `--values` file has so few distinct values that it distorts the bandwidth. `is_severe` is set
-    /// if the error may be half or more.
-    RepeatedValues { distinct: u64, needed: u64, is_severe: bool },
+    /// The `--values` file has so few distinct values that it distorts the bandwidth. `error` is the
+    /// fraction that may be missing.
+    RepeatedValues { distinct: u64, needed: u64, error: f64 },
     /// Some of the `due` deletes became writes, because there was no key left to delete.
     TooFewKeys { replaced: u64, due: u64 },
     /// The nodes can't store the configured values, so they were given alphanumeric text instead.

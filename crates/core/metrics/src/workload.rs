@@ -24,9 +24,10 @@ pub struct WorkloadResult {
     /// What `--values` read. Absent for generated values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_file: Option<ValueFileStats>,
-    /// Whether that file has so few distinct values that the bandwidth may be off by half or more.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_too_few_values: bool,
+    /// The fraction of the true bandwidth that may be missing because that file's values repeat. Absent below
+    /// 10%.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeated_values_error: Option<f64>,
     /// How long the workload is assumed to have run before the boot (`cluster.age`). Absent if the nodes start
     /// without a history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -81,3 +82,6 @@ pub(crate) fn section() -> Section {
             .one(field!(workload?.write_bytes), Bytes, Neither, Full))
         .with(STATE_CHANGE_RATE)
 }
+
+/// A bandwidth or a ratio that repeated values may have changed by this fraction gets no ratio.
+pub const SEVERE_ERROR: f64 = 0.5;

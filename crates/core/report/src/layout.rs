@@ -208,7 +208,7 @@ fn headline(summary: &Summary) -> Option<String> {
 fn conclusion(summary: &Summary) -> Option<String> {
     let name = summary.cheapest_passing.as_ref()?.row.as_ref();
     let Some(row) = summary.rows.iter().find(|row| Some(&row.name()) == name) else {
-        return Some("no valid row passes its thresholds without losing data".to_owned());
+        return Some("no valid row passes its thresholds without losing data or missing a crash".to_owned());
     };
     let bandwidth = units::bytes_per_second(row.values.exact("bandwidth")?);
     let name = with_warning_markers(&row.name(), &[row.name()], &summary.warnings);

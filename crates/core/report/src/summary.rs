@@ -111,7 +111,7 @@ pub struct Headline {
 /// The outcome of a search for the best settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheapestPassing {
-    /// The name of the row with the lowest bandwidth that is valid, passes a threshold, fails none and lost no data.
+    /// The name of the row with the lowest bandwidth that passes its thresholds, lost no data and missed no crash.
     /// `None` if there is none.
     pub row: Option<String>,
 }

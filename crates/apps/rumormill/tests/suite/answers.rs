@@ -46,6 +46,17 @@ fn a_row_that_lost_data_is_never_the_answer() {
 }
 
 #[test]
+fn a_row_that_missed_a_crash_is_never_the_answer() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let dir = directory.path();
+    let sweep = "run --preset crash --set node.protocol_period=1s,20s --repetitions 1";
+
+    let text = run(dir, &format!("{sweep} --threshold false-positives<=0"), 0);
+    assert_eq!(summary(&dir.join("out"))["rows"][1]["metrics"]["undetected"], 1.0, "{text}");
+    assert!(text.contains("lowest bandwidth that passes: delta-tree protocol_period=1s"), "{text}");
+}
+
+#[test]
 fn a_run_with_crashes_opens_with_detection() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();

@@ -203,6 +203,25 @@ fn a_ratio_is_withheld_if_repeated_values_halve_it() {
 }
 
 #[test]
+fn repeated_values_in_the_baseline_never_inflate_a_ratio_by_half() {
+    let dir = dir();
+    let mut random = rumormill_protocol::seeded_rng(1);
+    let lines: Vec<_> = (0..5_000).map(|_| format!("{:032x?}\n", random.random::<[u128; 4]>())).collect();
+    let ratio = |count: usize| {
+        fs::write(dir.path().join("values"), lines[..count].concat()).expect("writable");
+        let options = "--nodes 20 --rate 200 --duration 5s --sync delta,delta-tree --values values";
+        measure(dir.path(), &format!("compare --on sim {options}"))["rows"][1]["relative"].as_f64()
+    };
+
+    let true_ratio = ratio(lines.len()).expect("a ratio");
+    for count in [12, 16, 24] {
+        let shown = ratio(count);
+        assert!(shown.is_none_or(|shown| shown < 1.5 * true_ratio), "{shown:?} instead of {true_ratio}");
+    }
+    assert!(ratio(200).is_some());
+}
+
+#[test]
 fn the_conditions_state_the_rate_per_node_and_the_assumed_history() {
     let dir = dir();
     for (options, expected) in [

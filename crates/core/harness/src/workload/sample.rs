@@ -12,9 +12,6 @@ use rumormill_scenario::Scenario;
 /// The relative error in bandwidth that deserves a warning.
 const ERROR_MAX: f64 = 0.1;
 
-/// From this relative error on, a ratio of bandwidths would mislead.
-const SEVERE_ERROR: f64 = 0.5;
-
 /// How much data a node compresses at once.
 const PAGE_BYTES: usize = 64 * 1024;
 
@@ -104,11 +101,7 @@ impl Sample {
             let saving = page.duplicates(count).max(batch.duplicates(count)) * self.duplicate_saving;
             saving.max(self.size_error(count)) < ERROR_MAX / 2.0
         })?;
-        Some(Problem::RepeatedValues {
-            distinct: self.distinct as u64,
-            needed,
-            is_severe: error >= SEVERE_ERROR,
-        })
+        Some(Problem::RepeatedValues { distinct: self.distinct as u64, needed, error })
     }
 
     /// A page of the full state, halfway through the measured phase.

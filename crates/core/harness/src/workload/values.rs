@@ -140,7 +140,9 @@ impl<'a> WrittenValues<'a> {
         let Some(workload) = &mut run.workload else { return };
         workload.value_file = Some(file.stats());
         if let Some(problem) = problem {
-            workload.has_too_few_values = matches!(problem, Problem::RepeatedValues { is_severe: true, .. });
+            if let Problem::RepeatedValues { error, .. } = problem {
+                workload.repeated_values_error = Some(error);
+            }
             run.verdict.add(problem);
         }
     }

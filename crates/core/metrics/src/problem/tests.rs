@@ -39,7 +39,7 @@ fn examples() -> Vec<Problem> {
         ShortWarmUp { warm_up: Duration::from_secs(30), needed: Duration::from_secs(90) },
         UnsteadyTraffic { change: 0.3 },
         Drift(crate::Drift::State { from_bytes: 1_000.0, to_bytes: 450.0 }),
-        RepeatedValues { distinct: 50, needed: 1_000, is_severe: false },
+        RepeatedValues { distinct: 50, needed: 1_000, error: 0.2 },
         TooFewKeys { replaced: 120, due: 280 },
         ReplacedValues,
         RecipeWithoutSteadyAfter,

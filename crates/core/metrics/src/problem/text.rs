@@ -111,11 +111,11 @@ impl fmt::Display for Problem {
                 "Bandwidth {} by {} between the two halves of the measured phase, so it depends on the \
                  duration. Increase phases.warm_up, unless the cause is overload or writes at fixed times.",
                 if *change < 0.0 { "shrank" } else { "grew" }, percent(change.abs())),
-            Self::RepeatedValues { distinct, needed, is_severe } => write!(out,
+            Self::RepeatedValues { distinct, needed, error } => write!(out,
                 "The run had too few distinct values ({}), so its bandwidth may be off by {}. \
                  Pass --values at least {} distinct records, unless your real data repeats this often.",
                 count(*distinct),
-                if *is_severe { "half or more and gets no ratio" } else { "10% or more" },
+                if *error >= crate::workload::SEVERE_ERROR { "half or more and gets no ratio" } else { "10% or more" },
                 count(*needed)),
             Self::TooFewKeys { replaced, due } => write!(out,
                 "{} of {} deletes were issued as writes, because no key was left to delete. Lower \

@@ -82,7 +82,7 @@ impl Collector for WorkloadCollector {
         Some(WorkloadResult {
             values: end.scenario.values.name().to_owned(),
             value_file: None,
-            has_too_few_values: false,
+            repeated_values_error: None,
             age_seconds: end.scenario.assumed_age().map(|age| age.as_secs_f64()),
             writers: (writers < end.scenario.cluster.nodes).then_some(writers as u64),
             state_bytes_per_node: state_bytes,

@@ -44,7 +44,8 @@ pub(super) fn cards(summary: &Summary, row: &Row) -> Vec<Card> {
 
 pub(super) fn blocks(summary: &Summary, row: &Row, histograms: Option<&Histograms>) -> Vec<Block> {
     let has_crashes = summary.has_crashes();
-    let (bandwidth, latency) = (bandwidth_table(row), latency_table(row, has_crashes));
+    let bandwidth = bandwidth_table(row);
+    let latency = latency_table(row, has_crashes);
     let mut tables = if has_crashes { vec![latency, bandwidth] } else { vec![bandwidth, latency] };
     let mut distributions = Distribution::ALL;
     distributions.sort_by_key(|distribution| has_crashes && *distribution != Distribution::Detection);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_metrics::{
     Difference, Histograms, Level, Measurement, Metric, Problem, Threshold, Verdict, mean, metrics,
-    workload::STATE_CHANGE_RATE,
+    workload::{SEVERE_ERROR, STATE_CHANGE_RATE},
 };
 
 use super::{
@@ -53,8 +53,8 @@ struct RowData {
     runs: Vec<usize>,
     histograms: MergedHistograms,
     first_run: Option<Measurement>,
-    /// Whether repeated values may have changed the traffic of some run by half or more.
-    has_too_few_values: bool,
+    /// The largest fraction of a run's traffic that may be missing because values repeat.
+    values_error: f64,
     /// Whether the variant is a sync strategy, rather than a protocol or a backend.
     is_strategy: bool,
 }
@@ -149,8 +149,11 @@ impl Collector {
                 let variant = &result.variants[0];
                 run.event_hash.clone_from(&variant.event_hash);
                 self.rows[data.row].histograms.add(variant, &record.histograms);
-                self.rows[data.row].has_too_few_values |=
-                    variant.workload.as_ref().is_some_and(|workload| workload.has_too_few_values);
+                if let Some(error) =
+                    variant.workload.as_ref().and_then(|workload| workload.repeated_values_error)
+                {
+                    self.rows[data.row].values_error = self.rows[data.row].values_error.max(error);
+                }
                 self.rows[data.row].is_strategy =
                     variant.replication.as_ref().is_some_and(|sync| sync.strategy == row.variant);
 
@@ -267,7 +270,8 @@ impl Collector {
             return None;
         }
 
-        let passing = rows.iter().filter(|row| row.status == Status::Pass && !has_lost_data(row));
+        let is_sound = |row: &Row| !has_lost_data(row) && !row.values.exceeds("undetected", 0.0);
+        let passing = rows.iter().filter(|row| row.status == Status::Pass && is_sound(row));
         let bandwidths = passing.filter_map(|row| Some((row.values.exact("bandwidth")?, row)));
         let cheapest = bandwidths.min_by(|left, right| left.0.total_cmp(&right.0));
         Some(CheapestPassing { row: cheapest.map(|(_, row)| row.name()) })
@@ -277,7 +281,7 @@ impl Collector {
     fn is_fit(&self, rows: &[Row], index: usize) -> bool {
         let row = &rows[index];
         row.status != Status::Invalid
-            && !self.rows[index].has_too_few_values
+            && self.rows[index].values_error < SEVERE_ERROR
             && !row.warnings.iter().any(|code| is_sync_behind(code))
             && !has_lost_data(row)
     }
@@ -329,6 +333,12 @@ impl Collector {
     /// The mean of the per-seed ratios, or `None` if either row's traffic can't be taken at face value.
     fn ratio(&self, metric: RatioMetric, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
         if !self.is_fit(rows, numerator) || !self.is_fit(rows, denominator) {
+            return None;
+        }
+
+        // A denominator that is a third too low already inflates the ratio by half.
+        let inflation = 1.0 / (1.0 - self.rows[denominator].values_error);
+        if inflation >= 1.0 + SEVERE_ERROR {
             return None;
         }
 
