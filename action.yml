@@ -51,7 +51,7 @@ runs:
         echo "sum=${sum:0:16}" >>"$GITHUB_OUTPUT"
     - name: Find rumormill
       if: inputs.kind != 'executable'
-      uses: actions/cache@v4
+      uses: actions/cache@v5
       with:
         path: ~/.rumormill
         key: rumormill-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.sum }}
@@ -103,7 +103,7 @@ runs:
     - name: Keep the results
       id: keep
       if: ${{ !cancelled() && steps.compare.outputs.out }}
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: rumormill-${{ github.job }}-${{ steps.compare.outputs.ending }}
         path: ${{ steps.compare.outputs.out }}

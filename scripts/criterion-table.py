@@ -3,19 +3,22 @@
 
     scripts/criterion-table.py DIR                 prints the times in DIR, such as target/criterion
     scripts/criterion-table.py DIR --expect PAGE   also requires every benchmark listed in this Markdown page
+    scripts/criterion-table.py DIR --json          prints JSON, with confidence intervals
 
 A slow benchmark never fails this script. It exits with code 1 only if DIR is empty or a benchmark is missing.
 """
 
 import argparse
+import dataclasses
 import json
 import pathlib
 import re
 import sys
 
+import criterion_data
+
 # A row of the page's table of benchmarks: the program, and the names of its benchmarks.
 LISTED = re.compile(r"^\| `--bench \w+` \| (.*?) \|", re.M)
-UNITS = [("s", 1e9), ("ms", 1e6), ("µs", 1e3), ("ns", 1)]
 
 
 def main():
@@ -24,27 +27,22 @@ def main():
     )
     parser.add_argument("directory", type=pathlib.Path)
     parser.add_argument("--expect", type=pathlib.Path)
+    parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
 
-    times = times_ns(options.directory)
+    times = criterion_data.read(criterion_data.measurements(options.directory))
     if not times:
         return f"criterion-table: {options.directory} has no times"
 
-    print(f"{'benchmark':<40}{'time':>10}")
-    for name in sorted(times):
-        print(f"{name:<40}{duration(times[name]):>10}")
+    if options.json:
+        print(json.dumps(times, default=dataclasses.asdict, indent=2))
+    else:
+        print(f"{'benchmark':<40}{'time':>10}")
+        for name, timing in times.items():
+            print(f"{name:<40}{criterion_data.duration(timing.time_ns.value):>10}")
     if options.expect:
         return find_missing(options.expect, times)
     return None
-
-
-def times_ns(directory):
-    """Maps each benchmark to its median time per iteration."""
-    times = {}
-    for description in directory.glob("**/new/benchmark.json"):
-        estimates = json.loads(description.with_name("estimates.json").read_text())
-        times[json.loads(description.read_text())["full_id"]] = estimates["median"]["point_estimate"]
-    return times
 
 
 def find_missing(page, times):
@@ -59,12 +57,6 @@ def find_missing(page, times):
         if missing
         else None
     )
-
-
-def duration(nanoseconds):
-    unit, size = next((unit for unit in UNITS if nanoseconds >= unit[1]), UNITS[-1])
-    value = nanoseconds / size
-    return f"{value:.{2 if value < 10 else 1 if value < 100 else 0}f} {unit}"
 
 
 if __name__ == "__main__":

@@ -32,6 +32,7 @@ cassandra 1 simulated Cassandra nodes
 cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
 real-load 2 a load test of 100 real nodes
 machine-limit 15 real nodes vs. the floor benchmark
+criterion 16 all criterion benchmarks, with their default measurement times
 library 3 simulated and real memberlist (needs Go and golang-github-hashicorp-memberlist-dev)
 "
 
@@ -213,6 +214,15 @@ machine_limit() {
     [[ -z $quick ]] || return 0
     scripts/machine-limit.py --out "$scratch" >"$scratch/table.md"
     save_from "$scratch" measurements.json table.md
+}
+
+criterion() {
+    [[ -z $quick ]] || return 0
+    CRITERION_HOME=$scratch/criterion cargo bench --locked --quiet -- --noplot >/dev/null
+    scripts/criterion-table.py "$scratch/criterion" --json >"$scratch/timings.json"
+    printf '%s, %d cores, %s, Rust %s, commit %s\n' "$(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)" "$(nproc)" \
+        "$(uname -sm)" "$(rustc --version | cut -d' ' -f2)" "$(git describe --always --dirty)" >"$scratch/machine.txt"
+    save_from "$scratch" timings.json machine.txt
 }
 
 library() {

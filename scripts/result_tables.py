@@ -6,6 +6,8 @@ import json
 import pathlib
 import statistics
 
+import criterion_data
+
 SAVED = pathlib.Path(__file__).resolve().parents[1] / "bench-results"
 
 
@@ -304,11 +306,41 @@ def machine_limit():
     return (SAVED / "machine-limit/table.md").read_text().strip()
 
 
+# The benchmarks that the guide quotes, and what their throughput counts.
+BENCHMARK_UNITS = {
+    "encode/delta of 10": "bytes",
+    "decode/delta of 10": "bytes",
+    "compress/delta of 10": "bytes",
+    "compress/hour-old digest": "bytes",
+    "decompress/hour-old digest": "bytes",
+    "delta/merge 100": "writes",
+    "digest/compare": "versions",
+    "quic/handshake": "handshakes",
+    "quic/packet through two nodes": "writes",
+    "histogram/record 1000": "samples",
+    "rumormill/idle": "simulated node-seconds",
+}
+
+
+def criterion():
+    timings = read_json("criterion/timings.json")
+    rows = []
+    for name, unit in BENCHMARK_UNITS.items():
+        time_ns = timings[name]["time_ns"]["value"]
+        [work] = timings[name]["work"].values()
+        rate = work / time_ns * 1e9
+        throughput = bandwidth(rate) if unit == "bytes" else f"{float(f'{rate:.3g}'):,.0f} {unit}/s"
+        rows.append([f"`{name}`", criterion_data.duration(time_ns), throughput])
+
+    machine = (SAVED / "criterion/machine.txt").read_text()
+    return machine + "\n" + table(["Benchmark", "Mean time", "Throughput"], rows)
+
+
 TABLES = {
     function.__name__.replace("_", "-"): function
     for function in (
-        backends, backends_10000, cassandra, compression, detection, epidemics, hosts, intervals, lifeguard,
-        load, machine_limit, memberlist, memberlist_false_positives, quick_10000, ratios, serf, size_ratio,
-        sizes, tree_across_regions,
+        backends, backends_10000, cassandra, compression, criterion, detection, epidemics, hosts, intervals,
+        lifeguard, load, machine_limit, memberlist, memberlist_false_positives, quick_10000, ratios, serf,
+        size_ratio, sizes, tree_across_regions,
     )
 }  # fmt: skip

@@ -21,7 +21,12 @@ import result_tables
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
-PAGES = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("bench-results/*/README.md")]
+PAGES = [
+    *ROOT.glob("*.md"),
+    ROOT / "benches/README.md",
+    *ROOT.glob("docs/**/*.md"),
+    *ROOT.glob("bench-results/*/README.md"),
+]
 MARKERS = re.compile(r"(<!-- generated: (.+?) -->\n?).*?(<!-- end -->)", re.S)
 
 

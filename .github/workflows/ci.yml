@@ -29,15 +29,15 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
-          # The step `instructions` builds the commit of the baseline.
+          # The step `instructions` needs the merge base with main.
           fetch-depth: 0
       - run: |
           rustup toolchain install 1.95 --profile minimal --component rustfmt --component clippy
           rustup default 1.95
       - if: contains(matrix.steps, 'libraries') || matrix.steps == 'league'
-        uses: actions/setup-go@v5
+        uses: actions/setup-go@v7
         with:
           # The hashes of the league need this version.
           go-version: 1.26.8
@@ -47,19 +47,13 @@ jobs:
       - run: .ci/run ${{ matrix.steps }}
         env:
           RUMORMILL_CI_REQUIRE: ${{ matrix.require || 'all' }}
-      - name: Keep the counts of instructions and criterion's table
-        if: always() && contains(matrix.steps, 'benchmarks')
-        uses: actions/upload-artifact@v4
-        with:
-          name: benchmarks
-          path: target/ci
 
   # The two commands from README.md.
   macos:
     runs-on: macos-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: |
           rustup toolchain install 1.95 --profile minimal
           rustup default 1.95
@@ -71,7 +65,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: |
           version=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
           rustup toolchain install "$version" --profile minimal

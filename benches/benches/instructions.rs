@@ -1,4 +1,4 @@
-//! The binary that `scripts/instructions.py` runs under valgrind.
+//! The binary that `scripts/bench-compare` runs under valgrind.
 //!
 //! Without arguments, it lists each counted benchmark as `ITERATIONS NAME`. Given those two arguments, it
 //! runs that benchmark.
@@ -23,7 +23,7 @@ fn main() -> ExitCode {
     {
         counted(&mut benchmark.prepare(), iterations);
     } else {
-        eprintln!("error: expected `ITERATIONS NAME`\nhint: run this through scripts/instructions.py");
+        eprintln!("error: expected `ITERATIONS NAME`\nhint: run this through scripts/bench-compare");
         return ExitCode::from(2);
     }
 

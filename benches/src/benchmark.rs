@@ -8,12 +8,22 @@ pub type Operation = Box<dyn FnMut()>;
 /// Counting many iterations includes amortized work, such as growing a table.
 const COUNTED_ITERATIONS: u32 = 100;
 
+/// The work in one iteration, from which criterion derives the throughput.
+pub enum Work {
+    /// A number of items, such as writes.
+    Elements(u64),
+    /// A number of bytes. It is computed on demand, because building every input under valgrind is slow.
+    Bytes(Box<dyn Fn() -> usize>),
+}
+
 /// A named operation and its setup.
 pub struct Benchmark {
     /// The group and the case, such as `decode/ping`.
     pub name: String,
     /// Iterations per instruction count, or `None` if the count isn't deterministic.
     pub counted_iterations: Option<u32>,
+    /// One element, unless the benchmark says otherwise.
+    pub work: Work,
     setup: Box<dyn Fn() -> Operation>,
 }
 
@@ -28,7 +38,17 @@ impl Benchmark {
             let mut operation = setup();
             Box::new(move || drop(black_box(operation())))
         });
-        Self { name: name.into(), counted_iterations: Some(COUNTED_ITERATIONS), setup }
+        Self {
+            name: name.into(),
+            counted_iterations: Some(COUNTED_ITERATIONS),
+            work: Work::Elements(1),
+            setup,
+        }
+    }
+
+    /// Sets the work in one iteration.
+    pub(crate) fn with_work(self, work: Work) -> Self {
+        Self { work, ..self }
     }
 
     /// Counts a single iteration, because valgrind needs seconds for it.

@@ -6,7 +6,7 @@ use rumormill_node::{Body, Compression, Message};
 use rumormill_protocol::Wire;
 
 use crate::{
-    Benchmark,
+    Benchmark, Work,
     messages::{self, MEMBERS, Values},
 };
 
@@ -56,6 +56,7 @@ fn encode(group: &str, case: Case, compression: Compression) -> Benchmark {
             black_box(&twins[turn]).encode(&mut bytes)
         }
     })
+    .with_work(uncompressed_size(case))
 }
 
 /// Returns a body of the same size. The encoder caches the last compressed delta, so a delta's twin differs
@@ -75,6 +76,11 @@ fn decode(group: &str, case: Case, compression: Compression) -> Benchmark {
         assert!(compression == Compression::None || bytes.len() < plain_bytes, "zstd shrinks the message");
         move || Message::decode(black_box(&bytes)).expect("the node reads its own messages")
     })
+    .with_work(uncompressed_size(case))
+}
+
+fn uncompressed_size(case: Case) -> Work {
+    Work::Bytes(Box::new(move || encoded((case.body)(), Compression::None).len()))
 }
 
 fn encoded(body: Body, compression: Compression) -> Vec<u8> {

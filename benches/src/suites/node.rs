@@ -6,7 +6,7 @@ use rumormill_node::{Body, Config, Digest, SyncStrategy};
 use rumormill_protocol::NodeId;
 
 use crate::{
-    Benchmark,
+    Benchmark, Work,
     bench_node::BenchNode,
     messages::{self, MEMBERS, Values},
 };
@@ -23,10 +23,10 @@ pub fn all() -> Vec<Benchmark> {
         Benchmark::new("members/40 new updates", merge_new_updates),
         Benchmark::new("members/40 known updates", || receive(messages::updates(40, 1))),
         Benchmark::new("members/known table of 8192", || receive(messages::members(8_192))),
-        Benchmark::new("delta/write 10", write),
-        Benchmark::new("delta/merge 100", merge_delta),
-        Benchmark::new("digest/create", create_digest),
-        Benchmark::new("digest/compare", compare_digest),
+        Benchmark::new("delta/write 10", write).with_work(Work::Elements(10)),
+        Benchmark::new("delta/merge 100", merge_delta).with_work(Work::Elements(100)),
+        Benchmark::new("digest/create", create_digest).with_work(Work::Elements(MEMBERS.into())),
+        Benchmark::new("digest/compare", compare_digest).with_work(Work::Elements(MEMBERS.into())),
     ];
 
     for strategy in SyncStrategy::COMPARED_BY_DEFAULT {

@@ -6,7 +6,7 @@ use rumormill_metrics::{Delivery, Histogram, InitialState, Recorder, TimedEvent,
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, mix};
 use rumormill_scenario::Scenario;
 
-use crate::{Benchmark, Replay, messages::VALUE_BYTES, scenario};
+use crate::{Benchmark, Replay, Work, messages::VALUE_BYTES, scenario};
 
 const NODES: u32 = 1_000;
 const AGENTS: usize = 5;
@@ -32,7 +32,7 @@ pub fn all() -> Vec<Benchmark> {
         })
         .counted_once(),
         Benchmark::new("coordinator/200 writes to 1000 nodes", replay_reports).counted_once(),
-        Benchmark::new("histogram/record 1000", record_latencies),
+        Benchmark::new("histogram/record 1000", record_latencies).with_work(Work::Elements(1_000)),
         Benchmark::new("histogram/merge", merge_histograms),
     ]
 }
