@@ -8,8 +8,8 @@ use rumormill_scenario::Protocols;
 use serde::Serialize;
 
 use crate::{
-    ComparedPoint, Diff, Failures, Finding, InvalidResults, SettingDifferences, Sides, comparable,
-    failures::Outcomes, regression, report, thresholds,
+    ComparedMetric, ComparedPoint, Diff, Failures, Finding, InvalidResults, SettingDifferences, Sides,
+    comparable, failures::Outcomes, regression, report, thresholds,
 };
 
 /// The user's definition of a regression.
@@ -144,8 +144,14 @@ impl Comparison {
         outcomes.add_vanished_rows(&settings.vanished_rows);
         let Outcomes { results: thresholds, failures } = outcomes;
 
-        let is_undecided =
-            thresholds.is_empty() && diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns);
+        // Thresholds let a comparison of few runs go ahead, but can't vouch for another metric in `--only`.
+        let needs_test = |row: &ComparedMetric| {
+            thresholds.is_empty()
+                || criteria.only.contains(&row.metric)
+                    && !thresholds::has_threshold(row, criteria, &thresholds)
+        };
+        let is_undecided = thresholds.iter().all(|result| result.passed)
+            && diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns && needs_test(row));
         let mut failed =
             thresholds.iter().flat_map(|result| &result.checks).filter(|check| !check.passed).peekable();
         let conclusion = if is_undecided {

@@ -65,7 +65,7 @@ fn not_measured(point: &str, variant: &str, metric: &Metric) -> Check {
 
 /// Whether a threshold covers this row. A threshold on a median latency, such as `convergence <= +20%`, also
 /// covers the mean.
-fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: &[ThresholdResult]) -> bool {
+pub(crate) fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: &[ThresholdResult]) -> bool {
     let name = row_name(&row.point, &row.variant);
     criteria.thresholds.iter().zip(results).any(|(threshold, result)| {
         let metric = threshold.metric();

@@ -101,13 +101,12 @@ fn is_ignored(
         Range::OneOf(names) => names.iter().map(|(name, _)| Value::from(*name)).collect(),
         _ => vec![values::to_toml_value(default)],
     };
-    let mut others = Vec::new();
-    for alternative in alternatives {
+    alternatives.into_iter().all(|alternative| {
         let mut other = node.explicit.clone();
         other.insert(name.to_owned(), alternative);
-        others.extend(protocol.settings(&other));
-    }
-    !others.is_empty() && others.iter().all(|other| behave_the_same(node, other))
+        // A setting also matters if the others would be invalid without it.
+        protocol.settings(&other).is_ok_and(|other| behave_the_same(node, &other))
+    })
 }
 
 /// Whether `[node]` overrides everything that its preset changes. This happens when a preset is applied to

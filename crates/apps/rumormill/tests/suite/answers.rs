@@ -2,6 +2,8 @@
 
 use std::{fs, path::Path};
 
+use rumormill_protocol::mix;
+
 use crate::support::{command, normalized_stdout, summary};
 
 fn run(dir: &Path, arguments: &str, code: i32) -> String {
@@ -54,6 +56,19 @@ fn a_row_that_missed_a_crash_is_never_the_answer() {
     let text = run(dir, &format!("{sweep} --threshold false-positives<=0"), 0);
     assert_eq!(summary(&dir.join("out"))["rows"][1]["metrics"]["undetected"], 1.0, "{text}");
     assert!(text.contains("lowest bandwidth that passes: delta-tree protocol_period=1s"), "{text}");
+}
+
+#[test]
+fn a_row_that_repeated_values_make_cheap_is_never_the_answer() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let dir = directory.path();
+    let record =
+        |number: u64| (0..16).map(|word| format!("{:x}", mix(16 * number + word))).collect::<String>();
+    fs::write(dir.join("values.txt"), [1, 2, 3].map(record).join("\n")).expect("writable");
+
+    let sweep = "run --sync full,delta-tree --values values.txt --rate 60 --repetitions 1";
+    let text = run(dir, &format!("{sweep} --threshold convergence<10s"), 0);
+    assert!(!text.contains("that passes") && !text.contains("no valid row"), "{text}");
 }
 
 #[test]

@@ -115,10 +115,10 @@ fn a_rolling_restart_does_not_hide_lost_writes() {
     let directory = dir();
     let dir = directory.path();
     let scenario = r#"
-        stage = [{ duration = "10s", writes_per_second = 10 }, { duration = "30s", writes_per_second = 0 }]
+        stage = [{ duration = "5s", writes_per_second = 20 }, { duration = "30s", writes_per_second = 0 }]
         fault = [
-            { at = "25s", kind = "restart", nodes = "0-4", for = "2s" },
-            { at = "35s", kind = "restart", nodes = "5-9", for = "2s" },
+            { at = "8s", kind = "restart", nodes = "0-4", for = "2s" },
+            { at = "11s", kind = "restart", nodes = "5-9", for = "2s" },
         ]"#;
     fs::write(dir.join("deploy.toml"), scenario).expect("writable");
 
@@ -179,6 +179,20 @@ fn lower_throughput_is_a_regression() {
     for (option, expected) in [("--only offered", "neither direction"), ("--min-effect 5", "5%")] {
         let message = error_message(&output(dir, &format!("diff fast slow {option}")));
         assert!(message.contains(expected), "{message}");
+    }
+}
+
+#[test]
+fn a_threshold_does_not_vouch_for_another_metric_with_too_few_runs() {
+    let directory = dir();
+    let dir = directory.path();
+    let options = "run --on sim --nodes 5 --sync delta --duration 10s --repetitions 2";
+    run(dir, &format!("{options} --out fast"), 0);
+    run(dir, &format!("{options} --set node.sync_interval=4s --out slow"), 0);
+
+    for (threshold, code) in [("bandwidth<=+10%", 4), ("bandwidth<1B/s", 1), ("convergence-mean<1m", 0)] {
+        let diff = format!("diff fast slow --only convergence-mean --threshold {threshold}");
+        normalized_stdout(&mut command(dir, &diff), code);
     }
 }
 

@@ -84,7 +84,8 @@ fn a_fanout_above_the_number_of_neighbors_is_rejected() {
 
     for fix in ["node.neighbors=20", "node.peers=uniform"] {
         assert!(message.contains(fix.split('=').next().expect("a key")), "{message}");
-        measure(dir.path(), &format!("{run} --set {fix}"));
+        let summary = measure(dir.path(), &format!("{run} --set {fix}"));
+        assert!(!summary.to_string().contains("settings-without-effect"), "{summary}");
     }
 }
 

@@ -8,6 +8,10 @@ use rumormill_protocol::Time;
 /// never goes this many rounds without a delivery.
 const IDLE_ROUNDS_MAX: u32 = 20;
 
+/// Leaves room for a retransmission timeout, even if no delivery has needed one yet.
+const TIME_TO_SPREAD_MIN: Duration = Duration::from_secs(2);
+const TIME_TO_SPREAD_MAX: Duration = Duration::from_secs(10);
+
 /// When writes last arrived, and how long they have taken.
 #[derive(Debug, Default)]
 pub(crate) struct DeliveryPace {
@@ -31,6 +35,14 @@ impl DeliveryPace {
         if let Some(scheduled_at) = scheduled_at {
             self.latency_max = self.latency_max.max(at.since(scheduled_at.max(self.unblocked_at)));
         }
+    }
+
+    /// How long a node must stay up after a write to have had its chance to pass it on or to get it.
+    pub(crate) fn time_to_spread(&self) -> Duration {
+        if self.latency_max.is_zero() {
+            return TIME_TO_SPREAD_MAX;
+        }
+        (2 * self.latency_max).clamp(TIME_TO_SPREAD_MIN, TIME_TO_SPREAD_MAX)
     }
 
     /// The longest gap between deliveries that slowness can explain. The observed latency covers what the

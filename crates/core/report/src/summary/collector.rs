@@ -271,10 +271,15 @@ impl Collector {
         }
 
         let is_sound = |row: &Row| !has_lost_data(row) && !row.values.exceeds("undetected", 0.0);
-        let passing = rows.iter().filter(|row| row.status == Status::Pass && is_sound(row));
-        let bandwidths = passing.filter_map(|row| Some((row.values.exact("bandwidth")?, row)));
-        let cheapest = bandwidths.min_by(|left, right| left.0.total_cmp(&right.0));
-        Some(CheapestPassing { row: cheapest.map(|(_, row)| row.name()) })
+        let passing =
+            (0..rows.len()).filter(|&index| rows[index].status == Status::Pass && is_sound(&rows[index]));
+        let bandwidths = passing.filter_map(|index| Some((rows[index].values.exact("bandwidth")?, index)));
+        let Some((_, cheapest)) = bandwidths.min_by(|left, right| left.0.total_cmp(&right.0)) else {
+            return Some(CheapestPassing { row: None });
+        };
+
+        // If that row's traffic is understated, we can't tell which one is the cheapest.
+        self.is_fit(rows, cheapest).then(|| CheapestPassing { row: Some(rows[cheapest].name()) })
     }
 
     /// Whether a row's traffic can be taken at face value.

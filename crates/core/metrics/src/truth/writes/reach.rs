@@ -1,14 +1,11 @@
 //! A view of which nodes one write has reached.
 
-use std::{cell::OnceCell, time::Duration};
+use std::cell::OnceCell;
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
 use super::{Arrival, OpenWrite, WAIT_MAX, WAIT_MIN, Writes};
 use crate::truth::{GroundTruth, Receiver, Receivers};
-
-/// A node that stays up this long after a write has had its chance to pass it on or to get it.
-const TIME_TO_SPREAD: Duration = Duration::from_secs(10);
 
 /// How far a write has spread.
 #[derive(Debug)]
@@ -196,8 +193,8 @@ impl WriteCoverage<'_> {
         let receivers = || self.others().filter(|(receiver, _)| receiver.must_receive(scheduled_at));
         let last_down_at = receivers().map(|(receiver, _)| receiver.up.end).max().unwrap_or(Time::ZERO);
         let writer = self.receivers.index(dot.writer, scheduled_at).map(|index| &self.receivers.all()[index]);
-        let had_time = writer
-            .is_some_and(|writer| writer.up.end.min(last_down_at).min(now) > scheduled_at + TIME_TO_SPREAD);
+        let due_at = scheduled_at + truth.deliveries.time_to_spread();
+        let had_time = writer.is_some_and(|writer| writer.up.end.min(last_down_at).min(now) > due_at);
 
         had_time
             && receivers().any(|(receiver, received_at)| {
