@@ -22,7 +22,7 @@ The invariants are:
 - every scheduled write was issued, rejected, or reported as unissued;
 - no metric is negative, the bytes by category add up to the wire bytes, and each layer contains the one
   before;
-- result.json, the summary, `--threshold` and `explain` agree on false positives, undetected crashes and
+- result.json, the summary and `--threshold` agree on false positives, undetected crashes and
   undelivered writes;
 - two threads give the same result as one (checked for every fourth seed);
 - without faults or loss, no message is dropped and, given a long enough protocol period, no node is
@@ -301,8 +301,8 @@ def run(folder, *options):
     return results.variants(folder / "result")[0], results.summary(folder / "result")
 
 
-def contradictions(variant, summary, explained):
-    """Describes each disagreement about an error count. `explained` is the `explain` process, if it ran."""
+def contradictions(variant, summary):
+    """Describes each disagreement about an error count."""
     found = []
     passed = {result["threshold"]: result["passed"] for result in summary["thresholds"]}
     for name, (section, key) in ERROR_COUNTS.items():
@@ -314,10 +314,6 @@ def contradictions(variant, summary, explained):
             found.append(f"{name} is {count}, but {reported} in the summary")
         if passed[f"{name} <= 0"] != (count == 0):
             found.append(f"{name} is {count}, but its threshold says otherwise")
-        if count and explained and explained.returncode == 2:
-            found.append(f"{name} is {count}, but explain fails: {explained.stderr.strip()}")
-    if explained and explained.returncode == 0 and not json.loads(explained.stdout)["steps"]:
-        found.append("the explanation has no steps")
     return found
 
 
@@ -427,11 +423,7 @@ def check(seed, home):
             return None
         variant, summary = measured
 
-        # Explaining an anomaly takes as long as the run itself, so only every fourth seed does it.
-        explained = None
-        if seed % 4 == 1 or not variant.get("anomalies"):
-            explained = rumormill(["explain", folder / "result", "--json"], 0, 2)
-        found = violations(one, variant) + contradictions(variant, summary, explained)
+        found = violations(one, variant) + contradictions(variant, summary)
         if seed % 4:
             return found
 

@@ -153,7 +153,7 @@ impl ReplayedAgent {
                     at: at + clock_ahead,
                     node,
                     event,
-                    delivery: None,
+                    sender: None,
                 });
             }
         }

@@ -2,7 +2,7 @@
 
 use std::{hint::black_box, time::Duration};
 
-use rumormill_metrics::{Delivery, Histogram, InitialState, Recorder, TimedEvent, TransitTimes};
+use rumormill_metrics::{Histogram, InitialState, Recorder, TimedEvent};
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, mix};
 use rumormill_scenario::Scenario;
 
@@ -61,14 +61,13 @@ fn record_writes(scenario: &Scenario) {
             at,
             node: writer,
             event: Event::Wrote { request_id, dot },
-            delivery: None,
+            sender: None,
         });
         assert!(!recorder.is_settled(), "the recorder waits for the write");
 
-        let delivery = Some(Delivery { from: writer, times: TransitTimes::default() });
         for node in (0..NODES).map(NodeId).filter(|&node| node != writer) {
             at += EVENT_INTERVAL;
-            recorder.record_event(TimedEvent { at, node, event: Event::Applied(dot), delivery });
+            recorder.record_event(TimedEvent { at, node, event: Event::Applied(dot), sender: Some(writer) });
         }
     }
 
@@ -88,7 +87,7 @@ fn record_crashes(scenario: &Scenario) {
         for event in [Event::Suspected(crashed), Event::DeclaredDead(crashed)] {
             for node in (0..NODES).map(NodeId) {
                 at += EVENT_INTERVAL;
-                recorder.record_event(TimedEvent { at, node, event, delivery: None });
+                recorder.record_event(TimedEvent { at, node, event, sender: None });
             }
         }
     }

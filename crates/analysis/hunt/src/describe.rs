@@ -95,8 +95,11 @@ fn clause(fault: &Fault, case: &TestCase, special_nodes: &[SpecialNodes]) -> Str
         FaultKind::Filter => format!("{who} lose{does} {its} large packets"),
         FaultKind::Rekey => format!("{who} get{does} a new key"),
         FaultKind::Skew => format!("the clock of {who} drifts by {:.0}%", fault.settings.drift * 100.0),
-        kind if affected_nodes == 1 => format!("{who} {}", kind.phrases().begins.singular),
-        kind => format!("{who} {}", kind.phrases().begins.plural),
+        FaultKind::Crash if affected_nodes == 1 => format!("{who} crashes"),
+        FaultKind::Crash => format!("{who} crash"),
+        FaultKind::Leave => format!("{who} leave{does}"),
+        FaultKind::Pause => format!("{who} pause{does}"),
+        FaultKind::JoinStorm => format!("{who} join{does}"),
     };
     what + &duration
 }

@@ -8,7 +8,6 @@ use rumormill_harness::Error;
 use rumormill_metrics::{Anomaly, VariantResult};
 use rumormill_protocol::{RuntimeFailureKind, units};
 use rumormill_scenario::Scenario;
-use serde::{Deserialize, Serialize};
 
 use crate::{
     Invariant, RequiredWrites,
@@ -53,41 +52,11 @@ pub struct DurationRate {
     pub runs: u64,
 }
 
-/// The record saved next to a finding's result, from which `explain` picks its subject.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct SavedFinding {
-    /// The name of the invariant.
-    pub invariant: String,
-    /// The fault and its consequence, as a sentence.
-    pub description: String,
-    /// The anomaly that demonstrates the violation. `None` if no single event does.
-    pub anomaly: Option<Anomaly>,
-}
-
-impl SavedFinding {
-    /// The name of the file.
-    pub const NAME: &str = "finding.json";
-
-    pub(crate) fn new(
-        invariant: &Invariant,
-        description: &str,
-        run: &VariantResult,
-        required_writes: RequiredWrites,
-    ) -> Self {
-        let anomaly = invariant.anomaly(run, required_writes).cloned();
-        Self { invariant: invariant.name(), description: description.to_owned(), anomaly }
-    }
-
-    /// Serializes the record as pretty-printed JSON.
-    pub fn json(&self) -> String {
-        format!("{:#}\n", serde_json::json!(self))
-    }
-}
-
 impl Finding {
-    /// Builds the record to save, given the result of running [`scenario`](Self::scenario).
-    pub fn to_saved(&self, run: &VariantResult) -> SavedFinding {
-        SavedFinding::new(&self.invariant, &self.description, run, self.required_writes)
+    /// The anomaly that demonstrates the violation, given the result of running
+    /// [`scenario`](Self::scenario). `None` if no single event does.
+    pub fn anomaly<'a>(&self, run: &'a VariantResult) -> Option<&'a Anomaly> {
+        self.invariant.anomaly(run, self.required_writes)
     }
 }
 

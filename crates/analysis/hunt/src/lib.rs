@@ -25,7 +25,7 @@ mod shrink;
 
 pub use case::RequiredWrites;
 pub use fault_space::fault_kinds;
-pub use finding::{DurationRate, Finding, SavedFinding};
+pub use finding::{DurationRate, Finding};
 pub use invariant::Invariant;
 pub use plan::RemainingWork;
 pub use report::{Coverage, HuntReport, Outcome};

@@ -4,7 +4,6 @@ mod agent;
 mod check;
 mod compare;
 mod diff;
-mod explain;
 mod help;
 mod hunt;
 mod keys;
@@ -55,7 +54,7 @@ at least one second to exit immediately.";
 /// The command headings in the top-level help.
 const GROUPS: [(&str, &[&str]); 3] = [
     ("Measure", &["run", "compare", "load", "reproduce"]),
-    ("Analyze", &["diff", "report", "hunt", "explain"]),
+    ("Analyze", &["diff", "report", "hunt"]),
     ("Utilities", &["node", "keys", "check", "completions"]),
 ];
 
@@ -129,12 +128,6 @@ pub(crate) enum CliCommand {
     /// Check that a cluster fits on this machine, or test a recipe or library
     #[command(after_help = check::EXAMPLES, after_long_help = long_help(check::EXAMPLES, check::DETAILS))]
     Check(check::CheckArgs),
-    /// Trace an anomaly in a result back to the events that caused it
-    #[command(
-        after_help = explain::EXAMPLES,
-        after_long_help = long_help(explain::EXAMPLES, explain::DETAILS)
-    )]
-    Explain(explain::ExplainArgs),
     /// Print or plot a saved result, or list the results in runs/
     #[command(after_help = report::EXAMPLES, after_long_help = long_help(report::EXAMPLES, report::DETAILS))]
     Report(report::ReportArgs),
@@ -186,7 +179,6 @@ impl CliCommand {
             Self::Load(args) => return args.variants.libraries.clone(),
             Self::Run(args) => args.library.clone(),
             Self::Hunt(args) => args.library.clone(),
-            Self::Explain(args) => args.library.clone(),
             Self::Check(args) => args.library.clone(),
             _ => None,
         };
@@ -219,7 +211,6 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
         CliCommand::Diff(args) => diff::run(&args, registry),
         CliCommand::Hunt(args) => hunt::run(&args, registry),
         CliCommand::Check(args) => check::run(args, registry),
-        CliCommand::Explain(args) => explain::run(&args, registry),
         CliCommand::Report(args) => report::run(&args),
         CliCommand::Reproduce(args) => reproduce::run(&args, registry),
         CliCommand::Node(args) => node::run(args, registry),
@@ -317,13 +308,13 @@ mod tests {
             ("nodes rate topology set preset protocol", "run compare hunt check"),
             ("duration", "run compare check"),
             ("seed", "run compare hunt check"),
-            ("json", "run compare hunt check explain diff keys"),
+            ("json", "run compare hunt check diff keys"),
             ("print", "run compare hunt"),
-            ("jobs", "run compare hunt explain reproduce"),
+            ("jobs", "run compare hunt reproduce"),
             ("out", "run compare hunt reproduce"),
-            ("quiet", "run compare hunt reproduce explain"),
+            ("quiet", "run compare hunt reproduce"),
             ("threshold", "run compare hunt diff"),
-            ("library", "run compare hunt check explain"),
+            ("library", "run compare hunt check"),
             ("budget", "hunt"),
         ] {
             for name in commands.split(' ') {

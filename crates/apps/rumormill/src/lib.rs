@@ -22,7 +22,6 @@ mod junit;
 mod monitor;
 mod options;
 mod plot;
-mod replay;
 mod results;
 mod server;
 mod sweep;

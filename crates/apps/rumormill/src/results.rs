@@ -1,4 +1,4 @@
-//! Locates and loads saved results for `report`, `diff` and `explain`.
+//! Locates and loads saved results for `report` and `diff`.
 
 use std::path::{Path, PathBuf};
 
@@ -15,23 +15,16 @@ use rumormill_sweep::files::{
 /// The directory of a result. `path` can also name its `result.json` or `summary.json`.
 ///
 /// # Errors
-/// If `path` is another file, or does not exist. The message says what `command` expects.
-pub(crate) fn directory<'a>(path: &'a Path, command: &str) -> Result<&'a Path, Error> {
+/// If `path` is another file, or does not exist.
+pub(crate) fn directory(path: &Path) -> Result<&Path, Error> {
     let name = path.display();
-    if rumormill_load::files::find(path).is_some() {
-        return Err(Error::BadInput(format!(
-            "`{name}` is a load test, but `{command}` expects a run\n\
-             hint: replay its steps by passing one of its *-boot-1.toml files to `rumormill run`"
-        )));
-    }
-
     if path.is_dir() {
         return Ok(path);
     }
     if !path.exists() {
         return Err(Error::BadInput(format!(
             "`{name}` does not exist\n\
-             hint: `{command}` expects a result directory; `rumormill report` lists those in runs/"
+             hint: `report` expects a result directory; `rumormill report` lists those in runs/"
         )));
     }
 
@@ -48,9 +41,7 @@ pub(crate) fn directory<'a>(path: &'a Path, command: &str) -> Result<&'a Path, E
     if path.extension().is_some_and(|extension| extension == "html") {
         hint += ", or open the file in a browser";
     }
-    Err(Error::BadInput(format!(
-        "`{name}` is a file, but `{command}` expects a result directory\nhint: {hint}"
-    )))
+    Err(Error::BadInput(format!("`{name}` is a file, but `report` expects a result directory\nhint: {hint}")))
 }
 
 /// The runs of a saved result, without their histograms and time series.

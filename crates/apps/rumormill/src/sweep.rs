@@ -76,9 +76,6 @@ pub(crate) fn location(directory: Option<&Path>) -> String {
 /// The next steps for a result in `directory`, which was meant to go to `requested`.
 pub(crate) fn hints(summary: &Summary, directory: &Path, requested: &Path) -> Vec<String> {
     let mut hints = Vec::new();
-    if !summary.is_diff && summary.rows.iter().any(|row| row.has_anomaly) {
-        hints.push(format!("for the cause, run rumormill explain {}", directory.display()));
-    }
     if directory != requested {
         hints.push(format!("this result is incomplete, so the earlier one stays in {}", requested.display()));
     }

@@ -200,7 +200,7 @@ impl LocalNode {
 
         while let Some(event) = current.poll_event() {
             assert!(shard.events.len() < EVENTS_MAX, "events are drained while the cluster runs");
-            shard.events.push(TimedEvent { at: now, node, event, delivery: None });
+            shard.events.push(TimedEvent { at: now, node, event, sender: None });
         }
 
         if self.boot_times.up_at.is_none()

@@ -22,7 +22,7 @@ impl Suspicions {
     pub(crate) fn begin(&mut self, at: Time, observer: NodeId, suspect: NodeId) {
         self.0.insert(
             suspect,
-            TimedEvent { at, node: observer, event: Event::Suspected(suspect), delivery: None },
+            TimedEvent { at, node: observer, event: Event::Suspected(suspect), sender: None },
         );
     }
 
@@ -63,7 +63,7 @@ mod tests {
         suspicions.begin(Time(10), A, SUSPECT);
         // The suspect refutes a later suspicion.
         suspicions.begin(Time(90), B, SUSPECT);
-        let event = |at, event| TimedEvent { at: Time(at), node: B, event, delivery: None };
+        let event = |at, event| TimedEvent { at: Time(at), node: B, event, sender: None };
         let both = [event(90, Event::Suspected(SUSPECT)), event(95, Event::Alive(SUSPECT))];
         assert_eq!(suspicions.record_refutation(Time(95), SUSPECT), Some(both));
         assert_eq!(suspicions.record_refutation(Time(96), SUSPECT), None);
@@ -73,7 +73,7 @@ mod tests {
     fn a_confirmed_suspicion_counts_from_its_start() {
         let mut suspicions = Suspicions::default();
         suspicions.begin(Time(10), A, SUSPECT);
-        let began = TimedEvent { at: Time(10), node: B, event: Event::Suspected(SUSPECT), delivery: None };
+        let began = TimedEvent { at: Time(10), node: B, event: Event::Suspected(SUSPECT), sender: None };
         assert_eq!(suspicions.record_declared_dead(B, SUSPECT), Some(began));
         suspicions.begin(Time(20), A, SUSPECT);
         assert_eq!(suspicions.record_crash(Time(30), SUSPECT).map(|found| found.at), Some(Time(30)));

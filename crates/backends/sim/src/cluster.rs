@@ -7,20 +7,20 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Capabilities, CapturedMessage, Cluster, ClusterError, ContentionDetector, CounterSnapshot,
-    Inspection, ProgressSample, TimedEvent,
+    Action, Capabilities, Cluster, ClusterError, ContentionDetector, CounterSnapshot, Inspection,
+    ProgressSample, TimedEvent,
 };
 use rumormill_metrics::MachineUsage;
 use rumormill_net::{
     NetworkConfig, PacketLog, QuicNode, QuicTemplate, StateQuery, StateReader, StateReport, TrafficCounters,
 };
-use rumormill_protocol::{ExternalRuntime, IpVersion, NodeId, NodeSet, Time, Transport};
+use rumormill_protocol::{ExternalRuntime, IpVersion, NodeId, Time, Transport};
 
 use crate::{
     fingerprint::EventHasher,
     message::{MessageNode, Template},
     node::SimNode,
-    shard::{PacketCapture, Shard, merge_by_node_id},
+    shard::{Shard, merge_by_node_id},
     simulated::SimTransport,
     sockets::SocketNode,
     threads::for_each_shard_in_parallel,
@@ -250,19 +250,6 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         for event in self.shards.iter_mut().flat_map(|shard| shard.events.drain(..)) {
             into(event);
-        }
-    }
-
-    fn capture_packets(&mut self, nodes: Arc<NodeSet>) {
-        for shard in &mut self.shards {
-            shard.capture = Some(PacketCapture { nodes: Arc::clone(&nodes), messages: Vec::new() });
-        }
-    }
-
-    fn drain_captured(&mut self, into: &mut dyn FnMut(CapturedMessage)) {
-        let capture = self.shards.iter_mut().filter_map(|shard| shard.capture.as_mut());
-        for transfer in capture.flat_map(|capture| capture.messages.drain(..)) {
-            into(transfer);
         }
     }
 

@@ -55,9 +55,8 @@ impl<P> Cpu<P> {
     ///
     /// # Errors
     /// Returns the packet if the queue is full.
-    pub(crate) fn receive(&mut self, now: Time, mut incoming: Incoming<P>) -> Result<(), Incoming<P>> {
+    pub(crate) fn receive(&mut self, now: Time, incoming: Incoming<P>) -> Result<(), Incoming<P>> {
         let Some(handled_at) = self.reserve(now, incoming.volume.packets) else { return Err(incoming) };
-        incoming.traveled += handled_at - now;
         self.received.push_back((handled_at, incoming));
         Ok(())
     }
@@ -129,12 +128,7 @@ mod tests {
     }
 
     fn incoming(packets: u32) -> Incoming<()> {
-        Incoming {
-            from: NodeId(1),
-            traveled: Duration::ZERO,
-            volume: TrafficVolume { packets, bytes: 1 },
-            packet: (),
-        }
+        Incoming { from: NodeId(1), volume: TrafficVolume { packets, bytes: 1 }, packet: () }
     }
 
     #[test]
@@ -143,8 +137,7 @@ mod tests {
         assert_eq!(cpu.reserve(at_ms(0), 3), Some(at_ms(30)));
         assert!(cpu.receive(at_ms(5), incoming(2)).is_ok());
         assert!(cpu.poll_received(at_ms(49)).is_none());
-        let handled = cpu.poll_received(at_ms(50)).expect("the packet is due");
-        assert_eq!(handled.traveled, Duration::from_millis(45));
+        assert!(cpu.poll_received(at_ms(50)).is_some());
         assert_eq!(cpu.reserve(at_ms(100), 1), Some(at_ms(110)));
         assert_eq!(cpu.busy_time(at_ms(104)), Duration::from_millis(54));
     }

@@ -2,7 +2,6 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use rumormill_harness::{Delivery, TransitTimes};
 use rumormill_net::{
     Action, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, PacketLog, PacketProtocol, TrafficCounters,
     Uplink,
@@ -12,7 +11,7 @@ use rumormill_protocol::{Event, NodeId, RandomStream, Time, derive_seed};
 use crate::{
     blocked::{BlockedQueues, PACKETS_HELD_MAX},
     cpu::Cpu,
-    simulated::{Incoming, Outbox, SendBuffers, SentPacket, SimTransport, TrafficVolume, micros},
+    simulated::{Incoming, Outbox, SendBuffers, SentPacket, SimTransport, TrafficVolume},
     tcp,
 };
 
@@ -41,18 +40,9 @@ pub(crate) struct SimNode<M: SimTransport> {
     /// Bytes of the packets that arrived while the node was up, with UDP and IP headers.
     received_wire_bytes: u64,
     /// Events that have already been attributed to a packet, because another input followed it.
-    caused: VecDeque<(Event, Option<Delivery>)>,
-    /// The packet to which new events are attributed.
-    last: Option<ReadPacket>,
-}
-
-/// A packet that the node has read.
-struct ReadPacket {
-    from: NodeId,
-    /// The time since it left its sender.
-    traveled: Duration,
-    /// Delay added by retransmissions.
-    lost: Duration,
+    caused: VecDeque<(Event, Option<NodeId>)>,
+    /// The sender of the packet to which new events are attributed.
+    last_sender: Option<NodeId>,
 }
 
 /// Elided packets, whose only effect on the receiver is to consume CPU time.
@@ -85,7 +75,7 @@ impl<M: SimTransport> SimNode<M> {
             sent: 0,
             received_wire_bytes: 0,
             caused: VecDeque::new(),
-            last: None,
+            last_sender: None,
         }
     }
 
@@ -193,7 +183,7 @@ impl<M: SimTransport> SimNode<M> {
     }
 
     /// Passes a packet to the node.
-    fn read(&mut self, now: Time, Incoming { from, traveled, packet, .. }: Incoming<M::Packet>) {
+    fn read(&mut self, now: Time, Incoming { from, packet, .. }: Incoming<M::Packet>) {
         self.collect_events(now);
         if self.is_killed
             && let Some(refusal) = M::refusal(&packet, self.lifecycle.address_changes())
@@ -202,14 +192,13 @@ impl<M: SimTransport> SimNode<M> {
         }
 
         let Some((current, local_time)) = self.lifecycle.running_mut(now) else { return };
-        let lost = M::delayed_by_losses(&packet);
         current.handle_packet(local_time, from, packet);
-        self.last = Some(ReadPacket { from, traveled, lost });
+        self.last_sender = Some(from);
     }
 
     /// Attributes pending events to the last packet before another input is handled.
     fn collect_events(&mut self, now: Time) {
-        if self.last.is_none() {
+        if self.last_sender.is_none() {
             return;
         }
         if let Some((current, _)) = self.lifecycle.running_mut(now) {
@@ -276,32 +265,18 @@ impl<M: SimTransport> SimNode<M> {
         }
     }
 
-    /// The next event of the node, and the message that caused it.
-    pub(crate) fn poll_event(&mut self, now: Time) -> Option<(Event, Option<Delivery>)> {
+    /// The next event of the node, and the sender of the message that caused it.
+    pub(crate) fn poll_event(&mut self, now: Time) -> Option<(Event, Option<NodeId>)> {
         self.caused.pop_front().or_else(|| self.next_event(now))
     }
 
     /// Polls the next event and attributes it to the last packet, which is forgotten once events run out.
-    fn next_event(&mut self, now: Time) -> Option<(Event, Option<Delivery>)> {
+    fn next_event(&mut self, now: Time) -> Option<(Event, Option<NodeId>)> {
         let next = self.lifecycle.running_mut(now).and_then(|(current, _)| current.poll_event());
         if next.is_none() {
-            self.last = None;
+            self.last_sender = None;
         }
-        let event = next?;
-        let delivery = self.last.as_ref().map(|last| Delivery { from: last.from, times: self.times(last) });
-        Some((event, delivery))
-    }
-
-    /// The latency breakdown of a packet.
-    fn times(&self, &ReadPacket { from, traveled, lost }: &ReadPacket) -> TransitTimes {
-        let path = self.uplink.network().path(from, self.lifecycle.node());
-        let is_limited = self.downlink.is_some() || self.uplink.is_limited() || self.has_cpu();
-        let propagation = if is_limited { traveled.min(path.latency + path.jitter) } else { traveled };
-        TransitTimes {
-            propagation_us: micros(propagation),
-            queueing_us: micros(traveled - propagation),
-            retransmission_us: micros(lost),
-        }
+        Some((next?, self.last_sender))
     }
 
     pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use rumormill_harness::{Action, CapturedMessage, TimedEvent};
-use rumormill_protocol::{ExternalRuntime, NodeId, NodeSet, Time};
+use rumormill_harness::{Action, TimedEvent};
+use rumormill_protocol::{ExternalRuntime, NodeId, Time};
 
 use crate::{
     fingerprint::EventHasher,
@@ -29,8 +29,6 @@ pub(crate) struct Shard<M: SimTransport> {
     pub(crate) outbound: Vec<Vec<QueuedEvent<M::Packet>>>,
     /// Events in order, until they are drained.
     pub(crate) events: Vec<TimedEvent>,
-    /// `None` unless packet capture is enabled.
-    pub(crate) capture: Option<PacketCapture>,
     /// Hash of the sent packets.
     pub(crate) packet_hasher: EventHasher,
     /// Hash of the protocol events.
@@ -39,20 +37,6 @@ pub(crate) struct Shard<M: SimTransport> {
     buffers: SendBuffers<M::Packet>,
     /// Drives nodes that have their own virtual clock.
     pub(crate) external_runtime: Option<Arc<dyn ExternalRuntime>>,
-}
-
-/// Packets captured to or from a set of nodes.
-pub(crate) struct PacketCapture {
-    pub(crate) nodes: Arc<NodeSet>,
-    pub(crate) messages: Vec<CapturedMessage>,
-}
-
-impl PacketCapture {
-    fn add(&mut self, transfer: CapturedMessage) {
-        if self.nodes.contains(transfer.from) || self.nodes.contains(transfer.to) {
-            self.messages.push(transfer);
-        }
-    }
 }
 
 impl<M: SimTransport> Shard<M> {
@@ -66,7 +50,6 @@ impl<M: SimTransport> Shard<M> {
             wheel: Wheel::new(),
             outbound: (0..shards).map(|_| Vec::new()).collect(),
             events: Vec::new(),
-            capture: None,
             packet_hasher: EventHasher::default(),
             event_hasher: EventHasher::default(),
             buffers: SendBuffers::default(),
@@ -85,12 +68,6 @@ impl<M: SimTransport> Shard<M> {
             joined.packet_hasher.join(shard.packet_hasher);
             joined.event_hasher.join(shard.event_hasher);
             joined.events.append(&mut shard.events);
-            if let Some(mut capture) = shard.capture {
-                match &mut joined.capture {
-                    Some(all) => all.messages.append(&mut capture.messages),
-                    None => joined.capture = Some(capture),
-                }
-            }
 
             for event in shard.wheel.drain() {
                 joined.wheel.push(event);
@@ -175,7 +152,7 @@ impl<M: SimTransport> Shard<M> {
 
     /// Handles an event. Returns whether it had an effect.
     fn handle_event(&mut self, index: usize, entry: QueuedEvent<M::Packet>) -> bool {
-        let QueuedEvent { at: now, from, sent, volume, .. } = entry;
+        let QueuedEvent { at: now, from, volume, .. } = entry;
         let node = &mut self.nodes[index];
         match entry.kind {
             // The timeout is stale, because the timer was rearmed for an earlier time.
@@ -189,7 +166,7 @@ impl<M: SimTransport> Shard<M> {
                 node.handle_timeout(now);
             }
             EventKind::Packet(packet) => match node.arrive(now, volume) {
-                None => node.receive(now, Incoming { from, traveled: now - sent, volume, packet }),
+                None => node.receive(now, Incoming { from, volume, packet }),
                 Some(Ok(at)) => {
                     let passed = if node.has_cpu() {
                         QueuedEvent { at, kind: EventKind::PastDownlink(Box::new(packet)), ..entry }
@@ -207,7 +184,7 @@ impl<M: SimTransport> Shard<M> {
                 Some(Err(revealed)) => node.report_loss(revealed, from, packet, volume),
             },
             EventKind::PastDownlink(packet) => {
-                node.receive(now, Incoming { from, traveled: now - sent, volume, packet: *packet });
+                node.receive(now, Incoming { from, volume, packet: *packet });
             }
             EventKind::ElidedCpuWork => {
                 node.spend_cpu(now, volume.packets);
@@ -221,19 +198,10 @@ impl<M: SimTransport> Shard<M> {
     fn flush_node(&mut self, now: Time, id: NodeId, index: usize) {
         let node = &mut self.nodes[index];
         node.transmit(now, &mut self.buffers);
-        while let Some((event, delivery)) = node.poll_event(now) {
+        while let Some((event, sender)) = node.poll_event(now) {
             self.event_hasher.event(now, id, &event);
-            self.events.push(TimedEvent { at: now, node: id, event, delivery });
+            self.events.push(TimedEvent { at: now, node: id, event, sender });
         }
-
-        if let Some(capture) = &mut self.capture {
-            let lost = self.buffers.lost.iter().map(|&to| (to, None));
-            let sent = self.buffers.sent.iter().map(|sent| (sent.to, Some(sent.arrival)));
-            for (to, arrives) in lost.chain(sent) {
-                capture.add(CapturedMessage { from: id, to, sent: now, arrives });
-            }
-        }
-        self.buffers.lost.clear();
 
         let mut send = |entry: QueuedEvent<M::Packet>| match entry.to.index() % self.shards {
             shard if shard == self.number => self.wheel.push(entry),
@@ -249,7 +217,6 @@ impl<M: SimTransport> Shard<M> {
                 to,
                 from: id,
                 sequence,
-                sent: now,
                 volume,
                 kind: EventKind::Packet(packet),
             });
@@ -258,15 +225,7 @@ impl<M: SimTransport> Shard<M> {
         while let Some(ElidedCpuWork { to, arrival, packets }) = node.poll_elided_cpu_work(now) {
             let sequence = node.take_sequence_number();
             let volume = TrafficVolume { packets, bytes: 0 };
-            send(QueuedEvent {
-                at: arrival,
-                to,
-                from: id,
-                sequence,
-                sent: now,
-                volume,
-                kind: EventKind::ElidedCpuWork,
-            });
+            send(QueuedEvent { at: arrival, to, from: id, sequence, volume, kind: EventKind::ElidedCpuWork });
         }
 
         self.due[index] = node.deadline().map_or(NEVER, |deadline| deadline.max(now));
@@ -285,7 +244,6 @@ impl<M: SimTransport> Shard<M> {
                 to: id,
                 from: id,
                 sequence: 0,
-                sent: at,
                 volume: TrafficVolume::NONE,
                 kind: EventKind::Timeout,
             });

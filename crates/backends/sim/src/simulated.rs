@@ -1,6 +1,6 @@
 //! The interface between the simulator and a node's transport.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use rumormill_net::{NodeGeneration, PacketProtocol, Uplink};
 use rumormill_protocol::{Event, ExternalRuntime, NodeId, Time};
@@ -35,11 +35,6 @@ pub(crate) trait SimTransport: NodeGeneration<Template: Sync + Send> + Send {
     /// packet. `None` if the loss is silent, as with UDP.
     fn loss_notification(_packet: Self::Packet, _volume: TrafficVolume) -> Option<Self::Packet> {
         None
-    }
-
-    /// The delay that retransmissions added before this packet was sent.
-    fn delayed_by_losses(_packet: &Self::Packet) -> Duration {
-        Duration::ZERO
     }
 
     /// Whether the kernel handles this packet even if the process is blocked. The protocol receives the
@@ -121,23 +116,19 @@ impl TrafficVolume {
 /// Output buffers, reused by all nodes in a shard.
 pub(crate) struct SendBuffers<P> {
     pub(crate) sent: Vec<SentPacket<P>>,
-    /// The receivers of lost packets.
-    pub(crate) lost: Vec<NodeId>,
     /// Scratch space for building a packet.
     scratch: Vec<u8>,
 }
 
 impl<P> Default for SendBuffers<P> {
     fn default() -> Self {
-        Self { sent: Vec::new(), lost: Vec::new(), scratch: Vec::new() }
+        Self { sent: Vec::new(), scratch: Vec::new() }
     }
 }
 
 /// A packet that has arrived.
 pub(crate) struct Incoming<P> {
     pub(crate) from: NodeId,
-    /// The time since it left its sender.
-    pub(crate) traveled: Duration,
     pub(crate) volume: TrafficVolume,
     pub(crate) packet: P,
 }
@@ -223,7 +214,6 @@ impl<'a, P> Outbox<'a, P> {
         if let Some(cpu) = &mut self.cpu {
             let Some(ready_at) = cpu.reserve(self.now, packets as u32) else {
                 self.uplink.record_unsent(packets, bytes);
-                self.buffers.lost.push(to);
                 return Err(UndeliveredFlight { lost: packets, uplink_drops: packets, flight });
             };
             self.uplink.delay_until(ready_at);
@@ -246,7 +236,6 @@ impl<'a, P> Outbox<'a, P> {
                 Ok(())
             }
             _ => {
-                self.buffers.lost.push(to);
                 let uplink_drops = (self.uplink.uplink_drops() - drops_before) as usize;
                 Err(UndeliveredFlight { lost, uplink_drops, flight })
             }
@@ -316,9 +305,4 @@ pub(crate) struct UndeliveredFlight<P> {
     pub(crate) uplink_drops: usize,
     /// The flight, returned for retransmission.
     pub(crate) flight: P,
-}
-
-/// Converts to microseconds, saturating at about 35 minutes so that the sum of two can't overflow.
-pub(crate) fn micros(time: Duration) -> u32 {
-    time.as_micros().min(u128::from(u32::MAX / 2)) as u32
 }

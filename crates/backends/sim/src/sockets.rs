@@ -88,15 +88,13 @@ pub(crate) struct SocketFlight {
     address_changes: u16,
     /// Number of earlier transmission attempts.
     tries: u32,
-    /// Delay added by retransmissions.
-    delayed: Duration,
     content: FlightContent,
 }
 
 impl SocketFlight {
     /// A single segment on a connection.
     const fn segment(content: FlightContent) -> Self {
-        Self { packets: 1, address_changes: 0, tries: 0, delayed: Duration::ZERO, content }
+        Self { packets: 1, address_changes: 0, tries: 0, content }
     }
 }
 
@@ -134,8 +132,6 @@ struct Transmit {
     bytes: usize,
     /// Number of earlier transmission attempts.
     tries: u32,
-    /// Delay added by retransmissions.
-    delayed: Duration,
 }
 
 impl NodeGeneration for SocketNode {
@@ -239,10 +235,6 @@ impl SimTransport for SocketNode {
 
     fn volume(flight: &Self::Packet) -> Option<TrafficVolume> {
         matches!(flight.content, FlightContent::Lost(..)).then_some(TrafficVolume::NONE)
-    }
-
-    fn delayed_by_losses(flight: &Self::Packet) -> Duration {
-        flight.delayed
     }
 
     fn loss_notification(flight: Self::Packet, volume: TrafficVolume) -> Option<Self::Packet> {
@@ -453,7 +445,6 @@ impl SocketNode {
                 packets,
                 bytes: sizes.compressed - overcounted_header_bytes,
                 tries: 0,
-                delayed: Duration::ZERO,
             });
             return;
         }
@@ -583,14 +574,13 @@ impl SocketNode {
             packets,
             bytes: payload + packets * tcp::SEGMENT_OVERHEAD_BYTES,
             tries: 0,
-            delayed: Duration::ZERO,
         };
         self.delayed_transmits.push(at, transmit);
     }
 
     fn send_transmit(&mut self, now: Time, transmit: Transmit, outbox: &mut Outbox<'_, SocketFlight>) {
         let Transmit { to, address_changes, content, message, .. } = transmit;
-        let Transmit { total_packets, packets, bytes, tries, delayed, .. } = transmit;
+        let Transmit { total_packets, packets, bytes, tries, .. } = transmit;
         let is_datagram = matches!(content, FlightContent::Datagram(_));
         let is_dial = self.stays_connected && matches!(content, FlightContent::Syn(_));
         if is_dial && self.is_current(to, &content) != Some(true) {
@@ -611,7 +601,7 @@ impl SocketNode {
             self.traffic_counters.tcp_overhead_bytes += (bytes - message_bytes) as u64;
         }
 
-        let flight = SocketFlight { packets: total_packets as u32, address_changes, tries, delayed, content };
+        let flight = SocketFlight { packets: total_packets as u32, address_changes, tries, content };
         // The host may be down, so keep retransmitting the SYN until the dial completes.
         let retry = is_dial.then(|| flight.clone());
         let sent = match flight.content {
@@ -638,7 +628,7 @@ impl SocketNode {
 
     /// Schedules lost segments for retransmission, unless TCP gives up.
     fn retransmit(&mut self, now: Time, to: NodeId, flight: SocketFlight, volume: TrafficVolume) {
-        let SocketFlight { packets: total_packets, address_changes, tries, delayed, content } = flight;
+        let SocketFlight { packets: total_packets, address_changes, tries, content } = flight;
         let total_packets = total_packets as usize;
         let mut packets = volume.packets as usize;
         let mut bytes = volume.bytes as usize;
@@ -658,18 +648,8 @@ impl SocketNode {
         let is_handshake = matches!(content, FlightContent::Syn(_) | FlightContent::SynAck(..));
         let wait = self.timeouts(to).retransmit_delay(is_handshake, total_packets, tries);
         let tries = tries + 1;
-        let delayed = delayed + wait;
-        let retry = Transmit {
-            to,
-            address_changes,
-            content,
-            message: None,
-            total_packets,
-            packets,
-            bytes,
-            tries,
-            delayed,
-        };
+        let retry =
+            Transmit { to, address_changes, content, message: None, total_packets, packets, bytes, tries };
         self.delayed_transmits.push(now + wait, retry);
     }
 

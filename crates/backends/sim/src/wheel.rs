@@ -25,8 +25,6 @@ pub(crate) struct QueuedEvent<P> {
     pub(crate) from: NodeId,
     /// A per-sender sequence number that breaks ties.
     pub(crate) sequence: u64,
-    /// When the packet left its sender.
-    pub(crate) sent: Time,
     /// The packets that must still pass the node's downlink or CPU.
     pub(crate) volume: TrafficVolume,
     pub(crate) kind: EventKind<P>,
@@ -261,7 +259,6 @@ mod tests {
             to: NodeId(to),
             from: NodeId(to),
             sequence,
-            sent: Time::ZERO,
             volume: TrafficVolume::NONE,
             kind: EventKind::Timeout,
         }

@@ -9,8 +9,7 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    Action, BootTimes, Phase, ProgressSample, TimedEvent,
-    observer::ObservedCluster,
+    Action, BootTimes, Cluster, Phase, ProgressSample, TimedEvent,
     progress::Ticker,
     stop::Abort,
     workload::{entries, warm_entries},
@@ -36,7 +35,7 @@ const DRAWS_PER_PEER_MAX: usize = 8;
 /// some node is always replacing a neighbor.
 pub(crate) fn boot(
     scenario: &Scenario,
-    cluster: &mut ObservedCluster<'_>,
+    cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
     report: &mut BootReport,
     record: &mut dyn FnMut(TimedEvent),
@@ -74,14 +73,15 @@ pub(crate) fn boot(
     for other in others {
         ticker.check_interruption()?;
         let chosen = random_members(scenario, &contacts, other.id, Duration::ZERO);
-        join(scenario, cluster, cluster.now() + delay, other.id, chosen.as_deref().unwrap_or(seeds))?;
+        let at = cluster.now() + delay;
+        join(scenario, cluster, at, other.id, chosen.as_deref().unwrap_or(seeds))?;
     }
 
     // Measure from the moment the last node starts.
     progress.began_at = cluster.now() + delay;
     if ticker.is_remote {
         // The phase begins when the commands take effect, not when they are sent.
-        ticker.advance_cluster(&mut **cluster, progress.began_at)?;
+        ticker.advance_cluster(cluster, progress.began_at)?;
         ticker.begin(Phase::Boot, first_at, None);
     }
 
@@ -108,7 +108,7 @@ pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
 
 fn join(
     scenario: &Scenario,
-    cluster: &mut ObservedCluster<'_>,
+    cluster: &mut dyn Cluster,
     at: Time,
     node: NodeId,
     seeds: &[Contact],
@@ -186,7 +186,7 @@ impl<'a> BootProgress<'a> {
 
     fn wait(
         &mut self,
-        cluster: &mut ObservedCluster<'_>,
+        cluster: &mut dyn Cluster,
         ticker: &mut Ticker<'_>,
         record: &mut dyn FnMut(TimedEvent),
     ) -> Result<(), Abort> {
@@ -198,16 +198,16 @@ impl<'a> BootProgress<'a> {
         while streak < CONSECUTIVE_CHECKS && cluster.now() < deadline {
             ticker.check_interruption()?;
             let until = cluster.now() + ticker.pause(POLL_INTERVAL_MIN);
-            ticker.advance_cluster(&mut **cluster, until)?;
+            ticker.advance_cluster(cluster, until)?;
             // No metric uses boot events, but they would pile up unless drained.
-            cluster.drain_events(record);
+            cluster.drain(record);
 
             let now = cluster.sample_time();
             if now <= sampled_at {
                 continue;
             }
             sampled_at = now;
-            let sample = ticker.take_timed_sample(&mut **cluster)?;
+            let sample = ticker.take_timed_sample(cluster)?;
             if ticker.is_due(now) {
                 ticker.tick(now, &sample, None);
             }

@@ -7,10 +7,10 @@ use rumormill_metrics::{
     TimedEvent,
 };
 use rumormill_net::PacketLog;
-use rumormill_protocol::{Contact, IpVersion, NodeId, NodeSet, RuntimeFailure, Time};
+use rumormill_protocol::{Contact, IpVersion, NodeId, RuntimeFailure, Time};
 use thiserror::Error;
 
-use crate::{Action, Inspection, PacketCounts, RemoteCluster, StateQuery, StateReport};
+use crate::{Action, DeliveryBatch, Inspection, PacketCounts, RemoteCluster, StateQuery, StateReport};
 
 /// A running cluster. This is the runner's only interface to a backend's nodes.
 ///
@@ -97,13 +97,6 @@ pub trait Cluster {
     /// Drains the events reported since the last call. They are ordered per node, but not across nodes.
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent));
 
-    /// Starts capturing traffic to and from these nodes for [`drain_captured`](Self::drain_captured). Only
-    /// the simulator supports this.
-    fn capture_packets(&mut self, _nodes: Arc<NodeSet>) {}
-
-    /// Drains the traffic captured since the last call, in no particular order.
-    fn drain_captured(&mut self, _into: &mut dyn FnMut(CapturedMessage)) {}
-
     /// The log that all senders report their packets to. Without one, `catch-up-bytes` isn't measured.
     fn packet_log(&self) -> Option<&PacketLog> {
         None
@@ -174,6 +167,33 @@ pub trait Cluster {
     fn shut_down(self: Box<Self>) {}
 }
 
+impl dyn Cluster + '_ {
+    /// The earliest time at which a new action can take effect on all nodes.
+    pub(crate) fn earliest_action(&mut self) -> Time {
+        let now = self.now();
+        self.remote().map_or(now, |remote| remote.clock() + remote.latency())
+    }
+
+    /// Waits out any control connection outage, if the cluster is remote.
+    pub(crate) fn await_connections(&mut self) {
+        if let Some(remote) = self.remote() {
+            remote.await_connections();
+        }
+    }
+
+    /// The time that the next progress sample will reflect.
+    pub(crate) fn sample_time(&mut self) -> Time {
+        let now = self.now();
+        self.remote().map_or(now, |remote| remote.sampled_at())
+    }
+
+    /// Drains the [events](Cluster::drain_events), and returns a remote cluster's batched deliveries.
+    pub(crate) fn drain(&mut self, into: &mut dyn FnMut(TimedEvent)) -> Vec<DeliveryBatch> {
+        self.drain_events(into);
+        self.remote().map(RemoteCluster::drain_batches).unwrap_or_default()
+    }
+}
+
 /// Assigns consecutive node IDs to `addresses`, starting from 0.
 pub fn contacts(addresses: impl IntoIterator<Item = SocketAddr>) -> Vec<Contact> {
     (0..).zip(addresses).map(|(number, address)| Contact { id: NodeId(number), address }).collect()
@@ -181,19 +201,6 @@ pub fn contacts(addresses: impl IntoIterator<Item = SocketAddr>) -> Vec<Contact>
 
 /// A callback that returns whether the user has interrupted the run.
 pub type Interrupted = Arc<dyn Fn() -> bool + Send + Sync>;
-
-/// A captured message, or a batch of messages sent together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CapturedMessage {
-    /// The sender.
-    pub from: NodeId,
-    /// The receiver.
-    pub to: NodeId,
-    /// When it was sent.
-    pub sent: Time,
-    /// When it arrives, or `None` if any of its packets were lost.
-    pub arrives: Option<Time>,
-}
 
 /// Why a cluster cannot start or continue.
 #[derive(Debug, Error)]

@@ -209,7 +209,7 @@ impl<'a> FaultInjector<'a> {
         for node in self.senders(fault) {
             let toward = Some(if inside.contains(node) { outside.clone() } else { inside.clone() });
             let delay = fault.settings.delay;
-            let impairment = Impairment { toward, loss, delay, udp_bytes_max, delivery_override: None };
+            let impairment = Impairment { toward, loss, delay, udp_bytes_max };
             actions.push((node, Action::Impair { fault: as_u32(number), impairment }));
         }
         actions

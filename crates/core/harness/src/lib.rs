@@ -8,7 +8,6 @@
 
 mod backend;
 mod boot;
-mod change;
 mod cluster;
 mod dispatch;
 mod exits;
@@ -19,7 +18,6 @@ mod faults;
 mod live_run;
 mod machine;
 mod network;
-mod observer;
 mod pool;
 mod progress;
 mod registry;
@@ -37,8 +35,7 @@ mod workload;
 
 pub use backend::{Backend, ResourceDemand};
 pub use boot::warm_boot;
-pub use change::Change;
-pub use cluster::{CapturedMessage, Cluster, ClusterError, Interrupted, contacts};
+pub use cluster::{Cluster, ClusterError, Interrupted, contacts};
 pub use experiment::Experiment;
 pub use factory::{NodeFactory, describe_size};
 pub use failure::Error;
@@ -49,8 +46,7 @@ pub use machine::{
     thread_cpu_time, usable_cores,
 };
 pub use network::network;
-pub use observer::Observer;
-pub use pool::{parallel_map, pool, repeat};
+pub use pool::{pool, repeat};
 pub use progress::{
     IN_PROGRESS_LOGS_DIR, LiveStatus, LiveWrites, LoadLevel, MachineLoad, NoProgress, Progress,
 };
@@ -61,8 +57,8 @@ pub use steps::Steps;
 pub use variant::{MeasuredVariant, Variant};
 
 pub use rumormill_metrics::{
-    BootTimes, Capabilities, CounterSnapshot, Delivery, DeliveryBatch, InterfaceCounter, Phase,
-    ProgressSample, Stall, TimedEvent, TransitTimes,
+    BootTimes, Capabilities, CounterSnapshot, DeliveryBatch, InterfaceCounter, Phase, ProgressSample, Stall,
+    TimedEvent,
 };
 pub use rumormill_net::{
     Action, ClockRate, Impairment, Inspection, NodeProgress, NodeSnapshot, StateQuery, StateReport,

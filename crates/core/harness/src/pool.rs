@@ -63,14 +63,6 @@ pub fn pool<E: Send>(
     });
 }
 
-/// Maps `job` over `0..count` in parallel, returning the results in index order.
-pub fn parallel_map<T: Send>(threads: usize, count: usize, job: impl Fn(usize) -> T + Sync) -> Vec<T> {
-    let mut done = Vec::new();
-    pool(threads, count, |index, send| send((index, job(index))), |result| done.extend(result));
-    done.sort_by_key(|(index, _)| *index);
-    done.into_iter().map(|(_, result)| result).collect()
-}
-
 /// Runs `count` repetitions on all cores while reporting progress, and returns the results in index order.
 ///
 /// `job` receives the repetition's index and a callback that checks for interruption. It may return `None` to

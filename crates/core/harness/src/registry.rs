@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rumormill_protocol::{AnySpec, NodeId, ProtocolSpec, spec};
-use rumormill_scenario::{Protocols, Scenario, ScenarioBuilder, ValueFile};
+use rumormill_scenario::{Protocols, Scenario, ScenarioBuilder};
 
 use crate::{Error, NodeFactory};
 
@@ -12,8 +12,6 @@ use crate::{Error, NodeFactory};
 pub struct Registry {
     factories: Vec<NodeFactory>,
     protocols: Protocols,
-    /// The `--values` file, for scenarios that refer to it by hash.
-    values: Option<ValueFile>,
 }
 
 /// Nodes with a special role, such as a server or the seeds.
@@ -64,17 +62,7 @@ impl Registry {
 
     /// Returns a scenario builder that knows about these protocols.
     pub fn builder(&self) -> ScenarioBuilder {
-        let mut builder = ScenarioBuilder::new(self.protocols.clone());
-        if let Some(file) = &self.values {
-            builder.register_value_file(file.clone());
-        }
-        builder
-    }
-
-    /// Returns a copy whose scenarios can take their values from this file.
-    #[must_use]
-    pub fn with_values(&self, values: Option<ValueFile>) -> Self {
-        Self { values, ..self.clone() }
+        ScenarioBuilder::new(self.protocols.clone())
     }
 
     /// All protocol names, in registration order.

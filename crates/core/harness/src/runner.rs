@@ -4,7 +4,7 @@ mod crashes;
 mod drain;
 mod send_ahead;
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{collections::VecDeque, time::Duration};
 
 use rumormill_metrics::{
     InitialState, LAG_WARNING_US, MachineUsage, Recorder, Recording, RunOutcome, SNAPSHOT_INTERVALS,
@@ -14,10 +14,9 @@ use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Observer, Phase, Progress,
-    StateReport, UsageMeter,
+    Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Phase, Progress, StateReport,
+    UsageMeter,
     dispatch::{Dispatch, Dispatcher, RecorderNote, Request, Transition},
-    observer::ObservedCluster,
     progress::Ticker,
     stable_cluster::StableCluster,
     stop::Abort,
@@ -45,7 +44,7 @@ const CATCH_UP_FACTOR: u32 = 6;
 
 /// A booted cluster, ready for one or more measurements.
 pub struct BootedCluster<'a> {
-    cluster: ObservedCluster<'a>,
+    cluster: &'a mut dyn Cluster,
     ticker: Ticker<'a>,
     formed: StableCluster,
     /// The state from which the next measurement begins.
@@ -69,16 +68,14 @@ impl<'a> BootedCluster<'a> {
     pub fn boot(
         scenario: &'a Scenario,
         cluster: &'a mut dyn Cluster,
-        observers: &'a [Arc<dyn Observer>],
         progress: &'a mut dyn Progress,
     ) -> Result<Self, ClusterError> {
-        let mut cluster = ObservedCluster::new(scenario, cluster, observers);
         let mut ticker =
             Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().is_real_time());
         ticker.is_remote = cluster.remote().is_some();
 
         let mut formed = StableCluster::default();
-        let is_interrupted = was_interrupted(formed.form_cluster(scenario, &mut cluster, &mut ticker))?;
+        let is_interrupted = was_interrupted(formed.form_cluster(scenario, cluster, &mut ticker))?;
 
         let nodes = (0..scenario.total_nodes() as u32).map(NodeId);
         let state = InitialState {
@@ -167,7 +164,7 @@ impl<'a> BootedCluster<'a> {
             scenario,
             dispatcher: Dispatcher::new(scenario, self.cluster.contacts(), self.state.at, &recorder),
             measurement_schedule: measurement_schedule(scenario, self.state.at),
-            cluster: &mut self.cluster,
+            cluster: self.cluster,
             ticker: &mut self.ticker,
             values: &mut self.values,
             formed: &self.formed,
@@ -234,7 +231,7 @@ fn was_interrupted(ended: Result<(), Abort>) -> Result<bool, ClusterError> {
 /// The state of one measurement, starting with its warm-up.
 struct Run<'run, 'a> {
     scenario: &'run Scenario,
-    cluster: &'run mut ObservedCluster<'a>,
+    cluster: &'run mut dyn Cluster,
     ticker: &'run mut Ticker<'a>,
     values: &'run mut WrittenValues<'a>,
     formed: &'run StableCluster,
@@ -307,7 +304,7 @@ impl Run<'_, '_> {
     /// Runs the cluster for [`CATCH_UP_INTERVAL`] without any action.
     fn pause_writes(&mut self) -> Result<(), Abort> {
         let until = self.cluster.now() + CATCH_UP_INTERVAL;
-        self.ticker.advance_cluster(&mut **self.cluster, until)?;
+        self.ticker.advance_cluster(self.cluster, until)?;
         Ok(self.collect()?)
     }
 
@@ -363,7 +360,7 @@ impl Run<'_, '_> {
                 self.act_until(stop)?;
             }
 
-            self.ticker.advance_cluster(&mut **self.cluster, stop)?;
+            self.ticker.advance_cluster(self.cluster, stop)?;
             self.collect()?;
             if stop == end {
                 return Ok(());
@@ -375,7 +372,7 @@ impl Run<'_, '_> {
     /// Performs each step scheduled before `stop`, at its scheduled time.
     fn act_until(&mut self, stop: Time) -> Result<(), Abort> {
         while let Some(due) = self.dispatcher.next_at().filter(|&at| at < stop) {
-            self.ticker.advance_cluster(&mut **self.cluster, due)?;
+            self.ticker.advance_cluster(self.cluster, due)?;
             while let Some(Dispatch { at, actions, note }) =
                 self.dispatcher.pop(due, self.cluster.now(), self.values)
             {
@@ -441,7 +438,7 @@ impl Run<'_, '_> {
             return Ok(true);
         }
 
-        let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
+        let sample = self.ticker.take_timed_sample(self.cluster)?;
         if !self.ticker.all_agree(&sample) {
             return Ok(false);
         }
@@ -464,7 +461,7 @@ impl Run<'_, '_> {
     }
 
     fn tick(&mut self, now: Time) -> Result<(), ClusterError> {
-        let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
+        let sample = self.ticker.take_timed_sample(self.cluster)?;
         self.ticker.suspected_nodes = self.recorder.count_suspected_nodes();
         self.ticker.tick(now, &sample, Some(self.recorder.take_recent_write_stats()));
         self.ticker.publish_detection(&self.recorder);
@@ -483,7 +480,7 @@ impl Run<'_, '_> {
         }
 
         let mut events = Vec::new();
-        let mut batches = self.cluster.drain_events(&mut |event| events.push(event));
+        let mut batches = self.cluster.drain(&mut |event| events.push(event));
 
         // A step at the end of a phase belongs to the next one, unless events have already followed it.
         let until = events.iter().map(|event| event.at).fold(Time(now.nanos().saturating_sub(1)), Time::max);

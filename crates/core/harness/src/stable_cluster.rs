@@ -7,8 +7,7 @@ use rumormill_protocol::{Event, NodeId};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Phase, TimedEvent, boot::boot, observer::ObservedCluster, progress::Ticker, steady::wait_until_steady,
-    stop::Abort,
+    Cluster, Phase, TimedEvent, boot::boot, progress::Ticker, steady::wait_until_steady, stop::Abort,
 };
 
 /// What we learned while the cluster formed.
@@ -31,7 +30,7 @@ impl StableCluster {
     pub(crate) fn form_cluster(
         &mut self,
         scenario: &Scenario,
-        cluster: &mut ObservedCluster<'_>,
+        cluster: &mut dyn Cluster,
         ticker: &mut Ticker<'_>,
     ) -> Result<(), Abort> {
         let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();

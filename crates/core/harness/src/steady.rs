@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_metrics::BootResult;
 
-use crate::{TimedEvent, observer::ObservedCluster, progress::Ticker, stop::Abort};
+use crate::{Cluster, TimedEvent, progress::Ticker, stop::Abort};
 use rumormill_scenario::Scenario;
 
 /// The shortest window for comparing traffic.
@@ -27,7 +27,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Windows span two protocol periods so that each contains the same number of probes.
 pub(crate) fn wait_until_steady(
     scenario: &Scenario,
-    cluster: &mut ObservedCluster<'_>,
+    cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
     report: &mut BootResult,
     record: &mut dyn FnMut(TimedEvent),
@@ -60,7 +60,7 @@ pub(crate) fn wait_until_steady(
 /// Runs the cluster without actions until its sample time has advanced by at least `time`, and returns the
 /// actual amount. Events are passed to `record`.
 fn run_idle(
-    cluster: &mut ObservedCluster<'_>,
+    cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
     time: Duration,
     record: &mut dyn FnMut(TimedEvent),
@@ -76,12 +76,12 @@ fn run_idle(
         } else {
             now + CHECK_INTERVAL
         };
-        ticker.advance_cluster(&mut **cluster, until)?;
-        cluster.drain_events(record);
+        ticker.advance_cluster(cluster, until)?;
+        cluster.drain(record);
 
         let now = cluster.sample_time();
         if ticker.is_due(now) {
-            let sample = ticker.take_timed_sample(&mut **cluster)?;
+            let sample = ticker.take_timed_sample(cluster)?;
             ticker.tick(now, &sample, None);
         }
     }

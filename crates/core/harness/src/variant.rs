@@ -9,9 +9,7 @@ use rumormill_metrics::{IntervalAdjustment, Problem, RawData, ReplicationResult,
 use rumormill_protocol::NodeKind;
 use rumormill_scenario::{Scenario, unused_keys};
 
-use crate::{
-    Backend, BootedCluster, Capabilities, Cluster, Error, NodeFactory, Observer, Progress, Registry, Steps,
-};
+use crate::{Backend, BootedCluster, Capabilities, Cluster, Error, NodeFactory, Progress, Registry, Steps};
 
 /// One configuration to measure: a protocol, its settings and the backend that runs it.
 #[derive(Clone)]
@@ -30,8 +28,6 @@ pub struct Variant {
     pub interval_adjustment: Option<IntervalAdjustment>,
     /// Problems known in advance, which are added to the verdict.
     pub warnings: Vec<Problem>,
-    /// Hooks that receive the cluster's actions and events.
-    pub observers: Vec<Arc<dyn Observer>>,
     /// A sequence of measurements to run after boot, instead of the scenario's own phases.
     pub steps: Option<Arc<Mutex<dyn Steps>>>,
 }
@@ -62,7 +58,6 @@ impl Variant {
             backend,
             interval_adjustment: None,
             warnings: Vec::new(),
-            observers: Vec::new(),
             steps: None,
         }
     }
@@ -162,7 +157,7 @@ impl Variant {
         progress: &mut dyn Progress,
     ) -> Result<MeasuredVariant, Error> {
         let capabilities = cluster.capabilities();
-        let mut booted = BootedCluster::boot(&self.scenario, cluster, &self.observers, progress)?;
+        let mut booted = BootedCluster::boot(&self.scenario, cluster, progress)?;
 
         let Some(mut steps) = self.lock_steps() else {
             let mut measured = self.measure_scenario(&self.scenario, &mut booted, &capabilities)?;

@@ -1,7 +1,7 @@
 //! Metrics for how quickly and reliably writes propagate.
 
 mod collector;
-mod critical_path;
+mod hops;
 mod over_time;
 mod spread;
 mod staleness;
@@ -50,9 +50,6 @@ pub struct Convergence {
     /// Mean hop count to the last node, over writes that reached all nodes. Simulator only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hops_to_last_node: Option<f64>,
-    /// A breakdown of the convergence latency. Absent if the backend can't provide it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub critical_path: Option<CriticalPath>,
     /// The mean fraction of live nodes that a write reached. Absent without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reliability: Option<f64>,
@@ -83,21 +80,6 @@ pub struct Convergence {
     /// Latencies by the receiver's zone. Empty without zones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub by_zone: BTreeMap<String, ZoneConvergence>,
-}
-
-/// A breakdown of the latency from a writer to the last node, summed over all hops. Values are in
-/// microseconds, averaged over the writes that reached all nodes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct CriticalPath {
-    /// Network propagation delay.
-    pub propagation_us: u64,
-    /// Queueing and transmission delay on rate-limited links.
-    pub queueing_us: u64,
-    /// Time spent waiting for retransmissions.
-    pub retransmission_us: u64,
-    /// The remainder, spent inside nodes on validation or waiting for the next heartbeat.
-    pub processing_us: u64,
 }
 
 /// Convergence of the writes in one window of the measured phase.
@@ -229,14 +211,6 @@ pub(crate) fn section() -> Section {
         .with(TIME_TO_ALL_MEAN)
         .with(DEFAULTS.named("hops", "Hops to the last node, mean")
             .one(field!(convergence.hops_to_last_node), Precise, Lower, Compared))
-        .with(DEFAULTS.named("critical-path-propagation", "Critical path: propagation, mean")
-            .one(field!(convergence.critical_path?.propagation_us), Micros, Lower, Full))
-        .with(DEFAULTS.named("critical-path-queueing", "Critical path: queueing, mean")
-            .one(field!(convergence.critical_path?.queueing_us), Micros, Lower, Full))
-        .with(DEFAULTS.named("critical-path-retransmission", "Critical path: retransmission, mean")
-            .one(field!(convergence.critical_path?.retransmission_us), Micros, Lower, Full))
-        .with(DEFAULTS.named("critical-path-processing", "Critical path: processing, mean")
-            .one(field!(convergence.critical_path?.processing_us), Micros, Lower, Full))
         .with(UNDELIVERED)
         .with(DEFAULTS.named("undelivered-new", "Deliveries missed by new nodes")
             .one(field!(convergence.missed_by_new_nodes), Count, Lower, Compared))

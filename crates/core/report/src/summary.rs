@@ -140,9 +140,6 @@ pub struct Row {
     /// Why the replicas of some run weren't compared at the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_checked: Option<NotChecked>,
-    /// Whether some run has an anomaly that `explain` can trace.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_anomaly: bool,
     /// The stages of the first seed, in the units of `result.json`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub stages: Vec<StageResult>,

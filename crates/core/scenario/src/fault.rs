@@ -14,9 +14,7 @@ use crate::{NodeSelector, ScenarioError, values};
 use kind::{Requirement, keys_of};
 
 pub(crate) use keys::{FaultKey, FaultValueRange, key, keys, kinds_with};
-pub use kind::{
-    Direction, FaultKind, FaultPhrases, FaultSettings, HostState, RecurrenceTiming, RestartAddress, Verb,
-};
+pub use kind::{Direction, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
 
 /// A `[[fault]]` entry as configured, before random nodes are selected.
 #[derive(Clone, Debug, PartialEq)]

@@ -57,10 +57,7 @@ pub use clock::Clock;
 pub use differences::{KeyDifference, changed_settings, differences};
 pub use epidemic::{CallSchedule, EpidemicSettings, NODES_MAX, Spread, StopRule};
 pub use error::{ScenarioError, shortened};
-pub use fault::{
-    Direction, Fault, FaultKind, FaultPhrases, FaultSettings, HostState, RecurrenceTiming, RestartAddress,
-    Verb,
-};
+pub use fault::{Direction, Fault, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
 pub use fidelity::{AUTO_QUIC_NODES_MAX, Fidelity};
 pub use group::Group;
 pub use keys::{ScenarioKey, keys};

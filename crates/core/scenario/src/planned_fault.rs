@@ -88,22 +88,6 @@ impl PlannedFault {
         Self { at, kind, duration, settings: settings.clone(), nodes, first_side: None, recurrence: None }
     }
 
-    /// Removes a node from the targets. If that empties either side, the fault becomes a no-op.
-    pub fn remove_target(&mut self, spared: NodeId) {
-        let Ok(index) = self.nodes.binary_search(&spared) else { return };
-        self.nodes.remove(index);
-
-        if let Some(recurrence) = &mut self.recurrence {
-            recurrence.remove(index);
-        }
-        if let Some(side) = &mut self.first_side {
-            side.retain(|node| *node != spared);
-            if side.is_empty() || side.len() == self.nodes.len() {
-                self.nodes.clear();
-            }
-        }
-    }
-
     /// The total duration including repeats, or `None` if the fault is permanent.
     pub fn ends_after(&self) -> Option<Duration> {
         self.recurrence.as_ref().map_or(self.duration, |recurrence| Some(recurrence.repeat_for))

@@ -30,10 +30,6 @@ impl Recurrence {
         Self { every, repeat_for, phases }
     }
 
-    pub(crate) fn remove(&mut self, index: usize) {
-        self.phases.remove(index);
-    }
-
     /// The periods of length `duration` in which the node at `index` is affected, relative to the start of
     /// the fault.
     pub fn periods(&self, index: usize, duration: Duration) -> impl Iterator<Item = Range<Duration>> {

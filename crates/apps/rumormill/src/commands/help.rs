@@ -33,7 +33,6 @@ fn with_heading(option: Arg) -> Arg {
         "on" | "backends" | "hosts" | "clock" | "processes" | "force" | "jobs" | "repetitions"
         | "thresholds" => "Execution",
         "faults" | "budget" | "invariants" | "threshold" | "min_effect" | "only" => "Checks",
-        "node" | "write" | "at" => "Subject",
         "plot" | "title" | "chart" | "metric" | "x" | "y" => "Plotting",
         "junit" | "out" | "json" | "markdown" | "schema" | "quiet" | "all_metrics" | "overwrite"
         | "resume" | "print" | "watch" => "Output",

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use clap::Args;
 use rumormill_harness::{Error, Progress, Registry};
-use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SavedFinding, SearchEvent, fault_kinds};
+use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SearchEvent, fault_kinds};
 use rumormill_metrics::{ConsistencyResult, Measurement, VariantResult};
 use rumormill_protocol::LIBRARY;
 use rumormill_report::{Detail, HTML, Layout, Report, html};
@@ -173,32 +173,29 @@ fn file_name(index: usize) -> String {
     if index == 0 { format!("{SMALLEST_NAME}.toml") } else { format!("other-{index}.toml") }
 }
 
-/// Summarizes the run saved at `path`, with the commands to rerun and explain it. `result` is `None` if the
+/// Summarizes the run saved at `path`, with the command to rerun it. `result` is `None` if the
 /// replay was interrupted or the library fails.
 fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&VariantResult>, path: &Path) -> String {
     let path = path.display();
     let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
-    let repeat = format!("\nRerun:   rumormill run {path}.toml{library}\n");
+    let repeat = format!("\nRerun: rumormill run {path}.toml{library}\n");
 
     if let Some(failure) = &smallest.failure {
         return output::paragraph("", &format!("In the saved scenario, {failure}.")) + &repeat;
     }
     let Some(result) = result else { return repeat };
     if matches!(smallest.invariant, Invariant::Consistency) {
-        // `explain` follows events, and no event shows a wrong value.
+        // No anomaly describes a wrong value.
         let ConsistencyResult { diverged, lost_keys, .. } = result.consistency;
         let [diverged, lost_keys] = [diverged, lost_keys].map(Option::unwrap_or_default);
         return format!("In the saved run: diverged nodes {diverged}, lost keys {lost_keys}.\n{repeat}");
     }
 
-    let anomaly = smallest
-        .to_saved(result)
-        .anomaly
-        .or_else(|| result.anomalies.iter().find(|anomaly| anomaly.is_unexpected()).cloned());
+    let anomaly = smallest.anomaly(result).or(result.anomalies.first());
     let text = anomaly
         .map(|anomaly| output::paragraph("", &format!("In the saved run: {anomaly}.")))
         .unwrap_or_default();
-    text + &format!("{repeat}Explain: rumormill explain {path}{library}\n")
+    text + &format!("{repeat}Timeline: {path}/{HTML}\n")
 }
 
 /// The output of --json.
@@ -265,7 +262,6 @@ fn save_finding(
 
     let out_dir = directory.staging.create_subdir(name)?;
     save::write_run_files(&out_dir, &run)?;
-    out_dir.write(SavedFinding::NAME, finding.to_saved(&variant).json().as_bytes())?;
     let report = Report::from(run);
     out_dir.write(HTML, html::report(&report, &Layout::new(&report, Detail::Summary)).as_bytes())?;
     Ok(Some(variant))

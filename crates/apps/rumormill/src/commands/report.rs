@@ -91,7 +91,7 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
         return report_load_test(&file, args).map(|()| SUCCESS);
     }
 
-    let directory = results::directory(path, "report")?;
+    let directory = results::directory(path)?;
     let report = results::read_report(directory)?;
     match &args.plot {
         Some(file) => plot(&report, file, args)?,

@@ -43,11 +43,6 @@ pub(crate) fn index<T: TryFrom<u64>>(text: &str) -> Result<T, ValueError> {
     parse_count(text).ok().and_then(|number| number.try_into().ok()).ok_or(ValueError::Index)
 }
 
-/// Parses a node ID, with or without the `n` prefix used in results.
-pub(crate) fn node(text: &str) -> Result<u32, ValueError> {
-    index(text.strip_prefix('n').unwrap_or(text))
-}
-
 pub(crate) fn port(text: &str) -> Result<u16, ValueError> {
     text.parse().map_err(|_| ValueError::Port)
 }
@@ -84,6 +79,5 @@ mod tests {
     fn printed_numbers_are_accepted() {
         assert_eq!(count_up_to(1_024)("1,000"), Ok(1_000));
         assert_eq!(count_up_to(1_024)("2k"), Err(ValueError::Count(1_024)));
-        assert_eq!(node("n12"), Ok(12));
     }
 }

@@ -225,7 +225,7 @@ fn common_mistakes_get_a_hint() {
             ("run --duration soon", "30s"),
             ("run --json --print", "--print"),
             ("hunt --duration 30s", "--budget"),
-            ("explain nowhere", "runs/"),
+            ("report nowhere", "runs/"),
             ("compare . .", "rumormill diff"),
             ("run --set network.loss 1%", "key=value"),
             ("run --export-json out.json", "--json > FILE"),
@@ -263,10 +263,8 @@ fn passing_the_wrong_file_of_a_result_suggests_the_right_one() {
         fs::write(dir.path().join("saved").join(name), "<html>").expect("writable");
     }
 
-    for command in ["explain", "report"] {
-        let message = rejection(dir.path(), &[command, "saved/report.html"]);
-        assert!(message.contains("`saved`"), "{message}");
-    }
+    let message = rejection(dir.path(), &["report", "saved/report.html"]);
+    assert!(message.contains("`saved`"), "{message}");
 
     for path in ["saved", "saved/report.html"] {
         let message = rejection(dir.path(), &["run", path]);

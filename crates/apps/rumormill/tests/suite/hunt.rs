@@ -73,16 +73,13 @@ fn permanent_split_outranks_false_positive_and_is_explained() {
         healthy node dead for about # ms # of # seeds). Tested: # runs with # distinct faults (partition)
         lasting up to # min. Each run had at most # of them, affecting up to # nodes. In the saved run: #
         was up, but # live nodes such as # considered it dead until the end. Rerun: rumormill run
-        text/smallest.toml Explain: rumormill explain text/smallest
+        text/smallest.toml Timeline: text/smallest/report.html
     "#]]
     .assert_eq(&mask_numbers(&text));
 
-    let saved = fs::read_to_string(dir.path().join("found/smallest/finding.json")).expect("a record");
-    let saved: Value = serde_json::from_str(&saved).expect("JSON");
-    assert_eq!([&saved["invariant"], &saved["anomaly"]["kind"]], ["agreement", "split"]);
-
-    let explanation = normalized_stdout(&mut command(dir.path(), "explain found/smallest"), 0);
-    assert!(explanation.starts_with(&format!("n{} ", saved["anomaly"]["node"])), "{explanation}");
+    for file in ["report.html", "events.csv"] {
+        assert!(dir.path().join("found/smallest").join(file).exists(), "{file}");
+    }
 }
 
 /// A library whose nodes do nothing except run the shell command `on_pause` when paused.

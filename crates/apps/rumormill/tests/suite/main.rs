@@ -13,7 +13,6 @@ mod compare;
 mod consistency;
 mod diff;
 mod epidemic;
-mod explain;
 mod faults;
 mod fidelity;
 mod fleet;

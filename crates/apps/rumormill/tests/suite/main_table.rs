@@ -178,11 +178,6 @@ fn the_table_the_threshold_and_explain_have_the_same_false_positives() {
     let text = normalized_stdout(&mut command(dir.path(), run), 1);
     assert!(text.contains("false positives 4 "), "{text}");
     assert!(text.contains("✗ false-positives<=0: 4"), "{text}");
-
-    let explained = normalized_stdout(&mut command(dir.path(), "explain out --json"), 0);
-    let explained: Value = serde_json::from_str(&explained).expect("JSON");
-    expect_test::expect!["n26 was up, but 16 live nodes such as n3 declared it dead"]
-        .assert_eq(explained["headline"].as_str().expect("a string"));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use rand::RngExt;
 use serde_json::Value;
 
-use crate::support::{self, codes, command, measure, normalized_stdout, output, run, run_directory};
+use crate::support::{self, codes, measure, output, run, run_directory};
 
 /// Writes `count` distinct lines to a file and returns its contents.
 fn write_lines(dir: &Path, name: &str, count: u64) -> String {
@@ -61,13 +61,11 @@ fn values_file_is_not_saved_and_is_required_for_reruns() {
 
     fs::copy(dir.join("out/scenario.toml"), dir.join("saved.toml")).expect("a scenario");
     assert!(rejection(dir, "run saved.toml").contains("--values"));
-    assert!(rejection(dir, "explain out --write 1").contains("--values"));
     expect_test::expect![[r#"
         error: --values other.txt: `workload.values` requires a file with SHA-256 hash 84d973c78bc69dd6ce4210188b49081cae7b6162d3b4f9ad4ce5e8edfadb6f4e, but the given file has hash d1f6c34d8451bcd67ad0953b998ae1d1e43f2b3d3e90da76a2fbc57ea34c7d82
         hint: pass the original file, or remove `workload.values` from the scenario
     "#]].assert_eq(&rejection(dir, "run saved.toml --values other.txt"));
 
-    normalized_stdout(&mut command(dir, "explain out --write 1 --values private.txt"), 0);
     let again = result(dir, "run saved.toml --values private.txt");
     assert_eq!(again["variants"][0]["packet_hash"], first["variants"][0]["packet_hash"]);
 }

@@ -137,7 +137,6 @@ mod tests {
             loss: 0.25,
             delay: Duration::from_millis(7),
             udp_bytes_max: Some(1_200),
-            delivery_override: None,
         };
         let all = vec![
             Action::Command(Command::WarmBoot(warm.clone())),

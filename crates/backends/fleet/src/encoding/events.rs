@@ -79,7 +79,7 @@ impl EncodedEvents {
                     at: Time(at_us.checked_mul(1_000)?),
                     node: NodeId(node),
                     event,
-                    delivery: None,
+                    sender: None,
                 });
             }
         }
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     fn timed(us: u64, node: u32, event: Event) -> TimedEvent {
-        TimedEvent { at: Time(us * 1_000), node: NodeId(node), event, delivery: None }
+        TimedEvent { at: Time(us * 1_000), node: NodeId(node), event, sender: None }
     }
 
     fn round_trip(events: Vec<TimedEvent>) -> (usize, Vec<TimedEvent>) {

@@ -86,7 +86,7 @@ impl Cluster for StubCluster {
                     at,
                     node,
                     event: Event::Wrote { request_id, dot },
-                    delivery: None,
+                    sender: None,
                 });
                 // Most tests drop the receiver.
                 let _ = self.truth.send((node, now));

@@ -124,7 +124,7 @@ impl Cluster for SimulatedFleet {
 }
 
 fn timed(at_us: u64, node: u32, event: Event) -> TimedEvent {
-    TimedEvent { at: Time(at_us * 1_000), node: NodeId(node), event, delivery: None }
+    TimedEvent { at: Time(at_us * 1_000), node: NodeId(node), event, sender: None }
 }
 
 fn random_scenario(registry: &Registry, seed: u64) -> Scenario {
@@ -188,7 +188,7 @@ fn measure(registry: &Registry, scenario: &Scenario, agents: usize) -> (VariantR
         uses_batches: DeliveryBatch::is_allowed(scenario),
     };
     let mut progress = NoProgress;
-    let mut booted = BootedCluster::boot(scenario, &mut fleet, &[], &mut progress).expect("boot succeeds");
+    let mut booted = BootedCluster::boot(scenario, &mut fleet, &mut progress).expect("boot succeeds");
     booted.measure(scenario, "test", &scenario.protocol).expect("the run succeeds")
 }
 

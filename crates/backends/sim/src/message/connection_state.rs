@@ -73,8 +73,6 @@ struct Acks {
 #[derive(Debug)]
 pub(super) struct Retransmission<M> {
     pub(super) retransmit_at: Time,
-    /// When the data was first sent.
-    pub(super) since: Time,
     /// Whether the sender will have detected the loss by `retransmit_at`. If not, it only sends probes.
     pub(super) is_detected: bool,
     /// Number of failed retransmissions and probes.

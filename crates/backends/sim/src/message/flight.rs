@@ -2,8 +2,6 @@
 //!
 //! A flight is a group of packets to one peer that is simulated as a single event.
 
-use std::time::Duration;
-
 use rumormill_protocol::BoxedMessage;
 
 use super::cost;
@@ -36,8 +34,6 @@ pub(super) enum FlightContent {
         sequence: u32,
         /// How many times the receiver has dropped this flight.
         failures: u32,
-        /// How long losses have delayed its messages.
-        delayed: Duration,
         messages: Vec<BoxedMessage>,
     },
     /// An ACK-only packet that keeps the connection alive. All other ACK-only packets are elided.
@@ -59,9 +55,8 @@ pub(super) struct LostFlight {
     /// See [`FlightContent::Data`].
     pub(super) sequence: u32,
     pub(super) messages: Vec<BoxedMessage>,
-    /// How often the flight was lost, and how long this has delayed its messages.
+    /// How often the flight was lost.
     pub(super) failures: u32,
-    pub(super) delayed: Duration,
 }
 
 impl FlightContent {

@@ -227,21 +227,13 @@ impl SimTransport for MessageNode {
         matches!(flight.content, FlightContent::Lost(_)).then_some(TrafficVolume::NONE)
     }
 
-    fn delayed_by_losses(flight: &Self::Packet) -> Duration {
-        match &flight.content {
-            FlightContent::Data { delayed, .. } => *delayed,
-            _ => Duration::ZERO,
-        }
-    }
-
     fn loss_notification(flight: Self::Packet, volume: TrafficVolume) -> Option<Self::Packet> {
-        let FlightContent::Data { datagrams, sequence, failures, delayed, mut messages, .. } = flight.content
-        else {
+        let FlightContent::Data { datagrams, sequence, failures, mut messages, .. } = flight.content else {
             return None;
         };
 
         let messages = messages.split_off(datagrams as usize);
-        let lost = LostFlight { volume, sequence, messages, failures: failures + 1, delayed };
+        let lost = LostFlight { volume, sequence, messages, failures: failures + 1 };
         (!lost.messages.is_empty()).then(|| MessageFlight {
             connection_id: flight.connection_id,
             content: FlightContent::Lost(lost),
@@ -265,8 +257,7 @@ impl SimTransport for MessageNode {
                     conn.record_activity(now);
                 }
             }
-            FlightContent::Lost(mut flight) => {
-                flight.delayed += self.model.timeouts(self.me, from).round_trip;
+            FlightContent::Lost(flight) => {
                 // Approximate congestion backoff by waiting 0, 1, 3, 7, … times the maximum queueing
                 // delay.
                 let wait = QUEUE_MAX * ((1 << (flight.failures - 1).min(BACK_OFF_MAX)) - 1);

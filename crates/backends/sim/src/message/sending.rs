@@ -63,9 +63,8 @@ impl MessageNode {
         now: Time,
         wait: Duration,
         connection_id: ConnectionId,
-        mut flight: LostFlight,
+        flight: LostFlight,
     ) {
-        flight.delayed += wait;
         let Some(conn) = self.connections.get_mut(&connection_id) else { return };
         conn.lost_bytes += flight.volume.bytes as usize;
         if conn.lost_bytes > BACKLOG_BYTES {
@@ -84,7 +83,7 @@ impl MessageNode {
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
         let Some(conn) = self.connections.get_mut(&connection_id) else { return };
-        let LostFlight { volume, sequence, messages, failures, delayed } = flight;
+        let LostFlight { volume, sequence, messages, failures } = flight;
         let TrafficVolume { packets, bytes } = volume;
 
         conn.lost_bytes -= bytes as usize;
@@ -94,8 +93,7 @@ impl MessageNode {
         self.traffic_counters.quic_bytes += u64::from(bytes);
 
         let number = conn.number;
-        let content =
-            FlightContent::Data { number, packets, datagrams: 0, sequence, failures, delayed, messages };
+        let content = FlightContent::Data { number, packets, datagrams: 0, sequence, failures, messages };
         let sent = outbox.send(
             conn.peer,
             packets as usize,
@@ -107,7 +105,7 @@ impl MessageNode {
         {
             let wait = self.model.timeouts(self.me, conn.peer).backed_off(failures);
             let failures = failures + 1;
-            let flight = LostFlight { volume, sequence, messages, failures, delayed };
+            let flight = LostFlight { volume, sequence, messages, failures };
             self.retransmit_after(now, wait, connection_id, flight);
         }
     }
@@ -140,7 +138,6 @@ impl MessageNode {
                         datagrams: 0,
                         sequence: 0,
                         failures: 0,
-                        delayed: Duration::ZERO,
                         messages,
                     },
                 )
@@ -282,7 +279,6 @@ impl MessageNode {
             datagrams: datagrams as u32,
             sequence: conn.sequence,
             failures: 0,
-            delayed: Duration::ZERO,
             messages: flush.messages.into_iter().map(|queued| queued.message).collect(),
         };
 
@@ -310,7 +306,6 @@ impl MessageNode {
         let messages = messages.split_off(datagrams);
         conn.stall = Some(Box::new(Retransmission {
             retransmit_at,
-            since: now,
             is_detected,
             failures: 0,
             lost: FlightSize { packets: lost, bytes: bytes / packets * lost },
@@ -395,7 +390,6 @@ impl MessageNode {
             datagrams: 0,
             sequence: conn.sequence,
             failures: 0,
-            delayed: now - stall.since,
             messages: std::mem::take(&mut stall.messages),
         };
 

@@ -1,7 +1,6 @@
 //! Integration tests, combined into one binary to save link time.
 
 mod cassandra;
-mod changes;
 mod consistency;
 mod crypto;
 mod determinism;

@@ -49,7 +49,7 @@ impl Run<'_, '_> {
         let end = self.cluster.now() + self.drain_max;
         while self.cluster.now() < end && self.recorder.has_writes_in_flight(self.cluster.now()) {
             let until = self.cluster.now() + COLLECT_INTERVAL;
-            self.ticker.advance_cluster(&mut **self.cluster, until)?;
+            self.ticker.advance_cluster(self.cluster, until)?;
             self.record_events();
         }
         Ok(())

@@ -112,7 +112,7 @@ impl FakeCluster {
 
     fn schedule_event(&mut self, nodes: &[NodeId], after: Duration, event: Event) {
         let at = self.now() + after;
-        self.pending_events.extend(nodes.iter().map(|&node| TimedEvent { at, node, event, delivery: None }));
+        self.pending_events.extend(nodes.iter().map(|&node| TimedEvent { at, node, event, sender: None }));
     }
 
     fn disconnect(&mut self, member: NodeId, observers: &[NodeId]) {
@@ -152,7 +152,7 @@ impl FakeCluster {
                 at: self.clock.get() + UPDATE_DELAY,
                 node,
                 event,
-                delivery: None,
+                sender: None,
             });
         }
     }

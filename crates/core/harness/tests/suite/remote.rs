@@ -122,7 +122,7 @@ impl Cluster for FakeRemote {
 
 fn measure(scenario: &Scenario, cluster: &mut dyn Cluster) -> VariantResult {
     let mut progress = NoProgress;
-    let mut booted = BootedCluster::boot(scenario, cluster, &[], &mut progress).expect("boot succeeds");
+    let mut booted = BootedCluster::boot(scenario, cluster, &mut progress).expect("boot succeeds");
     booted.measure(scenario, "delta", "fake").expect("the run succeeds").0
 }
 

@@ -77,7 +77,7 @@ fn record(
     mut cluster: Box<FakeCluster>,
     progress: &mut dyn Progress,
 ) -> (VariantResult, Recording) {
-    let mut booted = BootedCluster::boot(scenario, cluster.as_mut(), &[], progress).expect("boot succeeds");
+    let mut booted = BootedCluster::boot(scenario, cluster.as_mut(), progress).expect("boot succeeds");
     booted.measure(scenario, "delta", "fake").expect("the run succeeds")
 }
 

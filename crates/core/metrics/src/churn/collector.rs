@@ -59,9 +59,8 @@ impl Collector for ChurnCollector {
                 && self.leaves.values().all(|leave| leave.informed_observers.completed_at().is_some())
     }
 
-    fn finish(&self, end: &End<'_>, details: &mut Details) -> Churn {
-        let GroundTruth { joins, generations, measured, .. } = end.truth;
-        details.anomalies.extend(self.restarts.anomaly(measured.start));
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Churn {
+        let GroundTruth { joins, generations, .. } = end.truth;
         let mut churn =
             Churn { joined: joins.all().len() as u64, left: self.leaves.len() as u64, ..Churn::default() };
         if end.truth.has_partial_views {

@@ -1,11 +1,11 @@
 //! Measures the perceived downtime of restarting nodes.
 
-use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
 use super::Churn;
-use crate::{Anomaly, AnomalyKind, CensoredHistogram, time::micros_between};
+use crate::CensoredHistogram;
 
 /// Tracks the absences of restarting nodes.
 ///
@@ -33,7 +33,6 @@ impl Restarts {
                 missing_until: None,
                 seen_down_by: NodeSet::default(),
                 seen_down_count: 0,
-                last_observer: node,
             }),
         }
 
@@ -77,23 +76,6 @@ impl Restarts {
         }
     }
 
-    /// The longest absence that ended. The measured phase began at `start`.
-    pub(super) fn anomaly(&self, start: Time) -> Option<Anomaly> {
-        let stops = self.stops.iter().flat_map(|(node, stops)| stops.iter().map(move |stop| (*node, stop)));
-        let absences = stops.filter_map(|(node, stop)| {
-            let from = stop.missing_from?;
-            let until = stop.missing_until?;
-            Some(Absence { duration: until - from, from, node, last_observer: stop.last_observer })
-        });
-        let Absence { from, node, last_observer, .. } = absences.max_by_key(|absence| {
-            (absence.duration, Reverse(absence.from), absence.node, absence.last_observer)
-        })?;
-
-        let at_us = micros_between(start, from);
-        let kind = AnomalyKind::RestartMissing;
-        Some(Anomaly { kind, at_us, node: node.0, first_observer: last_observer.0, nodes: 1, write: None })
-    }
-
     fn latest_stop_mut(&mut self, node: NodeId) -> Option<&mut NodeStop> {
         self.stops.get_mut(&node).and_then(|stops| stops.last_mut())
     }
@@ -122,14 +104,6 @@ impl Restarts {
     }
 }
 
-/// An absence that has ended.
-struct Absence {
-    duration: Duration,
-    from: Time,
-    node: NodeId,
-    last_observer: NodeId,
-}
-
 #[derive(Debug)]
 struct NodeStop {
     at: Time,
@@ -143,8 +117,6 @@ struct NodeStop {
     seen_down_by: NodeSet,
     /// The size of `seen_down_by`.
     seen_down_count: usize,
-    /// The last observer to see the node return.
-    last_observer: NodeId,
 }
 
 impl NodeStop {
@@ -161,7 +133,6 @@ impl NodeStop {
         if self.seen_down_by.contains(observer) {
             self.seen_down_by.remove(observer);
             self.seen_down_count -= 1;
-            self.last_observer = observer;
             self.end_absence_if_over(at);
         }
     }

@@ -1,8 +1,8 @@
 //! Measures convergence latency and finds undelivered writes.
 
-use std::{cmp::Reverse, ops::Range, time::Duration};
+use std::{cmp::Reverse, ops::Range};
 
-use rumormill_protocol::{Dot, NodeId, Time};
+use rumormill_protocol::{Dot, Time};
 
 use super::{Convergence, spread::WriteSpread};
 use crate::{
@@ -40,14 +40,6 @@ struct ConvergenceTotals {
     spread: WriteSpread,
     /// The first writes that a live node was missing.
     missing: Vec<(Dot, Anomaly)>,
-    slowest: Option<SlowestWrite>,
-}
-
-#[derive(Clone, Debug)]
-struct SlowestWrite {
-    took: Duration,
-    dot: Dot,
-    anomaly: Anomaly,
 }
 
 /// Data for checking whether clock offsets or stalls distorted the latencies.
@@ -89,7 +81,6 @@ impl Collector for ConvergenceCollector {
             totals.missing.clone_from(&self.totals.missing);
         }
         details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
-        details.anomalies.extend(totals.slowest.map(|slowest| slowest.anomaly));
         details.anomalies.extend(disappeared.anomaly(measured.start, writes));
 
         let has_new_nodes =
@@ -126,7 +117,6 @@ impl ConvergenceCollector {
             missed_by_new_nodes: 0,
             spread: WriteSpread::new(truth),
             missing: Vec::new(),
-            slowest: None,
         };
         Self { totals, clock_effects: ClockEffects::default() }
     }
@@ -171,31 +161,22 @@ impl ConvergenceTotals {
         self.add_anomaly(reach, truth.measured.start);
     }
 
-    /// Keeps a write if it is among the first missing ones, or the slowest. The measured phase began at
-    /// `start`.
+    /// Keeps a write if it is among the first missing ones. The measured phase began at `start`.
     fn add_anomaly(&mut self, reach: &WriteCoverage<'_>, start: Time) {
-        let anomaly = |kind, first: NodeId, nodes| Anomaly {
-            kind,
+        let missing_nodes = &reach.deliveries().missing_nodes;
+        let Some(first) = missing_nodes.first() else { return };
+        let anomaly = Anomaly {
+            kind: AnomalyKind::MissingWrite,
             at_us: micros_between(start, reach.scheduled_at),
             node: reach.dot.writer.0,
             first_observer: first.0,
-            nodes,
+            nodes: missing_nodes.len() as u64,
             write: Some(reach.number()),
         };
 
-        let dot = reach.dot;
-        let missing_nodes = &reach.deliveries().missing_nodes;
-        if let Some(&first) = missing_nodes.first() {
-            self.missing.push((dot, anomaly(AnomalyKind::MissingWrite, first, missing_nodes.len() as u64)));
-            self.missing.sort_by_key(|(dot, anomaly)| (anomaly.at_us, Reverse(*dot)));
-            self.missing.truncate(MISSING_MAX);
-        } else if let Some((at, last)) = reach.deliveries().last {
-            let took = at.since(reach.scheduled_at);
-            if self.slowest.as_ref().is_none_or(|slowest| (took, dot) > (slowest.took, slowest.dot)) {
-                self.slowest =
-                    Some(SlowestWrite { took, dot, anomaly: anomaly(AnomalyKind::SlowestWrite, last, 1) });
-            }
-        }
+        self.missing.push((reach.dot, anomaly));
+        self.missing.sort_by_key(|(dot, anomaly)| (anomaly.at_us, Reverse(*dot)));
+        self.missing.truncate(MISSING_MAX);
     }
 }
 

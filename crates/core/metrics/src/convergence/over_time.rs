@@ -4,7 +4,7 @@ use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::Time;
 
-use super::ConvergenceWindow;
+use super::{ConvergenceWindow, hops::MeanHops};
 use crate::{time::micros, write_sample::WriteSample};
 
 const WINDOWS: usize = 50;
@@ -26,9 +26,7 @@ struct Window {
     fractions: f64,
     /// The time until a write reached 95% of the live nodes. [`Duration::MAX`] if it never did.
     reach_95: WriteSample<Duration>,
-    /// The number of writes whose hops are known, and the sum of these hops.
-    traced_writes: u64,
-    hops: u64,
+    hops: MeanHops,
 }
 
 impl OverTime {
@@ -51,8 +49,7 @@ impl OverTime {
         let reach_95 = times.get((awaited * 95).div_ceil(100) - 1);
         window.reach_95.add(number, reach_95.map_or(Duration::MAX, |&arrival| arrival - at));
         if let Some(hops) = hops {
-            window.traced_writes += 1;
-            window.hops += u64::from(hops);
+            window.hops.add(hops);
         }
 
         // Bound memory by thinning the largest sample.
@@ -85,8 +82,7 @@ impl OverTime {
                     .copied()
                     .filter(|&time| time < Duration::MAX)
                     .map(micros),
-                hops_to_last_node: (window.traced_writes > 0)
-                    .then(|| window.hops as f64 / window.traced_writes as f64),
+                hops_to_last_node: window.hops.get(),
                 ..ConvergenceWindow::default()
             });
         }

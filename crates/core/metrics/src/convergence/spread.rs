@@ -5,7 +5,7 @@ use rumormill_protocol::Time;
 use super::{
     Convergence, DELIVERY, TIME_TO_50_PERCENT, TIME_TO_90_PERCENT, TIME_TO_95_PERCENT, TIME_TO_99_PERCENT,
     TIME_TO_ALL,
-    critical_path::{LastDeliveries, Route},
+    hops::{MeanHops, count_hops},
     over_time::OverTime,
     tally::Tally,
 };
@@ -46,7 +46,7 @@ pub(super) struct WriteSpread {
     pairs: CensoredHistogram,
     latencies_us: Tally,
     coverage: CoverageTimes,
-    last: LastDeliveries,
+    hops: MeanHops,
     over_time: OverTime,
     by_zone: ZoneTimes,
 }
@@ -58,7 +58,7 @@ impl WriteSpread {
             pairs: CensoredHistogram::default(),
             latencies_us: Tally::default(),
             coverage: CoverageTimes::default(),
-            last: LastDeliveries::default(),
+            hops: MeanHops::default(),
             over_time: OverTime::new(truth.writes.counted_period()),
             by_zone: ZoneTimes::new(&truth.zones),
         }
@@ -76,9 +76,11 @@ impl WriteSpread {
             reach.awaited().map(|pair| (pair.node, pair.received_at.map(|at| at - reach.scheduled_at)));
         self.by_zone.add_all(reach.dot.writer, by_node, waited);
 
-        let route = deliveries.last.and_then(|(at, node)| Route::trace_back(reach, node, at));
-        if let Some((route, at)) = route.as_ref().zip(reach.completed()) {
-            self.last.add(at - reach.scheduled_at, route);
+        let hops = deliveries.last.and_then(|(at, node)| count_hops(reach, node, at));
+        if let Some(hops) = hops
+            && missing == 0
+        {
+            self.hops.add(hops);
         }
 
         for &at in &deliveries.times {
@@ -103,13 +105,7 @@ impl WriteSpread {
                 histogram.record_censored(waited);
             }
         }
-        self.over_time.add(
-            reach.number(),
-            reach.scheduled_at,
-            &times,
-            awaited,
-            route.map(|route| route.hops),
-        );
+        self.over_time.add(reach.number(), reach.scheduled_at, &times, awaited, hops);
     }
 
     /// Builds the result and saves the full distributions in `histograms`.
@@ -127,8 +123,7 @@ impl WriteSpread {
             reach_95_us: histograms.insert_and_summarize(TIME_TO_95_PERCENT, reach_95),
             reach_99_us: histograms.insert_and_summarize(TIME_TO_99_PERCENT, reach_99),
             reach_all_us: histograms.insert_and_summarize(TIME_TO_ALL, reach_all),
-            hops_to_last_node: self.last.hops(),
-            critical_path: self.last.times(),
+            hops_to_last_node: self.hops.get(),
             reliability,
             min_reliability: over_time.iter().map(|part| part.reliability).reduce(f64::min),
             over_time,

@@ -114,13 +114,23 @@ impl DetectionCollector {
     }
 
     fn record_false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
-        let kind = self.pairs.record_declaration(at, pair, &truth.faults);
-        if kind != AnomalyKind::DeclaredDeadByPartition {
-            let is_healthy = !truth.faults.ever_targets(pair.member, pair.observer);
-            let last_fault = truth.faults.latest_targeting(pair.member, pair.observer);
-            self.false_positives.record_declaration(at, pair, is_healthy, last_fault);
+        let Pair { observer, member } = pair;
+        let faults = &truth.faults;
+        self.pairs.record_declaration(at, pair, faults);
+        if faults.are_partitioned(observer, member) {
+            return;
         }
-        self.wrong_views.record(kind, pair.member, at, pair.observer);
+
+        let is_healthy = !faults.ever_targets(member, observer);
+        self.false_positives.record_declaration(
+            at,
+            pair,
+            is_healthy,
+            faults.latest_targeting(member, observer),
+        );
+        if !faults.impairs(observer, member, at) && !faults.impairs(member, observer, at) {
+            self.wrong_views.record(AnomalyKind::FalsePositive, member, at, observer);
+        }
     }
 
     /// Reports a split if a false positive persists although the two nodes had time to reconcile.

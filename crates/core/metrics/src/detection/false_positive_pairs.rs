@@ -5,10 +5,7 @@ use std::collections::BTreeMap;
 use rumormill_protocol::{NodeId, Time};
 
 use super::Detection;
-use crate::{
-    AnomalyKind,
-    truth::{Faults, Pair, ZoneMap},
-};
+use crate::truth::{Faults, Pair, ZoneMap};
 
 /// The (observer, member) pairs with a false positive since the measured phase began. `FalsePositives` counts
 /// distinct members instead.
@@ -30,17 +27,12 @@ struct Declaration {
 }
 
 impl FalsePositivePairs {
-    /// Records a false positive and classifies it as an anomaly.
-    pub(super) fn record_declaration(
-        &mut self,
-        at: Time,
-        Pair { observer, member }: Pair,
-        faults: &Faults,
-    ) -> AnomalyKind {
+    /// Records a false positive.
+    pub(super) fn record_declaration(&mut self, at: Time, Pair { observer, member }: Pair, faults: &Faults) {
         let is_reachable = !faults.are_partitioned(observer, member);
         self.pairs.insert((observer, member), Declaration { at, is_reachable });
         if !is_reachable {
-            return AnomalyKind::DeclaredDeadByPartition;
+            return;
         }
 
         if !faults.ever_targets(member, observer) {
@@ -49,9 +41,6 @@ impl FalsePositivePairs {
                 self.of_healthy_at_healthy += 1;
             }
         }
-
-        let is_by_fault = faults.impairs(observer, member, at) || faults.impairs(member, observer, at);
-        if is_by_fault { AnomalyKind::DeclaredDeadByFault } else { AnomalyKind::FalsePositive }
     }
 
     /// When the observer last declared the member dead.

@@ -25,10 +25,8 @@ impl WrongViews {
     /// Records an incorrect view of `member`. `at` is when the view arose, or the time of the event that
     /// `observer` missed.
     pub(super) fn record(&mut self, kind: AnomalyKind, member: NodeId, at: Time, observer: NodeId) {
-        // A partition separates many pairs, and all have the same reason.
-        let members_max = if kind == AnomalyKind::DeclaredDeadByPartition { 1 } else { MEMBERS_MAX };
         let same_kind = self.0.range((kind, NodeId(0))..=(kind, NodeId(u32::MAX)));
-        if !self.0.contains_key(&(kind, member)) && same_kind.count() >= members_max {
+        if !self.0.contains_key(&(kind, member)) && same_kind.count() >= MEMBERS_MAX {
             return;
         }
 

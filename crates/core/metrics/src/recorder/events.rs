@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 
 use super::Recorder;
-use crate::{Delivery, DeliveryBatch, INITIAL_WRITE, TimedEvent, collector::Observation, truth::Pair};
+use crate::{DeliveryBatch, INITIAL_WRITE, TimedEvent, collector::Observation, truth::Pair};
 
 impl Recorder<'_> {
     /// Records everything that nodes reported in a period in which no fault, join or leave began or ended.
@@ -66,7 +66,7 @@ impl Recorder<'_> {
 
     /// Records an event. Events of one node must be in order, and events of different nodes roughly in order.
     /// Events of a node that is down do not count.
-    pub fn record_event(&mut self, TimedEvent { at, node, event, delivery }: TimedEvent) {
+    pub fn record_event(&mut self, TimedEvent { at, node, event, sender }: TimedEvent) {
         if matches!(event, Event::Applied(_) | Event::Received(_)) {
             self.applied_writes += 1;
         }
@@ -86,10 +86,10 @@ impl Recorder<'_> {
             Event::Applied(dot) | Event::Received(dot) if self.truth.disappeared.record_return(node, dot) => {
             }
             Event::Applied(dot) => {
-                self.record_arrivals(dot, &[(node, at)], delivery, true);
+                self.record_arrivals(dot, &[(node, at)], sender, true);
                 self.advance_bootstrap(node, dot);
             }
-            Event::Received(dot) => self.record_arrivals(dot, &[(node, at)], delivery, false),
+            Event::Received(dot) => self.record_arrivals(dot, &[(node, at)], sender, false),
             Event::WriteLost(dot) => self.record_lost_write(at, node, dot),
             Event::Suspected(member) => self.record_suspicion(at, Pair { observer: node, member }),
             Event::DeclaredDead(member) => self.record_declared_dead(at, Pair { observer: node, member }),
@@ -99,7 +99,7 @@ impl Recorder<'_> {
             Event::Ignored(_) | Event::Dropped(_) | Event::Corrupted(_) => return,
             // These change no ground truth.
             Event::LeaderChosen { .. } | Event::LeaderLost => {
-                self.leader_events.insert(node, TimedEvent { at, node, event, delivery });
+                self.leader_events.insert(node, TimedEvent { at, node, event, sender });
             }
             Event::Conflict(..) | Event::Decided { .. } => {}
         }
@@ -137,10 +137,10 @@ impl Recorder<'_> {
         &mut self,
         dot: Dot,
         arrivals: &[(NodeId, Time)],
-        delivery: Option<Delivery>,
+        sender: Option<NodeId>,
         has_earlier: bool,
     ) {
-        let progress = self.truth.writes.record_applied(dot, arrivals, delivery);
+        let progress = self.truth.writes.record_applied(dot, arrivals, sender);
         let Some(&(_, last_at)) = arrivals.last() else { return };
         self.truth.deliveries.record(last_at, progress.scheduled_at);
         if progress.scheduled_at.is_none() && progress.count == arrivals.len() {

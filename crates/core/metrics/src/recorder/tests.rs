@@ -20,8 +20,8 @@ use rumormill_scenario::{FaultSettings, PlannedFault, Protocols, RUMORMILL, Scen
 
 use super::*;
 use crate::{
-    AnomalyKind, Convergence, CounterSnapshot, Delivery, Detection, INITIAL_WRITE, TimedEvent, TransitTimes,
-    VariantResult, collector::Details, traffic::Traffic,
+    AnomalyKind, Convergence, CounterSnapshot, Detection, INITIAL_WRITE, TimedEvent, VariantResult,
+    collector::Details, traffic::Traffic,
 };
 
 type Recorder = super::Recorder<'static>;
@@ -95,7 +95,7 @@ fn cluster(initial_nodes: usize, newcomers: usize, faults: Vec<PlannedFault>) ->
 
 fn feed(recorder: &mut Recorder, events: &[(u64, u32, Event)]) {
     for &(at, node, event) in events {
-        recorder.record_event(TimedEvent { at: ms(at), node: NodeId(node), event, delivery: None });
+        recorder.record_event(TimedEvent { at: ms(at), node: NodeId(node), event, sender: None });
     }
 }
 

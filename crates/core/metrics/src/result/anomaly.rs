@@ -1,4 +1,4 @@
-//! Notable incidents in a run, which `rumormill explain` can trace.
+//! Mistakes that a cluster made and that no fault excuses. `hunt` quotes them in its findings.
 
 use std::fmt;
 
@@ -46,31 +46,11 @@ pub enum AnomalyKind {
     LostWrite,
     /// A live node does not consider a crashed node dead at the end.
     UndetectedCrash,
-    /// A live node was declared dead because a fault affected it or the observer.
-    DeclaredDeadByFault,
-    /// A live node was declared dead from across a partition. Only the first case is listed.
-    DeclaredDeadByPartition,
-    /// The longest time that a restarted node was considered dead or left before it rejoined.
-    RestartMissing,
-    /// The write that took longest to reach all nodes.
-    SlowestWrite,
 }
 
 impl Anomaly {
     /// How many anomalies a result lists before it keeps only the first of each remaining kind.
     pub const LISTED_MAX: usize = 10;
-
-    /// Whether the cluster made a mistake that no scenario fault explains.
-    pub fn is_unexpected(&self) -> bool {
-        self.kind < AnomalyKind::DeclaredDeadByFault
-    }
-}
-
-impl AnomalyKind {
-    /// Whether a live node was declared dead.
-    pub const fn is_declared_dead(self) -> bool {
-        matches!(self, Self::FalsePositive | Self::DeclaredDeadByFault | Self::DeclaredDeadByPartition)
-    }
 }
 
 impl fmt::Display for Anomaly {
@@ -91,22 +71,13 @@ impl fmt::Display for Anomaly {
                 write!(out, "n{node} joined, but {who} never learned of it")
             }
             AnomalyKind::Split => write!(out, "n{node} was up, but {who} considered it dead until the end"),
-            AnomalyKind::FalsePositive | AnomalyKind::DeclaredDeadByFault => {
+            AnomalyKind::FalsePositive => {
                 write!(out, "n{node} was up, but {who} declared it dead")
-            }
-            AnomalyKind::DeclaredDeadByPartition => {
-                write!(out, "n{node} was up, but {who} declared it dead during a partition")
             }
             AnomalyKind::MissingWrite => write!(out, "{write} from n{node} never reached {who}"),
             AnomalyKind::LostWrite => write!(out, "{write} from n{node} disappeared from {who}"),
             AnomalyKind::UndetectedCrash => {
                 write!(out, "n{node} crashed, but {who} never detected it")
-            }
-            AnomalyKind::RestartMissing => {
-                write!(out, "n{node} restarted, and n{first} was the last to see it rejoin")
-            }
-            AnomalyKind::SlowestWrite => {
-                write!(out, "{write} from n{node} was the slowest, reaching n{first} last")
             }
         }
     }

@@ -14,7 +14,7 @@ use std::{
 use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_multi_writer};
 
 use super::receivers::Receivers;
-use crate::{Delivery, bits::BitSet};
+use crate::bits::BitSet;
 use arrivals::{Arrival, WriteArrivals};
 use forgotten::ForgottenWrites;
 pub(crate) use reach::WriteCoverage;
@@ -277,7 +277,7 @@ impl Writes {
         &mut self,
         dot: Dot,
         arrivals: &[(NodeId, Time)],
-        delivery: Option<Delivery>,
+        sender: Option<NodeId>,
     ) -> WriteProgress {
         if dot.counter <= self.last_initial(dot.writer) {
             return WriteProgress::default();
@@ -299,7 +299,7 @@ impl Writes {
         }
         // An agent can name any write, so only those that were requested get room in advance.
         let expected = if write.scheduled_at.is_some() { self.initial_versions.len() } else { 0 };
-        write.arrivals.extend(&arrivals[early_count..], delivery, expected);
+        write.arrivals.extend(&arrivals[early_count..], sender, expected);
 
         write.count += arrivals.len();
         WriteProgress { count: write.count, scheduled_at: write.scheduled_at }

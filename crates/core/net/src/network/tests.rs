@@ -359,24 +359,3 @@ fn a_limit_for_udp_packets_does_not_affect_tcp() {
     assert!(arrives(PacketProtocol::Tcp, 1_500));
     assert!(!arrives(PacketProtocol::Udp, 1_201));
 }
-
-#[test]
-fn forced_outcome_does_not_affect_other_packets() {
-    let config = NetworkConfig { latency: ms(5), jitter: ms(3), loss: 0.3, ..NetworkConfig::default() };
-    let baseline = arrivals(&mut network(config.clone()), 100);
-    let is_lost = lost(&baseline, 100);
-
-    for arrives in [true, false] {
-        let number =
-            is_lost.iter().position(|lost| *lost == arrives).expect("some are lost, and some arrive");
-        let mut other = network(config.clone());
-        let delivery_override = Some((sent_at(number)..sent_at(number + 1), arrives));
-        other.impair(u32::MAX, Impairment { delivery_override, ..Impairment::default() });
-        let mut changed = arrivals(&mut other, 100);
-        assert_eq!(lost(&changed, 100)[number], !arrives);
-
-        changed.retain(|(_, packet)| *packet != number);
-        let others: Vec<_> = baseline.iter().filter(|(_, packet)| *packet != number).copied().collect();
-        assert_eq!(changed, others);
-    }
-}

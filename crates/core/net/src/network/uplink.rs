@@ -1,6 +1,6 @@
 //! Decides whether and when each of a sender's packets arrives.
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{NodeId, NodeSet, Random, Time, seeded_rng};
@@ -103,10 +103,6 @@ pub struct Impairment {
     pub delay: Duration,
     /// Drops UDP packets whose payload exceeds this many bytes.
     pub udp_bytes_max: Option<usize>,
-    /// Forces packets sent during this interval to arrive (`true`) or be lost (`false`), overriding all other
-    /// conditions. Not serialized.
-    #[serde(skip)]
-    pub delivery_override: Option<(Range<Time>, bool)>,
 }
 
 impl Uplink {
@@ -203,26 +199,6 @@ impl Uplink {
     ///
     /// For TCP, `bytes` includes the amount by which its header exceeds UDP's.
     pub fn send(
-        &mut self,
-        now: Time,
-        to: Option<NodeId>,
-        protocol: PacketProtocol,
-        bytes: usize,
-    ) -> PacketOutcome {
-        let outcome = self.draw_outcome(now, to, protocol, bytes);
-
-        // Overriding only after the draw leaves the random stream, and hence all later packets, unchanged.
-        match self.forced_outcome(now, to) {
-            Some(ForcedOutcome::Arrives) if outcome.arrival.is_none() => {
-                PacketOutcome { arrival: Some(now + self.path_to(self.zone_of(to)).latency), copy: None }
-            }
-            Some(ForcedOutcome::Lost) => PacketOutcome::default(),
-            _ => outcome,
-        }
-    }
-
-    /// Queues and counts a packet, and draws its loss and delay. Ignores forced outcomes.
-    fn draw_outcome(
         &mut self,
         now: Time,
         to: Option<NodeId>,
@@ -479,18 +455,6 @@ impl Uplink {
         lost
     }
 
-    fn forced_outcome(&self, now: Time, to: Option<NodeId>) -> Option<ForcedOutcome> {
-        for impairment in self.impairments.values() {
-            if let Some((sent, arrives)) = &impairment.delivery_override
-                && impairment.affects(to)
-                && sent.contains(&now)
-            {
-                return Some(if *arrives { ForcedOutcome::Arrives } else { ForcedOutcome::Lost });
-            }
-        }
-        None
-    }
-
     /// Samples a packet's arrival time. Unless it is reordered, later packets to `to` can't overtake it.
     fn schedule_arrival(&mut self, now: Time, departure: Time, to: Option<NodeId>, path: Path) -> Time {
         let impaired = self.impairments.values().filter(|impairment| impairment.affects(to));
@@ -511,12 +475,6 @@ impl Uplink {
         let extra_ns = if jitter == 0 { 0 } else { self.random.random_range(0..jitter) };
         path.latency.saturating_add(Duration::from_nanos(extra_ns))
     }
-}
-
-/// The outcome that an impairment forces on a packet, instead of a random one.
-enum ForcedOutcome {
-    Arrives,
-    Lost,
 }
 
 impl Impairment {

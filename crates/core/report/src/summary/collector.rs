@@ -159,9 +159,6 @@ impl Collector {
 
                 row.samples.add(variant);
                 row.not_checked = row.not_checked.or(variant.consistency.not_checked);
-                // In an interrupted run, writes that were still in flight look like anomalies.
-                row.has_anomaly |= !variant.verdict.unfinished
-                    && variant.anomalies.iter().any(rumormill_metrics::Anomaly::is_unexpected);
                 if is_first {
                     row.stages.clone_from(&variant.stages);
                 }

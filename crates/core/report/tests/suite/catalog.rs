@@ -3,7 +3,7 @@
 
 use rumormill_diff::{ComparedPoint, Comparison, Criteria, Sides};
 use rumormill_metrics::{
-    Busiest, Conflicts, ConsensusResult, CriticalPath, ElectionResult, EpidemicResult, FalsePositiveDetails,
+    Busiest, Conflicts, ConsensusResult, ElectionResult, EpidemicResult, FalsePositiveDetails,
     IntervalAdjustment, Level, Measurement, Metric, QueueDepths, Staleness, Throughput, Utilization,
     VariantResult, category_path, metrics,
 };
@@ -86,7 +86,6 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     (cluster.boot.mode, cluster.membership.observers) = ("join".into(), 1);
     (cluster.churn.joined, cluster.churn.restarts) = (1, 1);
     cluster.bandwidth.interval_adjustment = Some(interval_adjustment);
-    cluster.convergence.critical_path = Some(CriticalPath::default());
     cluster.detection.false_positive_details = Some(FalsePositiveDetails::default());
 
     let cluster = run("delta", 0.0).with(|variant| *variant = cluster).measurement();

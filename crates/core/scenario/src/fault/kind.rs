@@ -51,7 +51,6 @@ struct FaultSpec {
     drops: Drops,
     /// Kind-specific keys. [`keys_of`] adds those implied by `target`.
     keys: &'static [(&'static str, Requirement)],
-    phrases: FaultPhrases,
 }
 
 /// What a fault acts on.
@@ -88,24 +87,6 @@ pub(crate) enum Requirement {
     Default(&'static str),
 }
 
-/// Verb phrases that describe a fault in `explain` and `hunt` output.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FaultPhrases {
-    /// Describes the start of the fault, as in "n1 pauses".
-    pub begins: Verb,
-    /// Describes its end. `None` for faults that stop or add nodes.
-    pub ends: Option<Verb>,
-}
-
-/// A verb phrase in singular and plural form.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Verb {
-    /// The singular form.
-    pub singular: &'static str,
-    /// The plural form.
-    pub plural: &'static str,
-}
-
 impl FaultKind {
     #[inline]
     const fn spec(self) -> &'static FaultSpec {
@@ -115,128 +96,57 @@ impl FaultKind {
                 target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
                 keys: &[("host", Optional)],
-                phrases: FaultPhrases { begins: Verb { singular: "crashes", plural: "crash" }, ends: None },
             },
             Self::Leave => &FaultSpec {
                 target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
                 keys: &[("for", Optional)],
-                phrases: FaultPhrases { begins: Verb { singular: "leaves", plural: "leave" }, ends: None },
             },
             Self::Restart => &FaultSpec {
                 target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
                 keys: &[("for", Requirement::Default("1s")), ("host", Optional), ("address", Optional)],
-                phrases: FaultPhrases { begins: Verb { singular: "crashes", plural: "crash" }, ends: None },
             },
             Self::Pause => &FaultSpec {
                 target: FaultTarget::Activity,
                 drops: Drops::Nothing,
                 keys: &[("for", Required)],
-                phrases: FaultPhrases {
-                    begins: Verb { singular: "pauses", plural: "pause" },
-                    ends: Some(Verb { singular: "resumes", plural: "resume" }),
-                },
             },
             Self::Block => &FaultSpec {
                 target: FaultTarget::Activity,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("drain_per_packet", Optional)],
-                phrases: FaultPhrases {
-                    begins: Verb {
-                        singular: "has its traffic blocked",
-                        plural: "have their traffic blocked",
-                    },
-                    ends: Some(Verb { singular: "is unblocked", plural: "are unblocked" }),
-                },
             },
             Self::Partition => &FaultSpec {
                 target: FaultTarget::ConnectionPool,
                 drops: Drops::All,
                 keys: &[("for", Required), ("direction", Optional)],
-                phrases: FaultPhrases {
-                    begins: Verb {
-                        singular: "is partitioned from the others",
-                        plural: "are partitioned from the others",
-                    },
-                    ends: Some(Verb { singular: "is reachable again", plural: "are reachable again" }),
-                },
             },
             Self::Loss => &FaultSpec {
                 target: FaultTarget::ConnectionPool,
                 drops: Drops::Partial,
                 keys: &[("for", Required), ("direction", Optional), ("loss", Required)],
-                phrases: FaultPhrases {
-                    begins: Verb { singular: "starts losing packets", plural: "start losing packets" },
-                    ends: Some(Verb {
-                        singular: "recovers from packet loss",
-                        plural: "recover from packet loss",
-                    }),
-                },
             },
             Self::Slow => &FaultSpec {
                 target: FaultTarget::ConnectionPool,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("direction", Optional), ("delay", Required)],
-                phrases: FaultPhrases {
-                    begins: Verb { singular: "gets extra latency", plural: "get extra latency" },
-                    ends: Some(Verb {
-                        singular: "has normal latency again",
-                        plural: "have normal latency again",
-                    }),
-                },
             },
             Self::Filter => &FaultSpec {
                 target: FaultTarget::ConnectionPool,
                 drops: Drops::Partial,
                 keys: &[("for", Required), ("direction", Optional), ("max_udp_bytes", Required)],
-                phrases: FaultPhrases {
-                    begins: Verb {
-                        singular: "cannot exchange large packets",
-                        plural: "cannot exchange large packets with other nodes",
-                    },
-                    ends: Some(Verb {
-                        singular: "can exchange large packets again",
-                        plural: "can exchange large packets again",
-                    }),
-                },
             },
-            Self::Rekey => &FaultSpec {
-                target: FaultTarget::Keys,
-                drops: Drops::All,
-                keys: &[("over", Required)],
-                phrases: FaultPhrases {
-                    begins: Verb {
-                        singular: "switches to a key that the others reject",
-                        plural: "switch to a key that the others reject",
-                    },
-                    ends: Some(Verb { singular: "is reachable again", plural: "are reachable again" }),
-                },
-            },
+            Self::Rekey => {
+                &FaultSpec { target: FaultTarget::Keys, drops: Drops::All, keys: &[("over", Required)] }
+            }
             Self::Skew => &FaultSpec {
                 target: FaultTarget::Clocks,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("drift", Required)],
-                phrases: FaultPhrases {
-                    begins: Verb { singular: "has a drifting clock", plural: "have drifting clocks" },
-                    ends: Some(Verb {
-                        singular: "has a normal clock again",
-                        plural: "have normal clocks again",
-                    }),
-                },
             },
-            Self::JoinStorm => &FaultSpec {
-                target: FaultTarget::Members,
-                drops: Drops::Nothing,
-                keys: &[],
-                phrases: FaultPhrases { begins: Verb { singular: "joins", plural: "join" }, ends: None },
-            },
+            Self::JoinStorm => &FaultSpec { target: FaultTarget::Members, drops: Drops::Nothing, keys: &[] },
         }
-    }
-
-    /// Returns the phrases that describe this fault.
-    pub const fn phrases(self) -> FaultPhrases {
-        self.spec().phrases
     }
 
     /// Whether the fault stops its nodes. A node can be stopped at most once in a run, except by a recurring

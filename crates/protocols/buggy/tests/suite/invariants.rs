@@ -31,8 +31,7 @@ fn run(bug: Bug, faults: &str) -> VariantResult {
 
 /// Describes each violated invariant.
 fn violations(variant: &VariantResult) -> Vec<String> {
-    let mut violations: Vec<String> =
-        variant.anomalies.iter().filter(|anomaly| anomaly.is_unexpected()).map(Anomaly::to_string).collect();
+    let mut violations: Vec<String> = variant.anomalies.iter().map(Anomaly::to_string).collect();
 
     let views = &variant.membership;
     for (pairs, problem) in [
@@ -119,7 +118,7 @@ fn each_bug_violates_an_invariant_under_its_fault() {
         println!("{bug}: {found:?}");
         assert_eq!(found.is_empty(), bug == Bug::None, "{bug}: {found:?}");
         if bug == Bug::IgnoresNewcomers {
-            let first = variant.anomalies.iter().find(|anomaly| anomaly.is_unexpected()).expect("an anomaly");
+            let first = variant.anomalies.first().expect("an anomaly");
             assert_eq!((first.kind, first.node, first.nodes), (AnomalyKind::JoinUnknown, 8, 7));
         }
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use expect_test::expect;
-use rumormill_explain::{Subject, explain};
 use rumormill_harness::{Error, Experiment, Interrupted, NoProgress, Registry};
 use rumormill_metrics::{AnomalyKind, Metric, MetricGroup, NotChecked, UnsupportedMetric, VariantResult};
 use rumormill_protocol::UnreportedData;
@@ -162,13 +161,13 @@ fn noisy_stderr_is_harmless() {
 }
 
 /// A library in which all nodes receive node 0's write, and node 2 then loses it. Later runs in the
-/// same process print `later` instead of that loss.
-fn losing(later: &str) -> String {
+/// same process lose nothing.
+fn losing() -> String {
     let script = r#"
         echo reports lost; echo reusable; loss="lost 2 0 1"
         while read -r what time rest; do
             case $what in
-                version) runs=$((runs + 1)); step=; [ $runs = 1 ] || loss=LATER ;;
+                version) runs=$((runs + 1)); step=; [ $runs = 1 ] || loss= ;;
                 put) step=made ;;
                 run)
                     case $step in
@@ -178,12 +177,12 @@ fn losing(later: &str) -> String {
                     echo "at $time" ;;
             esac
         done"#;
-    format!("sh -c {}", quoted(&script.replace("LATER", later)))
+    format!("sh -c {}", quoted(script))
 }
 
 #[test]
-fn a_write_that_disappears_is_counted_and_explained() {
-    let registry = registry(&losing(r#""$loss""#));
+fn a_write_that_disappears_is_counted() {
+    let registry = registry(&losing());
     let experiment = experiment(&registry).expect("a valid scenario");
     let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
 
@@ -195,17 +194,6 @@ fn a_write_that_disappears_is_counted_and_explained() {
         (AnomalyKind::LostWrite, Some(1), 0, 2, 1)
     );
 
-    let subject = Subject::Anomaly(anomaly);
-    let (explanation, _) = explain(&experiment.variants[0], &subject, &registry, &mut NoProgress)
-        .expect("the run can be replayed");
-    let steps: Vec<_> = explanation.steps.iter().map(|step| step.text.as_str()).collect();
-    expect![[r#"
-        n0 issues write 1
-        n2 has write 1
-        n2 loses write 1
-        n2 is still missing write 1"#]]
-    .assert_eq(&steps.join("\n"));
-
     let baseline = simulate(ONE_PER_SECOND).expect("the run succeeds");
     assert_eq!(
         baseline.convergence.deliveries_lost_later, None,
@@ -213,19 +201,15 @@ fn a_write_that_disappears_is_counted_and_explained() {
     );
 }
 
-/// Both runs share one process, and only the first loses the write.
 #[test]
-fn an_anomaly_that_does_not_reproduce_is_not_explained() {
-    let registry = registry(&losing(""));
+fn a_reusable_process_serves_the_next_run() {
+    let registry = registry(&losing());
     let experiment = experiment(&registry).expect("a valid scenario");
-    let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
-    let subject = Subject::Anomaly(result.variants[0].anomalies[0].clone());
-    let explanation = explain(&experiment.variants[0], &subject, &registry, &mut NoProgress);
-    let problem = explanation.expect_err("the second run has no loss").to_string();
-    expect![[r#"
-        cannot reproduce the anomaly "write 1 from n0 disappeared from n2"
-        hint: rerun the scenario and explain the new result"#]]
-    .assert_eq(&problem);
+    let losses = [(); 2].map(|()| {
+        let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+        result.variants[0].convergence.deliveries_lost_later
+    });
+    assert_eq!(losses, [Some(1), Some(0)]);
 }
 
 /// A library that prints these comma-separated lines after the write. `$crc` is the value's checksum, taken

@@ -183,26 +183,21 @@ fn a_rejected_write_is_not_confused_with_the_next_one() {
     assert!(recorder.is_settled());
 }
 
-/// Node 1 receives the write directly and forwards it to node 2 over a congested link.
+/// Node 1 receives the write directly and forwards it to node 2.
 #[test]
 fn the_last_delivery_is_followed_back_to_the_writer() {
     let mut recorder = recorder(&[]);
     recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
     feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
-    for (at, node, from, queueing_us) in [(2_010, 1, 0, 0), (2_100, 2, 1, 40_000)] {
-        let times = TransitTimes { propagation_us: 10_000, queueing_us, ..TransitTimes::default() };
-        let delivery = Some(Delivery { from: NodeId(from), times });
+    for (at, node, from) in [(2_010, 1, 0), (2_100, 2, 1)] {
         recorder.record_event(TimedEvent {
             at: ms(at),
             node: NodeId(node),
             event: Event::Received(dot(0, 1)),
-            delivery,
+            sender: Some(NodeId(from)),
         });
     }
 
     let convergence = convergence_of(&recorder);
     assert_eq!(convergence.hops_to_last_node, Some(2.0));
-    let times = convergence.critical_path.expect("the times are known");
-    // Of 100 ms, two latencies take 20 ms, and the link 40 ms. The write waited in node 1 for the rest.
-    assert_eq!((times.propagation_us, times.queueing_us, times.processing_us), (20_000, 40_000, 40_000));
 }

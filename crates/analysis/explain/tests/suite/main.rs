@@ -1,3 +1,0 @@
-//! Integration tests for `explain`, built as one binary to save link time.
-
-mod bugs;
