@@ -32,7 +32,6 @@ FRAGMENTS = {"league/page.template": "docs/results/comparison.md"}
 WRITTEN_DOCUMENTS = {"comment.md", "index.md", "notes.md", "report.md", "result.md", "summary.md"}
 # Paths in other repositories.
 EXTERNAL = {
-    "crates/plum-foca/tests/sim.rs",  # in the repository of Corrosion
     ".github/workflows/gossip.yml",  # in the repository of the reader
 }
 

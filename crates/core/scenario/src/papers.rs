@@ -1,8 +1,7 @@
 //! Embedded scenarios that reproduce published results.
 
 /// The `(name, TOML)` pairs for `rumormill reproduce`.
-pub const PAPERS: [(&str, &str); 14] = [
-    ("corrosion-plumtree", include_str!("../scenarios/papers/corrosion-plumtree.toml")),
+pub const PAPERS: [(&str, &str); 13] = [
     ("demers-blind", include_str!("../scenarios/papers/demers-blind.toml")),
     ("demers-pull", include_str!("../scenarios/papers/demers-pull.toml")),
     ("demers-push", include_str!("../scenarios/papers/demers-push.toml")),

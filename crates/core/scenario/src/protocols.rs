@@ -367,7 +367,6 @@ mod tests {
         for (name, hint) in [
             ("redis", "--program redis-cluster"),
             ("Consul", "--protocol memberlist --set node.preset=consul"),
-            ("corrosion", "--protocol foca --set node.preset=corrosion"),
             ("membrlist", "`memberlist`"),
             ("loki", "rumormill, all-to-all"),
         ] {

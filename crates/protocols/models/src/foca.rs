@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    net::SocketAddr,
     sync::{
         Arc,
         mpsc::{Receiver, channel},
@@ -12,9 +11,9 @@ use std::{
 
 use foca::{Codec, Member as Update, Notification, Runtime, State, Timer};
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Event, Footprint, MessageCategory, NodeId,
-    NodeSet, Output, PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Status, Time,
-    Transport, Unsupported, Value, View, WarmBoot, idle_connections, seeded_rng,
+    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Event, Footprint, NodeId, NodeSet, Output,
+    PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Status, Time, Transport,
+    Unsupported, Value, View, WarmBoot, idle_connections, seeded_rng,
 };
 
 use crate::{
@@ -22,21 +21,12 @@ use crate::{
     member_table::MemberEntry,
 };
 
-mod broadcast;
-mod broadcaster;
 mod config;
-mod message;
 mod packet;
 mod peer;
-mod plumtree;
-mod push;
 mod received_writes;
-mod seen_writes;
 
-use broadcaster::Broadcaster;
-pub use config::{AnnounceWhenAlone, BroadcastMethod, FocaConfig, FocaSettings};
-use message::BroadcastMessage;
-use packet::Content;
+pub use config::{AnnounceWhenAlone, FocaConfig, FocaSettings};
 pub use packet::FocaPacket;
 use peer::{Format, Peer};
 use received_writes::{ReceivedWrites, encode_write};
@@ -64,9 +54,6 @@ type Swim = foca::Foca<Peer, Format, Random, ReceivedWrites>;
 /// values without storing them, so there is no catching up on missed writes and each delivery is
 /// reported individually ([`Event::Received`]).
 ///
-/// [`BroadcastMethod`] can instead select the broadcast protocols of Fly.io's Corrosion, which uses
-/// foca only for membership.
-///
 /// # Scaling
 /// Every node stores all members and looks them up by linear search, so a cluster takes O(N²) memory
 /// and O(N³) time to boot.
@@ -88,10 +75,6 @@ pub struct Foca {
     /// Late joiners whose addresses we have already passed to the transport (`Output::SetAddress`).
     introduced: NodeSet,
     write_receiver: Option<Receiver<(Dot, bool)>>,
-    /// `None` if foca spreads writes itself.
-    broadcaster: Option<Broadcaster>,
-    /// Members whose status change hasn't been reported to the broadcaster yet.
-    changed: Vec<NodeId>,
 }
 
 /// Maximum length of a packet.
@@ -156,8 +139,6 @@ impl Protocol for Foca {
             suspects: BTreeSet::new(),
             introduced: NodeSet::default(),
             write_receiver: None,
-            broadcaster: Broadcaster::new(config, start),
-            changed: Vec::new(),
         }
     }
 
@@ -166,16 +147,11 @@ impl Protocol for Foca {
             return;
         }
 
-        match message.0 {
-            Content::Broadcast(message) => self.handle_broadcast(now, from, message),
-            // Drop packets with a spoofed sender.
-            Content::Swim(bytes)
-                if Format.decode_header(&bytes[..]).is_ok_and(|header| header.src.id == from) =>
-            {
-                self.begin(now);
-                self.call_swim(now, |swim, runtime| swim.handle_data(&bytes, runtime));
-            }
-            Content::Swim(_) => {}
+        // Drop packets with a spoofed sender.
+        let bytes = &message.0[..];
+        if Format.decode_header(bytes).is_ok_and(|header| header.src.id == from) {
+            self.begin(now);
+            self.call_swim(now, |swim, runtime| swim.handle_data(bytes, runtime));
         }
     }
 
@@ -193,11 +169,6 @@ impl Protocol for Foca {
         while let Some(timer) = self.timers.first_entry().filter(|timer| timer.key().0 <= now) {
             let timer = timer.remove();
             self.call_swim(now, |swim, runtime| swim.handle_timer(timer, runtime));
-        }
-
-        if let Some(broadcaster) = &mut self.broadcaster {
-            broadcaster.handle_timeout(now);
-            self.send_broadcasts();
         }
     }
 
@@ -238,8 +209,7 @@ impl Protocol for Foca {
         let boot_at = self.pending_boot.as_ref().map(|(at, _)| *at);
         let announce_at = (self.core.stage == Stage::Joining).then_some(self.announce_at);
         let timer = self.timers.first_key_value().map(|((at, _), _)| *at);
-        let broadcast = self.broadcaster.as_ref().and_then(Broadcaster::next);
-        [boot_at, announce_at, timer, broadcast].into_iter().flatten().min()
+        [boot_at, announce_at, timer].into_iter().flatten().min()
     }
 
     fn view(&self) -> &dyn View {
@@ -300,40 +270,7 @@ impl Foca {
         }
 
         let Some(entry) = self.core.put(request_id, Arc::clone(key), value) else { return };
-        if self.broadcaster.is_some() {
-            // The broadcaster needs the member list.
-            self.begin(now);
-        }
-
-        if let Some(broadcaster) = &mut self.broadcaster {
-            broadcaster.broadcast(now, &entry);
-            self.send_broadcasts();
-        } else {
-            self.call_swim(now, |swim, _| swim.add_broadcast(&encode_write(&entry)).map(drop));
-        }
-    }
-
-    fn handle_broadcast(&mut self, now: Time, from: NodeId, message: BroadcastMessage) {
-        self.begin(now);
-        let Some(broadcaster) = &mut self.broadcaster else { return };
-        if message.category() == MessageCategory::Delta {
-            self.core.received += 1;
-        }
-        if let Some(payload) = broadcaster.handle_message(now, from, message) {
-            self.core.out.emit(Event::Received(payload.dot));
-        }
-        self.send_broadcasts();
-    }
-
-    /// Flushes the broadcaster's outgoing messages.
-    fn send_broadcasts(&mut self) {
-        let Self { core, introduced, broadcaster, .. } = self;
-        let Some(broadcaster) = broadcaster else { return };
-        for (to, message) in broadcaster.sends.drain(..) {
-            if let Some(member) = core.member_table.member(to) {
-                send(core, introduced, (to, member.address), FocaPacket(Content::Broadcast(message)));
-            }
-        }
+        self.call_swim(now, |swim, _| swim.add_broadcast(&encode_write(&entry)).map(drop));
     }
 
     /// Calls foca and handles the results.
@@ -344,9 +281,8 @@ impl Foca {
     ) {
         let Some(swim) = &mut self.swim else { return };
         let was_running = self.core.stage == Stage::Running;
-        let Self { core, timers, timers_set, removals, suspects, introduced, changed, .. } = self;
-        let mut runtime =
-            FocaRuntime { now, core, timers, timers_set, removals, suspects, introduced, changed };
+        let Self { core, timers, timers_set, removals, suspects, introduced, .. } = self;
+        let mut runtime = FocaRuntime { now, core, timers, timers_set, removals, suspects, introduced };
 
         // Errors are harmless here. They report invalid packets, which foca drops, and probes that were
         // interrupted by a pause.
@@ -364,13 +300,6 @@ impl Foca {
                     // Already handled by `Notification::MemberDown`.
                     State::Down => {}
                 }
-            }
-        }
-
-        for member in changed.drain(..) {
-            if let Some(broadcaster) = &mut self.broadcaster {
-                let is_alive = core.member_table.member(member).is_some_and(|member| member.is_up());
-                broadcaster.member_changed(now, member, is_alive);
             }
         }
 
@@ -401,19 +330,18 @@ struct FocaRuntime<'a> {
     removals: &'a mut BTreeMap<NodeId, (Time, u64)>,
     suspects: &'a mut BTreeSet<NodeId>,
     introduced: &'a mut NodeSet,
-    changed: &'a mut Vec<NodeId>,
 }
 
 impl Runtime<Peer> for FocaRuntime<'_> {
     fn notify(&mut self, notification: Notification<'_, Peer>) {
         match notification {
-            Notification::MemberUp(peer) => self.set_status(peer, Status::Alive),
-            Notification::MemberDown(peer) => self.set_status(peer, Status::Dead),
+            Notification::MemberUp(peer) => peer.set_status(self.core, Status::Alive),
+            Notification::MemberDown(peer) => peer.set_status(self.core, Status::Dead),
             // If the member was down, a `MemberUp` follows instead.
             Notification::Rename(_, peer)
                 if self.core.member_table.member(peer.id).is_some_and(|m| m.is_up()) =>
             {
-                self.set_status(peer, Status::Alive);
+                peer.set_status(self.core, Status::Alive);
             }
             Notification::Active if self.core.stage == Stage::Joining => self.core.stage = Stage::Running,
             Notification::Idle if self.core.stage == Stage::Running => self.core.stage = Stage::Joining,
@@ -426,7 +354,13 @@ impl Runtime<Peer> for FocaRuntime<'_> {
         if to.id == self.core.start.me {
             return;
         }
-        send(self.core, self.introduced, (to.id, to.address), FocaPacket::new(data));
+        if !self.core.member_table.is_initial_member(to.id) && !self.introduced.contains(to.id) {
+            self.introduced.insert(to.id);
+            self.core.out.set_address(to.id, to.address);
+        }
+
+        let packet = FocaPacket::new(data);
+        self.core.out.send(to.id, Channel::Datagram, packet.category(), packet);
     }
 
     fn submit_after(&mut self, timer: Timer<Peer>, after: Duration) {
@@ -444,29 +378,6 @@ impl Runtime<Peer> for FocaRuntime<'_> {
         }
         self.timers.insert(key, timer);
     }
-}
-
-impl FocaRuntime<'_> {
-    fn set_status(&mut self, peer: &Peer, status: Status) {
-        peer.set_status(self.core, status);
-        self.changed.push(peer.id);
-    }
-}
-
-/// Sends a packet, first introducing the receiver's address if it joined after boot.
-fn send(
-    core: &mut NodeCore<FocaPacket>,
-    introduced: &mut NodeSet,
-    to: (NodeId, SocketAddr),
-    packet: FocaPacket,
-) {
-    let (to, address) = to;
-    if !core.member_table.is_initial_member(to) && !introduced.contains(to) {
-        introduced.insert(to);
-        core.out.set_address(to, address);
-    }
-    let category = packet.category();
-    core.out.send(to, Channel::Datagram, category, packet);
 }
 
 impl Peer {

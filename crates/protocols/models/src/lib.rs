@@ -30,7 +30,7 @@ mod writes;
 pub use all_to_all::{AllToAll, AllToAllMessage};
 pub use cassandra::{Cassandra, CassandraConfig, CassandraMessage, CassandraSettings};
 pub use central::{Central, CentralConfig, CentralMessage};
-pub use foca::{AnnounceWhenAlone, BroadcastMethod, Foca, FocaConfig, FocaPacket, FocaSettings};
+pub use foca::{AnnounceWhenAlone, Foca, FocaConfig, FocaPacket, FocaSettings};
 #[cfg(feature = "iroh")]
 pub use iroh::{Iroh, IrohMessage, IrohSettings};
 pub use memberlist::{

@@ -37,7 +37,7 @@ const RUNS: [&str; 8] = [
     "run --preset writes --nodes 20 --seconds 10 --set protocol=cassandra --set workload.writes_per_second=2 \
      --set network.loss=0.05 --set network.jitter=5ms --set network.rate=500kbit \
      --set network.downlink_rate=500kbit",
-    "run --preset writes --nodes 20 --seconds 20 --set protocol=foca --set node.broadcast=push \
+    "run --preset writes --nodes 20 --seconds 20 --set protocol=foca \
      --set workload.writes_per_second=2 --set network.jitter=5ms",
 ];
 

@@ -47,14 +47,6 @@ settings! {
         /// Whether an isolated node announces itself to a former member every `probe_period`. foca
         /// leaves this to the application.
         announce_when_alone: AnnounceWhenAlone = AnnounceWhenAlone::On, AnnounceWhenAlone::RANGE;
-        /// Broadcast protocol for writes.
-        broadcast: BroadcastMethod = BroadcastMethod::Foca, BroadcastMethod::RANGE, Cluster;
-        /// With `broadcast = "plumtree"`, the number of duplicates of a write to tolerate before
-        /// pruning their sender.
-        prune_threshold: u32 = 5, Range::integer(0, 1_000);
-        /// With `broadcast = "plumtree"`, graft a lazy peer if its announcement beat the write by more
-        /// than this many hops. 0 disables the optimization.
-        optimization_threshold: u32 = 0, Range::integer(0, 1_000);
     }
 }
 
@@ -68,20 +60,8 @@ choices! {
     }
 }
 
-choices! {
-    /// Broadcast protocol for writes.
-    pub enum BroadcastMethod {
-        /// Piggyback on foca's packets.
-        Foca = "foca",
-        /// Push each new write to random members several times, as Corrosion does by default.
-        Push = "push",
-        /// Push along a tree and announce to other peers, like Corrosion's Plumtree.
-        Plumtree = "plumtree",
-    }
-}
-
-/// Corrosion's settings (`make_foca_config`). All but the last come from `Config::new_wan`.
-const CORROSION: &[(&str, SettingValue)] = &[
+/// The settings of `Config::new_wan`.
+const WAN: &[(&str, SettingValue)] = &[
     milliseconds("probe_period", 5_000),
     milliseconds("probe_rtt", 3_000),
     ("suspicion_mult", SettingValue::Number(6.0)),
@@ -91,22 +71,12 @@ const CORROSION: &[(&str, SettingValue)] = &[
     ("announce_members", SettingValue::Integer(2)),
     milliseconds("announce_to_down_frequency", 125_000),
     ("announce_to_down_members", SettingValue::Integer(3)),
-    ("broadcast", SettingValue::Name(BroadcastMethod::Push.name())),
 ];
 
 impl Settings for FocaSettings {
     const PRESETS: &'static [Preset] = &[
         Preset { name: "lan", description: "foca's `Config::new_lan`.", values: &[] },
-        Preset {
-            name: "wan",
-            description: "foca's `Config::new_wan`.",
-            values: CORROSION.split_at(CORROSION.len() - 1).0,
-        },
-        Preset {
-            name: "corrosion",
-            description: "`wan` with Corrosion's push broadcasts.",
-            values: CORROSION,
-        },
+        Preset { name: "wan", description: "foca's `Config::new_wan`.", values: WAN },
     ];
 
     fn adjust_defaults(&mut self, is_set: impl Fn(&str) -> bool) {
@@ -138,7 +108,6 @@ impl Settings for FocaSettings {
             writes_are_events: true,
             write_bytes_max: Some(WRITE_BYTES_MAX - KEY_BYTES),
             may_lose_writes: true,
-            sends_single_writes: self.broadcast != BroadcastMethod::Foca,
             ..ProtocolCapabilities::default()
         }
     }
@@ -201,8 +170,8 @@ mod tests {
     }
 
     #[test]
-    fn corrosion_has_the_settings_of_new_wan() {
-        let config = FocaConfig { settings: FocaSettings::from_values(CORROSION), nodes: 500 };
+    fn the_wan_preset_has_the_settings_of_new_wan() {
+        let config = FocaConfig { settings: FocaSettings::from_values(WAN), nodes: 500 };
         let wan = Config::new_wan(NonZeroU32::new(500).expect("500 nodes"));
         let wan = Config { max_packet_size: config.swim().max_packet_size, ..wan };
         assert_eq!(format!("{:?}", config.swim()), format!("{wan:?}"));

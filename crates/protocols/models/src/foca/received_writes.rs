@@ -23,7 +23,7 @@ pub(super) fn encode_write(entry: &Entry) -> Vec<u8> {
 }
 
 /// Validates an encoded write and returns its dot.
-pub(super) fn dot_of(bytes: &[u8]) -> Result<Dot, DecodeError> {
+fn dot_of(bytes: &[u8]) -> Result<Dot, DecodeError> {
     let mut reader = Reader::new(bytes);
     let writer = reader.identity()?;
     let counter = reader.varint()?;

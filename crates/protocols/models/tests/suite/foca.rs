@@ -1,13 +1,11 @@
 //! Tests for the foca adapter.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use crate::world::{BOOT_VERSION, World, contact, only, seconds};
 use proptest::prelude::*;
-use rumormill_models::{BaselineTiming, BroadcastMethod, Foca, FocaConfig, FocaPacket, FocaSettings};
-use rumormill_protocol::{
-    Command, Dot, Event, MessageCategory, NodeId, Output, Protocol, StartParams, Status, Time, WarmBoot, Wire,
-};
+use rumormill_models::{BaselineTiming, Foca, FocaConfig, FocaPacket, FocaSettings};
+use rumormill_protocol::{Command, Dot, Event, MessageCategory, NodeId, Protocol, Status, Wire};
 
 /// Raises `retransmit_mult` so that updates reach every node. With the default of 4, about 1% miss them.
 fn config(nodes: usize) -> FocaConfig {
@@ -92,110 +90,6 @@ fn each_write_reaches_all_others_once() {
     }
     let received = world.events.iter().filter(|event| matches!(event.2, Event::Received(_)));
     assert_eq!(received.count(), 10 * 29);
-}
-
-/// The mean number of copies that each node sends per write, with every node writing once.
-fn copies(method: BroadcastMethod, nodes: u32) -> f64 {
-    let settings = FocaSettings { broadcast: method, ..FocaSettings::default() };
-    let mut world = World::<Foca>::warm(nodes, &FocaConfig { settings, nodes: nodes as usize }, 1);
-    let before = world.sent_by_category[MessageCategory::Delta.index()];
-
-    for writer in 0..nodes {
-        world.put(writer, "key");
-        world.run(Duration::from_millis(50));
-    }
-    world.run(seconds(10));
-
-    for writer in (0..nodes).map(NodeId) {
-        let dot = Dot { writer, counter: BOOT_VERSION + 1 };
-        assert_eq!(world.times(Event::Received(dot)).len() as u32, nodes - 1, "{method}: {dot:?}");
-    }
-    (world.sent_by_category[MessageCategory::Delta.index()] - before) as f64 / f64::from(nodes * nodes)
-}
-
-/// Corrosion sends each write ⌊4 · log10(nodes + 1)⌋ times to 3 members,
-/// or once to 3 · log10(nodes) members in a tree. PRUNEs remove some of these.
-#[test]
-fn plumtree_sends_a_fraction_of_the_copies_that_corrosion_sends_by_default() {
-    let [push, plumtree] =
-        [BroadcastMethod::Push, BroadcastMethod::Plumtree].map(|method| copies(method, 100));
-    assert_eq!(push, 3.0 * 8.0);
-    assert!(plumtree > 1.0, "{plumtree}");
-    assert!(plumtree <= 6.0, "{plumtree}");
-}
-
-/// Every hop batches for Corrosion's `bcast_interval` of 500 ms, so the first 3 members receive a write
-/// after 250 ms on average.
-#[test]
-fn pushes_are_batched_for_500_ms() {
-    let settings = FocaSettings { broadcast: BroadcastMethod::Push, ..FocaSettings::default() };
-    let mut world = World::<Foca>::warm(60, &FocaConfig { settings, nodes: 60 }, 1);
-
-    let mut first = Vec::new();
-    let mut last = Vec::new();
-    for writer in 0..60 {
-        let start = world.now;
-        world.put(writer, "key");
-        world.run(seconds(5));
-        let received =
-            world.times(Event::Received(Dot { writer: NodeId(writer), counter: BOOT_VERSION + 1 }));
-        let after = |time: Option<&Time>| (*time.expect("others receive the write") - start).as_millis();
-        first.push(after(received.values().min()));
-        last.push(after(received.values().max()));
-    }
-
-    let mean = |times: &[u128]| times.iter().sum::<u128>() / times.len() as u128;
-    assert!(first.iter().all(|time| *time <= 520), "{first:?}");
-    assert!((170..350).contains(&mean(&first)), "{first:?}");
-    assert!((600..1_500).contains(&mean(&last)), "{last:?}");
-}
-
-/// Corrosion sends a write ⌊4 · log10(nodes + 1)⌋ times to 3 members. After transmission n, it waits
-/// for n · 100 ms.
-#[test]
-fn pushes_are_retransmitted_with_linear_backoff() {
-    let settings = FocaSettings { broadcast: BroadcastMethod::Push, ..FocaSettings::default() };
-    let me = contact(0);
-    let start = StartParams { me: me.id, address: me.address, generation: 0, seed: 1 };
-    let mut node = Foca::new(&FocaConfig { settings, nodes: 60 }, &start, Time::ZERO);
-    let warm = WarmBoot::new((0..60).map(contact).collect(), Vec::new());
-    node.handle_command(Time::ZERO, Command::WarmBoot(Arc::new(warm)));
-
-    let value = [1; 64].as_slice().into();
-    node.handle_command(Time::ZERO, Command::Put { request_id: 1, key: "key".into(), value });
-    let mut pushes = Vec::new();
-    while let Some(now) = node.poll_timeout().filter(|at| *at < Time::ZERO + seconds(5)) {
-        node.handle_timeout(now);
-        while let Some(output) = node.poll_output() {
-            if matches!(output, Output::Send { category: MessageCategory::Delta, .. }) {
-                pushes.push(now);
-            }
-        }
-    }
-
-    assert_eq!(pushes.len(), 7 * 3);
-    let pauses = pushes
-        .chunks(3)
-        .zip(pushes.chunks(3).skip(1))
-        .map(|(previous, next)| (next[0] - previous[2]).as_millis());
-    assert_eq!(pauses.collect::<Vec<_>>(), [100, 200, 300, 400, 500, 600]);
-}
-
-#[test]
-fn plumtree_reaches_members_that_joined_later_and_survives_dead_ones() {
-    let settings = FocaSettings { broadcast: BroadcastMethod::Plumtree, ..config(30).settings };
-    let mut world = World::<Foca>::unstarted(30, &FocaConfig { settings, nodes: 30 }, 1);
-    (0..30).for_each(|node| world.join(node, &[0, 1]));
-    world.run(seconds(90));
-
-    (20..30).for_each(|node| world.crash(node));
-    // IHAVEs and GRAFTs route around the crashed peers before foca detects them.
-    for writer in 0..20 {
-        world.put(writer, "key");
-        world.run(seconds(2));
-        let received = Event::Received(Dot { writer: NodeId(writer), counter: 1 });
-        assert_eq!(world.times(received).len(), 19, "{received:?}");
-    }
 }
 
 #[test]
