@@ -7,17 +7,14 @@ branding:
 
 inputs:
   kind:
-    description: '"recipe" of a program, "library" for the command that starts one, or "executable" for a build of rumormill with your protocol'
+    description: '"recipe" for an unmodified program, or "library" for a command that starts a library adapter'
     required: true
   old:
-    description: Recipe, command or executable of the old version. An earlier step must build it
+    description: Recipe or command of the old version. An earlier step must build it
     required: true
   new:
-    description: Recipe, command or executable of the new version
+    description: Recipe or command of the new version
     required: true
-  protocol:
-    description: Name of your protocol in both executables
-    default: ""
   scenario:
     description: Name of a preset, or a scenario file that ends with .toml
     default: "versions"
@@ -43,20 +40,17 @@ runs:
   steps:
     - name: Identify this version of rumormill
       id: source
-      if: inputs.kind != 'executable'
       shell: bash
       run: |
         cd "$GITHUB_ACTION_PATH"
         sum=$(find Cargo.lock Cargo.toml crates scenarios -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
         echo "sum=${sum:0:16}" >>"$GITHUB_OUTPUT"
     - name: Find rumormill
-      if: inputs.kind != 'executable'
       uses: actions/cache@v5
       with:
         path: ~/.rumormill
         key: rumormill-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.sum }}
     - name: Install rumormill
-      if: inputs.kind != 'executable'
       shell: bash
       env:
         # In a composite action, this is only reliable when passed through `env`.
@@ -83,7 +77,6 @@ runs:
         KIND: ${{ inputs.kind }}
         OLD: ${{ inputs.old }}
         NEW: ${{ inputs.new }}
-        PROTOCOL: ${{ inputs.protocol }}
         SCENARIO: ${{ inputs.scenario }}
         REPETITIONS: ${{ inputs.repetitions }}
         OPTIONS: ${{ inputs.options }}

@@ -14,14 +14,9 @@ main() {
     out=$1
     rumormill=${RUMORMILL:-rumormill}
     case ${KIND:-} in
-    recipe | library) [[ -z ${PROTOCOL:-} ]] || fail "a $KIND has no protocols to choose from: omit the input protocol" ;;
-    executable)
-        # Otherwise both versions would measure a built-in protocol, and every change would pass.
-        [[ -n ${PROTOCOL:-} ]] || fail "set the input protocol to the name of your protocol"
-        # Only this program knows the settings of the protocol.
-        rumormill=$(realpath -- "$NEW")
-        ;;
-    *) fail "set the input kind to recipe, library or executable" ;;
+    recipe) [[ -f $OLD && -f $NEW ]] || fail "the recipes $OLD and $NEW must both exist" ;;
+    library) ;;
+    *) fail "set the input kind to recipe or library" ;;
     esac
     mkdir -p -- "$out"
     measure old "$OLD"
@@ -32,14 +27,12 @@ main() {
 # measure NAME VERSION
 measure() {
     local name=$1 version=$2 scenario=${SCENARIO:-versions} code=0 run options
-    [[ $KIND == library || -f $version ]] || fail "the $name version does not exist: build $version in an earlier step"
     case $KIND in
     recipe)
         copy_recipe "$version" >"$out/program.toml"
         run=("$rumormill" run "--program=$out/program.toml")
         ;;
     library) run=("$rumormill" run "--library=$version") ;;
-    executable) run=("$(realpath -- "$version")" run "--protocol=$PROTOCOL") ;;
     esac
     if [[ $scenario == *.toml ]]; then
         run+=("$scenario")

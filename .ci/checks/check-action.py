@@ -1,16 +1,14 @@
 #!/usr/bin/env python3
 """Tests the compare step of action.yml, which must pass for equal versions and fail for 20% more bytes.
 
-    .ci/checks/check-action.py [library] [executable] [recipe] [inputs]
+    .ci/checks/check-action.py [library] [recipe] [inputs]
 
-RUMORMILL names the program [target/release/rumormill]. The `executable` check builds examples/own-protocol
-twice against the libraries from `cargo test`. The `recipe` check reports NOT RUN without network namespaces,
-or if the machine is too busy for `diff` to evaluate real nodes.
+RUMORMILL names the program [target/release/rumormill]. The `recipe` check reports NOT RUN without network
+namespaces, or if the machine is too busy for `diff` to evaluate real nodes.
 """
 
 import concurrent.futures
 import dataclasses
-import json
 import os
 import pathlib
 import re
@@ -60,7 +58,7 @@ class Outcome:
 
 
 def main(names):
-    checks = {"library": library, "executable": executable, "recipe": recipe, "inputs": inputs}
+    checks = {"library": library, "recipe": recipe, "inputs": inputs}
     for name in names or checks:
         with tempfile.TemporaryDirectory() as home:
             checks[name](pathlib.Path(home))
@@ -85,29 +83,6 @@ def library(home):
     passes(
         "a library within its thresholds", compare(home, **given, new="python3 more.py", threshold=thresholds)
     )
-
-
-def executable(home):
-    source = ROOT / "examples/own-protocol/src/main.rs"
-    shutil.copy(source, home / "old.rs")
-    # 6 heartbeats in 5 s.
-    copy_with_change(
-        source, home / "more.rs", "Duration = Duration::from_secs(1)", "Duration = Duration::from_millis(833)"
-    )
-    libraries = built_libraries()
-    for name in ("old", "more"):
-        build(home / f"{name}.rs", libraries)
-
-    shutil.copy(home / "old", home / "same")
-    given = {
-        "kind": "executable",
-        "old": "old",
-        "protocol": "mine",
-        "scenario": "idle",
-        "options": "--on sim --nodes 10",
-    }
-    passes("equal executables", compare(home, **given, new="same"))
-    fails("an executable", compare(home, **given, new="more"))
 
 
 def recipe(home):
@@ -149,23 +124,16 @@ def inputs(home):
         "an expression in a script lets an input run commands"
     )
 
-    given = {
-        "kind": "executable",
-        "old": str(PROGRAM),
-        "new": str(PROGRAM),
-        "protocol": "central",
-        "scenario": "idle",
-    }
-    given["options"] = "--on sim --nodes 3"
+    command = f"python3 {ROOT}/examples/library/heartbeat.py"
+    given = {"kind": "library", "old": command, "new": command, "scenario": "idle", "options": "--nodes 3"}
     passes("harmless inputs", compare(home, **given))
 
     attack = "$(touch hacked) `touch hacked` ; touch hacked ; \" ; touch hacked ; ' ; touch hacked"
     for name in defaults().keys() - {"comment"}:
-        outcome = compare(home, **{**given, name: attack})
+        # A library's versions are commands by design, but a recipe's are paths.
+        kind = "recipe" if name in ("old", "new") else "library"
+        outcome = compare(home, **{**given, "kind": kind, name: attack})
         assert outcome.code == 2 and not (home / "hacked").exists(), f"{name}: {outcome}"
-
-    outcome = compare(home, **{**given, "protocol": ""})
-    assert outcome.code == 2 and "set the input protocol" in outcome.log, outcome
     print("ok: bad inputs fail, and run no commands")
 
 
@@ -242,47 +210,6 @@ def copy_with_change(source, target, old, new):
     text = source.read_text(encoding="utf-8")
     assert text.count(old) == 1, f"expected exactly one match in {source}: {old}"
     target.write_text(text.replace(old, new), encoding="utf-8")
-
-
-def built_libraries():
-    """The names and files of the libraries that `cargo test` builds."""
-    command = [
-        os.environ.get("CARGO", "cargo"),
-        "test",
-        "--workspace",
-        "--no-run",
-        "--quiet",
-        "--message-format=json",
-    ]
-    lines = subprocess.run(
-        command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True
-    ).stdout.splitlines()
-    built = [message for message in map(json.loads, lines) if message["reason"] == "compiler-artifact"]
-    return [
-        (message["target"]["name"], file)
-        for message in built
-        for file in message["filenames"]
-        if file.endswith(".rlib")
-    ]
-
-
-def build(source, libraries):
-    """Compiles a copy of examples/own-protocol with rustc, because cargo would rebuild every dependency."""
-    rumormill = dict(libraries)["rumormill"]
-    errors = ""
-    # Proc macros get a second build of serde, and cargo's output doesn't distinguish the two.
-    for serde in (file for name, file in libraries if name == "serde"):
-        paths = [
-            f"-Ldependency={pathlib.Path(serde).parent}",
-            f"--extern=rumormill={rumormill}",
-            f"--extern=serde={serde}",
-        ]
-        command = ["rustc", "--edition=2024", *paths, source, "-o", source.with_suffix("")]
-        done = subprocess.run(command, cwd=ROOT, stderr=subprocess.PIPE, text=True, check=False)
-        if done.returncode == 0:
-            return
-        errors += done.stderr
-    raise AssertionError(f"{source} does not compile:\n{errors}")
 
 
 if __name__ == "__main__":

@@ -28,7 +28,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 # The commands of these pages need hosts, several terminals or your own code. Other checks run their examples.
-SKIPPED = {"extending.md", "hosts.md", "library.md", "node.md", "programs.md"}
+SKIPPED = {"hosts.md", "library.md", "node.md", "programs.md"}
 # Generous, because it only guards against hangs.
 TIMEOUT_SECONDS = 900
 # Thresholds and regressions (1) depend on the size, and verdicts (3) on the machine. Any other failure ends
