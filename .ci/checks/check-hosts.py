@@ -15,6 +15,7 @@ import concurrent.futures
 import csv
 import hashlib
 import json
+import math
 import os
 import pathlib
 import random
@@ -354,14 +355,25 @@ def clock(args):
     Each host is its own zone, so without correction even the fastest write to that host would appear to take
     250 ms.
     """
-    variant = with_clock_ahead(args)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        run = pool.submit(with_clock_ahead, args)
+        boot_times_us = []
+        while not run.done():
+            boot_times_us.append(boot_time_us())
+            time.sleep(1)
+    variant = run.result()
     fleet = variant["fleet"]
+
+    # Each process reads the wall clock once, at launch. Some virtual machines step it every second.
+    launch_seconds = math.ceil(fleet["agents"][0]["clock"][0]["at_us"] / 1e6) + 1
+    windows = (boot_times_us[first : first + launch_seconds + 1] for first in range(len(boot_times_us)))
+    stepped_us = max(CLOCK_STEP_US, *(max(window) - min(window) for window in windows))
 
     for agent in fleet["agents"]:
         truth_us = CLOCK_AHEAD_US if agent["address"] == addresses()[1] else 0
         for known in agent["clock"]:
             error_us = abs(known["offset_us"] - truth_us)
-            expect(error_us <= known["uncertainty_us"] + CLOCK_STEP_US, f"{agent['address']}: {known}")
+            expect(error_us <= known["uncertainty_us"] + stepped_us, f"{agent['address']}: {known}")
 
     uncertainty_us = fleet["time_uncertainty_us"]
     expect(uncertainty_us < CLOCK_AHEAD_US // 4, f"times are only accurate to {uncertainty_us} us")
@@ -375,6 +387,12 @@ def clock(args):
     print(f"times are accurate to {uncertainty_us} us; the fastest writes between hosts in us: {fastest_us}")
     expect(len(fastest_us) == HOSTS**2, "some hosts did not get writes from all others")
     expect(max(fastest_us.values()) < CLOCK_AHEAD_US // 2, "the clock offset is not corrected")
+
+
+def boot_time_us():
+    """The wall clock minus the monotonic clock, which changes only when the wall clock is stepped."""
+    # Preemption between the two readings makes the difference too small.
+    return max(time.time_ns() - time.monotonic_ns() for _ in range(3)) // 1_000
 
 
 def with_clock_ahead(args):
