@@ -122,6 +122,16 @@ class Gate(unittest.TestCase):
         self.git("commit", "--no-edit")
         self.assertIn("accepted: Add a checksum |", self.compare(self.base, code=0))
 
+    def test_a_trailer_is_reverted_with_its_commit(self):
+        self.commit("Slow down\n\nAccept-Regression: encode: Add a checksum", "encode=110")
+        self.git("revert", "--no-edit", "HEAD")
+        self.commit("Slow down by accident", "encode=120")
+        self.assertIn("`encode` | ❌", self.compare(self.base, code=1))
+
+        self.git("reset", "--hard", "HEAD^")
+        self.git("revert", "--no-edit", "HEAD")
+        self.assertIn("accepted: Add a checksum", self.compare(self.base, code=0))
+
     def test_a_base_on_another_branch_is_fetched(self):
         self.git("switch", "--create", "feature")
         self.commit("Slow down", "encode=110")
