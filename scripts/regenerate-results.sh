@@ -23,6 +23,7 @@ compression 1 full state and digests with and without zstd
 intervals 1 the periodic strategies by sync interval
 detection 2 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
+papers 6 the published experiments in scenarios/papers (needs the iroh feature)
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
 real-10000-per-node 14 the same with one write per node per minute (needs 7 GB of memory)
@@ -56,7 +57,7 @@ main() {
     done
 
     if [[ -z ${RUMORMILL:-} ]]; then
-        cargo build --release --quiet -p rumormill
+        cargo build --release --quiet -p rumormill --features iroh
         RUMORMILL=target/release/rumormill
     fi
 
@@ -129,8 +130,23 @@ detection() {
 }
 
 epidemics() {
-    run run "$directory/scenario.toml" ${quick:+--set repetitions=5}
-    save summary.json
+    local spread calls
+    for spread in push push-pull; do
+        for calls in rounds poisson periodic; do
+            "$RUMORMILL" epidemic --nodes 1k --repetitions 300 --spread "$spread" --calls "$calls" --json >"$scratch/$spread-$calls.json"
+        done
+    done
+    save_from "$scratch" 'push-*.json'
+}
+
+papers() {
+    local results=$directory file
+    for file in scenarios/papers/*.toml; do
+        [[ -z $quick || $file == */swim-load.toml ]] || continue
+        run run "$file"
+        directory=$results/$(basename "$file" .toml)
+        save summary.json scenario.toml
+    done
 }
 
 backends() {

@@ -4,6 +4,7 @@ import csv
 import itertools
 import json
 import pathlib
+import re
 import statistics
 
 import criterion_data
@@ -174,13 +175,40 @@ def detection():
 
 
 def epidemics():
-    rounds = {}
-    for row in summary_rows("epidemics"):
-        rounds.setdefault(row["point"]["spread"], {})[row["point"]["calls"]] = row["metrics"]["rounds"]
-
     schedules = {"rounds": "Synchronous rounds", "poisson": "Poisson timers", "periodic": "Periodic timers"}
-    rows = [[spread, *(f"{means[name]:.1f}" for name in schedules)] for spread, means in rounds.items()]
+    rows = []
+    for spread in ("push", "push-pull"):
+        results = (read_json(f"epidemics/{spread}-{calls}.json") for calls in schedules)
+        rows.append([spread, *(f"{result['rounds']:.1f}" for [result] in results)])
     return table(["Mode", *schedules.values()], rows)
+
+
+def papers():
+    """One row for each line of thresholds in scenarios/papers that ends with `# published: VALUE`."""
+    formats = {"bandwidth": bandwidth, "convergence": duration, "reliability": "{:.1%}".format}
+    rows = []
+    for file in sorted((SAVED.parent / "scenarios/papers").glob("*.toml")):
+        summary = read_valid(f"papers/{file.stem}")
+        checked = {result["threshold"] for result in summary["thresholds"]}
+
+        for line, published in re.findall(r"(.*) # published: (.*)", file.read_text()):
+            thresholds = re.findall(r'"(.*?)"', line)
+            if not checked.issuperset(thresholds):
+                raise ValueError(f"bench-results/papers/{file.stem} was measured with other thresholds")
+
+            metric = thresholds[0].split()[0]
+            show = formats.get(metric.removesuffix("-max"), significant)
+            measured = ", ".join(show(row["metrics"][metric]) for row in summary["rows"])
+            accepted = ", ".join(f"`{threshold.partition(' ')[2]}`" for threshold in thresholds)
+            rows.append([f"[{file.stem}](#{file.stem})", f"`{metric}`", published, measured, accepted])
+    return table(["Experiment", "Metric", "Published", "Measured", "Thresholds"], rows)
+
+
+def lifeguard_ratio():
+    counts = {"off": 0, "all": 0}
+    for row in summary_rows("papers/lifeguard-table"):
+        counts[row["point"]["node.lifeguard"]] += row["metrics"]["false-positives-healthy"]
+    return f"{counts['all'] / counts['off']:.1%}"
 
 
 def backends():
@@ -340,7 +368,7 @@ TABLES = {
     function.__name__.replace("_", "-"): function
     for function in (
         backends, backends_10000, cassandra, compression, criterion, detection, epidemics, hosts, intervals,
-        lifeguard, load, machine_limit, memberlist, memberlist_false_positives, quick_10000, ratios, serf,
-        size_ratio, sizes, tree_across_regions,
+        lifeguard, lifeguard_ratio, load, machine_limit, memberlist, memberlist_false_positives, papers,
+        quick_10000, ratios, serf, size_ratio, sizes, tree_across_regions,
     )
 }  # fmt: skip

@@ -20,7 +20,7 @@ TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 BACKEND = re.compile(r"\bBackendKind::(Sim|Local|Fleet|Programs)\b")
 # The names of backends in scenarios, the backends, and their list.
 BACKEND_PATHS = ["core/scenario/src/backend.rs", "backends/", "apps/rumormill/src/backends"]
-ACYCLIC = ["core/report", "core/sweep", "protocols/node", "apps/rumormill", "analysis/reproduce"]
+ACYCLIC = ["core/report", "core/sweep", "protocols/node", "apps/rumormill"]
 
 
 def main(arguments):

@@ -34,5 +34,4 @@ check() {
 
 check compare --duration 10s
 check run --preset churn --protocol memberlist
-check run --preset epidemic
 "$checks/scrape-live.py" "$program"

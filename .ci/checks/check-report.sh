@@ -25,7 +25,6 @@ main() {
         'measure = "30s"' '[[fault]]' 'at = "4s"' 'kind = "partition"' 'nodes = 9' 'for = "8s"' '[[fault]]' \
         'at = "15s"' 'kind = "crash"' 'nodes = 3' >"$home/faults.toml"
     run run "$home/faults.toml" --on sim --threshold 'convergence-p99 < 1s' --out "$home/faults"
-    run run --preset epidemic --nodes 1000 --set repetitions=10 --out "$home/epidemic"
     printf '%s\n' 'name = "many"' 'repetitions = 2' '[workload]' 'writes_per_second = 4.0' '[phases]' 'measure = "5s"' \
         '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
     run run "$home/many.toml" --on sim --fidelity message --out "$home/many"
@@ -39,7 +38,7 @@ main() {
     "$rumormill" report "$home/bare" >/dev/null
 
     local runs=("$home"/{compare,faults}/*-r1) python=$home/python/bin/python
-    "$python" - docs/reference/result.schema.json "${runs[@]/%//result.json}" "$home"/epidemic/*/result.json <<'PYTHON'
+    "$python" - docs/reference/result.schema.json "${runs[@]/%//result.json}" <<'PYTHON'
 import json, sys
 import jsonschema
 schema, *results = (json.load(open(path, encoding="utf-8")) for path in sys.argv[1:])
@@ -53,12 +52,11 @@ PYTHON
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
         --charts bandwidth,convergence,detection,message-types,percentiles,timeline \
         "$home/compare" "$home/faults" "$home/seeds" "$home/diff"
-    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts rounds "$home/epidemic"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts lines "$home/many" "$home/sweep" "$home/load"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} "$home/bare"
 
     local charts=()
-    for run in compare faults epidemic many sweep; do
+    for run in compare faults many sweep; do
         "$rumormill" report "$home/$run" --plot "$home/$run.svg" >/dev/null
         charts+=("$home/$run.svg")
     done

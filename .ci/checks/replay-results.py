@@ -5,7 +5,7 @@
 
 For each variant of each simulated result, this replays the first seed of its smallest cluster, and compares
 the event hash and the bandwidth. Clusters of more than 1,000 nodes are skipped. It also runs the README's
-first command on real nodes, and compares the table. check-saved.py covers the published results in papers/.
+first command on real nodes, and compares the table.
 
 RUMORMILL names the program [target/release/rumormill]. Exits with code 1 if a result is outdated.
 """
@@ -52,8 +52,7 @@ class SavedRun:
     label: str
     scenario: str
     options: list
-    # Epidemics have none.
-    event_hash: str | None
+    event_hash: str
     metrics: dict
 
 
@@ -65,7 +64,7 @@ def runs_of_summary(directory):
 
     smallest = {}
     for row in sorted(summary["rows"], key=lambda row: row["conditions"]["nodes"]):
-        if row["conditions"].get("backend", "sim") == "sim" and row["conditions"]["nodes"] <= NODES_MAX:
+        if row["conditions"]["backend"] == "sim" and row["conditions"]["nodes"] <= NODES_MAX:
             smallest.setdefault(row["variant"], row)
 
     for variant, row in smallest.items():
@@ -77,12 +76,11 @@ def runs_of_summary(directory):
             str(run["seed"]),
             *(f"--set={key}={value}" for key, value in run["point"].items()),
         ]
-        if fidelity := row["conditions"].get("fidelity"):
-            options += ["--on", "sim", "--fidelity", fidelity, "--repetitions", "1"]
+        options += ["--on", "sim", "--fidelity", row["conditions"]["fidelity"], "--repetitions", "1"]
         if "node.sync" in matrix:
             options += ["--sync", variant]
 
-        metrics = {name: run["metrics"][name] for name in ("bandwidth", "rounds") if name in run["metrics"]}
+        metrics = {"bandwidth": run["metrics"]["bandwidth"]}
         yield SavedRun(run["directory"], toml(scenario), options, run["event_hash"], metrics)
 
 
@@ -99,6 +97,9 @@ def runs_of_result(file):
 def saved_runs(name):
     if (SAVED / name / "summary.json").exists():
         yield from runs_of_summary(SAVED / name)
+    elif name == "papers":
+        for directory in sorted((SAVED / name).iterdir()):
+            yield from runs_of_summary(directory)
     else:
         for file in sorted((SAVED / name).glob("**/result.json")):
             yield from runs_of_result(file)

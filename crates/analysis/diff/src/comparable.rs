@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{EpidemicRun, ReplicationResult, RunResult, VariantResult, Verdict};
+use rumormill_metrics::{ReplicationResult, RunResult, VariantResult, Verdict};
 use rumormill_protocol::units;
 use rumormill_report::{
     Layout, Status,
@@ -77,12 +77,6 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols)
 
         if let Some((old, new)) = old.runs.first().zip(new.runs.first()) {
             differing.add(old, new, protocols);
-        } else if old.epidemic.is_some() && new.epidemic.is_some() {
-            let all =
-                differences(old.scenario_toml(), new.scenario_toml(), false, ["in OLD", "in NEW"], protocols);
-            differing.experiment_settings.extend(all.into_iter().map(|difference| difference.text));
-        } else {
-            differing.experiment_settings.push("only one side is an epidemic".to_owned());
         }
     }
 
@@ -223,12 +217,11 @@ pub(crate) fn check_verdicts(old: &[ComparedPoint], new: &[ComparedPoint]) -> Re
     for (side, points) in [("OLD", old), ("NEW", new)] {
         for point in points {
             let seeds = point.runs.iter().enumerate();
-            let clusters = seeds.flat_map(|(index, run)| {
+            let verdicts = seeds.flat_map(|(index, run)| {
                 run.variants.iter().map(move |variant| (index, variant.name.as_str(), &variant.verdict))
             });
-            let epidemic = point.epidemic.iter().map(|run| (0, EpidemicRun::VARIANT, &run.verdict));
 
-            for (index, variant, Verdict { status, reasons, .. }) in clusters.chain(epidemic) {
+            for (index, variant, Verdict { status, reasons, .. }) in verdicts {
                 if !status.is_valid() {
                     let why: String =
                         reasons.iter().map(|reason| format!(" {}: {}", reason.code, reason.text)).collect();

@@ -7,7 +7,7 @@ use rumormill_report::{
     Detail, Layout, Summary, Table,
     export::markdown,
     layout::{Block, Fact, Tone, title, with_warning_markers},
-    summary::{Conditions, Row},
+    summary::Row,
 };
 
 use crate::{
@@ -45,7 +45,7 @@ impl Comparison {
     fn layout_of(&self, summary: &Summary, is_shown: fn(&ComparedMetric) -> bool) -> Layout {
         let variants: Vec<_> = self.sides.new.iter().flat_map(ComparedPoint::variant_names).collect();
         let conditions = summary.rows.iter().filter_map(|row| row.conditions.as_ref());
-        let clusters: Vec<_> = conditions.filter_map(Conditions::cluster).collect();
+        let clusters: Vec<_> = conditions.collect();
         let mut layout = Layout {
             title: title("Changes in", &variants, &clusters, &[], &summary.scenario),
             leads_with_findings: true,

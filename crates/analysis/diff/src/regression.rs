@@ -5,8 +5,8 @@
 //! it is zero in every old run and positive in every new one. For lost data, a single new run is enough.
 
 use rumormill_metrics::{
-    Better, EpidemicRun, Metric, MetricGroup, MetricSpec, Statistic, VariantResult, bandwidth, catch_up,
-    consistency, convergence, detection, metrics, sections,
+    Better, Metric, MetricGroup, MetricSpec, Statistic, VariantResult, bandwidth, catch_up, consistency,
+    convergence, detection, sections,
 };
 use rumormill_report::summary::Value;
 
@@ -81,9 +81,7 @@ fn evaluated_metrics(criteria: &Criteria) -> Vec<Metric> {
     if !criteria.only.is_empty() {
         return criteria.only.clone();
     }
-    let epidemic_metrics =
-        metrics().iter().filter(|metric| metric.group == MetricGroup::Epidemic && metric.is_compared());
-    EVALUATED.map(MetricSpec::metric).into_iter().chain(epidemic_metrics.cloned()).collect()
+    EVALUATED.map(MetricSpec::metric).into()
 }
 
 /// The evaluated metrics, followed by those with thresholds and by others that help to explain a change.
@@ -113,21 +111,6 @@ pub(crate) fn is_tail_percentile(metric: &Metric) -> bool {
 
 impl Diff {
     fn add_point(&mut self, points: Sides<&ComparedPoint>, evaluated: &[Metric], criteria: &Criteria) {
-        if let Some(epidemics) =
-            points.map(|point| point.epidemic.as_ref().map(|run| &run.epidemic)).transpose()
-        {
-            self.count_runs(epidemics.map(|epidemic| epidemic.repetitions as usize));
-            for metric in listed_metrics(evaluated, criteria, metrics().iter().cloned()) {
-                let Some(samples) = Samples::from_epidemics(&metric, epidemics) else { continue };
-                self.add_row(
-                    ComparedMetric::new(&points.old.name, EpidemicRun::VARIANT, metric, samples.means),
-                    &samples,
-                    evaluated,
-                );
-            }
-            return;
-        }
-
         for name in points.old.variant_names() {
             let all_runs = points.map(|point| seeded_runs(point, name));
             let runs = paired_runs(&all_runs);

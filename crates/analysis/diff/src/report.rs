@@ -13,10 +13,8 @@ pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>) -> Report {
         for point in points {
             for mut run in measurements(point) {
                 let name = side_name(side, point, run.variant());
-                if let Measurement::Cluster(result, _) = &mut run {
-                    result.variants[0].name.clone_from(&name);
-                }
-                plan.push((point.point.clone(), name, run.seed()));
+                run.result.variants[0].name.clone_from(&name);
+                plan.push((point.point.clone(), name, run.result.seed));
                 runs.push(run);
             }
         }
@@ -72,7 +70,7 @@ fn side_name(side: &str, point: &ComparedPoint, variant: &str) -> String {
 
 /// Splits a point back into individual runs, reversing [`ComparedPoint::group`].
 fn measurements(point: &ComparedPoint) -> Vec<Measurement> {
-    let mut all = Vec::from_iter(point.epidemic.clone().map(Measurement::Epidemic));
+    let mut all = Vec::new();
     for run in &point.runs {
         for variant in &run.variants {
             let raw_data =
@@ -82,7 +80,7 @@ fn measurements(point: &ComparedPoint) -> Vec<Measurement> {
                 variants: vec![variant.clone()],
                 ..run.clone()
             };
-            all.push(Measurement::Cluster(Box::new(result), raw_data.cloned().unwrap_or_default()));
+            all.push(Measurement { result, raw_data: raw_data.cloned().unwrap_or_default() });
         }
     }
     all

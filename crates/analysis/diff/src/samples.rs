@@ -2,7 +2,7 @@
 //!
 //! The two sides are the old and the new result.
 
-use rumormill_metrics::{EpidemicResult, Metric, VariantResult};
+use rumormill_metrics::{Metric, VariantResult};
 use rumormill_protocol::Unit;
 use rumormill_report::summary::Value;
 
@@ -91,22 +91,6 @@ impl Samples {
         let is_smaller_bounded = if means.old.number < means.new.number { bounded.old } else { bounded.new };
         let is_order_unknown = is_smaller_bounded && bounded.old != bounded.new;
         Some(Self { means, p_value: Some(p_value), fails_on_one_side_only, is_order_unknown })
-    }
-
-    /// Reads a metric from two epidemics, which save only the mean and standard error of their repetitions.
-    pub(crate) fn from_epidemics(metric: &Metric, epidemics: Sides<&EpidemicResult>) -> Option<Self> {
-        let means =
-            epidemics.map(|epidemic| Some(Value::exact(epidemic.estimate(metric)?.mean))).transpose()?;
-        let samples = epidemics.map(|epidemic| {
-            let estimate = epidemic.estimate(metric)?;
-            Some(SampleMean {
-                mean: estimate.mean,
-                standard_error: estimate.standard_error?,
-                count: epidemic.repetitions as usize,
-            })
-        });
-        let p_value = samples.transpose().map(|Sides { old, new }| welch_t_test(old, new));
-        Some(Self { means, p_value, fails_on_one_side_only: false, is_order_unknown: false })
     }
 }
 

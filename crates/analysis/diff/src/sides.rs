@@ -2,7 +2,7 @@
 //!
 //! The two sides are the old and the new result.
 
-use rumormill_metrics::{EpidemicRun, Measurement, RawData, RunResult};
+use rumormill_metrics::{Measurement, RawData, RunResult};
 use rumormill_report::summary::Point;
 
 /// The runs at one sweep point, or all runs of a result without a sweep.
@@ -12,12 +12,10 @@ pub struct ComparedPoint {
     pub name: String,
     /// The values of the swept parameters.
     pub point: Point,
-    /// One entry per seed, holding every variant that ran with that seed. Empty for an epidemic.
+    /// One entry per seed, holding every variant that ran with that seed.
     pub runs: Vec<RunResult>,
     /// The runs' histograms, if they were loaded.
     pub raw_data: Vec<RawData>,
-    /// The result, if the scenario uses the `epidemic` backend instead of a cluster.
-    pub epidemic: Option<Box<EpidemicRun>>,
 }
 
 /// Formats a variant name, prefixed with its sweep point if it has one.
@@ -36,15 +34,11 @@ impl ComparedPoint {
             });
             let group = &mut points[position];
 
-            match run {
-                Measurement::Epidemic(run) => group.epidemic = Some(run),
-                Measurement::Cluster(run, raw_data) => {
-                    group.raw_data.push(raw_data);
-                    match group.runs.iter_mut().find(|other| other.seed == run.seed) {
-                        Some(same_seed) => same_seed.variants.extend(run.variants),
-                        None => group.runs.push(*run),
-                    }
-                }
+            let Measurement { result: run, raw_data } = run;
+            group.raw_data.push(raw_data);
+            match group.runs.iter_mut().find(|other| other.seed == run.seed) {
+                Some(same_seed) => same_seed.variants.extend(run.variants),
+                None => group.runs.push(run),
             }
         }
         points
@@ -52,15 +46,12 @@ impl ComparedPoint {
 
     /// The names of the variants.
     pub fn variant_names(&self) -> impl Iterator<Item = &str> {
-        let clusters =
-            self.runs.iter().take(1).flat_map(|run| &run.variants).map(|variant| variant.name.as_str());
-        clusters.chain(self.epidemic.iter().map(|_| EpidemicRun::VARIANT))
+        self.runs.iter().take(1).flat_map(|run| &run.variants).map(|variant| variant.name.as_str())
     }
 
     /// The scenario of the first run.
     pub(crate) fn scenario_toml(&self) -> &str {
-        let cluster_toml = self.runs.first().and_then(|run| run.scenario_toml.as_deref());
-        cluster_toml.or(self.epidemic.as_ref().map(|run| run.scenario_toml.as_str())).unwrap_or_default()
+        self.runs.first().and_then(|run| run.scenario_toml.as_deref()).unwrap_or_default()
     }
 }
 
@@ -85,12 +76,5 @@ impl<T> Sides<T> {
     /// The old value, then the new one.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         [&self.old, &self.new].into_iter()
-    }
-}
-
-impl<T> Sides<Option<T>> {
-    /// `None` if a side has no value.
-    pub(crate) fn transpose(self) -> Option<Sides<T>> {
-        Some(Sides { old: self.old?, new: self.new? })
     }
 }

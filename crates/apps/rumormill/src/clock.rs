@@ -31,11 +31,8 @@ pub(crate) fn choose(
 ) -> Result<(), Error> {
     let matrix = builder.clone().into_matrix()?;
     let scenarios = matrix.points.iter().map(|point| &point.scenario);
-    let unsimulated: Vec<_> = scenarios
-        .filter(|scenario| {
-            scenario.epidemic.is_none() && has_unsimulated_variant || scenario.clock().is_some()
-        })
-        .collect();
+    let unsimulated: Vec<_> =
+        scenarios.filter(|scenario| has_unsimulated_variant || scenario.clock().is_some()).collect();
     let Some(first) = unsimulated.first() else {
         let problem = "`--clock` only applies to real nodes, not to simulations\n\
             hint: remove `--clock`, or use `--on local`";

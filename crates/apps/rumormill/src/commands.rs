@@ -4,6 +4,7 @@ mod agent;
 mod check;
 mod compare;
 mod diff;
+mod epidemic;
 mod help;
 mod hunt;
 mod keys;
@@ -11,7 +12,6 @@ mod load;
 mod node;
 mod presets;
 mod report;
-mod reproduce;
 mod run;
 mod suggestions;
 
@@ -29,19 +29,18 @@ const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("RUMO
 
 const EXAMPLES: &str = "\
 Examples:
+  rumormill run --nodes 10k --sync delta    Measure bandwidth with 10,000 real nodes
+  rumormill run --preset crash --nodes 200  Measure failure detection latency
   rumormill compare                         Compare full-state, digest and delta gossip
   rumormill load                            Find the maximum sustainable write rate
-  rumormill run --preset crash --nodes 200  Measure failure detection latency
-  rumormill hunt --protocol memberlist      Find the smallest fault that breaks a cluster
-  rumormill diff runs/before runs/after     Check a change for regressions
 
 Use `rumormill COMMAND -h` for a command's main options, or `--help` for all of them.";
 
 const DETAILS: &str = "\
 Exit codes:
   0    Success: the result is valid and all checks passed
-  1    A threshold failed, `diff` found a regression, `load` found no passing rate, `hunt` found a
-       bug, or `reproduce` found an unexplained deviation
+  1    A threshold failed, `diff` found a regression, `load` found no passing rate, or `hunt`
+       found a bug
   2    Invalid input, or the run doesn't fit on this machine
   3    The result is invalid, the command was interrupted, or `hunt` was undecided
   4    `diff` cannot compare the results
@@ -53,8 +52,8 @@ at least one second to exit immediately.";
 
 /// The command headings in the top-level help.
 const GROUPS: [(&str, &[&str]); 3] = [
-    ("Measure", &["run", "compare", "load", "reproduce"]),
-    ("Analyze", &["diff", "report", "hunt"]),
+    ("Measure", &["run", "compare", "load"]),
+    ("Analyze", &["diff", "report", "hunt", "epidemic"]),
     ("Utilities", &["node", "keys", "check", "completions"]),
 ];
 
@@ -131,9 +130,9 @@ pub(crate) enum CliCommand {
     /// Print or plot a saved result, or list the results in runs/
     #[command(after_help = report::EXAMPLES, after_long_help = long_help(report::EXAMPLES, report::DETAILS))]
     Report(report::ReportArgs),
-    /// Reproduce results from published papers
-    #[command(after_help = reproduce::EXAMPLES)]
-    Reproduce(reproduce::ReproduceArgs),
+    /// Simulate textbook rumor spreading, and compare it with the theory
+    #[command(after_help = epidemic::EXAMPLES, after_long_help = long_help(epidemic::EXAMPLES, epidemic::DETAILS))]
+    Epidemic(epidemic::EpidemicArgs),
     /// Run a standalone gossip node with an HTTP API
     #[command(after_help = node::EXAMPLES, after_long_help = long_help(node::EXAMPLES, node::DETAILS))]
     Node(node::NodeArgs),
@@ -212,7 +211,7 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
         CliCommand::Hunt(args) => hunt::run(&args, registry),
         CliCommand::Check(args) => check::run(args, registry),
         CliCommand::Report(args) => report::run(&args),
-        CliCommand::Reproduce(args) => reproduce::run(&args, registry),
+        CliCommand::Epidemic(args) => epidemic::run(&args),
         CliCommand::Node(args) => node::run(args, registry),
         CliCommand::Agent(args) => agent::run(&args, registry),
         CliCommand::Keys(args) => output::print(&keys::text(&args, registry.protocols())?).map(|()| SUCCESS),
@@ -310,9 +309,9 @@ mod tests {
             ("seed", "run compare hunt check"),
             ("json", "run compare hunt check diff keys"),
             ("print", "run compare hunt"),
-            ("jobs", "run compare hunt reproduce"),
-            ("out", "run compare hunt reproduce"),
-            ("quiet", "run compare hunt reproduce"),
+            ("jobs", "run compare hunt"),
+            ("out", "run compare hunt"),
+            ("quiet", "run compare hunt"),
             ("threshold", "run compare hunt diff"),
             ("library", "run compare hunt check"),
             ("budget", "hunt"),

@@ -122,10 +122,6 @@ impl Progress for Monitor {
         });
     }
 
-    fn repetitions(&mut self, done: u64, total: u64, elapsed: Duration) {
-        self.display.repetitions(done, total, elapsed);
-    }
-
     fn directory(&self) -> &Path {
         &self.directory
     }

@@ -15,7 +15,7 @@ use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{Metric, Threshold};
 use rumormill_node::SyncStrategy;
-use rumormill_scenario::{Matrix, RUMORMILL, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Matrix, RUMORMILL, ScenarioBuilder};
 use rumormill_sweep::files::OverwritePolicy;
 
 use crate::{junit::JunitOption, watch::WatchOption};
@@ -295,15 +295,4 @@ pub(crate) fn reject_option<T>(option: &str, value: Option<T>, hint: &str) -> Re
     value.map_or(Ok(()), |_| {
         Err(Error::BadInput(format!("this command doesn't support `{option}`\nhint: {hint}")))
     })
-}
-
-/// Returns an error if the scenario is an epidemic and the command needs a cluster.
-pub(crate) fn reject_epidemic(scenario: &Scenario, command: &str) -> Result<(), Error> {
-    if scenario.epidemic.is_none() {
-        return Ok(());
-    }
-    let problem = format!(
-        "`{command}` doesn't support epidemic scenarios (those that set `spread`)\nhint: use `rumormill run`"
-    );
-    Err(Error::BadInput(problem))
 }

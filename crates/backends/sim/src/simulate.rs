@@ -14,15 +14,8 @@ use crate::Sim;
 /// Creates an experiment with one variant in virtual time.
 ///
 /// # Errors
-/// Fails if the scenario is an epidemic, or if its protocol is unknown or doesn't support it.
+/// Fails if the scenario's protocol is unknown or doesn't support it.
 pub fn build_experiment(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
-    if scenario.epidemic.is_some() {
-        return Err(Error::BadInput(
-            "`spread` makes this scenario an epidemic, which has no cluster to simulate\n\
-             hint: use `rumormill run`"
-                .to_owned(),
-        ));
-    }
     let factory = registry.named("protocol", &scenario.protocol)?;
     let variant = Variant::new(scenario.clone(), factory, Arc::new(Sim::from_settings(&scenario.run)));
     Experiment::new(scenario, vec![variant])

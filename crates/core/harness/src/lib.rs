@@ -46,7 +46,7 @@ pub use machine::{
     thread_cpu_time, usable_cores,
 };
 pub use network::network;
-pub use pool::{pool, repeat};
+pub use pool::pool;
 pub use progress::{
     IN_PROGRESS_LOGS_DIR, LiveStatus, LiveWrites, LoadLevel, MachineLoad, NoProgress, Progress,
 };

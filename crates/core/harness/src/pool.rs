@@ -7,10 +7,8 @@ use std::{
         mpsc::{self, RecvTimeoutError},
     },
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
-
-use crate::{Progress, cores};
 
 /// The maximum interval between calls to `on_event`.
 const EVENT_TIMEOUT: Duration = Duration::from_millis(250);
@@ -61,38 +59,4 @@ pub fn pool<E: Send>(
             }
         }
     });
-}
-
-/// Runs `count` repetitions on all cores while reporting progress, and returns the results in index order.
-///
-/// `job` receives the repetition's index and a callback that checks for interruption. It may return `None` to
-/// give up once interrupted.
-pub fn repeat<T: Send>(
-    count: u64,
-    progress: &mut dyn Progress,
-    job: impl Fn(u64, &dyn Fn() -> bool) -> Option<T> + Sync,
-) -> Vec<T> {
-    let interrupted = progress.interruption();
-    let began_at = Instant::now();
-    let mut reported_at = began_at;
-    let mut done = Vec::new();
-
-    let run = |index: usize, send: &dyn Fn((usize, T))| {
-        if !interrupted()
-            && let Some(result) = job(index as u64, &*interrupted)
-        {
-            send((index, result));
-        }
-    };
-
-    pool(cores(), count as usize, run, |result| {
-        done.extend(result);
-        if reported_at.elapsed() >= EVENT_TIMEOUT {
-            reported_at = Instant::now();
-            progress.repetitions(done.len() as u64, count, began_at.elapsed());
-        }
-    });
-
-    done.sort_unstable_by_key(|(index, _)| *index);
-    done.into_iter().map(|(_, result)| result).collect()
 }

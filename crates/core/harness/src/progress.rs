@@ -65,9 +65,6 @@ pub trait Progress {
     /// Called when a variant begins, with its 1-based position and the total number of variants.
     fn begin(&mut self, _variant: &str, _position: usize, _variants: usize) {}
 
-    /// Reports how many repetitions of an epidemic simulation have finished.
-    fn repetitions(&mut self, _done: u64, _total: u64, _elapsed: Duration) {}
-
     /// Where backends should write files during the run, such as the logs of external programs.
     fn directory(&self) -> &Path {
         Path::new(".")

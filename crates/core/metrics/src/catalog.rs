@@ -8,8 +8,8 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
-    Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, catch_up, churn, conflicts, consensus,
-    consistency, convergence, detection, election, epidemic, fault, membership, queues, throughput, usage,
+    Item, Level, Metric, Section, Statistic, VariantResult, bandwidth, boot, catch_up, churn, conflicts,
+    consensus, consistency, convergence, detection, election, fault, membership, queues, throughput, usage,
     utilization, workload,
 };
 
@@ -31,12 +31,16 @@ fn catalog(variants: &[VariantResult]) -> Vec<Section> {
         election::section(),
         consensus::section(),
         conflicts::section(),
-        epidemic::section(),
         workload::section(),
         boot::section(),
         utilization::section(),
         usage::section(variants),
     ]
+}
+
+/// The [`metrics`] of at least this level.
+pub fn metrics_from(level: Level) -> impl Iterator<Item = &'static Metric> {
+    metrics().iter().filter(move |metric| metric.level >= level)
 }
 
 /// All metrics except the per-category, per-failure and per-fault ones, which depend on a result.

@@ -44,8 +44,6 @@ pub enum MetricGroup {
     Consensus,
     /// Concurrent writes to shared keys.
     Conflicts,
-    /// A rumor in the epidemic model.
-    Epidemic,
     /// Cluster startup metrics.
     Boot,
     /// How late nodes woke up for their timers.

@@ -20,7 +20,6 @@ mod delivery_batch;
 pub mod detection;
 mod drift;
 pub mod election;
-pub mod epidemic;
 mod event;
 pub mod fault;
 mod fidelity;
@@ -63,7 +62,7 @@ pub use bandwidth::{
     Bandwidth, Layers, bytes_by_category, categories, category_path, wire_bytes_by_category,
 };
 pub use boot::{BootResult, is_member};
-pub use catalog::{all_sections, metrics, sections};
+pub use catalog::{all_sections, metrics, metrics_from, sections};
 pub use catch_up::CatchUpResult;
 pub use censored::CensoredHistogram;
 pub use churn::Churn;
@@ -75,7 +74,6 @@ pub use delivery_batch::DeliveryBatch;
 pub use detection::{Detection, FailureTimes, FalsePositiveDetails, RecoveryLowerBound};
 pub use drift::Drift;
 pub use election::ElectionResult;
-pub use epidemic::{EpidemicResult, EpidemicRun, EpidemicTheory, Milestone, Rounds, StandardErrors, mean};
 pub use event::{INITIAL_WRITE, TimedEvent};
 pub use fault::FaultReport;
 pub use fidelity::{Difference, differences};
@@ -105,6 +103,7 @@ pub use snapshot::{
 };
 pub use stages::StageResult;
 pub use stall::Stall;
+pub use statistics::mean;
 pub use threshold::{Selector, Threshold, ThresholdError};
 pub use throughput::Throughput;
 pub use traffic::SNAPSHOT_INTERVALS;

@@ -79,7 +79,7 @@ pub enum Level {
     Listed,
     /// Sweep charts, and comparisons between results or backends.
     Compared,
-    /// The charts of every sweep, and the columns of an epidemic's summary.
+    /// The charts of every sweep.
     Matrix,
 }
 

@@ -1,8 +1,6 @@
 //! A run's result together with the data that exporters need.
 
-use crate::{
-    Environment, EpidemicRun, Histograms, NodeTraffic, RunResult, SeriesInterval, StatusChanges, Verdict,
-};
+use crate::{Histograms, NodeTraffic, RunResult, SeriesInterval, StatusChanges};
 
 /// The recorded data of one variant that exporters need. It comes from a run or from its files.
 #[derive(Clone, Debug, Default)]
@@ -20,68 +18,26 @@ pub struct RawData {
 
 /// Everything that one run produced.
 #[derive(Clone, Debug)]
-pub enum Measurement {
-    /// A cluster's result, which has one variant, and the data behind it.
-    Cluster(Box<RunResult>, RawData),
-    /// An epidemic's result.
-    Epidemic(Box<EpidemicRun>),
+pub struct Measurement {
+    /// The result, which has one variant.
+    pub result: RunResult,
+    /// The data behind it.
+    pub raw_data: RawData,
 }
 
 impl Measurement {
     /// The name of the variant.
     pub fn variant(&self) -> &str {
-        match self {
-            Self::Cluster(run, _) => &run.variants[0].name,
-            Self::Epidemic(_) => EpidemicRun::VARIANT,
-        }
-    }
-
-    /// The seed of the run.
-    pub fn seed(&self) -> u64 {
-        match self {
-            Self::Cluster(run, _) => run.seed,
-            Self::Epidemic(run) => run.seed,
-        }
-    }
-
-    /// Whether the metrics can be trusted.
-    pub fn verdict(&self) -> &Verdict {
-        match self {
-            Self::Cluster(run, _) => &run.verdict,
-            Self::Epidemic(run) => &run.verdict,
-        }
-    }
-
-    /// The machine and build that produced the result.
-    pub fn environment(&self) -> &Environment {
-        match self {
-            Self::Cluster(run, _) => &run.environment,
-            Self::Epidemic(run) => &run.environment,
-        }
-    }
-
-    /// The scenario's name.
-    pub fn scenario(&self) -> &str {
-        match self {
-            Self::Cluster(run, _) => &run.scenario,
-            Self::Epidemic(run) => &run.scenario,
-        }
+        &self.result.variants[0].name
     }
 
     /// The scenario file that reproduces just this run.
     pub fn scenario_toml(&self) -> &str {
-        match self {
-            Self::Cluster(run, _) => run.scenario_toml.as_deref().unwrap_or_default(),
-            Self::Epidemic(run) => &run.scenario_toml,
-        }
+        self.result.scenario_toml.as_deref().unwrap_or_default()
     }
 
     /// Serializes the result as `result.json`.
     pub fn json(&self) -> String {
-        let text = match self {
-            Self::Cluster(run, _) => serde_json::to_string_pretty(run),
-            Self::Epidemic(run) => serde_json::to_string_pretty(run),
-        };
-        text.expect("serialization cannot fail") + "\n"
+        serde_json::to_string_pretty(&self.result).expect("serialization cannot fail") + "\n"
     }
 }

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{EpidemicRun, Measurement, RawData, RunResult, SCHEMA_VERSION, bandwidth::WIRE};
+use crate::{Measurement, RawData, RunResult, SCHEMA_VERSION, bandwidth::WIRE};
 
 /// A saved file whose `schema_version` this build can't read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -85,10 +85,6 @@ impl Measurement {
             return Err(ParseResultError::Huge { path, value });
         }
 
-        if json.get("epidemic").is_some() {
-            return Ok(Self::Epidemic(Box::new(EpidemicRun::deserialize(json)?)));
-        }
-
         let result = RunResult::deserialize(json)?;
         if result.variants.len() != 1 {
             return Err(ParseResultError::Malformed("`variants` must have exactly one entry".to_owned()));
@@ -104,7 +100,7 @@ impl Measurement {
             }
         }
 
-        Ok(Self::Cluster(Box::new(result), RawData::default()))
+        Ok(Self { result, raw_data: RawData::default() })
     }
 }
 

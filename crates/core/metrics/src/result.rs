@@ -277,10 +277,7 @@ mod tests {
     }
 
     fn read(json: &Value) -> Result<RunResult, ParseResultError> {
-        let crate::Measurement::Cluster(result, _) = crate::Measurement::read(json)? else {
-            panic!("a cluster")
-        };
-        Ok(*result)
+        Ok(crate::Measurement::read(json)?.result)
     }
 
     fn json() -> Value {

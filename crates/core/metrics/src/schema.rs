@@ -9,20 +9,11 @@ mod tests {
     use expect_test::expect_file;
     use schemars::generate::SchemaSettings;
 
-    use crate::{EpidemicRun, RunResult};
-
-    #[derive(schemars::JsonSchema)]
-    #[schemars(untagged)]
-    #[expect(dead_code, reason = "only the schema is derived from it")]
-    enum ResultFile {
-        Cluster(Box<RunResult>),
-        Epidemic(Box<EpidemicRun>),
-    }
+    use crate::RunResult;
 
     #[test]
     fn checked_in_schema_is_up_to_date() {
-        let mut schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<ResultFile>();
-        schema.insert("rumormill result".into(), "A result of rumormill".into());
+        let schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<RunResult>();
         let text = serde_json::to_string_pretty(&schema).expect("serialization cannot fail");
         expect_file!["../../../../docs/reference/result.schema.json"].assert_eq(&(text + "\n"));
     }

@@ -1,7 +1,9 @@
 //! Statistical tests. All functions are pure.
 
 mod exact;
+mod mean;
 mod student;
 
 pub use exact::fisher;
-pub use student::{student_quantile, student_tail};
+pub use mean::mean;
+pub use student::student_tail;

@@ -12,7 +12,6 @@ mod pareto;
 mod percentiles;
 mod plain;
 mod plot;
-mod rounds;
 mod rows;
 mod slide;
 mod svg;

@@ -3,8 +3,8 @@
 use std::io;
 
 use rumormill_metrics::{
-    DistributionSpec, EpidemicRun, Histogram, Histograms, Measurement, RawData, RunResult, StageResult,
-    VariantResult, bandwidth, convergence, detection, usage,
+    DistributionSpec, Histogram, Histograms, Measurement, RawData, RunResult, StageResult, VariantResult,
+    bandwidth, convergence, detection, usage,
 };
 
 use crate::{
@@ -28,7 +28,6 @@ const HISTOGRAMS: &str = "histograms";
 
 const RUNS_CSV: &str = "runs.csv";
 const SERIES: &str = "series.csv";
-const ROUNDS: &str = "rounds.csv";
 const CURVE: &str = "convergence.csv";
 const WRITES: &str = "writes.csv";
 const EVENTS: &str = "events.csv";
@@ -64,10 +63,8 @@ impl Export {
 pub fn summary_files(report: &Report, layout: &Layout) -> Vec<Export> {
     // Charts use the series as it is saved, so that `report DIR` reproduces the HTML byte for byte.
     let mut report = report.clone();
-    for run in &mut report.first_runs {
-        if let Measurement::Cluster(result, raw_data) = run
-            && let Some(text) = series::write(&result.variants[0], raw_data)
-        {
+    for Measurement { result, raw_data } in &mut report.first_runs {
+        if let Some(text) = series::write(&result.variants[0], raw_data) {
             raw_data.time_series = series::read(&text).unwrap_or_default();
         }
     }
@@ -89,15 +86,7 @@ pub fn summary_file_names(summary: &Summary) -> Vec<String> {
 
 /// Renders the files that accompany a run's `result.json`, omitting those without data.
 pub fn run_files(run: &Measurement) -> Vec<Export> {
-    let (result, raw_data) = match run {
-        Measurement::Cluster(result, raw_data) => (result, raw_data),
-        Measurement::Epidemic(run) => {
-            return vec![
-                Export::new(ROUNDS, rounds(run)),
-                Export::new(GAUGES, prometheus::write_epidemic(run)),
-            ];
-        }
-    };
+    let Measurement { result, raw_data } = run;
     let variant = &result.variants[0];
 
     let mut files = histograms_with_stages(
@@ -122,8 +111,7 @@ pub fn run_files(run: &Measurement) -> Vec<Export> {
 
 /// The names of all files that may accompany this variant's `result.json`.
 pub fn run_file_names(variant: &str) -> Vec<String> {
-    let mut names =
-        Vec::from([SERIES, CURVE, WRITES, EVENTS, NODES, GAUGES, ROUNDS, HTML].map(str::to_owned));
+    let mut names = Vec::from([SERIES, CURVE, WRITES, EVENTS, NODES, GAUGES, HTML].map(str::to_owned));
     names.extend(histogram_names(&stem(variant)));
     names
 }
@@ -163,15 +151,6 @@ fn histogram_names(stem: &str) -> Vec<String> {
 
 fn log_name(stem: &str) -> String {
     format!("{HISTOGRAMS}/{stem}.hlog")
-}
-
-/// `rounds.csv`: the mean fraction of nodes that knew the rumor after each round.
-fn rounds(run: &EpidemicRun) -> String {
-    let mut table = "variant,round,fraction\n".to_owned();
-    for (round, fraction) in run.epidemic.known_by_round.iter().enumerate() {
-        table += &format!("{},{round},{fraction:.6}\n", EpidemicRun::VARIANT);
-    }
-    table
 }
 
 /// Whether `content` looks like our own output for `name`, so that a user's file is never mistaken for ours.

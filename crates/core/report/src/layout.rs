@@ -3,7 +3,6 @@
 mod all_metrics;
 mod conditions;
 mod differences;
-mod epidemic;
 mod extras;
 mod rows;
 mod single;
@@ -12,7 +11,7 @@ mod table;
 mod title;
 pub(crate) mod zones;
 
-use rumormill_metrics::{Histogram, Measurement};
+use rumormill_metrics::Histogram;
 use rumormill_protocol::units;
 
 pub(crate) use self::all_metrics::{all_metrics, machine};
@@ -121,9 +120,8 @@ impl Layout {
     pub fn new(report: &Report, detail: Detail) -> Self {
         let summary = &report.summary;
         let mut cards = Vec::new();
-        let mut blocks = match (&summary.rows[..], &report.first_runs[..]) {
-            ([_], [Measurement::Epidemic(run)]) => epidemic::blocks(run),
-            ([row], _) if row.cluster().is_some() => {
+        let mut blocks = match &summary.rows[..] {
+            [row] if row.cluster().is_some() => {
                 cards = single::cards(summary, row);
                 single::blocks(summary, row, report.histograms.first())
             }

@@ -13,18 +13,16 @@ mod thresholds;
 mod values;
 mod warnings;
 
-use std::collections::BTreeMap;
-
 use rumormill_metrics::{
-    Diagnostic, Difference, Histograms, Level, Measurement, Metric, MetricGroup, NotChecked, StageResult,
-    Threshold, VariantResult, VerdictStatus, metrics,
+    Diagnostic, Difference, Histograms, Measurement, Metric, NotChecked, StageResult, Threshold,
+    VariantResult, VerdictStatus,
 };
 use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
     collector::{Collector, RatioVariants},
-    conditions::{Cluster, Conditions, Epidemic, Network, Workload},
+    conditions::{Cluster, Network, Workload},
     invocation::{Invocation, command_line, is_secret, redact_setting},
     parameter::{Parameter, last_key_segment},
     point::Point,
@@ -129,7 +127,7 @@ pub struct Row {
     /// The warning codes of its runs.
     pub warnings: Vec<String>,
     /// What was measured, or `None` if no run produced a result.
-    pub conditions: Option<Conditions>,
+    pub conditions: Option<Cluster>,
     /// The sample counts, summed over the runs.
     pub samples: Samples,
     /// The [`Summary::ratio_metric`] as a multiple of the baseline row's.
@@ -172,9 +170,6 @@ pub struct Run {
     /// The metrics that are columns of `runs.csv`.
     #[serde(flatten)]
     pub values: Values,
-    /// The standard errors of an epidemic's means over its repetitions.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub standard_errors: BTreeMap<String, f64>,
 }
 
 /// A summary with the bulk data that charts need. A sweep has none, because its charts show only aggregates.
@@ -204,11 +199,6 @@ impl Summary {
     /// Whether the rows have more than one point.
     pub fn is_sweep(&self) -> bool {
         self.rows.iter().any(|row| row.point != self.rows[0].point)
-    }
-
-    /// Whether the rows are epidemics rather than clusters.
-    pub fn is_epidemic(&self) -> bool {
-        self.rows.iter().any(|row| matches!(row.conditions, Some(Conditions::Epidemic(_))))
     }
 
     /// Whether any row has this metric.
@@ -247,14 +237,6 @@ impl Summary {
         self.thresholds.iter().filter_map(|result| Threshold::parse(&result.threshold, false).ok()).collect()
     }
 
-    /// The catalog's metrics of at least this level that apply to this kind of result.
-    pub(crate) fn catalog(&self, least: Level) -> impl Iterator<Item = &'static Metric> {
-        let is_epidemic = self.is_epidemic();
-        metrics().iter().filter(move |metric| {
-            metric.level >= least && (metric.group == MetricGroup::Epidemic) == is_epidemic
-        })
-    }
-
     /// The prefix of each row's run directories and histogram files.
     pub fn file_stems(&self) -> Vec<String> {
         stems(self.rows.iter().map(Row::name))
@@ -268,7 +250,7 @@ impl Row {
     }
 
     pub(crate) fn cluster(&self) -> Option<&Cluster> {
-        self.conditions.as_ref()?.cluster()
+        self.conditions.as_ref()
     }
 }
 
@@ -282,14 +264,10 @@ impl Run {
 impl Report {
     /// Whether the data for all charts is present. It isn't if files of a saved result were deleted.
     pub fn has_all_chart_data(&self) -> bool {
-        let has_series = |run: &Measurement| match run {
-            Measurement::Cluster(_, raw_data) => {
-                !raw_data.time_series.is_empty() && raw_data.histograms.iter().next().is_some()
-            }
-            Measurement::Epidemic(_) => true,
+        let has_series = |Measurement { raw_data, .. }: &Measurement| {
+            !raw_data.time_series.is_empty() && raw_data.histograms.iter().next().is_some()
         };
-        let has_histograms =
-            self.summary.is_epidemic() || self.histograms.iter().all(|all| all.iter().next().is_some());
+        let has_histograms = self.histograms.iter().all(|all| all.iter().next().is_some());
 
         self.summary.is_sweep()
             || has_histograms
@@ -298,10 +276,6 @@ impl Report {
 
     /// The results of the first seed's clusters.
     pub(crate) fn first_clusters(&self) -> Vec<VariantResult> {
-        let clusters = self.first_runs.iter().filter_map(|run| match run {
-            Measurement::Cluster(result, _) => Some(result.variants[0].clone()),
-            Measurement::Epidemic(_) => None,
-        });
-        clusters.collect()
+        self.first_runs.iter().map(|run| run.result.variants[0].clone()).collect()
     }
 }

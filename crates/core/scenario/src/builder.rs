@@ -10,9 +10,9 @@ use rumormill_protocol::{LIBRARY, NodeKind};
 use toml::{Table, Value};
 
 use crate::{
-    Fault, Protocols, Scenario, ScenarioError, ValueFile, clock,
+    Fault, Protocols, Scenario, ScenarioError, ValueFile,
     clock::REMOVED_KEY,
-    epidemic, fault, keys, lists, location,
+    fault, keys, lists, location,
     matrix::{self, Axis},
     preset,
     protocols::PRESET,
@@ -160,9 +160,6 @@ impl ScenarioBuilder {
     }
 
     fn merge(&mut self, mut layer: Table) -> Result<(), ScenarioError> {
-        // Only `rumormill reproduce` reads this table.
-        layer.remove("paper");
-
         // Scenarios are untrusted input, so they must never specify a command.
         if layer.contains_key(LIBRARY) {
             let problem = "is not allowed, because a scenario must not run commands".to_owned();
@@ -171,7 +168,6 @@ impl ScenarioBuilder {
         }
 
         layer.remove(REMOVED_KEY);
-        clock::reject_calls(&layer)?;
 
         // Expand files and built-in names first, so that the layer's other keys can override them.
         let matrix = layer.remove("matrix");
@@ -423,25 +419,19 @@ impl ScenarioBuilder {
     /// If two settings contradict each other.
     pub fn finish(mut self) -> Result<Scenario, ScenarioError> {
         self.take_repetitions();
-        epidemic::reject_unsupported_keys(&self.explicit)?;
         self.clamp_default_size()?;
 
         let mut scenario = Scenario::read(&self.explicit, self.values(), &self.protocols)?;
-        if scenario.epidemic.is_none() {
-            self.reject_unsupported_keys(&scenario)?;
-            self.complete_sizes(&mut scenario)?;
-            Self::reject_real_downlinks(&scenario)?;
-        }
+        self.reject_unsupported_keys(&scenario)?;
+        self.complete_sizes(&mut scenario)?;
+        Self::reject_real_downlinks(&scenario)?;
 
         rules::check(&mut scenario)?;
         Ok(scenario)
     }
 
-    /// Removes and returns `repetitions`. Returns `None` for an epidemic, which repeats within a single run.
+    /// Removes and returns `repetitions`.
     pub(crate) fn take_repetitions(&mut self) -> Option<u64> {
-        if self.explicit.contains_key(epidemic::SPREAD_KEY) || self.axes.iter().any(Axis::sweeps_spread) {
-            return None;
-        }
         let repetitions = self.explicit.remove("repetitions").and_then(|value| value.as_integer());
         repetitions.map(i64::unsigned_abs)
     }

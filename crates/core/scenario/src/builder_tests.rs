@@ -66,9 +66,7 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     let scenario = builder.finish().expect("a valid scenario");
 
     let mut printed: Table = toml::from_str(&scenario.to_toml()).expect("TOML");
-    let epidemic = testing::preset("epidemic").finish().expect("a preset is valid");
-    let epidemic: Table = toml::from_str(&epidemic.to_toml()).expect("TOML");
-    printed.extend(epidemic.into_iter().filter(|(_, value)| !value.is_table()));
+    printed.insert("repetitions".to_owned(), 1.into());
 
     let mut paths = Vec::new();
     for (name, value) in &printed {

@@ -3,7 +3,6 @@
 
 use rumormill_protocol::choices;
 use serde::{Deserialize, Serialize};
-use toml::{Table, Value};
 
 use crate::{Scenario, ScenarioError};
 
@@ -27,7 +26,7 @@ choices! {
 impl Scenario {
     /// The clock that drives the nodes, or `None` in a simulation.
     pub fn clock(&self) -> Option<Clock> {
-        (self.epidemic.is_none() && !self.run.on.has_virtual_time()).then_some(self.run.clock)
+        (!self.run.on.has_virtual_time()).then_some(self.run.clock)
     }
 
     /// Checks that the backend and network support the selected clock.
@@ -57,16 +56,5 @@ impl Scenario {
         }
 
         Ok(())
-    }
-}
-
-/// Catches values of `clock` that belong to the epidemic key `calls`.
-pub(crate) fn reject_calls(layer: &Table) -> Result<(), ScenarioError> {
-    match layer.get("clock").and_then(Value::as_str) {
-        Some(calls @ ("rounds" | "poisson" | "periodic")) => {
-            let problem = format!("is \"{calls}\", which is an epidemic's call schedule");
-            Err(ScenarioError::conflict("clock", problem, "set `calls` instead"))
-        }
-        _ => Ok(()),
     }
 }

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml::{Table, Value};
 
 use crate::{
-    Protocols, Scenario, ScenarioBuilder, clock::REMOVED_KEY, epidemic::SPREAD_KEY, error::shortened, keys,
-    protocols::PRESET,
+    Protocols, Scenario, ScenarioBuilder, clock::REMOVED_KEY, error::shortened, keys, protocols::PRESET,
 };
 
 /// Keys that every report shows in its title.
@@ -86,15 +85,14 @@ pub fn changed_settings(text: &str, protocols: &Protocols) -> Vec<String> {
     changed.chain(tables(faults).into_iter().map(|fault| list_item_text(fault, "kind"))).collect()
 }
 
-/// The default scenario for the kind, backend, protocol and node preset of `table`.
+/// The default scenario for the backend, protocol and node preset of `table`.
 fn defaults(table: &Table, protocols: &Protocols) -> Table {
     let node = table.get("node").and_then(|node| node.get(PRESET)).map(|preset| ("node.preset", preset));
     let identifying_keys =
         ["on", "clock", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
-    let kind = if table.contains_key(SPREAD_KEY) { "epidemic" } else { "idle" };
 
     let mut builder = ScenarioBuilder::new(protocols.clone());
-    builder.apply_preset(kind).expect("the preset exists");
+    builder.apply_preset("idle").expect("the preset exists");
     // When protocols are compared, the node preset may belong to any of them.
     builder.compared_protocols = protocols.iter().map(|protocol| protocol.name.to_owned()).collect();
     for (key, value) in identifying_keys.chain(node) {
@@ -224,7 +222,6 @@ mod tests {
             changed_keys("crash", &["network.latency=300ms", "phases.measure=90s"]),
             ["network.latency=300ms", "phases.cool_down=2m", "phases.measure=1m30s", "crash at=5s nodes=1%"]
         );
-        assert_eq!(changed_keys("epidemic", &["spread=pull"]), ["spread=pull"]);
         assert_eq!(
             changed_keys("idle", &["protocol=foca", "node.gossip_members=5"]),
             ["node.gossip_members=5"]

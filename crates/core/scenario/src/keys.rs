@@ -5,11 +5,10 @@ use serde::Serialize;
 use toml::Value;
 
 use crate::{
-    ClusterSettings, EpidemicSettings, NetworkSettings, Phases, Protocols, ScenarioError, WorkloadSettings,
-    WriteStage, epidemic,
+    ClusterSettings, NetworkSettings, Phases, Protocols, ScenarioError, WorkloadSettings, WriteStage,
     fault::{self, FaultValueRange},
     protocols::PRESET,
-    regions, seeds,
+    regions, repetitions, seeds,
     settings::RunSettings,
     stages, thresholds, topology, trace, values, window,
     workload::{self, WorkloadKey, rate},
@@ -76,7 +75,7 @@ impl ScenarioKey {
     }
 }
 
-/// The fixed tables of a cluster scenario, which excludes `[node]`. The empty name is the top level.
+/// The fixed tables of a scenario, which excludes `[node]`. The empty name is the top level.
 fn tables() -> [(&'static str, &'static [Setting]); 5] {
     [
         ("", RunSettings::SETTINGS),
@@ -90,8 +89,7 @@ fn tables() -> [(&'static str, &'static [Setting]); 5] {
 /// The setting at a path outside `[node]` and faults.
 fn setting(path: &str) -> Option<&'static Setting> {
     let (table, name) = path.rsplit_once('.').unwrap_or(("", path));
-    let epidemic_settings = [("", EpidemicSettings::SETTINGS)];
-    let matching_tables = tables().into_iter().chain(epidemic_settings).filter(|(other, _)| *other == table);
+    let matching_tables = tables().into_iter().filter(|(other, _)| *other == table);
     matching_tables.flat_map(|(_, settings)| settings).find(|setting| setting.name == name)
 }
 
@@ -108,7 +106,8 @@ pub(crate) fn is_key(path: &str, protocols: &Protocols) -> bool {
         Some(("stage", name)) => stages::setting(name).is_some(),
         Some(("write", name)) => writes::range(name).is_some(),
         _ => {
-            ["name", "protocol", "topology", thresholds::KEY, regions::KEY, trace::KEY].contains(&path)
+            ["name", "protocol", "topology", thresholds::KEY, repetitions::KEY, regions::KEY, trace::KEY]
+                .contains(&path)
                 || setting(path).is_some()
                 || WorkloadKey::find(path).is_some()
         }
@@ -145,6 +144,10 @@ pub(crate) fn accept(
             (value.as_str().filter(|text| values::is_name(text)).map(Value::from), NAME.to_owned())
         }
         _ if path == thresholds::KEY => (thresholds::validate(&value), thresholds::EXPECTED.to_owned()),
+        _ if path == repetitions::KEY => {
+            let range = &repetitions::RANGE;
+            (values::read(range, &value).map(values::to_toml_value), values::expected_text(range))
+        }
         _ if path == rate::KEY => (rate::accept(&value), rate::EXPECTED.to_owned()),
         _ if path == window::KEY && window::is_auto(&value) => return Ok(value),
         _ if path == "topology" => return topology::keys(&value).map(|_| value),
@@ -311,6 +314,11 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
                 &topology::expected_text(),
             )
         },
+        ScenarioKey::new(
+            repetitions::KEY,
+            repetitions::DESCRIPTION,
+            &values::expected_text(&repetitions::RANGE),
+        ),
         ScenarioKey::new(thresholds::KEY, thresholds::DESCRIPTION, thresholds::EXPECTED),
         ScenarioKey::new(
             "matrix",
@@ -340,14 +348,6 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     }
 
     all.extend(fault::keys().iter().map(fault_key));
-    all.extend(EpidemicSettings::SETTINGS.iter().map(|setting| {
-        let mut key = describe_setting("", setting);
-        // The key `spread` has no default, because it turns a scenario into an epidemic.
-        if setting.name == epidemic::SPREAD_KEY {
-            key.default = None;
-        }
-        key
-    }));
 
     all
 }

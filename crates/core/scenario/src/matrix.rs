@@ -5,7 +5,7 @@ use toml::{Table, Value};
 use crate::{
     Protocols, Scenario, ScenarioBuilder, ScenarioError,
     builder::join,
-    epidemic, keys, regions, trace, window,
+    keys, regions, trace, window,
     workload::{named, rate, sizes},
 };
 
@@ -79,11 +79,6 @@ impl Axis {
     pub(crate) fn protocols(&self) -> Option<Vec<String>> {
         let names = self.values.iter().filter_map(Value::as_str).map(str::to_owned);
         (self.key == "protocol").then(|| names.collect())
-    }
-
-    /// Whether this axis turns its points into epidemics.
-    pub(crate) fn sweeps_spread(&self) -> bool {
-        self.key == epidemic::SPREAD_KEY
     }
 }
 

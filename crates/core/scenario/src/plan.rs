@@ -60,9 +60,6 @@ impl FaultPlan {
     /// If a fault or a leave needs more nodes than are available.
     pub(crate) fn new(scenario: &Scenario) -> Result<Self, ScenarioError> {
         let mut plan = Self { nodes: scenario.cluster.nodes, ..Self::default() };
-        if scenario.epidemic.is_some() {
-            return Ok(plan);
-        }
 
         plan.faults = select(scenario)?;
         let initial_nodes = (0..plan.nodes as u32).map(NodeId);

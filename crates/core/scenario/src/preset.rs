@@ -28,7 +28,7 @@ pub const PRESETS: [(&str, &[BuiltInScenario]); 6] = [
     ),
     ("Catch-up", &[preset!("new-node"), preset!("outage"), preset!("partition")]),
     ("Real-world incidents", &[preset!("short-outage"), preset!("semi-detached")]),
-    ("Theory and papers", &[preset!("epidemic"), preset!("detection-law"), preset!("lifeguard")]),
+    ("Theory and papers", &[preset!("detection-law"), preset!("lifeguard")]),
     (
         "Defaults and examples for other commands",
         &[preset!("compare"), preset!("versions"), preset!("fleet-demo")],

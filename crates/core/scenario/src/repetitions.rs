@@ -2,9 +2,15 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::mix;
+use rumormill_protocol::{Range, mix};
 
 use crate::{Clock, Scenario, ScenarioError};
+
+pub(crate) const KEY: &str = "repetitions";
+pub(crate) const RANGE: Range = Range::integer(1, 1_000_000);
+pub(crate) const DESCRIPTION: &str = "Number of runs, each with a different seed. Simulated and stepped \
+    clusters default to three if they have at most 300 nodes and measure for at most five minutes. Other \
+    clusters run once.";
 
 /// The fewest runs that give a useful standard deviation.
 const REPETITIONS: u64 = 3;
@@ -16,8 +22,7 @@ const REPEATED_DURATION_MAX: Duration = Duration::from_secs(300);
 impl Scenario {
     /// The default number of runs: three for a small simulated or stepped cluster, otherwise one.
     pub fn default_repetitions(&self) -> u64 {
-        let is_cheap = self.epidemic.is_none()
-            && self.clock() != Some(Clock::Real)
+        let is_cheap = self.clock() != Some(Clock::Real)
             && self.cluster.nodes <= REPEATED_NODES_MAX
             && self.phases.measure <= REPEATED_DURATION_MAX;
         if is_cheap { REPETITIONS } else { 1 }

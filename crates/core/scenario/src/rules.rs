@@ -5,8 +5,7 @@ mod faults;
 use humantime::format_duration;
 
 use crate::{
-    Boot, FaultKind, NodeSelector, Scenario, ScenarioError, epidemic, group,
-    limits::{JOINING_NODES_MAX, NODES_MAX},
+    Boot, FaultKind, NodeSelector, Scenario, ScenarioError, group, limits::JOINING_NODES_MAX,
     settings::KEYS_PER_NODE_MAX,
 };
 
@@ -23,11 +22,6 @@ const HOT_KEY_WRITES_MAX: f64 = 20_000.0;
 
 /// Checks the scenario and plans its faults, joins and leaves.
 pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
-    if let Some(epidemic) = &scenario.epidemic {
-        epidemic::check(epidemic, scenario.cluster.nodes)?;
-        return scenario.update_plan();
-    }
-
     cluster(scenario)?;
     scenario.check_zones()?;
     scenario.check_clock()?;
@@ -44,14 +38,6 @@ pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
 
 fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
     let cluster = &scenario.cluster;
-    if cluster.nodes > NODES_MAX {
-        let problem = format!("is {}, but a cluster can have at most {NODES_MAX} nodes", cluster.nodes);
-        return conflict(
-            "cluster.nodes",
-            problem,
-            "lower it, or use `run --preset epidemic` for larger populations",
-        );
-    }
 
     let members = group::members(&scenario.groups, cluster.nodes);
     if let Some(id) = members.iter().flatten().find(|id| id.index() >= cluster.nodes) {

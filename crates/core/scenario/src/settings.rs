@@ -11,11 +11,11 @@ use rumormill_protocol::{
 use toml::{Table, Value};
 
 use crate::{
-    BackendKind, ChurnEvent, Clock, EpidemicSettings, Fault, FaultPlan, Fidelity, FixedWrites, Group,
-    NODES_MAX, ProtocolSettings, Protocols, Rate, ScenarioError, Values, WriteStage, Writers, Zone, ZoneLink,
+    BackendKind, ChurnEvent, Clock, Fault, FaultPlan, Fidelity, FixedWrites, Group, ProtocolSettings,
+    Protocols, Rate, ScenarioError, Values, WriteStage, Writers, Zone, ZoneLink,
     builder::value_at,
     group,
-    limits::WRITE_BYTES_MAX,
+    limits::{NODES_MAX, WRITE_BYTES_MAX},
     seeds::{self, SEEDS_MAX},
     thresholds, trace, values, window,
     workload::{rate, writers},
@@ -37,8 +37,6 @@ pub struct Scenario {
     pub has_fixed_warm_up: bool,
     /// The protocol name.
     pub protocol: String,
-    /// Set if the scenario is an epidemic, which ignores all cluster settings except the node count.
-    pub epidemic: Option<EpidemicSettings>,
     /// `[cluster]`
     pub cluster: ClusterSettings,
     /// The seed nodes in ascending order, if `cluster.seeds` lists them.
@@ -314,9 +312,6 @@ impl Scenario {
             thresholds: thresholds::read(explicit),
             has_explicit_clock: explicit.contains_key("clock"),
             has_fixed_warm_up: value_at(explicit, "phases.warm_up").is_some(),
-            epidemic: explicit
-                .contains_key(crate::epidemic::SPREAD_KEY)
-                .then(|| values::declared(Some(explicit))),
             cluster: read_table(explicit.get("cluster")),
             seeds: Vec::new(),
             node: declared.settings(node)?,
@@ -386,9 +381,7 @@ impl Scenario {
     /// # Errors
     /// If there are too few nodes.
     pub fn update_plan(&mut self) -> Result<(), ScenarioError> {
-        if self.epidemic.is_none() {
-            self.select_writers()?;
-        }
+        self.select_writers()?;
         self.plan = FaultPlan::new(self)?;
         Ok(())
     }
@@ -458,12 +451,6 @@ impl Scenario {
         let mut text = format!("name = {}\n", Value::from(self.name.as_str()));
         if !self.thresholds.is_empty() {
             text += &format!("{} = {}\n", thresholds::KEY, Value::from(self.thresholds.clone()));
-        }
-
-        if let Some(epidemic) = &self.epidemic {
-            let seed = self.run.seed;
-            text += &format!("seed = {seed}\n{}", lines(epidemic));
-            return text + &format!("\n[cluster]\nnodes = {}\n", self.cluster.nodes);
         }
 
         let run = lines(&self.run);

@@ -90,7 +90,7 @@ fn output_paths(plan: &Plan<'_>, out_dir: &Path) -> Vec<PathBuf> {
     for (run, planned) in plan.runs().iter().zip(&collector.outline().runs) {
         let mut names = run_file_names(&planned.variant);
         names.extend([RESULT, SCENARIO].map(str::to_owned));
-        names.extend(run.variant().into_iter().flat_map(logs::possible_paths));
+        names.extend(logs::possible_paths(run.variant()));
         paths.extend(names.iter().map(|name| out_dir.join(&planned.directory).join(name)));
     }
     paths

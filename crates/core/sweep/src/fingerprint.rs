@@ -41,21 +41,18 @@ pub(crate) fn for_plan(plan: &Plan<'_>) -> Result<Vec<Hash>, Error> {
 
 /// The inputs of a run as text. Neither thresholds nor the scenario's name affect its measurements.
 fn describe(run: Run<'_>) -> String {
-    let mut scenario =
-        run.variant().map_or_else(|| run.planned_point.scenario(), |variant| &variant.scenario).clone();
+    let variant = run.variant();
+    let mut scenario = variant.scenario.clone();
     scenario.run.seed = scenario.seed_of_repetition(run.repetition);
-    let mut text = Scenario { name: String::new(), thresholds: Vec::new(), ..scenario }.to_toml();
+    let text = Scenario { name: String::new(), thresholds: Vec::new(), ..scenario }.to_toml();
 
-    if let Some(variant) = run.variant() {
-        text += &format!("{}\n{}\n{}", variant.name, variant.backend, variant.command().unwrap_or_default());
-    }
-    text
+    format!("{text}{}\n{}\n{}", variant.name, variant.backend, variant.command().unwrap_or_default())
 }
 
 /// The files that define an external node: its recipe, or the files named in the `--library` command. Their
 /// own dependencies are not tracked.
 fn code_files(run: Run<'_>) -> Vec<PathBuf> {
-    let Some(variant) = run.variant() else { return Vec::new() };
+    let variant = run.variant();
     let mut words = variant.command().and_then(shlex::split).unwrap_or_default();
     words.extend(variant.has_programs().then(|| variant.scenario.protocol.clone()));
     words.into_iter().map(PathBuf::from).filter(|path| path.is_file()).collect()

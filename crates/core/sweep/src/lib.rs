@@ -14,6 +14,6 @@ mod run;
 mod schedule;
 
 pub use destination::Destination;
-pub use plan::{Plan, SimulateEpidemic};
+pub use plan::Plan;
 pub use progress::{SweepProgress, start_message};
-pub use run::{Outcome, measure, measure_and_save};
+pub use run::{Outcome, measure_and_save};

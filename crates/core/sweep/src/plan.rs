@@ -1,18 +1,12 @@
 //! The list of all runs of a scenario: one per variant, sweep point and seed.
 
-use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
-use rumormill_metrics::{EpidemicRun, Threshold};
+use rumormill_harness::{Error, Experiment, Registry, Variant};
+use rumormill_metrics::Threshold;
 use rumormill_report::{
     Collector,
     summary::{Invocation, Point, RatioMetric, RatioVariants, check_selector},
 };
 use rumormill_scenario::{Matrix, Scenario};
-
-/// The wall time that an epidemic needs per node and repetition, for progress estimates.
-const EPIDEMIC_NODE_SECONDS: f64 = 2e-7;
-
-/// Runs all repetitions of an epidemic.
-pub type SimulateEpidemic = fn(&Scenario, &mut dyn Progress) -> EpidemicRun;
 
 /// All runs of a command. The public fields are optional.
 pub struct Plan<'a> {
@@ -35,13 +29,8 @@ pub struct Plan<'a> {
 /// What runs at one point of the sweep.
 pub(crate) struct PlannedPoint {
     pub(crate) point: Point,
-    pub(crate) subject: Subject,
+    pub(crate) experiment: Experiment,
     repetitions: u64,
-}
-
-pub(crate) enum Subject {
-    Cluster(Experiment),
-    Epidemic(Scenario, SimulateEpidemic),
 }
 
 /// One run of a plan.
@@ -57,34 +46,28 @@ pub(crate) struct Run<'a> {
 }
 
 impl<'a> Plan<'a> {
-    /// Plans the runs of a matrix. `experiment` chooses the variants of each point that is a cluster.
+    /// Plans the runs of a matrix. `experiment` chooses the variants of each point.
     ///
     /// # Errors
     /// If `experiment` fails for some point.
     pub fn new(
         matrix: &Matrix,
         registry: &'a Registry,
-        epidemic: SimulateEpidemic,
         experiment: impl Fn(Scenario) -> Result<Experiment, Error>,
     ) -> Result<Self, Error> {
         let mut points = Vec::new();
         for (matrix_point, point) in matrix.points.iter().zip(Point::all(matrix)) {
-            let scenario = matrix_point.scenario.clone();
-            let subject = if scenario.epidemic.is_some() {
-                Subject::Epidemic(scenario, epidemic)
-            } else {
-                Subject::Cluster(experiment(scenario).map_err(|error| match error {
-                    Error::BadInput(problem) if !matrix_point.values.is_empty() => {
-                        Error::BadInput(format!("at sweep point {point}: {problem}"))
-                    }
-                    other => other,
-                })?)
-            };
-            let repetitions = matrix.repetitions.unwrap_or_else(|| subject.default_repetitions());
-            points.push(PlannedPoint { point, subject, repetitions });
+            let experiment = experiment(matrix_point.scenario.clone()).map_err(|error| match error {
+                Error::BadInput(problem) if !matrix_point.values.is_empty() => {
+                    Error::BadInput(format!("at sweep point {point}: {problem}"))
+                }
+                other => other,
+            })?;
+            let repetitions = matrix.repetitions.unwrap_or_else(|| default_repetitions(&experiment));
+            points.push(PlannedPoint { point, experiment, repetitions });
         }
 
-        let head = points[0].experiment().map(Experiment::header).unwrap_or_default();
+        let head = points[0].experiment.header();
         Ok(Self {
             jobs: None,
             invocation: Invocation::default(),
@@ -113,12 +96,12 @@ impl<'a> Plan<'a> {
 
     /// The scenario of the first point.
     pub fn scenario(&self) -> &Scenario {
-        self.points[0].scenario()
+        &self.points[0].experiment.scenario
     }
 
-    /// The variants of all points. Epidemics have none.
+    /// The variants of all points.
     pub fn variants(&self) -> impl Iterator<Item = &Variant> {
-        self.points.iter().filter_map(PlannedPoint::experiment).flat_map(|experiment| &experiment.variants)
+        self.points.iter().flat_map(|point| &point.experiment.variants)
     }
 
     /// Lists the runs seed by seed, so that drift in machine performance affects all points alike.
@@ -126,9 +109,7 @@ impl<'a> Plan<'a> {
         let mut runs = Vec::new();
         for repetition in 0..self.points.iter().map(|point| point.repetitions).max().unwrap_or(0) {
             for planned_point in self.points.iter().filter(|point| repetition < point.repetitions) {
-                for variant_index in
-                    0..planned_point.experiment().map_or(1, |experiment| experiment.variants.len())
-                {
+                for variant_index in 0..planned_point.experiment.variants.len() {
                     runs.push(Run { index: runs.len(), planned_point, variant_index, repetition });
                 }
             }
@@ -142,7 +123,7 @@ impl<'a> Plan<'a> {
             (
                 run.planned_point.point.clone(),
                 run.variant_name().to_owned(),
-                run.planned_point.scenario().seed_of_repetition(run.repetition),
+                run.planned_point.experiment.scenario.seed_of_repetition(run.repetition),
             )
         });
 
@@ -150,59 +131,35 @@ impl<'a> Plan<'a> {
         collector.thresholds.clone_from(&self.thresholds);
         collector.reference = self.reference;
         collector.is_simulated_by_default = self.is_simulated_by_default;
-        if self.points.iter().all(|point| point.scenario().is_single_catch_up()) {
+        if self.points.iter().all(|point| point.experiment.scenario.is_single_catch_up()) {
             collector.ratio_metric = RatioMetric::CatchUpBytes;
         }
         collector
     }
 }
 
-impl Subject {
-    /// All variants of a point use the same seeds, so if any of them runs on the wall clock, they all default
-    /// to a single repetition.
-    fn default_repetitions(&self) -> u64 {
-        let Self::Cluster(experiment) = self else { return 1 };
-        let per_variant = experiment
-            .variants
-            .iter()
-            .map(|variant| if variant.has_programs() { 1 } else { variant.scenario.default_repetitions() });
-        per_variant.min().unwrap_or(1)
-    }
-}
-
-impl PlannedPoint {
-    pub(crate) const fn experiment(&self) -> Option<&Experiment> {
-        match &self.subject {
-            Subject::Cluster(experiment) => Some(experiment),
-            Subject::Epidemic(..) => None,
-        }
-    }
-
-    pub(crate) const fn scenario(&self) -> &Scenario {
-        match &self.subject {
-            Subject::Cluster(Experiment { scenario, .. }) | Subject::Epidemic(scenario, _) => scenario,
-        }
-    }
+/// All variants of a point use the same seeds, so if any of them runs on the wall clock, they all default
+/// to a single repetition.
+fn default_repetitions(experiment: &Experiment) -> u64 {
+    let per_variant = experiment
+        .variants
+        .iter()
+        .map(|variant| if variant.has_programs() { 1 } else { variant.scenario.default_repetitions() });
+    per_variant.min().unwrap_or(1)
 }
 
 impl<'a> Run<'a> {
-    /// The variant with the first seed, or `None` for an epidemic.
-    pub(crate) fn variant(&self) -> Option<&'a Variant> {
-        Some(&self.planned_point.experiment()?.variants[self.variant_index])
+    /// The variant with the first seed.
+    pub(crate) fn variant(&self) -> &'a Variant {
+        &self.planned_point.experiment.variants[self.variant_index]
     }
 
     pub(crate) fn variant_name(&self) -> &'static str {
-        self.variant().map_or(EpidemicRun::VARIANT, |variant| variant.name)
+        self.variant().name
     }
 
     /// The estimated wall time, which is never 0.
     pub(crate) fn wall_seconds(&self) -> f64 {
-        let scenario = self.planned_point.scenario();
-        let repetitions = scenario.epidemic.as_ref().map_or(0, |epidemic| epidemic.repetitions);
-        let seconds = match self.variant() {
-            Some(variant) => variant.backend.wall_time(variant).as_secs_f64(),
-            None => scenario.cluster.nodes as f64 * repetitions as f64 * EPIDEMIC_NODE_SECONDS,
-        };
-        seconds.max(0.01)
+        self.variant().backend.wall_time(self.variant()).as_secs_f64().max(0.01)
     }
 }

@@ -85,7 +85,7 @@ pub(crate) fn clear(
 fn may_be_finished(directory: &Path) -> bool {
     let file = directory.join(RESULT);
     match result::read(&file) {
-        Ok(result) => !result.verdict().unfinished,
+        Ok(run) => !run.result.verdict.unfinished,
         Err(_) => file.symlink_metadata().is_ok_and(|found| found.is_file()),
     }
 }

@@ -8,7 +8,7 @@ use std::{
 
 use blake3::Hash;
 use rumormill_harness::Error;
-use rumormill_metrics::{Measurement, Metric, VariantResult, differences};
+use rumormill_metrics::{Measurement, VariantResult, differences};
 use rumormill_report::{Collector, Detail, Layout, Report, Summary};
 
 use crate::{
@@ -34,27 +34,6 @@ pub struct Outcome {
     pub directory: Option<PathBuf>,
     /// The error that ended the command.
     pub failure: Option<Error>,
-}
-
-/// Measures all runs without writing files. Each run of the summary also lists the `extra_metrics`.
-///
-/// # Errors
-/// If a run fails, or the user interrupts.
-pub fn measure(
-    plan: &Plan<'_>,
-    extra_metrics: Vec<Metric>,
-    progress: &mut dyn SweepProgress,
-) -> Result<Summary, Error> {
-    let mut collector = plan.collector();
-    collector.extra_metrics = extra_metrics;
-
-    let tasks = tasks(plan, &collector, Path::new(""));
-    schedule::execute(plan, tasks, progress, &mut |task, result| {
-        collector.add(task.run.index, result?);
-        Ok(())
-    })?;
-    progress.check_interruption()?;
-    Ok(collector.summary())
 }
 
 /// Measures the runs that haven't finished earlier, and saves them with their summary.
@@ -202,25 +181,20 @@ impl<'a> Sweep<'a> {
     }
 
     fn add(&mut self, run: Run<'_>, measurement: Measurement) {
-        self.finished_runs += usize::from(!measurement.verdict().unfinished);
+        self.finished_runs += usize::from(!measurement.result.verdict.unfinished);
         self.measured_variants.insert(run.variant_name());
-        if let Measurement::Cluster(result, _) = &measurement
-            && run.repetition == 0
-        {
-            self.compare_backends(run, &result.variants[0]);
+        if run.repetition == 0 {
+            self.compare_backends(run, &measurement.result.variants[0]);
         }
         self.collector.add(run.index, measurement);
     }
 
     /// Computes the differences between the backends of a point as soon as all of them have run.
     fn compare_backends(&mut self, run: Run<'_>, result: &VariantResult) {
-        let Some(experiment) = run
-            .planned_point
-            .experiment()
-            .filter(|all| all.has_multiple_backends() && all.has_one_protocol())
-        else {
+        let experiment = &run.planned_point.experiment;
+        if !experiment.has_multiple_backends() || !experiment.has_one_protocol() {
             return;
-        };
+        }
         self.backends.insert(run.index, result.clone());
 
         let first = run.index - run.variant_index;

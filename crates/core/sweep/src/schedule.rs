@@ -25,7 +25,7 @@ use self::{
 };
 use crate::{
     SweepProgress,
-    plan::{Plan, Run, Subject},
+    plan::{Plan, Run},
     start_message,
 };
 
@@ -38,7 +38,7 @@ pub(crate) struct Task<'a> {
 impl Task<'_> {
     /// `None` if the run needs the machine to itself.
     fn demand(&self) -> Option<ResourceDemand> {
-        let variant = self.run.variant()?;
+        let variant = self.run.variant();
         variant.backend.demand(variant)
     }
 }
@@ -83,9 +83,7 @@ pub(crate) fn execute(
         tracker.time_left().as_secs_f64(),
     ));
     progress.set_time_remaining(tracker.time_left());
-    if let Some(experiment) = plan.points[0].experiment() {
-        experiment.warn(plan.registry, progress);
-    }
+    plan.points[0].experiment.warn(plan.registry, progress);
 
     let mut batch = Batch {
         plan,
@@ -139,8 +137,8 @@ impl Batch<'_> {
 
         // The next run would probably wait for the same host or program.
         self.is_stopped |= match &result {
-            Ok(Measurement::Cluster(result, _)) => result.variants[0].has_lost_host(),
-            other => other.is_err() && task.demand().is_none(),
+            Ok(run) => run.result.variants[0].has_lost_host(),
+            Err(_) => task.demand().is_none(),
         };
         self.end(position, result);
     }
@@ -206,7 +204,7 @@ impl Batch<'_> {
     fn begin_run(&mut self, position: usize) -> Weak<Mutex<LiveRun>> {
         let run = self.tasks[position].run;
         let row = run.planned_point.point.row_name(run.variant_name());
-        let seed = run.planned_point.scenario().seed_of_repetition(run.repetition);
+        let seed = run.planned_point.experiment.scenario.seed_of_repetition(run.repetition);
         self.progress.begin_run(run.variant_name(), &format!("{row}, seed {seed}"))
     }
 
@@ -229,7 +227,7 @@ impl Batch<'_> {
                 "[{}/{}] {name}: {} after {:.1} s",
                 self.tracker.ended(),
                 self.tasks.len(),
-                measurement.verdict().status,
+                measurement.result.verdict.status,
                 took.as_secs_f64()
             ));
         } else {
@@ -270,23 +268,13 @@ fn measure(
     progress: &mut dyn Progress,
 ) -> Result<Measurement, Error> {
     debug!(run = run.index + 1, variant = run.variant_name(), "starting run");
-    let commit = &plan.invocation.machine.commit;
-
-    match &run.planned_point.subject {
-        Subject::Cluster(experiment) => {
-            let mut experiment = experiment.repetition(run.repetition)?;
-            if let Some(threads) = threads {
-                let variant = &mut experiment.variants[run.variant_index];
-                *variant = variant.with_threads(threads);
-            }
-            let (mut result, record) = experiment.measure(run.variant_index, plan.registry, progress)?;
-            result.environment.commit.clone_from(commit);
-            Ok(Measurement::Cluster(Box::new(result), record))
-        }
-        Subject::Epidemic(scenario, simulate) => {
-            let mut result = simulate(scenario, progress);
-            result.environment.commit.clone_from(commit);
-            Ok(Measurement::Epidemic(Box::new(result)))
-        }
+    let mut experiment = run.planned_point.experiment.repetition(run.repetition)?;
+    if let Some(threads) = threads {
+        let variant = &mut experiment.variants[run.variant_index];
+        *variant = variant.with_threads(threads);
     }
+
+    let (mut result, raw_data) = experiment.measure(run.variant_index, plan.registry, progress)?;
+    result.environment.commit.clone_from(&plan.invocation.machine.commit);
+    Ok(Measurement { result, raw_data })
 }

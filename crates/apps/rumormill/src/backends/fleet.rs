@@ -140,7 +140,7 @@ impl FleetOptions {
     /// Validates the options against the scenario, and returns the `--dry-run` output if requested.
     pub(crate) fn check_and_preview(&self, scenario: &Scenario) -> Result<Option<String>, Error> {
         reject_fleet_options(scenario.run.on, self)?;
-        if !self.dry_run || scenario.epidemic.is_some() {
+        if !self.dry_run {
             return Ok(None);
         }
         self.fleet(&scenario.name, false)?.dry_run().map(Some)

@@ -11,7 +11,7 @@ use crate::{
     clock::ClockPolicy,
     default_experiment,
     exit_code::SUCCESS,
-    options::{RunOptions, reject_epidemic},
+    options::RunOptions,
     sweep,
     terminal::output,
     variants::VariantOptions,
@@ -70,9 +70,7 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
         return output::print(&commands).map(|()| SUCCESS);
     }
 
-    let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
-        args.experiment(scenario, registry)
-    })?;
+    let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
     sweep::measure_and_print(plan, &args.options)
 }
 
@@ -91,7 +89,6 @@ impl CompareArgs {
         default_experiment::add_crash_round(&self.options, &mut builder)?;
 
         let mut matrix = builder.into_matrix()?;
-        reject_epidemic(&matrix.points[0].scenario, "compare")?;
 
         let has_chosen = !self.options.sync.is_empty() || self.options.scenario.sets("node.sync");
         if self.variants.is_empty() && !has_chosen {

@@ -26,10 +26,9 @@ pub(super) fn decorate(parser: Command, registry: &Registry) -> Command {
 fn with_heading(option: Arg) -> Arg {
     let heading = match option.get_id().as_str() {
         "protocol" | "protocols" | "program" | "programs" | "library" | "libraries" | "sync" => "Protocol",
-        "file" | "preset" | "nodes" | "duration" | "rate" | "max_rate" | "workload" | "values"
-        | "value_size" | "state_size" | "writers" | "topology" | "seed" | "set" | "price_per_gb" => {
-            "Scenario"
-        }
+        "file" | "preset" | "nodes" | "duration" | "rate" | "max_rate" | "workload" | "values" | "fanout"
+        | "spread" | "calls" | "stop" | "k" | "value_size" | "state_size" | "writers" | "topology"
+        | "seed" | "set" | "price_per_gb" => "Scenario",
         "on" | "backends" | "hosts" | "clock" | "processes" | "force" | "jobs" | "repetitions"
         | "thresholds" => "Execution",
         "faults" | "budget" | "invariants" | "threshold" | "min_effect" | "only" => "Checks",

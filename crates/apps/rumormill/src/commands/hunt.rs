@@ -19,8 +19,8 @@ use crate::{
     exit_code::{CHECK_FAILED, NOT_VALID, SUCCESS},
     monitor::Monitor,
     options::{
-        JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, new_builder, reject_epidemic,
-        reject_option, set_if_given, thresholds, values,
+        JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, new_builder, reject_option,
+        set_if_given, thresholds, values,
     },
     terminal::{interruption, output},
 };
@@ -98,7 +98,6 @@ pub(crate) struct HuntArgs {
 pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let conditions = conditions(args, registry)?;
     let scenario = conditions.clone().finish()?;
-    reject_epidemic(&scenario, "hunt")?;
     if args.preview.print {
         // Omit defaults, because the search varies any key that the user didn't set.
         return output::print(&conditions.to_toml()).map(|()| SUCCESS);
@@ -258,7 +257,7 @@ fn save_finding(
 
     let (result, record) = outcome?;
     let variant = result.variants[0].clone();
-    let run = Measurement::Cluster(Box::new(result), record);
+    let run = Measurement { result, raw_data: record };
 
     let out_dir = directory.staging.create_subdir(name)?;
     save::write_run_files(&out_dir, &run)?;

@@ -147,8 +147,7 @@ fn markdown(all: &[ScenarioKey]) -> String {
     let mut text = HEAD.to_owned();
     for keys in all.chunk_by(|key, next| table(key) == table(next) && key.protocols == next.protocols) {
         text += &match table(&keys[0]) {
-            "" if keys[0].path == "name" => "\n## Top-level keys\n".to_owned(),
-            "" => "\n## Epidemics\n\nSet `spread` to simulate one rumor instead of a cluster.\n".to_owned(),
+            "" => "\n## Top-level keys\n".to_owned(),
             "fault" => "\n## `[[fault]]`: injected faults\n".to_owned(),
             "zones" => "\n## `[[zones]]`: zones and regions\n".to_owned(),
             "stage" => "\n## `[[stage]]`: varying write rates\n".to_owned(),

@@ -15,7 +15,7 @@ use crate::{
     exit_code::{self, SUCCESS},
     invocation,
     monitor::Monitor,
-    options::{RunOptions, reject_epidemic},
+    options::RunOptions,
     sweep,
     terminal::output,
     variants::VariantOptions,
@@ -237,7 +237,6 @@ impl LoadArgs {
         builder: &mut ScenarioBuilder,
         matrix_point: &MatrixPoint,
     ) -> Result<Vec<&'static str>, Error> {
-        reject_epidemic(&matrix_point.scenario, "load")?;
         for (key, value) in &matrix_point.values {
             builder.set(&format!("{key}={value}"))?;
         }

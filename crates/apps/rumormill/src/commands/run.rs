@@ -33,7 +33,6 @@ More examples:
   rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
   rumormill run --preset join --nodes 300
   rumormill run --preset writes --clock real
-  rumormill run --preset epidemic --nodes 1000000 --set spread=push-pull --set repetitions=10
   rumormill run --preset writes --set network.latency=20ms --set network.loss=0.01
 
 Without a scenario, `run` is `compare` with a single strategy: the `services` workload, followed by
@@ -94,13 +93,8 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
 
     args.options.backend.force |=
         matrix.points.iter().all(|point| was_sustained(&args.options, &point.scenario));
-    if first.epidemic.is_some() {
-        reject_cluster_options(&args.options)?;
-    }
 
-    let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
-        args.experiment(scenario, registry)
-    })?;
+    let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
     sweep::measure_and_print(plan, &args.options)
 }
 
@@ -139,20 +133,6 @@ impl RunArgs {
         let variants = VariantOptions::default().create(compared, &scenario, backends, registry)?;
         Experiment::new(scenario, variants)
     }
-}
-
-/// Rejects options that don't apply to epidemic scenarios.
-fn reject_cluster_options(options: &RunOptions) -> Result<(), Error> {
-    let problem = if let Some(backend) = options.backend.on.as_ref().filter(|backend| *backend != "sim") {
-        format!("epidemic scenarios can only be simulated\nhint: remove `--on {backend}`")
-    } else if let Some(option) = options.backend.first_sim_option() {
-        format!("`{option}` doesn't apply to epidemic scenarios\nhint: remove `{option}`")
-    } else if options.watch.watch.is_some() {
-        "`--watch` doesn't apply to epidemic scenarios\nhint: remove `--watch`".to_owned()
-    } else {
-        return Ok(());
-    };
-    Err(Error::BadInput(problem))
 }
 
 /// Whether the scenario was saved by a real-time load test that sustained its write rate. If so, that

@@ -10,7 +10,7 @@ use std::{
 use humantime::format_duration;
 use indicatif::{ProgressBar, ProgressStyle};
 use rumormill_harness::{LiveStatus, Phase};
-use rumormill_protocol::{printable, printable_lines, units};
+use rumormill_protocol::{printable, printable_lines};
 
 use super::{
     bar,
@@ -150,19 +150,6 @@ impl<W: Write> Display<W> {
             // The clock runs while the nodes start, before the first status.
             self.bar.enable_steady_tick(CLOCK_INTERVAL);
         }
-    }
-
-    /// Shows how many repetitions are done.
-    pub(crate) fn repetitions(&mut self, done: u64, total: u64, elapsed: Duration) {
-        let line = format!(
-            "{}: {} of {} repetitions, {} s",
-            self.variant,
-            units::count(done),
-            units::count(total),
-            elapsed.as_secs()
-        );
-        self.advance(done as f64 / total.max(1) as f64);
-        self.show(&line);
     }
 
     /// Pins the bar at this fraction of the total work, ignoring the displayed run's own progress.

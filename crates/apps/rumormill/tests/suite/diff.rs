@@ -125,7 +125,7 @@ fn run_heavier(dir: &Path, options: &str, out: &str) {
 
         let (heavier, record) = experiment.measure(0, &registry, &mut NoProgress).expect("it runs");
         fs::write(file, serde_json::to_vec(&heavier).expect("plain data")).expect("writable");
-        for export in rumormill_report::run_files(&Measurement::Cluster(Box::new(heavier), record)) {
+        for export in rumormill_report::run_files(&Measurement { result: heavier, raw_data: record }) {
             fs::write(directory.join(export.name), export.content).expect("writable");
         }
     }

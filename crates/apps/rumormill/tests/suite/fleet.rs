@@ -322,7 +322,6 @@ fn invalid_fleet_options_are_rejected() {
             ("run --preset idle --on fleet --hosts a,b --agents 3", "--agents 3"),
             ("run --preset idle --on sim --processes 2", "--on local"),
             ("run --preset idle --nodes 2 --processes 3", "cluster.nodes"),
-            ("run --preset epidemic --on fleet --hosts a,b", "epidemic"),
             ("compare --on fleet", "--hosts"),
             ("load --engine slurm", "--agents"),
         ],

@@ -123,7 +123,6 @@ fn user_files_are_never_replaced() {
 
     for command in [
         SHORT,
-        "run --preset epidemic --nodes 5 --out out",
         "compare --on sim --nodes 5 --seconds 9 --out out",
         "run --preset idle --nodes 5 --seconds 1 --on sim --repetitions 2 --out out",
         "run matrix --seconds 1 --out out",

@@ -223,10 +223,7 @@ fn the_schema_is_printed() {
     let (code, schema) = rumormill(Path::new("."), &["keys", "--schema"]);
     let schema: Value = serde_json::from_str(&schema).expect("it is JSON");
     assert_eq!(code, Some(0));
-    for (index, kind) in ["RunResult", "EpidemicRun"].into_iter().enumerate() {
-        assert_eq!(schema["anyOf"][index]["$ref"], format!("#/$defs/{kind}"));
-        assert_eq!(schema["$defs"][kind]["type"], "object");
-    }
+    assert_eq!(schema["title"], "RunResult");
     assert!(
         schema["$defs"]["VariantResult"]["properties"]["peak_rss_bytes"].is_object(),
         "flattened keys are there"

@@ -12,7 +12,7 @@ const NODES: i64 = 12;
 /// Duration of the measured phase for real nodes.
 const SECONDS_LOCAL: f64 = 3.0;
 
-/// The name and contents of each cluster scenario file.
+/// The name and contents of each scenario file.
 fn files() -> Vec<(String, String)> {
     let mut files = Vec::new();
     for directory in ["../../../scenarios", "tests/scenarios"] {
@@ -20,8 +20,8 @@ fn files() -> Vec<(String, String)> {
             fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory)).expect("the path exists")
         {
             let path = entry.expect("an entry").path();
-            // Published results and epidemics have tests of their own.
-            if path.is_dir() || path.ends_with("epidemic.toml") {
+            // Published results have tests of their own.
+            if path.is_dir() {
                 continue;
             }
             let name = path.file_stem().expect("a name").to_string_lossy().into_owned();

@@ -316,29 +316,3 @@ fn finished_variants_survive_the_failure_of_another() {
         assert_eq!(run(&dir, "report out", 0), text);
     }
 }
-
-#[test]
-fn diff_compares_two_epidemics() {
-    let dir = dir();
-    let [fast, slow] = ["push-pull", "push"].map(|spread| {
-        let arguments = format!(
-            "run --preset epidemic -n 100 --set repetitions=50 --set spread={spread} --json --out {spread}"
-        );
-        json(&run(&dir, &arguments, 0))["rows"][0]["metrics"]["rounds"].as_f64().expect("a number")
-    });
-    assert!(fast < slow);
-    run(&dir, "diff push push", 0);
-
-    // Different rules make a different experiment, so the values are shown without a judgment.
-    let text = run(&dir, "diff push-pull push --out out", 4);
-    let row = text.lines().find_map(|line| line.strip_prefix("  · rounds ")).expect("a row");
-    let shown: Vec<f64> = row.split_whitespace().filter_map(|cell| cell.parse().ok()).collect();
-    assert_eq!(shown, [fast, slow], "{text}");
-
-    let summary = json(&read(&dir, "out/summary.json"));
-    assert_eq!(
-        [0, 1].map(|side| summary["rows"][side]["metrics"]["rounds"].as_f64()),
-        [fast, slow].map(Some)
-    );
-    assert!(dir.path().join("out/report.html").is_file());
-}

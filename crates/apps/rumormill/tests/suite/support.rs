@@ -37,7 +37,7 @@ pub(crate) fn command(dir: &Path, arguments: &str) -> Command {
         arguments.split_whitespace().filter(|word| word.contains(".toml") && dir.join(word).is_file());
     let text = arguments.to_owned()
         + &files.filter_map(|file| fs::read_to_string(dir.join(file)).ok()).collect::<String>();
-    let is_repeated = ["repetitions", "--runs", "epidemic", "spread"].iter().any(|word| text.contains(word));
+    let is_repeated = ["repetitions", "--runs"].iter().any(|word| text.contains(word));
 
     match arguments.split_once(' ') {
         Some((name @ ("run" | "compare"), rest)) if !is_repeated => {

@@ -31,7 +31,7 @@ fn each_file_is_a_valid_preset() {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory()).expect("the directory exists") {
         let path = entry.expect("the directory is readable").path();
-        // Skip subdirectories, which hold inputs for `rumormill reproduce` rather than presets.
+        // Skip subdirectories, which hold papers, topologies and workloads rather than presets.
         if path.is_file() {
             files.push(
                 path.file_stem()

@@ -1,18 +1,12 @@
 //! Student's t distribution.
 
-use statrs::function::beta::{beta_reg, inv_beta_reg};
+use statrs::function::beta::beta_reg;
 
 /// The two-sided tail probability of Student's t with `freedom` degrees of freedom.
 ///
 /// The value is I_x(ν/2, 1/2) with x = ν/(ν + t²) (Abramowitz and Stegun 26.7.1).
 pub fn student_tail(t: f64, freedom: f64) -> f64 {
     if t.is_nan() { 1.0 } else { beta_reg(freedom / 2.0, 0.5, freedom / (freedom + t * t)) }
-}
-
-/// The value that |t| exceeds with the probability `tail`.
-pub fn student_quantile(tail: f64, freedom: f64) -> f64 {
-    let x = inv_beta_reg(freedom / 2.0, 0.5, tail);
-    (freedom * (1.0 - x) / x).sqrt()
 }
 
 #[cfg(test)]
@@ -33,8 +27,8 @@ mod tests {
             (120.0, 1.980, 2.617),
         ];
         for (freedom, five_percent, one_percent) in table {
-            assert!((student_quantile(0.05, freedom) - five_percent).abs() < 6e-4, "{freedom}");
-            assert!((student_quantile(0.01, freedom) - one_percent).abs() < 6e-4, "{freedom}");
+            assert!((student_tail(five_percent, freedom) - 0.05).abs() < 1e-4, "{freedom}");
+            assert!((student_tail(one_percent, freedom) - 0.01).abs() < 1e-4, "{freedom}");
         }
     }
 

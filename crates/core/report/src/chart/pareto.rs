@@ -34,22 +34,19 @@ pub(super) struct Setting {
 /// The parameters that vary within a series: the node settings, or a single variant's only parameter.
 pub(super) fn setting_parameters<'a>(sweep: &'a Sweep<'_>) -> Vec<&'a Parameter> {
     let is_only = sweep.parameters.len() == 1 && !sweep.has_variants;
-    let moves = |parameter: &&Parameter| !names_series(parameter) && (is_only || is_setting(parameter));
+    let moves = |parameter: &&Parameter| !names_series(parameter) && (is_only || parameter.is_node_setting());
     sweep.parameters.iter().filter(moves).collect()
 }
 
 /// Whether one point can dominate another, which requires tunable settings and metrics with a preferred
 /// direction.
 pub(super) fn has_order(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> bool {
-    sweep.parameters.iter().any(is_setting) && metrics.iter().all(|metric| metric.better != Better::Neither)
-}
-
-fn is_setting(parameter: &Parameter) -> bool {
-    parameter.is_node_setting() || parameter.is_epidemic_setting()
+    sweep.parameters.iter().any(Parameter::is_node_setting)
+        && metrics.iter().all(|metric| metric.better != Better::Neither)
 }
 
 fn names_series(parameter: &Parameter) -> bool {
-    ["protocol", "spread"].contains(&parameter.key.as_str())
+    parameter.key == "protocol"
 }
 
 /// Groups the rows where both metrics are valid by their conditions.

@@ -1,10 +1,9 @@
 //! Standalone SVG output for `--plot`.
 
-use rumormill_metrics::{Measurement, Metric};
+use rumormill_metrics::Metric;
 
 use super::{
-    Drawing, Sweep, Timeline, distribution::distribution, is_flat, rounds::rounds, slide,
-    trade_off::trade_off_charts,
+    Drawing, Sweep, Timeline, distribution::distribution, is_flat, slide, trade_off::trade_off_charts,
 };
 use crate::{
     distribution::{Distribution, range},
@@ -58,12 +57,8 @@ impl Plot {
     }
 }
 
-/// The three histograms, or an epidemic's spread curve. Histograms with a single bar are omitted.
+/// The three histograms. Histograms with a single bar are omitted.
 pub(crate) fn histogram_charts(report: &Report) -> Vec<Drawing<'_>> {
-    if let [Measurement::Epidemic(run)] = &report.first_runs[..] {
-        return vec![Box::new(move |size| rounds(&run.epidemic, size))];
-    }
-
     let mut drawings: Vec<Drawing<'_>> = Vec::new();
     for which in Distribution::ALL {
         let values = range(report.histograms.iter().filter_map(|histograms| histograms.get(which.metric())));

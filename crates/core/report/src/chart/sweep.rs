@@ -1,6 +1,6 @@
 //! Charts of a summary's rows: lines over a numeric parameter, and otherwise bars.
 
-use rumormill_metrics::{Level, Metric, Threshold};
+use rumormill_metrics::{Level, Metric, Threshold, metrics_from};
 
 use super::{
     Chart, DataPoint, Drawing, Line, LineChart, Size, VARIANTS_MAX, colors, escape,
@@ -55,7 +55,7 @@ impl<'a> Sweep<'a> {
         let mut main = self.main_metrics();
         main.extend(LATENCIES.into_iter().filter_map(Metric::find));
         let level = if self.parameters.len() == 1 { Level::Compared } else { Level::Matrix };
-        let metrics = self.summary.catalog(level).filter(|metric| {
+        let metrics = metrics_from(level).filter(|metric| {
             let values = self.summary.rows.iter().filter_map(|row| Some(row.values.valid(metric)?.number));
             metric.is_compared() && !main.contains(metric) && !is_flat(values)
         });
@@ -64,13 +64,8 @@ impl<'a> Sweep<'a> {
 
     /// The primary metric and those with a threshold. Bars leave room for the latencies as well.
     fn main_metrics(&self) -> Vec<Metric> {
-        let primary = match self.summary.is_epidemic() {
-            false => "bandwidth",
-            true if self.summary.rows.iter().any(|row| row.values.exceeds("residue", 0.0)) => "residue",
-            true => "rounds",
-        };
-
-        let mut names = if self.summary.has_crashes() { vec!["detection", primary] } else { vec![primary] };
+        let mut names =
+            if self.summary.has_crashes() { vec!["detection", "bandwidth"] } else { vec!["bandwidth"] };
         names.extend(self.thresholds.iter().map(|threshold| threshold.metric().name.as_str()));
         if Parameter::axis(&self.parameters).is_none() {
             names.extend(LATENCIES);

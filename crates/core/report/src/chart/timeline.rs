@@ -98,8 +98,7 @@ struct TimeAxis {
 impl Timeline {
     pub(crate) fn new(report: &Report) -> Self {
         let mut tracks = Vec::new();
-        for measurement in &report.first_runs {
-            let Measurement::Cluster(result, raw_data) = measurement else { continue };
+        for Measurement { result, raw_data } in &report.first_runs {
             let run = &result.variants[0];
             tracks.push(Track {
                 variant: run.name.clone(),

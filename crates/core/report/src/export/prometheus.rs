@@ -3,9 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use rumormill_metrics::{
-    EpidemicRun, Histogram, Metric, RunResult, Statistic, VerdictStatus, metrics, sections,
-};
+use rumormill_metrics::{Histogram, Metric, RunResult, Statistic, VerdictStatus, sections};
 use rumormill_protocol::printable_lines;
 
 const QUANTILE: &str = "quantile";
@@ -117,20 +115,6 @@ pub(crate) fn write(result: &RunResult) -> String {
         }
     }
 
-    exposition.text()
-}
-
-/// Exports an epidemic's means.
-pub(crate) fn write_epidemic(run: &EpidemicRun) -> String {
-    let mut exposition = Exposition::default();
-    let labels = [("scenario", run.scenario.as_str()), ("variant", EpidemicRun::VARIANT)];
-    add_verdict(&mut exposition, &labels, run.verdict.status);
-
-    for metric in metrics() {
-        let Some(estimate) = run.epidemic.estimate(metric) else { continue };
-        let (name, value) = name_and_value(&metric.path, estimate.mean);
-        exposition.add(&name, &format!("{}: {} in result.json.", metric.label, metric.path), &labels, value);
-    }
     exposition.text()
 }
 

@@ -3,7 +3,7 @@
 //! Numbers are in base units: bytes, seconds and fractions from 0 to 1. A field is empty if its metric is
 //! missing, invalid or only a lower bound.
 
-use rumormill_metrics::Level;
+use rumormill_metrics::{Level, metrics_from};
 
 use super::csv::field;
 use crate::{
@@ -82,7 +82,7 @@ pub(crate) fn runs(summary: &Summary) -> String {
 fn metric_names(summary: &Summary) -> Vec<String> {
     let with_threshold =
         summary.parsed_thresholds().into_iter().map(|threshold| threshold.metric().name.clone());
-    distinct(summary.catalog(Level::Listed).map(|metric| metric.name.clone()).chain(with_threshold))
+    distinct(metrics_from(Level::Listed).map(|metric| metric.name.clone()).chain(with_threshold))
 }
 
 fn numbers(values: &Values, metrics: &[String]) -> Vec<String> {

@@ -21,7 +21,7 @@ pub fn report(report: &Report, layout: &Layout) -> String {
     let timeline = Timeline::new(report);
     let runs = report.first_clusters();
 
-    let mut histograms = html! { @for draw in chart::histogram_charts(report) { (full_width(&draw)) } };
+    let histograms = html! { @for draw in chart::histogram_charts(report) { (full_width(&draw)) } };
     // Unless conditions change during the run, the timelines of a comparison are flat lines that hide each other.
     let leads_with_rows = !summary.is_diff && (summary.is_sweep() || !summary.changes_over_time());
     let row_charts = chart_grid(&sweep.main_charts());
@@ -30,8 +30,6 @@ pub fn report(report: &Report, layout: &Layout) -> String {
         (full_width(&|size| timeline.draw(size)))
         @if !leads_with_rows { (row_charts) }
         (chart_grid(&sweep.latency_charts()))
-        // An epidemic has its spread curve in place of histograms.
-        @if summary.is_epidemic() { (std::mem::take(&mut histograms)) }
     };
 
     let percentiles = Distribution::ALL

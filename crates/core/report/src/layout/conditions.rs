@@ -6,22 +6,14 @@ use rumormill_scenario::{Clock, REAL_FULL_STATE_NODES_MAX};
 use super::Fact;
 use crate::{
     format::{bits, bytes, distinct, percent, short_number, time},
-    summary::{Cluster, Conditions, Epidemic, Network, Row, Summary},
+    summary::{Cluster, Network, Row, Summary},
 };
 
 /// Further settings are only counted, since the scenario file lists them all.
 const SETTINGS_MAX: usize = 6;
 
 pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
-    let mut clusters = Vec::new();
-    let mut epidemics = Vec::new();
-    for conditions in summary.rows.iter().filter_map(|row| row.conditions.as_ref()) {
-        match conditions {
-            Conditions::Cluster(cluster) => clusters.push(&**cluster),
-            Conditions::Epidemic(epidemic) => epidemics.push(epidemic),
-        }
-    }
-
+    let clusters: Vec<_> = summary.rows.iter().filter_map(Row::cluster).collect();
     let mut facts = describe_clusters(&clusters);
     if summary.is_simulated_by_default {
         let reason = format!(
@@ -31,7 +23,6 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
         facts.insert(facts.len().min(1), Fact::new("backend", reason));
     }
     facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
-    facts.extend(describe_epidemics(&epidemics).unwrap_or_default());
     facts
 }
 
@@ -70,17 +61,6 @@ pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
 
 pub(super) fn cluster_sizes(clusters: &[&Cluster]) -> Option<String> {
     range(clusters.iter().map(|cluster| cluster.nodes as f64), short_number)
-}
-
-fn describe_epidemics(epidemics: &[&Epidemic]) -> Option<Vec<Fact>> {
-    let nodes = range(epidemics.iter().map(|epidemic| epidemic.nodes as f64), short_number)?;
-    let repetitions = range(epidemics.iter().map(|epidemic| epidemic.repetitions as f64), short_number)?;
-    Some(vec![
-        Fact::new("epidemic", format!("one rumor among {nodes} nodes")),
-        Fact::new("network", "modeled as a complete graph without latency or loss"),
-        Fact::new("settings", common_settings(epidemics.iter().map(|epidemic| &epidemic.settings))),
-        Fact::new("runs", format!("{repetitions} repetitions")),
-    ])
 }
 
 fn is_real_time(cluster: &Cluster) -> bool {

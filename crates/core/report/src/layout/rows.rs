@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{Level, Metric, NotChecked, detection::FALSE_POSITIVES};
+use rumormill_metrics::{Metric, NotChecked, detection::FALSE_POSITIVES};
 use rumormill_protocol::units;
 
 use super::{
@@ -92,13 +92,7 @@ pub(super) fn table(summary: &Summary) -> Table {
     if summary.has_crashes() {
         columns.extend(CRASH_COLUMNS.map(|(name, heading)| (named(name), heading)));
     }
-    if summary.is_epidemic() {
-        columns.extend(
-            summary.catalog(Level::Matrix).map(|metric| (metric.clone(), ["", metric.name.as_str()])),
-        );
-    } else {
-        columns.extend(MAIN_COLUMNS.map(|(name, heading)| (named(name), heading)));
-    }
+    columns.extend(MAIN_COLUMNS.map(|(name, heading)| (named(name), heading)));
     columns.extend(extras(rows));
     for metric in thresholds.iter().map(rumormill_metrics::Threshold::metric) {
         columns.push((metric.clone(), ["", &metric.name]));

@@ -40,10 +40,6 @@ pub fn title(
 }
 
 pub(super) fn describe(summary: &Summary) -> String {
-    if summary.is_epidemic() {
-        return format!("Rounds until a rumor has spread ({})", summary.scenario);
-    }
-
     let subject = if summary.has_crashes() {
         "Crash detection with"
     } else if summary.ratio_metric == RatioMetric::CatchUpBytes {

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_metrics::{
-    Difference, Histograms, Level, Measurement, Metric, Problem, Threshold, Verdict, mean, metrics,
+    Difference, Histograms, Level, Measurement, Problem, Threshold, Verdict, mean, metrics_from,
     workload::{SEVERE_ERROR, STATE_CHANGE_RATE},
 };
 
 use super::{
-    CheapestPassing, Conditions, Headline, Invocation, Point, RatioMetric, Report, Row, Run, Status, Summary,
+    CheapestPassing, Cluster, Headline, Invocation, Point, RatioMetric, Report, Row, Run, Status, Summary,
     Values,
     aggregate::{MergedHistograms, aggregate},
     is_sync_behind, merge_warnings, thresholds,
@@ -36,8 +36,6 @@ pub struct Collector {
     pub reference: Option<RatioVariants>,
     /// What the ratios compare. They fall back to bandwidth if no row has this metric.
     pub ratio_metric: RatioMetric,
-    /// Metrics to list for each run in addition to the default columns.
-    pub extra_metrics: Vec<Metric>,
     /// See [`Summary::is_simulated_by_default`].
     pub is_simulated_by_default: bool,
     /// The summary without aggregates and run metrics.
@@ -109,7 +107,6 @@ impl Collector {
             thresholds: Vec::new(),
             reference: None,
             ratio_metric: RatioMetric::default(),
-            extra_metrics: Vec::new(),
             is_simulated_by_default: false,
             is_sweep: outline.is_sweep(),
             outline,
@@ -130,9 +127,12 @@ impl Collector {
 
     /// Adds the result of the planned run with this index.
     pub fn add(&mut self, index: usize, measurement: Measurement) {
+        let Measurement { result, raw_data } = &measurement;
+        let variant = &result.variants[0];
+
         let data = &mut self.runs[index];
-        data.verdict = measurement.verdict().clone();
-        data.values = Some(Values::read(&measurement));
+        data.verdict = result.verdict.clone();
+        data.values = Some(Values::read(variant));
 
         let run = &mut self.outline.runs[index];
         run.verdict = Some(data.verdict.status);
@@ -141,34 +141,22 @@ impl Collector {
         let row = &mut self.outline.rows[data.row];
         row.samples.runs += 1;
         if is_first || row.conditions.is_none() {
-            row.conditions = Some(Conditions::new(&measurement));
+            let changed = result.changed_settings.as_deref().unwrap_or_default();
+            row.conditions = Some(Cluster::new(measurement.scenario_toml(), changed, variant));
         }
 
-        match &measurement {
-            Measurement::Cluster(result, record) => {
-                let variant = &result.variants[0];
-                run.event_hash.clone_from(&variant.event_hash);
-                self.rows[data.row].histograms.add(variant, &record.histograms);
-                if let Some(error) =
-                    variant.workload.as_ref().and_then(|workload| workload.repeated_values_error)
-                {
-                    self.rows[data.row].values_error = self.rows[data.row].values_error.max(error);
-                }
-                self.rows[data.row].is_strategy =
-                    variant.replication.as_ref().is_some_and(|sync| sync.strategy == row.variant);
+        run.event_hash.clone_from(&variant.event_hash);
+        self.rows[data.row].histograms.add(variant, &raw_data.histograms);
+        if let Some(error) = variant.workload.as_ref().and_then(|workload| workload.repeated_values_error) {
+            self.rows[data.row].values_error = self.rows[data.row].values_error.max(error);
+        }
+        self.rows[data.row].is_strategy =
+            variant.replication.as_ref().is_some_and(|sync| sync.strategy == row.variant);
 
-                row.samples.add(variant);
-                row.not_checked = row.not_checked.or(variant.consistency.not_checked);
-                if is_first {
-                    row.stages.clone_from(&variant.stages);
-                }
-            }
-            Measurement::Epidemic(result) => {
-                for metric in metrics() {
-                    let error = result.epidemic.estimate(metric).and_then(|estimate| estimate.standard_error);
-                    run.standard_errors.extend(error.map(|error| (metric.name.clone(), error)));
-                }
-            }
+        row.samples.add(variant);
+        row.not_checked = row.not_checked.or(variant.consistency.not_checked);
+        if is_first {
+            row.stages.clone_from(&variant.stages);
         }
 
         if is_first && !self.is_sweep {
@@ -209,9 +197,8 @@ impl Collector {
         let mut summary = self.outline.clone();
         summary.is_simulated_by_default = self.is_simulated_by_default;
 
-        let listed = metrics().iter().filter(|metric| metric.level >= Level::Listed);
-        let listed: Vec<_> =
-            listed.chain(&self.extra_metrics).chain(self.thresholds.iter().map(Threshold::metric)).collect();
+        let mut listed: Vec<_> = metrics_from(Level::Listed).collect();
+        listed.extend(self.thresholds.iter().map(Threshold::metric));
         for (run, data) in summary.runs.iter_mut().zip(&self.runs) {
             run.warnings = data.verdict.diagnostics().cloned().collect();
             for metric in &listed {
@@ -359,12 +346,12 @@ fn has_lost_data(row: &Row) -> bool {
 impl From<Measurement> for Report {
     /// Builds a report for a single run, without a command line or thresholds.
     fn from(run: Measurement) -> Self {
-        let machine = run.environment().clone();
+        let machine = run.result.environment.clone();
         let invocation = Invocation { version: machine.version.clone(), machine, ..Invocation::default() };
         let mut collector = Collector::new(
-            run.scenario(),
+            &run.result.scenario,
             invocation,
-            [(Point::default(), run.variant().to_owned(), run.seed())],
+            [(Point::default(), run.variant().to_owned(), run.result.seed)],
         );
         collector.add(0, run);
         collector.report()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_metrics::{EpidemicResult, Measurement, ValueFileStats, VariantResult};
+use rumormill_metrics::{ValueFileStats, VariantResult};
 use rumormill_scenario::{BackendKind, Clock, FaultKind, Rate};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
@@ -29,16 +29,6 @@ const UNLISTED: [&str; 14] = [
     "workload.writers",
     "workload.writes_per_second",
 ];
-
-/// The conditions of a row.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "kind", rename_all = "lowercase")]
-pub enum Conditions {
-    /// Nodes on a network.
-    Cluster(Box<Cluster>),
-    /// A rumor in an abstract population.
-    Epidemic(Epidemic),
-}
 
 /// The nodes, network and workload of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -111,47 +101,6 @@ pub struct Workload {
     /// How long the workload is assumed to have run before the boot, if the nodes start with a history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub age_seconds: Option<f64>,
-}
-
-/// The population and rules of an epidemic.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Epidemic {
-    /// The size of the population.
-    pub nodes: u64,
-    /// The number of finished repetitions.
-    pub repetitions: u64,
-    /// The rules, as `key=value`.
-    pub settings: Vec<String>,
-}
-
-impl Conditions {
-    pub(super) fn new(run: &Measurement) -> Self {
-        match run {
-            Measurement::Cluster(result, _) => {
-                let changed = result.changed_settings.as_deref().unwrap_or_default();
-                Self::Cluster(Box::new(Cluster::new(run.scenario_toml(), changed, &result.variants[0])))
-            }
-            Measurement::Epidemic(run) => {
-                let EpidemicResult { spread, fanout, calls, stop, k, repetitions, .. } = &run.epidemic;
-                let mut settings = vec![
-                    format!("spread={spread}"),
-                    format!("fanout={fanout}"),
-                    format!("calls={calls}"),
-                    format!("stop={stop}"),
-                ];
-                settings.extend(k.map(|k| format!("k={k}")));
-                Self::Epidemic(Epidemic { nodes: run.nodes, repetitions: *repetitions, settings })
-            }
-        }
-    }
-
-    /// `None` for an epidemic.
-    pub fn cluster(&self) -> Option<&Cluster> {
-        match self {
-            Self::Cluster(cluster) => Some(cluster),
-            Self::Epidemic(_) => None,
-        }
-    }
 }
 
 impl Cluster {

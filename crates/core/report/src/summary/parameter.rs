@@ -116,11 +116,6 @@ impl Parameter {
         self.key.starts_with("node.")
     }
 
-    /// Whether the key is a tunable epidemic setting.
-    pub(crate) fn is_epidemic_setting(&self) -> bool {
-        ["fanout", "stop", "k"].contains(&self.key.as_str())
-    }
-
     pub(crate) fn is_write_rate(&self) -> bool {
         self.key == RATE
     }

@@ -5,9 +5,7 @@ use std::{
     slice,
 };
 
-use rumormill_metrics::{
-    Measurement, Metric, MetricGroup, Statistic, VariantResult, bandwidth, mean, metrics, sections,
-};
+use rumormill_metrics::{Metric, MetricGroup, Statistic, VariantResult, bandwidth, mean, sections};
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
@@ -95,26 +93,11 @@ pub struct Values {
 
 impl Values {
     /// All named metrics of a run.
-    pub(super) fn read(run: &Measurement) -> Self {
+    pub(super) fn read(variant: &VariantResult) -> Self {
         let mut values = Self::default();
-        match run {
-            Measurement::Cluster(result, _) => {
-                let variant = &result.variants[0];
-                let all = sections(slice::from_ref(variant)).into_iter().flat_map(|section| section.metrics);
-                for metric in all.filter(|metric| !metric.name.is_empty()) {
-                    values.set(&metric, Value::read(&metric, variant));
-                }
-            }
-            Measurement::Epidemic(run) => {
-                let is_invalid = !run.verdict.status.is_valid();
-                for metric in metrics() {
-                    let estimate = run.epidemic.estimate(metric);
-                    values.set(
-                        metric,
-                        estimate.map(|estimate| Value { is_invalid, ..Value::exact(estimate.mean) }),
-                    );
-                }
-            }
+        let all = sections(slice::from_ref(variant)).into_iter().flat_map(|section| section.metrics);
+        for metric in all.filter(|metric| !metric.name.is_empty()) {
+            values.set(&metric, Value::read(&metric, variant));
         }
         values
     }

@@ -3,9 +3,9 @@
 
 use rumormill_diff::{ComparedPoint, Comparison, Criteria, Sides};
 use rumormill_metrics::{
-    Busiest, Conflicts, ConsensusResult, ElectionResult, EpidemicResult, FalsePositiveDetails,
-    IntervalAdjustment, Level, Measurement, Metric, QueueDepths, Staleness, Throughput, Utilization,
-    VariantResult, category_path, metrics,
+    Busiest, Conflicts, ConsensusResult, ElectionResult, FalsePositiveDetails, IntervalAdjustment, Level,
+    Measurement, Metric, QueueDepths, Staleness, Throughput, Utilization, VariantResult, category_path,
+    metrics,
 };
 use rumormill_report::{
     Detail, Report, run_files,
@@ -13,19 +13,16 @@ use rumormill_report::{
 };
 use serde_json::Value;
 
-use crate::support::{epidemic, file, render, run};
+use crate::support::{file, render, run};
 
 /// Gives every metric a value, which depends on the seed if `diff` compares it. Panics if a metric's parent
 /// object is missing from `result.json`.
-fn with_all(run: &Measurement, metrics: &[&Metric], seed: u64) -> Measurement {
+fn with_all(run: &Measurement, seed: u64) -> Measurement {
     let mut result: Value = serde_json::from_str(&run.json()).expect("JSON");
     result["seed"] = seed.into();
-    let json = match run {
-        Measurement::Cluster(..) => &mut result["variants"][0],
-        Measurement::Epidemic(_) => &mut result,
-    };
+    let json = &mut result["variants"][0];
 
-    for metric in metrics {
+    for metric in metrics() {
         let value = if metric.is_compared() { 1_000 * seed } else { 1_000 };
         let (block, key) = metric.path.rsplit_once('.').unwrap_or(("", &metric.path));
         let pointer = block.split('.').filter(|key| !key.is_empty()).map(|key| format!("/{key}"));
@@ -33,10 +30,8 @@ fn with_all(run: &Measurement, metrics: &[&Metric], seed: u64) -> Measurement {
         let block = block.unwrap_or_else(|| panic!("{} is not in result.json", metric.path));
         let is_flag = block.get(key).is_some_and(Value::is_boolean);
         block.insert(key.to_owned(), if is_flag { true.into() } else { value.into() });
-        // Times and rounds have values only if their count is above 0.
-        for recorded in ["count", "reached"] {
-            block.entry(recorded).and_modify(|count| *count = 1_000.into());
-        }
+        // Times have values only if their count is above 0.
+        block.entry("count").and_modify(|count| *count = 1_000.into());
     }
 
     Measurement::read(&result).expect("all metrics are numbers")
@@ -89,50 +84,43 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     cluster.detection.false_positive_details = Some(FalsePositiveDetails::default());
 
     let cluster = run("delta", 0.0).with(|variant| *variant = cluster).measurement();
-    let epidemic = epidemic(EpidemicResult { repetitions: 1_000, ..EpidemicResult::default() });
 
-    for (template, is_epidemic) in [(cluster, false), (epidemic, true)] {
-        let all: Vec<_> =
-            metrics().iter().filter(|metric| metric.path.starts_with("epidemic.") == is_epidemic).collect();
-        assert!(all.len() > 10);
+    let runs = [1, 2].map(|seed| with_all(&cluster, seed));
+    let report = Report::from(runs[0].clone());
+    let terminal = render(&report, Detail::AllMetrics).split_whitespace().collect::<Vec<_>>().join(" ");
+    let page = file(&report, "report.html");
+    let tables = ["summary.csv", "runs.csv"].map(|name| file(&report, name));
+    let prometheus = run_files(&runs[0]).into_iter().find(|file| file.name == "metrics.prom");
+    let prometheus =
+        prometheus.map(|file| String::from_utf8(file.content).expect("text")).unwrap_or_default();
 
-        let runs = [1, 2].map(|seed| with_all(&template, &all, seed));
-        let report = Report::from(runs[0].clone());
-        let terminal = render(&report, Detail::AllMetrics).split_whitespace().collect::<Vec<_>>().join(" ");
-        let page = file(&report, "report.html");
-        let tables = ["summary.csv", "runs.csv"].map(|name| file(&report, name));
-        let prometheus = run_files(&runs[0]).into_iter().find(|file| file.name == "metrics.prom");
-        let prometheus =
-            prometheus.map(|file| String::from_utf8(file.content).expect("text")).unwrap_or_default();
+    let [old, new] = runs.map(|run| ComparedPoint::group([(Point::default(), run)]));
+    let found = Comparison::of_settings(&Sides { old, new }, &Criteria::default(), &Default::default())
+        .expect("both results are valid");
+    let table = found.markdown(&found.report(Invocation::default()).summary, Detail::AllMetrics);
 
-        let [old, new] = runs.map(|run| ComparedPoint::group([(Point::default(), run)]));
-        let found = Comparison::of_settings(&Sides { old, new }, &Criteria::default(), &Default::default())
-            .expect("both results are valid");
-        let table = found.markdown(&found.report(Invocation::default()).summary, Detail::AllMetrics);
+    for metric in metrics() {
+        let Metric { name, path, label, level, .. } = metric;
+        assert!(report.summary.has(metric), "{path} is not in summary.json");
+        assert!(prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
+        // `promtool check metrics` rejects these names.
+        let reserved =
+            ["_count{", "_sum{", "_total{", "_bucket{", "_us_", "_ms_", "_ms{", "_s{", "_gb{", "_gb_"];
+        assert!(reserved.iter().all(|part| !exposed(path).contains(part)), "{path} has a reserved name");
 
-        for metric in all {
-            let Metric { name, path, label, level, .. } = metric;
-            assert!(report.summary.has(metric), "{path} is not in summary.json");
-            assert!(prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
-            // `promtool check metrics` rejects these names.
-            let reserved =
-                ["_count{", "_sum{", "_total{", "_bucket{", "_us_", "_ms_", "_ms{", "_s{", "_gb{", "_gb_"];
-            assert!(reserved.iter().all(|part| !exposed(path).contains(part)), "{path} has a reserved name");
-
-            if *level >= Level::Full {
-                assert!(terminal.contains(label.as_str()), "{path} is not in the terminal");
-                assert!(page.contains(&format!(">{label}<")), "{path} is not in report.html");
-            }
-            for table in &tables {
-                let header = table.lines().next().expect("a header");
-                assert_eq!(header.split(',').any(|column| column == name), *level >= Level::Listed, "{path}");
-            }
-
-            let is_in_diff = found.diff.rows.iter().any(|row| row.metric == *metric)
-                && table.contains(&format!(" {name} |"));
-            let is_listed = metric.is_compared() && !metric.is_machine_cost() && !name.ends_with("-p99");
-            assert!(is_in_diff || !is_listed, "{path} in diff");
+        if *level >= Level::Full {
+            assert!(terminal.contains(label.as_str()), "{path} is not in the terminal");
+            assert!(page.contains(&format!(">{label}<")), "{path} is not in report.html");
         }
+        for table in &tables {
+            let header = table.lines().next().expect("a header");
+            assert_eq!(header.split(',').any(|column| column == name), *level >= Level::Listed, "{path}");
+        }
+
+        let is_in_diff =
+            found.diff.rows.iter().any(|row| row.metric == *metric) && table.contains(&format!(" {name} |"));
+        let is_listed = metric.is_compared() && !metric.is_machine_cost() && !name.ends_with("-p99");
+        assert!(is_in_diff || !is_listed, "{path} in diff");
     }
 }
 

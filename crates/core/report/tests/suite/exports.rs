@@ -6,8 +6,8 @@ use std::{
 };
 
 use rumormill_metrics::{
-    CensoredHistogram, EpidemicResult, FaultReport, Measurement, NodeTraffic, RawData, RunResult,
-    SAMPLES_MAX, SampledRate, SeriesInterval, StatusChanges, VariantResult, convergence, detection, usage,
+    CensoredHistogram, FaultReport, Measurement, NodeTraffic, RawData, RunResult, SAMPLES_MAX, SampledRate,
+    SeriesInterval, StatusChanges, VariantResult, convergence, detection, usage,
 };
 use rumormill_report::{
     Detail, Export, Layout, Report, Summary,
@@ -19,7 +19,7 @@ use rumormill_report::{
 use rumormill_scenario::FaultKind;
 use serde_json::Value;
 
-use crate::support::{OVERFLOW, Run, column, epidemic, evaluate, file, histogram, render, report, run};
+use crate::support::{OVERFLOW, Run, column, evaluate, file, histogram, render, report, run};
 
 type Files = BTreeMap<String, Vec<u8>>;
 
@@ -294,7 +294,7 @@ fn impossible_numbers_in_a_result_cause_no_panic() {
 
             let read = Measurement::read(&json);
             assert!(number.as_f64() != Some(1e308) || read.is_err(), "{path}");
-            let Ok(Measurement::Cluster(result, _)) = read else { continue };
+            let Ok(Measurement { result, .. }) = read else { continue };
             let Ok(run) = read_back(&result, &files) else { continue };
             let texts = std::panic::catch_unwind(|| all_outputs(&run));
             assert!(texts.is_ok(), "{path} = {number}");
@@ -306,13 +306,11 @@ fn impossible_numbers_in_a_result_cause_no_panic() {
 fn file_names_are_declared_safe_and_unique() {
     let runs = ["delta", HOSTILE, "DELTA"].map(|name| recorded(name, 60));
     let report = report(&runs);
-    let epidemic = epidemic(EpidemicResult { known_by_round: vec![0.1, 1.0], ..EpidemicResult::default() });
     let is_safe = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.=".contains(c));
 
     for (files, known) in [
         (files_of_summary(&report), summary_file_names(&report.summary)),
         (files_of_run(&runs[1]), run_file_names(HOSTILE)),
-        (by_name(run_files(&epidemic)), run_file_names(epidemic.variant())),
     ] {
         let folded: BTreeSet<_> = known.iter().map(|name| name.to_lowercase()).collect();
         assert_eq!(folded.len(), known.len(), "names collide on a case-insensitive file system");

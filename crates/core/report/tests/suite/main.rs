@@ -3,7 +3,6 @@
 mod catalog;
 mod charts;
 mod collector;
-mod epidemic;
 mod exports;
 mod layout;
 mod models;

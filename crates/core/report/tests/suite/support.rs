@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use rumormill_metrics::{
-    CensoredHistogram, Environment, EpidemicResult, EpidemicRun, Histogram, METHOD_VERSION, Measurement,
-    Metric, Problem, RawData, Remedy, RunResult, SCHEMA_VERSION, Severity, Threshold, VariantResult, Verdict,
-    WorkloadResult, convergence::TIME_TO_ALL,
+    CensoredHistogram, Environment, Histogram, METHOD_VERSION, Measurement, Metric, Problem, RawData, Remedy,
+    RunResult, SCHEMA_VERSION, Severity, Threshold, VariantResult, Verdict, WorkloadResult,
+    convergence::TIME_TO_ALL,
 };
 use rumormill_report::{
     Collector, Detail, Layout, Report,
@@ -105,21 +105,8 @@ impl Run {
     }
 
     pub(crate) fn measurement(&self) -> Measurement {
-        Measurement::Cluster(Box::new(self.result.clone()), self.raw_data.clone())
+        Measurement { result: self.result.clone(), raw_data: self.raw_data.clone() }
     }
-}
-
-pub(crate) fn epidemic(epidemic: EpidemicResult) -> Measurement {
-    Measurement::Epidemic(Box::new(EpidemicRun {
-        schema_version: SCHEMA_VERSION,
-        seed: 1,
-        scenario: "epidemic".into(),
-        scenario_toml: String::new(),
-        environment: Environment::default(),
-        verdict: Verdict::default(),
-        nodes: 1_000,
-        epidemic,
-    }))
 }
 
 pub(crate) fn histogram(times_us: impl IntoIterator<Item = u64>) -> Histogram {

@@ -40,8 +40,6 @@ pub fn read(path: &Path) -> Result<Measurement, ReadResultError> {
 /// # Errors
 /// If one of their files is unreadable or corrupt.
 pub fn load_raw_data(run: &mut Measurement, directory: &Path) -> Result<(), SavedFileError> {
-    if let Measurement::Cluster(result, record) = run {
-        *record = read_raw_data(result, &|name| confined::read_if_present(directory, name))?;
-    }
+    run.raw_data = read_raw_data(&run.result, &|name| confined::read_if_present(directory, name))?;
     Ok(())
 }

@@ -26,7 +26,7 @@ pub(crate) fn save_run(
     run: &Measurement,
     fingerprint: Hash,
 ) -> Result<(), Error> {
-    tracing::info!(directory = name, status = ?run.verdict().status, "saving the result");
+    tracing::info!(directory = name, status = ?run.result.verdict.status, "saving the result");
     discard_staged(out_dir);
     let staged = stage(out_dir, run, fingerprint).inspect_err(|_| discard_staged(out_dir))?;
 
@@ -41,7 +41,7 @@ fn stage(out_dir: &RunDirectory, run: &Measurement, fingerprint: Hash) -> Result
     let staged = out_dir.create_subdir(STAGING)?;
     write_run_files(&staged, run)?;
 
-    if !run.verdict().unfinished {
+    if !run.result.verdict.unfinished {
         let text = checksum::compute(staged.path(), run.variant(), fingerprint);
         staged.write(
             CHECKSUM_FILE,
@@ -56,8 +56,7 @@ fn stage(out_dir: &RunDirectory, run: &Measurement, fingerprint: Hash) -> Result
 /// # Errors
 /// If a file cannot be written.
 pub fn write_run_files(directory: &RunDirectory, run: &Measurement) -> Result<(), Error> {
-    let once = if matches!(run, Measurement::Cluster(..)) { "repetitions = 1\n" } else { "" };
-    directory.write(SCENARIO, format!("{once}{}", run.scenario_toml()).as_bytes())?;
+    directory.write(SCENARIO, format!("repetitions = 1\n{}", run.scenario_toml()).as_bytes())?;
     directory.write_all(rumormill_report::run_files(run))?;
     directory.write(RESULT, run.json().as_bytes())
 }

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use crate::world::{World, put, with_peers};
-use rumormill_epidemic::Epidemic;
+use rumormill_epidemic::{CallSchedule, Epidemic, Spread, StopRule};
 use rumormill_node::{Config, Peers};
 use rumormill_protocol::{Event, NodeId};
-use rumormill_scenario::{CallSchedule, Spread, StopRule};
 
 const NODES: u32 = 150;
 const WRITES: u32 = 16;

@@ -15,7 +15,7 @@ use crate::{
     backends,
     clock::{self, ClockPolicy},
     exit_code::SUCCESS,
-    options::{RunOptions, reject_epidemic},
+    options::RunOptions,
     terminal::output,
     warm_up,
 };
@@ -46,7 +46,6 @@ pub(super) fn check(
     let mut checks = Vec::new();
     for point in &mut matrix.points {
         warm_up::resolve(&mut point.scenario);
-        reject_epidemic(&point.scenario, "check")?;
         let factory = registry.named("protocol", &point.scenario.protocol)?;
         check_processes(capacity.processes, point.scenario.cluster.nodes)?;
         factory.check(&point.scenario, Local::default().name())?;
