@@ -4,7 +4,7 @@
   cargo build --release -p rumormill
   scripts/lifeguard-table.py runs/lifeguard
 
-Runs scenarios/lifeguard.toml with the five configurations, and with several numbers of blocked members (C),
+Runs its scenario.toml with the five configurations, and with several numbers of blocked members (C),
 durations (D) and intervals (I). Adds up the metrics as the paper does, and writes table.json and points.csv
 into the directory. Runs that are already in points.csv are not repeated.
 """
@@ -61,7 +61,8 @@ def run(options, config, blocked, duration, interval):
         f'drain_per_packet = "{options.drain_us}us"}}]'
     )
     command = [
-        options.binary, "run", str(ROOT / "scenarios/lifeguard.toml"), "--on=sim", "--fidelity=message",
+        options.binary, "run", str(ROOT / "bench-results/lifeguard/scenario.toml"), "--on=sim",
+        "--fidelity=message",
         "--repetitions", "1", "--quiet", "--seed", str(options.seed),
         # All connections exist before the first block, because the members in the paper need none.
         "--set", "phases.warm_up=300s", "--set", f"node.lifeguard={config}", "--set", fault,

@@ -29,7 +29,7 @@ import results
 
 HERE = pathlib.Path(__file__).resolve().parent
 HOSTS_SH, SLURM_SH = HERE / "hosts.sh", HERE / "slurm.sh"
-DEMO = HERE.parents[1] / "scenarios" / "fleet-demo.toml"
+DEMO = HERE.parents[1] / "examples" / "fleet-demo.toml"
 HOSTS = 4
 # The timeout for one check, on top of its measured phase.
 CHECK_SECONDS_MAX = 280

@@ -110,7 +110,7 @@ CONFIG
 usage_of() {
     echo "The hosts $HOSTS are ready. Use and remove them with"
     if [[ -e $SSH_CONFIG ]]; then
-        echo "  ip netns exec $HOSTS_NAME rumormill run scenarios/fleet-demo.toml --hosts $HOSTS --ssh-config $SSH_CONFIG"
+        echo "  ip netns exec $HOSTS_NAME rumormill run examples/fleet-demo.toml --hosts $HOSTS --ssh-config $SSH_CONFIG"
     fi
     echo "  .ci/checks/hosts.sh down $HOSTS_NAME"
 }

@@ -12,8 +12,8 @@ macro_rules! preset {
     };
 }
 
-/// The presets, grouped under their headings in `rumormill presets`.
-pub const PRESETS: [(&str, &[BuiltInScenario]); 6] = [
+/// The presets, grouped under their headings in `rumormill run --list`.
+pub const PRESETS: [(&str, &[BuiltInScenario]); 3] = [
     ("Basics", &[preset!("idle"), preset!("writes"), preset!("crash"), preset!("join")]),
     (
         "Churn and failures",
@@ -22,17 +22,11 @@ pub const PRESETS: [(&str, &[BuiltInScenario]); 6] = [
             preset!("join-storm"),
             preset!("restart"),
             preset!("rolling-restart"),
-            preset!("new-address"),
             preset!("leader"),
+            preset!("versions"),
         ],
     ),
     ("Catch-up", &[preset!("new-node"), preset!("outage"), preset!("partition")]),
-    ("Real-world incidents", &[preset!("short-outage"), preset!("semi-detached")]),
-    ("Theory and papers", &[preset!("detection-law"), preset!("lifeguard")]),
-    (
-        "Defaults and examples for other commands",
-        &[preset!("compare"), preset!("versions"), preset!("fleet-demo")],
-    ),
 ];
 
 /// The names of all presets.

@@ -444,7 +444,7 @@ fn help_version_and_printed_scenarios_are_not_errors() {
     // Unindented lines are group headings.
     let presets = listed.lines().filter_map(|line| line.strip_prefix("  "));
     let names: Vec<_> = presets.filter_map(|line| line.split_whitespace().next()).collect();
-    for preset in ["idle", "writes", "crash", "join", "compare", "rolling-restart"] {
+    for preset in ["idle", "writes", "crash", "join", "rolling-restart"] {
         assert!(names.contains(&preset), "{listed}");
     }
 

@@ -67,7 +67,7 @@ fn a_central_node_receives_what_all_others_send() {
 fn a_run_has_the_name_of_its_strategy_or_protocol_and_shows_three_histograms() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for (protocol, name) in [("rumormill", "delta-tree"), ("memberlist", "memberlist")] {
-        let (text, variant, _) = run(dir.path(), &format!("--preset compare --protocol {protocol}"));
+        let (text, variant, _) = run(dir.path(), &format!("--preset crash --rate 10 --protocol {protocol}"));
         assert_eq!(variant["name"], name);
 
         for (title, file) in

@@ -12,20 +12,20 @@ const NODES: i64 = 12;
 /// Duration of the measured phase for real nodes.
 const SECONDS_LOCAL: f64 = 3.0;
 
-/// The name and contents of each scenario file.
+/// The name and contents of each scenario file that lists its backends.
 fn files() -> Vec<(String, String)> {
     let mut files = Vec::new();
-    for directory in ["../../../scenarios", "tests/scenarios"] {
+    for directory in ["../../../scenarios", "../../../examples", "tests/scenarios"] {
         for entry in
             fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory)).expect("the path exists")
         {
             let path = entry.expect("an entry").path();
-            // Published results have tests of their own.
-            if path.is_dir() {
+            let text = fs::read_to_string(&path).unwrap_or_default();
+            if !text.contains("\n# Backends: ") {
                 continue;
             }
             let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
-            files.push((name, fs::read_to_string(&path).expect("it can be read")));
+            files.push((name, text));
         }
     }
     files

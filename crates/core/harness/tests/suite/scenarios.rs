@@ -2,7 +2,6 @@
 
 use std::{fs, path::Path};
 
-use rumormill_models::MemberlistSettings;
 use rumormill_node::NodeSettings;
 use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder, presets};
 
@@ -13,7 +12,6 @@ fn directory() -> &'static Path {
 fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
-    protocols.add::<MemberlistSettings>("memberlist");
     ScenarioBuilder::new(protocols)
 }
 
@@ -55,15 +53,6 @@ fn each_file_is_a_valid_preset() {
         again.overlay(&scenario.to_toml()).expect("scenarios round-trip");
         assert_eq!(again.finish(), Ok(scenario));
     }
-}
-
-#[test]
-fn detection_law_preset_crashes_half_the_nodes_sequentially() {
-    let faults = scenario("detection-law").plan.faults;
-    assert!(faults.iter().all(|fault| fault.kind.name() == "crash"));
-    assert!(faults.iter().all(|fault| fault.nodes.len() == 1));
-    assert!(faults.windows(2).all(|pair| (pair[1].at - pair[0].at).as_secs() == 3));
-    assert_eq!(faults.len(), 50);
 }
 
 #[test]
