@@ -4,9 +4,9 @@
   cargo build --release -p rumormill
   scripts/lifeguard-table.py runs/lifeguard
 
-Runs its scenario.toml with the five configurations, and with several numbers of blocked members (C),
-durations (D) and intervals (I). Adds up the metrics as the paper does, and writes table.json and points.csv
-into the directory. Runs that are already in points.csv are not repeated.
+Runs bench-results/lifeguard/scenario.toml with the five configurations, and with several numbers of blocked
+members (C), durations (D) and intervals (I). Adds up the metrics as the paper does, and writes table.json and
+points.csv into the directory. Runs that are already in points.csv are not repeated.
 """
 
 import argparse

@@ -260,15 +260,12 @@ fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
 }
 
 /// The experimental conditions that must match for metrics to be comparable.
-fn conditions(variant: &VariantResult) -> [(&'static str, String); 6] {
-    let interval =
-        variant.bandwidth.interval_adjustment.map(|adjustment| adjustment.used_interval_us.to_string());
+fn conditions(variant: &VariantResult) -> [(&'static str, String); 5] {
     [
         ("the number of nodes", variant.nodes.to_string()),
         ("the backend", variant.backend.map_or("none".into(), |backend| backend.to_string())),
         ("the clock", variant.clock.map_or("none".into(), |clock| clock.to_string())),
         ("the IP version", u8::from(variant.ip).to_string()),
         ("the measured phase in seconds", format!("{:.0}", variant.measured_seconds)),
-        ("the full-state sync interval in µs", interval.unwrap_or("none".into())),
     ]
 }

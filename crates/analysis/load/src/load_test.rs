@@ -25,11 +25,6 @@ use crate::{
 const UNLISTED_SETTINGS: [&str; 4] =
     ["phases.crash_rounds=", "workload.writes_per_second=", "phases.warm_up=", "phases.cool_down="];
 
-/// For time estimates: a typical sustained rate in writes per second, and the cost of a whole search in long
-/// steps at that rate.
-const TYPICAL_RATE: f64 = 400.0;
-const TYPICAL_LONG_STEPS: f64 = 8.0;
-
 /// The load test for one sweep point. The scenario's write rate is the starting rate, and its measured phase
 /// sets the duration of a long step.
 pub struct LoadTest {
@@ -103,15 +98,6 @@ impl LoadOutcome {
 }
 
 impl LoadTest {
-    /// Estimates the wall-clock time in seconds, assuming a typical sustained rate.
-    pub fn wall_seconds(&self) -> f64 {
-        let mut typical = self.experiment.clone();
-        for variant in &mut typical.variants {
-            variant.scenario.workload.writes_per_second = self.last_rate().min(TYPICAL_RATE);
-        }
-        TYPICAL_LONG_STEPS * typical.wall_seconds().iter().sum::<f64>()
-    }
-
     /// Validates the test before anything starts.
     ///
     /// # Errors

@@ -23,7 +23,7 @@ use crate::{
 use fleet::{FleetOptions, VERSION};
 
 /// The options that affect how many real nodes fit on this machine.
-pub(crate) fn capacity(options: &BackendOptions) -> Capacity {
+fn capacity(options: &BackendOptions) -> Capacity {
     Capacity { processes: options.processes.unwrap_or(1), force: options.force }
 }
 
@@ -104,7 +104,7 @@ impl Backends<'_> {
 }
 
 /// Rejects fleet options unless the backend is `fleet`.
-fn reject_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
+pub(crate) fn reject_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
     if backend != BackendKind::Fleet
         && let Some(option) = fleet.first_given()
     {

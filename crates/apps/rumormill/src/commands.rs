@@ -124,7 +124,7 @@ pub(crate) enum CliCommand {
         mut_arg("duration", hide)
     )]
     Hunt(hunt::HuntArgs),
-    /// Check that a cluster fits on this machine, or test a recipe or library
+    /// Test a program's recipe or a library adapter
     #[command(after_help = check::EXAMPLES, after_long_help = long_help(check::EXAMPLES, check::DETAILS))]
     Check(check::CheckArgs),
     /// Print or plot a saved result, or list the results in runs/
@@ -304,9 +304,9 @@ mod tests {
     fn each_command_has_the_shared_options_that_it_can_use() {
         let parser = Arguments::command();
         for (options, commands) in [
-            ("nodes rate topology set preset protocol", "run compare hunt check"),
-            ("duration", "run compare check"),
-            ("seed", "run compare hunt check"),
+            ("nodes rate topology set preset protocol", "run compare hunt"),
+            ("duration dry-run", "run compare load"),
+            ("seed", "run compare hunt epidemic"),
             ("json", "run compare hunt check diff keys"),
             ("print", "run compare hunt"),
             ("jobs", "run compare hunt"),

@@ -15,6 +15,7 @@ mod backends;
 mod clock;
 mod commands;
 mod default_experiment;
+mod dry_run;
 mod exit_code;
 mod export_path;
 mod invocation;

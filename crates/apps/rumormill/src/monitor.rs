@@ -11,7 +11,7 @@ use rumormill_scenario::Scenario;
 use rumormill_sweep::SweepProgress;
 
 use crate::{
-    terminal::{Display, interruption, output},
+    terminal::{Display, Pace, interruption, output},
     watch::{Dashboard, WatchServer},
 };
 
@@ -35,6 +35,11 @@ impl Monitor {
             live_run: Weak::new(),
             directory: PathBuf::new(),
         })
+    }
+
+    /// Shows the remaining time from now on, which requires that the progress only grows.
+    pub(crate) fn estimate_time_left(&mut self) {
+        self.display.pace = Some(Pace::default());
     }
 
     /// Shows the completed fraction of a search.
@@ -85,10 +90,6 @@ impl SweepProgress for Monitor {
 
     fn set_next_run_end(&mut self, end: f64) {
         self.display.set_next_run_end(end);
-    }
-
-    fn set_time_remaining(&mut self, left: Duration) {
-        self.display.set_time_remaining(left);
     }
 }
 

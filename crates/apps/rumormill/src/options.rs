@@ -12,10 +12,10 @@ pub(crate) mod values;
 use std::path::PathBuf;
 
 use clap::Args;
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::{Error, Experiment, Registry, Variant};
 use rumormill_metrics::{Metric, Threshold};
 use rumormill_node::SyncStrategy;
-use rumormill_scenario::{Matrix, RUMORMILL, ScenarioBuilder};
+use rumormill_scenario::{Matrix, RUMORMILL, Scenario, ScenarioBuilder};
 use rumormill_sweep::files::OverwritePolicy;
 
 use crate::{junit::JunitOption, watch::WatchOption};
@@ -25,7 +25,7 @@ use values::count_up_to;
 const SIM_HEADING: &str = "Simulator";
 
 /// The largest value of --processes.
-pub(crate) const PROCESSES_MAX: usize = 256;
+const PROCESSES_MAX: usize = 256;
 
 /// The largest value of --threads and --jobs.
 const THREADS_MAX: usize = 1024;
@@ -175,6 +175,13 @@ pub(crate) struct RunOptions {
     /// Reuse the finished runs in --out, even after extending a sweep or raising --repetitions
     #[arg(long, hide_short_help = true, requires = "out")]
     pub(crate) resume: bool,
+    /// Show what would run and what it needs, and start nothing
+    ///
+    /// Prints the conditions, the number of runs, and the memory, file descriptors, ports and cores that the
+    /// largest run needs, followed by the commands that would launch the agents on other hosts. Exits with code
+    /// 2 if the input is invalid or a run doesn't fit on this machine.
+    #[arg(long, conflicts_with_all = ["json", "print"])]
+    pub(crate) dry_run: bool,
     #[command(flatten)]
     pub(crate) preview: PrintOption,
     #[command(flatten)]
@@ -210,6 +217,15 @@ impl RunOptions {
             builder.add_threshold(threshold.trim())?;
         }
         Ok(builder)
+    }
+
+    /// Creates an experiment. A dry run shows what it needs even if this machine can't provide it.
+    pub(crate) fn experiment(&self, scenario: Scenario, variants: Vec<Variant>) -> Result<Experiment, Error> {
+        if self.dry_run {
+            Experiment::without_preflight(scenario, variants)
+        } else {
+            Experiment::new(scenario, variants)
+        }
     }
 
     /// Turns a list of `node.sync` values into variants, as if `--sync` had named them.

@@ -2,21 +2,31 @@
 
 use std::path::Path;
 
-use rumormill_harness::{Error, Progress, Variant};
+use rumormill_harness::{Error, Progress, Registry, Variant};
 use rumormill_load::LoadThresholds;
 use rumormill_metrics::Problem;
 use rumormill_report::{Detail, HTML, Layout, Summary, html, summary::RatioVariants};
-use rumormill_sweep::{Destination, Outcome, Plan};
+use rumormill_sweep::{Destination, Outcome, Plan, counted};
 
 use crate::{
-    backends::programs, exit_code, invocation, monitor::Monitor, options::RunOptions, terminal::output,
+    backends::{fleet::FleetOptions, programs},
+    dry_run::DryRun,
+    exit_code, invocation,
+    monitor::Monitor,
+    options::RunOptions,
+    terminal::output,
 };
 
 /// Ratios use delta gossip as their baseline, and the headline compares full-state gossip with it.
 const REFERENCE: RatioVariants = RatioVariants { baseline: "delta", headline: ["full", "delta"] };
 
 /// Runs everything that hasn't finished yet, prints the summary, and returns the exit code.
-pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Result<u8, Error> {
+pub(crate) fn measure_and_print(
+    mut plan: Plan<'_>,
+    options: &RunOptions,
+    fleet: &FleetOptions,
+    registry: &Registry,
+) -> Result<u8, Error> {
     // A load test's saved scenario also works with `run`, which has no sustained rate to check.
     crate::options::thresholds(&options.thresholds, false)?;
     let thresholds = LoadThresholds::parse(&plan.scenario().thresholds)?;
@@ -27,6 +37,17 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
     plan.jobs = options.backend.parallel.jobs;
 
     options.junit.check()?;
+    if options.dry_run {
+        let warnings =
+            plan.experiments().filter_map(|experiment| experiment.unused_settings_warning(registry, &[]));
+        let dry_run = DryRun {
+            variants: plan.variants().cloned().collect(),
+            runs: counted(plan.run_count(), "run"),
+            warnings: warnings.collect(),
+        };
+        return dry_run.print(fleet, registry);
+    }
+
     if plan.variants().any(Variant::has_programs)
         && let Some(code) = programs::enter_sandbox()?
     {
@@ -38,6 +59,7 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
     }
 
     let mut monitor = Monitor::open(options.output.quiet)?;
+    monitor.estimate_time_left();
     let destination = Destination::claim(&plan, options.output.out.as_deref(), options.existing_policy())?;
     if let Some(port) = options.watch.watch {
         monitor.watch(port, plan.scenario(), &plan.variants().collect::<Vec<_>>())?;

@@ -5,6 +5,8 @@ pub(crate) mod interruption;
 mod live;
 pub(crate) mod log;
 pub(crate) mod output;
+mod pace;
 mod progress;
 
+pub(crate) use pace::Pace;
 pub(crate) use progress::Display;

@@ -5,11 +5,10 @@
 use std::{env, fmt, rc::Rc, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, DeliveryBatch, Error, MeasuredVariant, Progress, Resources, Variant, cores,
+    Backend, DeliveryBatch, Error, MeasuredVariant, Progress, ResourceNeeds, Resources, Variant, cores,
     raise_descriptor_limit, usable_cores,
 };
-use rumormill_local::{Capacity, PortRange, SpareSockets, check_processes, threads};
-use rumormill_metrics::IntervalAdjustment;
+use rumormill_local::{Capacity, HostCapacityCheck, PortRange, SpareSockets, check_processes, threads};
 use rumormill_protocol::units;
 use rumormill_scenario::{BackendKind, Scenario};
 use serde::{Deserialize, Serialize};
@@ -226,8 +225,12 @@ impl Backend for Fleet {
         true
     }
 
+    fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
+        HostCapacityCheck { agents: self.launcher.agents(), force: self.host.force }.needs(variant)
+    }
+
     /// Checks only the coordinator's side. Each agent checks its own host at startup.
-    fn check(&self, variant: &Variant) -> Result<(), Error> {
+    fn check_capacity(&self, variant: &Variant) -> Result<(), Error> {
         let agents = self.launcher.agents();
         check_processes(agents, variant.scenario.cluster.nodes)?;
         self.check_descriptors()?;
@@ -314,13 +317,13 @@ impl Backend for Processes {
         true
     }
 
-    fn check(&self, variant: &Variant) -> Result<(), Error> {
+    fn check_capacity(&self, variant: &Variant) -> Result<(), Error> {
         self.capacity.check(variant)?;
         self.fleet.check_descriptors()
     }
 
-    fn interval_adjustment(&self, variant: &Variant) -> Option<IntervalAdjustment> {
-        self.capacity.interval_adjustment(variant)
+    fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
+        Ok(ResourceNeeds { agents: self.capacity.processes, ..self.capacity.needs(variant)? })
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {

@@ -1,11 +1,8 @@
 //! The [`Backend`] implementation for a single process.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc};
 
-use rumormill_harness::{
-    Backend, Error, MeasuredVariant, Progress, ResourceDemand, Variant, cores, usable_cores,
-};
-use rumormill_metrics::IntervalAdjustment;
+use rumormill_harness::{Backend, Error, MeasuredVariant, Progress, ResourceNeeds, Variant, cores};
 use rumormill_scenario::{BackendKind, Clock};
 
 use crate::{Capacity, LocalCluster, LocalSpec, spec::stepped_threads};
@@ -36,34 +33,21 @@ impl Backend for Local {
         BackendKind::Local
     }
 
-    fn check(&self, variant: &Variant) -> Result<(), Error> {
+    fn check_capacity(&self, variant: &Variant) -> Result<(), Error> {
         self.capacity().check(variant)
     }
 
-    fn interval_adjustment(&self, variant: &Variant) -> Option<IntervalAdjustment> {
-        self.capacity().interval_adjustment(variant)
-    }
-
-    fn demand(&self, variant: &Variant) -> Option<ResourceDemand> {
-        if variant.scenario.run.clock == Clock::Real {
-            return None;
-        }
-
-        let needs = self.capacity().needs(variant).ok()?;
-        Some(ResourceDemand {
-            threads: stepped_threads(variant.scenario.total_nodes(), cores()),
-            memory_bytes: needs.memory_bytes,
-            sockets: needs.ports,
-        })
+    fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
+        let scenario = &variant.scenario;
+        let parallel_threads = match scenario.run.clock {
+            Clock::Real => None,
+            Clock::Stepped => Some(stepped_threads(scenario.total_nodes(), cores())),
+        };
+        Ok(ResourceNeeds { parallel_threads, ..self.capacity().needs(variant)? })
     }
 
     fn with_threads(&self, threads: usize) -> Option<Arc<dyn Backend>> {
         Some(Arc::new(Self { threads: Some(threads), ..*self }))
-    }
-
-    fn wall_time(&self, variant: &Variant) -> Duration {
-        let cores = if variant.scenario.run.clock == Clock::Real { usable_cores() } else { 1.0 };
-        self.capacity().needs(variant).map_or_else(|_| variant.duration_max(), |needs| needs.duration(cores))
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {

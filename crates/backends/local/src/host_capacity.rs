@@ -1,12 +1,11 @@
 //! Checks whether one host of a fleet can run its assigned nodes.
 
-use humantime::format_duration;
-use rumormill_harness::{Error, Resources};
-use rumormill_metrics::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
+use rumormill_harness::{Error, ResourceNeeds, Resources, Variant, usable_cores};
+use rumormill_metrics::BUSY_SATURATED_FRACTION;
 use rumormill_protocol::{Footprint, units};
 use rumormill_scenario::Scenario;
 
-use crate::{Capacity, PacketCost, ResourceEstimate, capacity::scale_down, full_state};
+use crate::{Capacity, SpareSockets, estimate, packet_cost::PacketCost};
 
 /// The capacity check for one agent, assuming that nodes are split evenly.
 #[derive(Clone, Copy, Debug)]
@@ -23,9 +22,25 @@ impl HostCapacityCheck {
     /// # Errors
     /// Fails if a resource is insufficient. The message is meant to follow the agent's name.
     pub fn check(self, scenario: &Scenario, footprint: &Footprint) -> Result<(), Error> {
-        let cost = Capacity { processes: self.agents, force: self.force }.packet_cost();
-        self.rejection(scenario, footprint, &Resources::current(), cost)
+        self.rejection(scenario, footprint, &Resources::current(), PacketCost::current())
             .map_or(Ok(()), |why| Err(Error::BadInput(why)))
+    }
+
+    /// Estimates what each host needs, assuming that it resembles this machine.
+    ///
+    /// # Errors
+    /// If the nodes are external programs.
+    pub fn needs(self, variant: &Variant) -> Result<ResourceNeeds, Error> {
+        let Self { agents, force } = self;
+        let total = Capacity { processes: agents, force }.needs(variant)?;
+        Ok(ResourceNeeds {
+            memory_bytes: total.memory_bytes.map(|bytes| bytes / agents as f64),
+            descriptors: estimate::descriptors(&variant.scenario, agents, usable_cores()),
+            ports: total.ports.div_ceil(agents as u64) + SpareSockets::COUNT as u64,
+            cores: total.cores.map(|cores| cores / agents as f64),
+            parallel_threads: None,
+            agents,
+        })
     }
 
     fn rejection(
@@ -35,12 +50,11 @@ impl HostCapacityCheck {
         machine: &Resources,
         cost: PacketCost,
     ) -> Option<String> {
-        let needs = ResourceEstimate::new(scenario, footprint, self.agents, cost);
         let agents = self.agents as f64;
         let nodes = scenario.total_nodes().div_ceil(self.agents);
         let subject = format!("its {} nodes need", units::count(nodes as u64));
 
-        let descriptors = needs.descriptors(machine.cores);
+        let descriptors = estimate::descriptors(scenario, self.agents, machine.cores);
         if let Some(limit) = machine.descriptors.filter(|&limit| limit < descriptors) {
             return Some(format!(
                 "{subject} {} file descriptors, but the limit is {}\n\
@@ -50,7 +64,7 @@ impl HostCapacityCheck {
             ));
         }
 
-        let memory_bytes = needs.memory_bytes / agents;
+        let memory_bytes = estimate::memory_bytes(scenario, footprint, self.agents) / agents;
         if memory_bytes > machine.usable_memory_bytes() {
             return Some(format!(
                 "{subject} about {} of memory, but only {} is usable\n\
@@ -60,37 +74,16 @@ impl HostCapacityCheck {
             ));
         }
 
-        if self.force {
+        let cores = estimate::required_cores(scenario, footprint, cost)? / agents;
+        if self.force || cores <= machine.cores * BUSY_SATURATED_FRACTION {
             return None;
         }
-
-        if let Some(cores) = needs
-            .cores
-            .map(|cores| cores / agents)
-            .filter(|cores| *cores > machine.cores * BUSY_SATURATED_FRACTION)
-        {
-            return Some(format!(
-                "{subject} about {} cores, but it has {}\n\
-                 hint: add cores (`--pod-cpu` for pods) or agents, lower `--rate`, use `--nodes \
-                 {}`, or pass `--force` to run anyway",
-                units::significant(cores),
-                machine.cores,
-                scale_down(scenario.cluster.nodes, machine.cores * BUSY_WARNING_FRACTION / cores)
-            ));
-        }
-
-        // Check the whole cluster as if every host were like this one.
-        let interval_adjustment =
-            full_state::interval_adjustment(scenario, footprint, machine.cores * agents, cost.rounded())?;
-        let exchange = footprint.state_exchange.as_ref()?;
         Some(format!(
-            "{subject} about {} for {}, but it can handle only about {}\n\
-             hint: use `--set {}={}` or more agents, or pass `--force` to run anyway",
-            units::bytes_per_second(interval_adjustment.requested_bytes_per_second / agents),
-            exchange.name,
-            units::bytes_per_second(interval_adjustment.capacity_bytes_per_second / agents),
-            exchange.interval_key,
-            format_duration(full_state::sustainable_interval(&interval_adjustment))
+            "{subject} about {} cores, but it has {}\n\
+             hint: add cores (`--pod-cpu` for pods) or agents, lower `--rate` or `--nodes`, or pass `--force` \
+             to run anyway",
+            units::significant(cores),
+            machine.cores
         ))
     }
 }
@@ -98,12 +91,10 @@ impl HostCapacityCheck {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{SLOW_MACHINE, builder, footprint};
+    use crate::testing::{SLOW_MACHINE, footprint, scenario};
 
     fn rejection(settings: &[&str], agents: usize, machine: &Resources) -> String {
-        let mut builder = builder("idle");
-        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
-        let scenario = builder.finish().expect("a valid scenario");
+        let scenario = scenario(settings);
         let check = HostCapacityCheck { agents, force: false };
         check.rejection(&scenario, &footprint(&scenario), machine, SLOW_MACHINE).unwrap_or_default()
     }
@@ -119,11 +110,7 @@ mod tests {
             (&["cluster.nodes=2000"][..], &pod, ["1,000", "--pod-memory"]),
             (&["cluster.nodes=2000"], &limited, ["1,080", "ulimit -n"]),
             (&["cluster.nodes=20000"], &slow, ["0.5", "--pod-cpu"]),
-            (
-                &["cluster.nodes=500", "node.sync=full", "cluster.keys_per_node=8"],
-                &machine,
-                ["250", "node.sync_interval="],
-            ),
+            (&["cluster.nodes=500", "node.sync=full", "cluster.keys_per_node=8"], &machine, ["250", "cores"]),
         ] {
             let error = rejection(settings, 2, machine);
             for part in parts {

@@ -10,7 +10,6 @@ mod bound_sockets;
 mod capacity;
 mod cluster;
 mod estimate;
-mod full_state;
 mod host_capacity;
 mod kernel;
 mod node;
@@ -27,14 +26,11 @@ mod stepped;
 #[cfg(test)]
 mod testing;
 mod wakeups;
-mod write_cost;
 
 pub use backend::Local;
 pub use bound_sockets::{BoundSockets, SpareSockets};
-pub use capacity::{Capacity, CapacityRating, ResourceCheck, check_processes};
+pub use capacity::{Capacity, check_processes};
 pub use cluster::{LocalCluster, NodeAssignment};
-pub use estimate::ResourceEstimate;
 pub use host_capacity::HostCapacityCheck;
-pub use packet_cost::PacketCost;
 pub use socket::{BUFFER_BYTES, PortRange, addresses};
 pub use spec::{BootGoal, LocalSpec, threads};

@@ -26,35 +26,28 @@ const RECEIVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// CPU time to encrypt, send, receive and decrypt a packet over loopback. Real nodes cost a multiple of this.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct PacketCost {
+pub(crate) struct PacketCost {
     /// Cost of a 64-byte packet.
-    pub small_seconds: f64,
+    pub(crate) small_seconds: f64,
     /// Cost of a 1,200-byte packet.
-    pub large_seconds: f64,
+    pub(crate) large_seconds: f64,
 }
 
 impl PacketCost {
     /// The cost on the 2 GHz Xeon that the estimates were calibrated on.
-    pub const REFERENCE: Self = Self { small_seconds: 6.7e-6, large_seconds: 7.2e-6 };
+    pub(crate) const REFERENCE: Self = Self { small_seconds: 6.7e-6, large_seconds: 7.2e-6 };
 
     /// The cost on this machine, or [`REFERENCE`](Self::REFERENCE) if it cannot be measured.
     ///
     /// The first call takes about 70 ms of CPU time, and the result is cached. Call it before starting any
     /// nodes, so that its packets don't show up in a run's kernel counters.
-    pub fn current() -> Self {
+    pub(crate) fn current() -> Self {
         static MEASURED: OnceLock<PacketCost> = OnceLock::new();
         *MEASURED.get_or_init(|| {
             let cost = Self::measure();
             tracing::debug!(?cost, "measured the per-packet CPU cost");
             cost.unwrap_or(Self::REFERENCE)
         })
-    }
-
-    /// Rounds to the nearest power-of-two multiple of the reference, so that repeated calibrations agree.
-    pub(crate) fn rounded(self) -> Self {
-        let factor = self.slowdown().log2().round().exp2();
-        let Self { small_seconds, large_seconds } = Self::REFERENCE;
-        Self { small_seconds: small_seconds * factor, large_seconds: large_seconds * factor }
     }
 
     /// The cost of a large packet relative to the reference machine.
@@ -144,13 +137,5 @@ mod tests {
         let cost = PacketCost::measure().expect("packets arrive");
         assert!(cost.small_seconds > 0.0, "{cost:?}");
         assert!(cost.large_seconds > 0.0, "{cost:?}");
-    }
-
-    #[test]
-    fn similar_measurements_have_the_same_rounded_cost() {
-        for (slowdown, rounded) in [(0.8, 1.0), (1.3, 1.0), (1.6, 2.0), (0.3, 0.25)] {
-            let large_seconds = PacketCost::REFERENCE.large_seconds * slowdown;
-            assert_eq!(PacketCost { large_seconds, ..PacketCost::REFERENCE }.rounded().slowdown(), rounded);
-        }
     }
 }

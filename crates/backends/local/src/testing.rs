@@ -4,11 +4,11 @@ use rumormill_harness::Registry;
 use rumormill_protocol::Footprint;
 use rumormill_scenario::{Scenario, ScenarioBuilder};
 
-use crate::{PacketCost, estimate::PACKET_COST_FACTOR};
+use crate::{estimate::IDLE_PACKET_FACTOR, packet_cost::PacketCost};
 
 /// A fixed cost of 60 µs per idle packet, so that tests don't depend on the real machine.
 pub(crate) const SLOW_MACHINE: PacketCost =
-    PacketCost { small_seconds: 60e-6 / PACKET_COST_FACTOR, ..PacketCost::REFERENCE };
+    PacketCost { small_seconds: 60e-6 / IDLE_PACKET_FACTOR, ..PacketCost::REFERENCE };
 
 pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
     let mut builder = Registry::new([rumormill_node::all()]).builder();
@@ -22,4 +22,11 @@ pub(crate) fn footprint(scenario: &Scenario) -> Footprint {
         .named("protocol", &scenario.protocol)
         .expect("built-in protocol should exist")
         .footprint(scenario)
+}
+
+/// An idle cluster with these settings.
+pub(crate) fn scenario(settings: &[&str]) -> Scenario {
+    let mut builder = builder("idle");
+    settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+    builder.finish().expect("a valid scenario")
 }

@@ -5,8 +5,8 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Error, IN_PROGRESS_LOGS_DIR, MeasuredVariant, Progress, Resources, Variant, network,
-    raise_descriptor_limit,
+    Backend, Error, IN_PROGRESS_LOGS_DIR, MeasuredVariant, Progress, ResourceNeeds, Resources, Variant,
+    network, raise_descriptor_limit,
 };
 use rumormill_metrics::{MetricGroup, Problem, UnsupportedMetric, VariantResult, churn};
 use rumormill_protocol::{IpVersion, UnreportedData};
@@ -50,8 +50,20 @@ impl Backend for ProgramsBackend {
         true
     }
 
-    fn check(&self, variant: &Variant) -> Result<(), Error> {
+    /// Each node has its own network namespace, so it takes none of this machine's ports.
+    fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
+        Ok(ResourceNeeds {
+            descriptors: capacity::descriptors(&variant.scenario),
+            ..ResourceNeeds::default()
+        })
+    }
+
+    fn check_installation(&self) -> Result<(), Error> {
         self.recipe.query_version()?;
+        Ok(())
+    }
+
+    fn check_capacity(&self, variant: &Variant) -> Result<(), Error> {
         capacity::check(&variant.scenario, &Resources::current())
     }
 

@@ -11,7 +11,6 @@ use rumormill_protocol::{Command, NodeId, Status, WarmBoot};
 use crate::{
     cluster::{MatchedLines, Matches, ProgramCluster},
     finding::PatternCheck,
-    footprint::{SETTLE_TIME, advance},
     line_kind::LineKind,
     recipe::Recipe,
     spec::{ProgramClusterSpec, RENO},
@@ -26,6 +25,8 @@ const WRITE_MAX: Duration = Duration::from_secs(20);
 /// Time limit of the whole check, which has at most 14 steps.
 const TIME_LIMIT: Duration = Duration::from_secs(900);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long the cluster gets to settle between two steps.
+const SETTLE_TIME: Duration = Duration::from_secs(3);
 /// Length of a write in bytes, unless the recipe allows less.
 const WRITE_BYTES: usize = 64;
 
@@ -228,4 +229,20 @@ impl RecipeTrial<'_> {
 
 fn count(found: &Matches, line_kind: LineKind) -> u64 {
     found.get(&line_kind).map_or(0, |found| found.lines)
+}
+
+/// Runs the cluster for this time, or until the user interrupts it.
+fn advance(
+    cluster: &mut ProgramCluster,
+    time: Duration,
+    interrupted: &Interrupted,
+) -> Result<(), ClusterError> {
+    let end = cluster.now() + time;
+    while cluster.now() < end {
+        if interrupted() {
+            return Err(ClusterError::Interrupted);
+        }
+        cluster.advance_to(end.min(cluster.now() + POLL_INTERVAL))?;
+    }
+    Ok(())
 }

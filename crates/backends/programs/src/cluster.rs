@@ -105,16 +105,6 @@ impl ProgramCluster {
         &self.matches
     }
 
-    /// Whether at least `nodes` nodes are accepting connections.
-    pub(crate) fn are_ready(&self, nodes: usize) -> bool {
-        self.nodes.iter().filter(|node| node.is_ready).count() >= nodes
-    }
-
-    /// Whether all running nodes consider each other alive.
-    pub(crate) fn has_full_membership(&self) -> bool {
-        self.find_unaware_pair().is_none()
-    }
-
     /// Finds two running nodes of which the first doesn't consider the second alive.
     pub(crate) fn find_unaware_pair(&self) -> Option<(NodeId, NodeId)> {
         self.running_nodes().find_map(|node| {

@@ -57,7 +57,7 @@ fn ticks(pid: u32) -> Option<u64> {
 }
 
 /// The memory of all programs in bytes.
-pub(crate) fn total_memory_bytes() -> u64 {
+fn total_memory_bytes() -> u64 {
     programs().filter_map(memory_bytes).sum()
 }
 

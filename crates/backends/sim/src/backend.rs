@@ -8,7 +8,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Backend, Cluster, Error, MeasuredVariant, Progress, ResourceDemand, Resources, Variant, cores, network,
+    Backend, Cluster, Error, MeasuredVariant, Progress, ResourceNeeds, Resources, SPARE_DESCRIPTORS, Variant,
+    cores, network,
 };
 use rumormill_metrics::Problem;
 use rumormill_net::{QuicTemplate, tls::null, transport};
@@ -49,22 +50,22 @@ impl Backend for Sim {
         Some(self.fidelity)
     }
 
-    fn demand(&self, variant: &Variant) -> Option<ResourceDemand> {
-        // An explicit thread count applies to a single run, so don't run several in parallel.
-        if self.shards > Some(1) {
-            return None;
-        }
-
+    fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
+        let factory = variant.require_factory()?;
         let scenario = &variant.scenario;
         let threads = if variant.command().is_some() {
             1
         } else {
             shards(scenario.total_nodes(), scenario.latency_min())
         };
-        Some(ResourceDemand {
-            threads: self.shards.unwrap_or(threads),
-            memory_bytes: self.memory_bytes(scenario, variant.factory.as_ref()?),
-            sockets: 0,
+
+        Ok(ResourceNeeds {
+            memory_bytes: Some(self.memory_bytes(scenario, factory)),
+            descriptors: SPARE_DESCRIPTORS,
+            cores: Some(Self::cores(scenario, factory)),
+            // An explicit thread count applies to a single run, so don't run several in parallel.
+            parallel_threads: if self.shards > Some(1) { None } else { Some(self.shards.unwrap_or(threads)) },
+            ..ResourceNeeds::default()
         })
     }
 
@@ -72,7 +73,7 @@ impl Backend for Sim {
         Some(Arc::new(Self { shards: self.shards.or(Some(threads)), ..*self }))
     }
 
-    fn check(&self, variant: &Variant) -> Result<(), Error> {
+    fn check_capacity(&self, variant: &Variant) -> Result<(), Error> {
         let factory = variant.require_factory()?;
         if self.force {
             return Ok(());
@@ -88,18 +89,9 @@ impl Backend for Sim {
         })
     }
 
-    fn wall_time(&self, variant: &Variant) -> Duration {
-        let seconds =
-            variant.factory.as_ref().map_or(0.0, |factory| self.cpu_seconds(&variant.scenario, factory));
-        Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
-    }
-
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         let factory = variant.require_factory()?;
         let scenario = &variant.scenario;
-        if let Some(notice) = crate::memory::long_simulation(scenario) {
-            progress.notify(&format!("{}: {notice}", variant.name));
-        }
 
         let links = factory.limits(scenario, self.name())?;
         let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()));

@@ -12,9 +12,8 @@ const PROCESS_BYTES: f64 = 35e6;
 /// Additional memory of a node in a cluster with writes or faults.
 const BUSY_BYTES: f64 = 35e3;
 
-/// Memory and CPU time per delivery, measured with 2,000 and 4,000 rumormill nodes at 200 writes/s.
+/// Memory per delivery, measured with 2,000 and 4,000 rumormill nodes at 200 writes/s.
 const DELIVERY_BYTES: f64 = 80.0;
-const DELIVERY_SECONDS: f64 = 16e-6;
 
 /// Roughly how long a delivery occupies memory. Those of each writer's latest write are never freed.
 const DELIVERY_KEPT_SECONDS: f64 = 10.0;
@@ -22,49 +21,27 @@ const DELIVERY_KEPT_SECONDS: f64 = 10.0;
 /// CPU-seconds per idle node per simulated second.
 const IDLE_NODE_FRACTION: f64 = 20e-6;
 /// CPU time per delivery in a small cluster.
-const TYPICAL_DELIVERY_SECONDS: f64 = 6e-6;
+const DELIVERY_SECONDS: f64 = 6e-6;
 /// CPU time per byte of full state, for single pages and for bundles.
 const STATE_BYTE_SECONDS: f64 = 2e-11;
 const BUNDLED_STATE_BYTE_SECONDS: f64 = 3e-12;
 /// CPU cost of QUIC fidelity relative to message fidelity.
 const QUIC_FACTOR: f64 = 4.0;
 
-/// Estimated CPU time at which we warn that a simulation will be slow.
-const ANNOUNCED_SECONDS_MIN: f64 = 120.0;
-
-/// Returns a notice if the workload will be slow to simulate. With a per-node write rate, deliveries
-/// grow quadratically with cluster size.
-pub(crate) fn long_simulation(scenario: &Scenario) -> Option<String> {
-    let deliveries = scenario.random_write_count() * scenario.cluster.nodes as f64;
-    let seconds = deliveries * DELIVERY_SECONDS;
-    (seconds >= ANNOUNCED_SECONDS_MIN).then(|| {
-        format!(
-            "simulating {} deliveries may take {} CPU-minutes; \
-             reduce the cluster size, write rate or duration for a faster run",
-            units::count(deliveries as u64),
-            units::count((seconds / 60.0).round() as u64)
-        )
-    })
-}
-
 impl Sim {
-    /// Estimates a run's CPU time, to within a factor of about 2.
-    pub(crate) fn cpu_seconds(&self, scenario: &Scenario, factory: &NodeFactory) -> f64 {
+    /// Estimates the CPU time per simulated second, to within a factor of about 2.
+    pub(crate) fn cores(scenario: &Scenario, factory: &NodeFactory) -> f64 {
         let nodes = scenario.cluster.nodes as f64;
         let seconds = scenario.expected_duration().as_secs_f64();
 
-        let exchange = factory.footprint(scenario).state_exchange;
-        let state_bytes = exchange
-            .map_or(0.0, |exchange| exchange.bytes_per_interval * seconds / exchange.interval.as_secs_f64());
+        let state_bytes = factory.footprint(scenario).state_bytes_per_second;
         let state_byte_seconds =
             if scenario.allows_bundles() { BUNDLED_STATE_BYTE_SECONDS } else { STATE_BYTE_SECONDS };
 
-        let deliveries = scenario.random_write_count() * nodes;
+        let deliveries = scenario.random_write_count() * nodes / seconds;
         let factor = if factory.fidelity(scenario) == Fidelity::Quic { QUIC_FACTOR } else { 1.0 };
         factor
-            * (nodes * seconds * IDLE_NODE_FRACTION
-                + deliveries * TYPICAL_DELIVERY_SECONDS
-                + state_bytes * state_byte_seconds)
+            * (nodes * IDLE_NODE_FRACTION + deliveries * DELIVERY_SECONDS + state_bytes * state_byte_seconds)
     }
 
     /// The memory that a cluster of `nodes` nodes needs, in bytes.

@@ -46,7 +46,7 @@ pub fn simulate_each(
 ) {
     let mut memory_bytes = 1.0f64;
     for variant in variants {
-        memory_bytes = memory_bytes.max(variant.memory_bytes());
+        memory_bytes = memory_bytes.max(variant.needs().memory_bytes.unwrap_or_default());
     }
 
     let simulate = |index: usize, report: &dyn Fn((usize, Result<MeasuredVariant, Error>))| {

@@ -1,8 +1,7 @@
 //! The interface between the harness and the backends that run nodes.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc};
 
-use rumormill_metrics::IntervalAdjustment;
 use rumormill_scenario::{BackendKind, Fidelity};
 
 use crate::{Error, MeasuredVariant, Progress, Variant};
@@ -22,11 +21,23 @@ pub trait Backend: fmt::Display + Send + Sync {
     /// If the cluster cannot start or continue.
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error>;
 
-    /// Runs preflight checks before anything is started.
+    /// Estimates what a run needs, without starting anything.
     ///
     /// # Errors
-    /// Explains why the variant cannot run on this backend and what to change.
-    fn check(&self, _variant: &Variant) -> Result<(), Error> {
+    /// If this backend can't run the variant's kind of node.
+    fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error>;
+
+    /// Checks that a run fits on this machine, without starting anything.
+    ///
+    /// # Errors
+    /// Explains which resource is short and what to change.
+    fn check_capacity(&self, variant: &Variant) -> Result<(), Error>;
+
+    /// Checks that the external programs are installed, which may run them.
+    ///
+    /// # Errors
+    /// Explains how to install what is missing.
+    fn check_installation(&self) -> Result<(), Error> {
         Ok(())
     }
 
@@ -40,35 +51,27 @@ pub trait Backend: fmt::Display + Send + Sync {
         false
     }
 
-    /// The resources to reserve when running in parallel with other runs, or `None` if the run needs the
-    /// machine to itself, as it does in real time.
-    fn demand(&self, _variant: &Variant) -> Option<ResourceDemand> {
-        None
-    }
-
     /// Returns a copy limited to `threads` threads, or `None` if the thread count is fixed.
     fn with_threads(&self, _threads: usize) -> Option<Arc<dyn Backend>> {
         None
     }
-
-    /// Estimates a run's wall-clock time, assuming one thread if it has a [`demand`](Self::demand).
-    fn wall_time(&self, variant: &Variant) -> Duration {
-        variant.scenario.expected_duration()
-    }
-
-    /// Returns a longer sync interval if this backend can't keep up with the requested one.
-    fn interval_adjustment(&self, _variant: &Variant) -> Option<IntervalAdjustment> {
-        None
-    }
 }
 
-/// The resources that a run occupies in this process.
+/// What one run needs. For a fleet, the amounts are per host.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct ResourceDemand {
-    /// The thread count at which it runs fastest.
-    pub threads: usize,
-    /// Its estimated peak memory.
-    pub memory_bytes: f64,
-    /// Its UDP sockets, each of which takes a file descriptor and a port.
-    pub sockets: u64,
+pub struct ResourceNeeds {
+    /// Peak memory, or `None` if it depends on an external program.
+    pub memory_bytes: Option<f64>,
+    /// File descriptors per process.
+    pub descriptors: u64,
+    /// UDP ports.
+    pub ports: u64,
+    /// Roughly the cores that it takes to keep up with real time, or `None` if that depends on an external
+    /// program.
+    pub cores: Option<f64>,
+    /// The thread count at which a run in virtual time is fastest, or `None` if the run needs the machine to
+    /// itself, as it does in real time.
+    pub parallel_threads: Option<usize>,
+    /// The number of agents that run the nodes, or 0 if they run in this process.
+    pub agents: usize,
 }

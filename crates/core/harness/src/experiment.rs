@@ -1,8 +1,5 @@
 //! Experiments, which measure one or more variants of a scenario.
 
-use std::time::Duration;
-
-use humantime::format_duration;
 use rumormill_protocol::text::list;
 use rumormill_scenario::{RUMORMILL, Scenario};
 
@@ -26,10 +23,22 @@ impl Experiment {
     /// # Errors
     /// If a variant cannot run.
     pub fn new(scenario: Scenario, variants: Vec<Variant>) -> Result<Self, Error> {
+        let experiment = Self::without_preflight(scenario, variants)?;
+        for variant in &experiment.variants {
+            variant.backend.check_installation()?;
+            variant.backend.check_capacity(variant)?;
+        }
+        Ok(experiment)
+    }
+
+    /// Like [`new`](Self::new), but doesn't check whether this machine can run the variants.
+    ///
+    /// # Errors
+    /// If a variant cannot run anywhere.
+    pub fn without_preflight(scenario: Scenario, variants: Vec<Variant>) -> Result<Self, Error> {
         scenario.values.require_content()?;
         for variant in &variants {
             variant.scenario.check_clock()?;
-            variant.backend.check(variant)?;
             if let Some(factory) = &variant.factory {
                 factory.check(&variant.scenario, variant.backend.name())?;
             }
@@ -72,24 +81,9 @@ impl Experiment {
         })
     }
 
-    /// Whether the variants are several sync strategies of one protocol.
-    fn compares_strategies(&self) -> bool {
-        let first = self.variants[0].scenario.node.capabilities.sync;
-        self.has_one_protocol()
-            && self.variants.iter().any(|variant| variant.scenario.node.capabilities.sync != first)
-    }
-
     /// Whether the variants run on different backends.
     pub fn has_multiple_backends(&self) -> bool {
         self.variants.iter().any(|variant| !variant.shares_backend(&self.variants[0]))
-    }
-
-    /// Each variant's estimated wall-clock time in seconds, which is always positive.
-    pub fn wall_seconds(&self) -> Vec<f64> {
-        self.variants
-            .iter()
-            .map(|variant| variant.backend.wall_time(variant).as_secs_f64().max(0.01))
-            .collect()
     }
 
     /// Keys that the user set but that affect no variant.
@@ -133,15 +127,6 @@ impl Experiment {
                  # rumormill compare scenario.toml{}{}\n",
                 self.option("--protocols", false),
                 self.option("--programs", true)
-            );
-        }
-
-        for Variant { name, interval_adjustment, .. } in &self.variants {
-            let Some(interval_adjustment) = interval_adjustment else { continue };
-            let used = format_duration(Duration::from_micros(interval_adjustment.used_interval_us));
-            header += &format!(
-                "# \"{name}\" was measured with node.sync_interval raised to {used} \
-                 so that this machine could keep up.\n"
             );
         }
 

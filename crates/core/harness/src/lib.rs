@@ -33,7 +33,7 @@ mod testing;
 mod variant;
 mod workload;
 
-pub use backend::{Backend, ResourceDemand};
+pub use backend::{Backend, ResourceNeeds};
 pub use boot::warm_boot;
 pub use cluster::{Cluster, ClusterError, Interrupted, contacts};
 pub use experiment::Experiment;

@@ -59,7 +59,7 @@ pub trait Progress {
         true
     }
 
-    /// Shows a message to the user, such as a warning or a time estimate.
+    /// Shows a message to the user, such as a warning.
     fn notify(&mut self, _message: &str) {}
 
     /// Called when a variant begins, with its 1-based position and the total number of variants.

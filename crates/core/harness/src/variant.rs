@@ -5,11 +5,14 @@ use std::{
     time::Duration,
 };
 
-use rumormill_metrics::{IntervalAdjustment, Problem, RawData, ReplicationResult, VariantResult};
+use rumormill_metrics::{Problem, RawData, ReplicationResult, VariantResult};
 use rumormill_protocol::NodeKind;
 use rumormill_scenario::{Scenario, unused_keys};
 
-use crate::{Backend, BootedCluster, Capabilities, Cluster, Error, NodeFactory, Progress, Registry, Steps};
+use crate::{
+    Backend, BootedCluster, Capabilities, Cluster, Error, NodeFactory, Progress, Registry, ResourceNeeds,
+    Steps,
+};
 
 /// One configuration to measure: a protocol, its settings and the backend that runs it.
 #[derive(Clone)]
@@ -24,8 +27,6 @@ pub struct Variant {
     pub scenario: Scenario,
     /// The backend that runs the nodes.
     pub backend: Arc<dyn Backend>,
-    /// Set if the sync interval was raised because the machine couldn't keep up.
-    pub interval_adjustment: Option<IntervalAdjustment>,
     /// Problems known in advance, which are added to the verdict.
     pub warnings: Vec<Problem>,
     /// A sequence of measurements to run after boot, instead of the scenario's own phases.
@@ -50,16 +51,7 @@ impl Variant {
 
     /// Creates a variant whose backend supplies its own nodes, such as external programs.
     pub fn without_factory(scenario: Scenario, protocol: &'static str, backend: Arc<dyn Backend>) -> Self {
-        Self {
-            name: protocol,
-            protocol,
-            factory: None,
-            scenario,
-            backend,
-            interval_adjustment: None,
-            warnings: Vec::new(),
-            steps: None,
-        }
+        Self { name: protocol, protocol, factory: None, scenario, backend, warnings: Vec::new(), steps: None }
     }
 
     /// Whether another variant runs on the same kind of backend.
@@ -74,9 +66,9 @@ impl Variant {
         Self { backend, ..self.clone() }
     }
 
-    /// The estimated peak memory, or 0 for runs that need the machine to themselves.
-    pub fn memory_bytes(&self) -> f64 {
-        self.backend.demand(self).unwrap_or_default().memory_bytes
+    /// Estimates what a run needs. The estimate is empty if the backend rejects the variant.
+    pub fn needs(&self) -> ResourceNeeds {
+        self.backend.needs(self).unwrap_or_default()
     }
 
     /// Whether the nodes are external programs launched from a recipe.
@@ -192,7 +184,6 @@ impl Variant {
         variant.backend = Some(self.backend.name());
         variant.model_of = self.command().map(str::to_owned).or(variant.model_of.take());
         variant.fidelity = self.backend.fidelity().map(|_| self.scenario.run.fidelity.name().to_owned());
-        variant.bandwidth.interval_adjustment = self.interval_adjustment;
         variant.replication = ReplicationResult::new(scenario, &variant);
         for problem in self.warnings.iter().cloned() {
             variant.verdict.add(problem);

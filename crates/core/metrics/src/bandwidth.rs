@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Better::{Higher, Lower, Neither},
-    DistributionSpec, IntervalAdjustment, Item,
+    DistributionSpec, Item,
     Level::{Compared, Exported, Full, Listed, Matrix},
     MeasurementKind, Metric, MetricGroup, MetricSpec, NodeDistribution, Section,
     Statistic::{Max, Mean, P50, P99},
@@ -105,9 +105,6 @@ pub struct Bandwidth {
     /// Write amplification: wire bytes sent per delivered byte. Absent if a message can carry several writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wire_bytes_per_write_byte: Option<f64>,
-    /// Set if the sync interval was raised because the machine couldn't keep up.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub interval_adjustment: Option<IntervalAdjustment>,
 }
 
 /// Bytes per node per second at each protocol layer. Each layer includes the previous one.

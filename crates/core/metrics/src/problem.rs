@@ -14,7 +14,7 @@ pub use details::{
     StallEffect,
 };
 
-use crate::{CpuQuota, Drift, IntervalAdjustment, LostPackets, QueueDepth, VerdictStatus};
+use crate::{CpuQuota, Drift, LostPackets, QueueDepth, VerdictStatus};
 
 /// A problem reported in a verdict. `Display` prints what happened and what to do about it. Fractions range
 /// from 0 to 1.
@@ -54,8 +54,6 @@ pub enum Problem {
     Unsupported { features: Vec<&'static str> },
     /// The user set these keys, but the run ignores them.
     SettingsWithoutEffect { settings: Vec<String> },
-    /// The sync interval was raised because the machine couldn't sustain the requested one.
-    SyncIntervalRaised(IntervalAdjustment),
     /// Busy links let a periodic strategy complete only this fraction of its scheduled rounds.
     SyncBehind { fraction: f64 },
     /// The warm-up was too short for write traffic to reach a steady state.
@@ -218,7 +216,6 @@ impl Problem {
             Self::NoWriteIssued { .. } | Self::RejectedWrites { .. } => "rejected-writes",
             Self::Unsupported { .. } => "unsupported",
             Self::SettingsWithoutEffect { .. } => "settings-without-effect",
-            Self::SyncIntervalRaised(_) => "sync-interval-raised",
             Self::SyncBehind { .. } => "sync-behind",
             Self::Drift(_) => "drift",
             Self::RepeatedValues { .. } => "repeated-values",

@@ -3,7 +3,6 @@
 mod anomaly;
 mod environment;
 mod fleet;
-mod interval_adjustment;
 mod node_distribution;
 mod optimization;
 mod replication;
@@ -18,8 +17,8 @@ use rumormill_scenario::{BackendKind, Clock};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    anomaly::*, environment::*, fleet::*, interval_adjustment::*, node_distribution::*, optimization::*,
-    replication::*, staleness::*, summary::*, transport::*, verdict::*, zones::*,
+    anomaly::*, environment::*, fleet::*, node_distribution::*, optimization::*, replication::*,
+    staleness::*, summary::*, transport::*, verdict::*, zones::*,
 };
 use crate::{
     Bandwidth, BootResult, CatchUpResult, Churn, Conflicts, ConsensusResult, ConsistencyResult, Convergence,

@@ -1,8 +1,6 @@
 //! Per-node resource estimates, for both simulated nodes and *real* ones, which use OS sockets. See
 //! `docs/design/method.md#resource-estimates` for how they were calibrated.
 
-use std::time::Duration;
-
 use crate::ClusterShape;
 
 /// A node's memory use at QUIC fidelity, relative to message fidelity.
@@ -21,10 +19,10 @@ pub struct Footprint {
     pub member_bytes: f64,
     /// Number of connections that a real node keeps in a large cluster.
     pub connections: usize,
-    /// A real node's traffic, excluding [`state_exchange`](Self::state_exchange), if an estimate exists.
+    /// A real node's traffic, excluding full states and digests, if an estimate exists.
     pub packet_rates: Option<PacketRates>,
-    /// Periodic anti-entropy traffic, if the protocol has any.
-    pub state_exchange: Option<StateExchange>,
+    /// The full states or digests that the whole cluster exchanges.
+    pub state_bytes_per_second: f64,
 }
 
 /// Per-node packet and handshake rates, used to estimate CPU load.
@@ -39,21 +37,6 @@ pub struct PacketRates {
     pub write_packets_per_second_max: f64,
     /// Connections that the node dials per second.
     pub handshakes_per_second: f64,
-}
-
-/// The periodic exchange of full state or digests.
-#[derive(Clone, Debug, PartialEq)]
-pub struct StateExchange {
-    /// What is exchanged, such as `digests`.
-    pub name: &'static str,
-    /// How often each node starts an exchange.
-    pub interval: Duration,
-    /// The key that sets the interval, such as `node.sync_interval`.
-    pub interval_key: &'static str,
-    /// Bytes sent per interval across the whole cluster.
-    pub bytes_per_interval: f64,
-    /// Explains how `bytes_per_interval` was derived. Used at the start of an error message.
-    pub calculation: String,
 }
 
 impl Footprint {
@@ -71,7 +54,7 @@ impl Footprint {
             member_bytes,
             connections: 8,
             packet_rates: None,
-            state_exchange: None,
+            state_bytes_per_second: 0.0,
         }
     }
 

@@ -46,7 +46,7 @@ pub use command::{
 pub use configs::Configs;
 pub use delay_queue::DelayQueue;
 pub use event::{Dot, Event, RejectReason};
-pub use footprint::{Footprint, PacketRates, StateExchange};
+pub use footprint::{Footprint, PacketRates};
 pub use hint::{HINT_SEPARATOR, split_hints};
 pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
 pub use ip::{IpVersion, UnknownIpVersion};

@@ -40,7 +40,7 @@ pub fn render(layout: &Layout, options: &Options) -> String {
     let mut parts = Vec::new();
     parts.extend(layout.blocks.iter().map(|block| match block {
         Block::Table(content) => table::render(content, line_width, options.has_color),
-        Block::Facts(content) => facts(line_width, content, &plain()),
+        Block::Facts(content) => facts(line_width, content),
         Block::Histogram(distribution, histogram) => histograms::render(*distribution, histogram, line_width),
     }));
     parts.push(
@@ -60,7 +60,7 @@ pub fn render(layout: &Layout, options: &Options) -> String {
     });
     parts.push(thresholds.collect());
     let position = if layout.leads_with_findings { parts.len() } else { 0 };
-    parts.insert(position, facts(line_width, &layout.conditions, &plain().dim()));
+    parts.insert(position, paint(&facts(line_width, &layout.conditions), &plain().dim()));
 
     let warnings = layout.warning_lines().map(|(warning, line)| {
         item(line_width, &line, &if warning.invalidates { plain().red() } else { plain().yellow() })
@@ -77,12 +77,13 @@ pub fn render(layout: &Layout, options: &Options) -> String {
     parts.join("\n")
 }
 
-fn facts(line_width: usize, facts: &[Fact], style: &Style) -> String {
+/// Labeled lines, aligned and wrapped.
+pub fn facts(line_width: usize, facts: &[Fact]) -> String {
     let label_width = facts.iter().map(|fact| width(&printable(&fact.label))).max().unwrap_or(0);
     let lines = facts
         .iter()
         .map(|fact| paragraph(line_width, &format!("{:label_width$}  ", printable(&fact.label)), &fact.text));
-    paint(&lines.collect::<String>(), style)
+    lines.collect()
 }
 
 fn item(line_width: usize, line: &Fact, style: &Style) -> String {

@@ -34,7 +34,7 @@ impl Scenario {
         victims
     }
 
-    /// Estimates a run's duration from the start of the warm-up, for progress reporting. The cool-down and
+    /// Estimates a run's cluster time from the start of the warm-up, to order runs by cost. The cool-down and
     /// crash round end once the cluster converges, usually well before their timeouts.
     pub fn expected_duration(&self) -> Duration {
         const TYPICAL_WAIT: Duration = Duration::from_secs(10);

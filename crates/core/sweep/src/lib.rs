@@ -15,5 +15,5 @@ mod schedule;
 
 pub use destination::Destination;
 pub use plan::Plan;
-pub use progress::{SweepProgress, start_message};
+pub use progress::{SweepProgress, counted};
 pub use run::{Outcome, measure_and_save};

@@ -99,9 +99,19 @@ impl<'a> Plan<'a> {
         &self.points[0].experiment.scenario
     }
 
+    /// The experiment at each point.
+    pub fn experiments(&self) -> impl Iterator<Item = &Experiment> {
+        self.points.iter().map(|point| &point.experiment)
+    }
+
     /// The variants of all points.
     pub fn variants(&self) -> impl Iterator<Item = &Variant> {
-        self.points.iter().flat_map(|point| &point.experiment.variants)
+        self.experiments().flat_map(|experiment| &experiment.variants)
+    }
+
+    /// The number of runs.
+    pub fn run_count(&self) -> usize {
+        self.runs().len()
     }
 
     /// Lists the runs seed by seed, so that drift in machine performance affects all points alike.
@@ -118,7 +128,7 @@ impl<'a> Plan<'a> {
     }
 
     /// A collector that expects the runs of this plan.
-    pub fn collector(&self) -> Collector {
+    pub(crate) fn collector(&self) -> Collector {
         let runs = self.runs().into_iter().map(|run| {
             (
                 run.planned_point.point.clone(),
@@ -156,10 +166,5 @@ impl<'a> Run<'a> {
 
     pub(crate) fn variant_name(&self) -> &'static str {
         self.variant().name
-    }
-
-    /// The estimated wall time, which is never 0.
-    pub(crate) fn wall_seconds(&self) -> f64 {
-        self.variant().backend.wall_time(self.variant()).as_secs_f64().max(0.01)
     }
 }

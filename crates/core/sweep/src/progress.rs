@@ -3,7 +3,6 @@
 use std::{
     path::Path,
     sync::{Mutex, Weak},
-    time::Duration,
 };
 
 use rumormill_harness::{Error, LiveRun, Progress};
@@ -36,9 +35,6 @@ pub trait SweepProgress: Progress {
     /// Announces the overall progress, from 0 to 1, at which the next run will end.
     fn set_next_run_end(&mut self, _end: f64) {}
 
-    /// Updates the estimated time remaining.
-    fn set_time_remaining(&mut self, _left: Duration) {}
-
     /// Checks for a pending interrupt.
     ///
     /// # Errors
@@ -48,13 +44,8 @@ pub trait SweepProgress: Progress {
     }
 }
 
-/// Formats the first progress line: the number of runs or tests and their estimated wall time.
-pub fn start_message(scenario: &str, count: usize, noun: &str, seconds: f64) -> String {
-    let time = match seconds {
-        ..100.0 => format!("{} s", seconds.ceil()),
-        ..7_200.0 => format!("{:.0} min", seconds / 60.0),
-        _ => format!("{:.0} h", seconds / 3_600.0),
-    };
+/// Formats a number of runs or tests, such as `12 runs`.
+pub fn counted(count: usize, noun: &str) -> String {
     let plural = if count == 1 { "" } else { "s" };
-    format!("{scenario}: {} {noun}{plural}, about {time}", units::count(count as u64))
+    format!("{} {noun}{plural}", units::count(count as u64))
 }

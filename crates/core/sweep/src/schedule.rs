@@ -14,19 +14,19 @@ use std::{
     thread,
 };
 
-use rumormill_harness::{ClusterError, Error, LiveRun, Progress, ResourceDemand};
+use rumormill_harness::{ClusterError, Error, LiveRun, Progress};
 use rumormill_metrics::Measurement;
+use rumormill_scenario::Clock;
 use tracing::{debug, info};
 
 use self::{
-    queue::{Job, Queue},
+    queue::{Job, Queue, ResourceDemand},
     tracker::Tracker,
     worker::{Event, Worker},
 };
 use crate::{
-    SweepProgress,
+    SweepProgress, counted,
     plan::{Plan, Run},
-    start_message,
 };
 
 /// A run with its directory.
@@ -38,8 +38,23 @@ pub(crate) struct Task<'a> {
 impl Task<'_> {
     /// `None` if the run needs the machine to itself.
     fn demand(&self) -> Option<ResourceDemand> {
+        let needs = self.run.variant().needs();
+        Some(ResourceDemand {
+            threads: needs.parallel_threads?,
+            memory_bytes: needs.memory_bytes?,
+            sockets: needs.ports,
+        })
+    }
+
+    /// The rough cost of the run relative to others, which is above 0. It orders and weights the runs, but is
+    /// too crude to predict their duration.
+    fn cost(&self) -> f64 {
         let variant = self.run.variant();
-        variant.backend.demand(variant)
+        let seconds = variant.scenario.expected_duration().as_secs_f64();
+        match variant.scenario.clock() {
+            Some(Clock::Real) => seconds,
+            Some(Clock::Stepped) | None => seconds * variant.needs().cores.unwrap_or(1.0),
+        }
     }
 }
 
@@ -66,7 +81,7 @@ pub(crate) fn execute(
     for (position, task) in tasks.iter().enumerate() {
         match task.demand() {
             Some(demand) if plan.jobs != Some(1) => {
-                shared.push(Job { position, demand, seconds: task.run.wall_seconds() });
+                shared.push(Job { position, demand, cost: task.cost() });
             }
             _ => alone.push(position),
         }
@@ -74,15 +89,9 @@ pub(crate) fn execute(
     info!(alone = alone.len(), in_parallel = shared.len(), "measuring");
 
     let queue = Queue::new(shared, queue::limits(plan.jobs));
-    let tracker = Tracker::new(&tasks, &queue);
+    let tracker = Tracker::new(&tasks);
 
-    progress.log(&start_message(
-        &plan.scenario().name,
-        tasks.len(),
-        "run",
-        tracker.time_left().as_secs_f64(),
-    ));
-    progress.set_time_remaining(tracker.time_left());
+    progress.log(&format!("{}: {}", plan.scenario().name, counted(tasks.len(), "run")));
     plan.points[0].experiment.warn(plan.registry, progress);
 
     let mut batch = Batch {
@@ -126,7 +135,7 @@ impl Batch<'_> {
         }
 
         let task = &self.tasks[position];
-        self.tracker.start(position, 1);
+        self.tracker.start(position);
         self.tracker.advance(position, 1.0);
         self.progress.set_next_run_end(self.tracker.fraction_done());
         self.announce(position);
@@ -154,7 +163,7 @@ impl Batch<'_> {
                     let live_run = self.begin_run(job.position);
                     let worker =
                         Worker::new(job.position, sender.clone(), self.progress.interruption(), live_run);
-                    self.tracker.start(job.position, job.demand.threads);
+                    self.tracker.start(job.position);
                     spawn(scope, self.plan, self.tasks[job.position].run, job.demand.threads, &worker);
                 }
 
@@ -219,7 +228,6 @@ impl Batch<'_> {
     fn end(&mut self, position: usize, result: Result<Measurement, Error>) {
         let task = &self.tasks[position];
         let took = self.tracker.end(position);
-        self.progress.set_time_remaining(self.tracker.time_left());
 
         if let Ok(measurement) = &result {
             let name = task.directory.file_name().unwrap_or_default().display();

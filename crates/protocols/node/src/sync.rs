@@ -15,7 +15,7 @@ mod rumor;
 
 use std::{fmt, time::Duration};
 
-use rumormill_protocol::{ClusterShape, Range, SettingType, SettingValue, StateExchange};
+use rumormill_protocol::{ClusterShape, Range, SettingType, SettingValue};
 
 use crate::{
     config::{Config, Peers, SyncStrategy},
@@ -74,8 +74,8 @@ pub(crate) struct TrafficEstimate {
     pub(crate) packets_per_write: f64,
     /// The packet rate per node at which writes start to share packets.
     pub(crate) write_packets_per_second_max: f64,
-    /// Traffic that grows with the state rather than with the write rate.
-    pub(crate) state_exchange: Option<StateExchange>,
+    /// Cluster-wide traffic that grows with the state rather than with the write rate.
+    pub(crate) state_bytes_per_second: f64,
 }
 
 impl TrafficEstimate {

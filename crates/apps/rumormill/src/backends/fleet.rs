@@ -13,10 +13,9 @@ use clap::{ArgAction, Args, ValueEnum};
 use rumormill_fleet::{Fleet, HostOptions, Interface, Launcher, PodTemplate, Pods};
 use rumormill_harness::Error;
 use rumormill_local::PortRange;
-use rumormill_scenario::{BackendKind, Scenario};
+use rumormill_scenario::BackendKind;
 
 use crate::{
-    backends::reject_fleet_options,
     options::{BackendOptions, values},
     terminal::{log, output},
 };
@@ -124,9 +123,6 @@ pub(crate) struct FleetOptions {
     /// Memory per pod [default: 2Gi]
     #[arg(long, value_name = "MEMORY", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) pod_memory: Option<String>,
-    /// Print the commands that would launch the agents, and exit
-    #[arg(long, help_heading = FLEET_HEADING, hide_short_help = true)]
-    pub(crate) dry_run: bool,
 }
 
 impl FleetOptions {
@@ -135,15 +131,6 @@ impl FleetOptions {
         if self.hosts.is_some() || self.engine.is_some() {
             backend.on.get_or_insert_with(|| BackendKind::Fleet.to_string());
         }
-    }
-
-    /// Validates the options against the scenario, and returns the `--dry-run` output if requested.
-    pub(crate) fn check_and_preview(&self, scenario: &Scenario) -> Result<Option<String>, Error> {
-        reject_fleet_options(scenario.run.on, self)?;
-        if !self.dry_run {
-            return Ok(None);
-        }
-        self.fleet(&scenario.name, false)?.dry_run().map(Some)
     }
 
     /// Returns the name of the first fleet option that was passed.
@@ -163,7 +150,6 @@ impl FleetOptions {
             Self { image: Some(_), .. } => Some("--image"),
             Self { pod_cpu: Some(_), .. } => Some("--pod-cpu"),
             Self { pod_memory: Some(_), .. } => Some("--pod-memory"),
-            Self { dry_run: true, .. } => Some("--dry-run"),
             _ => None,
         }
     }

@@ -19,10 +19,6 @@ pub(crate) fn check(_: &str, _: bool) -> Result<(), Error> {
     Err(rejection())
 }
 
-pub(crate) fn estimate_capacity(_: &str, _: u64, _: bool) -> Result<(), Error> {
-    Err(rejection())
-}
-
 /// The programs with a built-in recipe.
 pub(crate) fn built_in() -> impl Iterator<Item = &'static str> {
     std::iter::empty()

@@ -1,12 +1,10 @@
 //! Command-line support for the `programs` backend, which runs unmodified programs as nodes.
 
-mod capacity;
 mod check;
 
 use rumormill_harness::Error;
 use rumormill_programs::{ProgramError, Recipe};
 
-pub(crate) use capacity::estimate_capacity;
 pub(crate) use check::check;
 pub(crate) use rumormill_programs::{protocol, serve_as_init, variant};
 

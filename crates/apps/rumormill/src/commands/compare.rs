@@ -7,7 +7,7 @@ use rumormill_scenario::{Matrix, Scenario};
 use rumormill_sweep::Plan;
 
 use crate::{
-    backends::{Backends, fleet::FleetOptions, large_clusters},
+    backends::{Backends, fleet::FleetOptions, large_clusters, reject_fleet_options},
     clock::ClockPolicy,
     default_experiment,
     exit_code::SUCCESS,
@@ -46,9 +46,7 @@ every node, and detection latency is the time for every node to declare a crashe
 
 Where `full` runs on more than 300 nodes, all strategies are simulated, unless you pass --on local.
 
-Real nodes use the stepped clock, so background load doesn't distort the results. With --clock real,
-the periodic strategies get a longer sync interval if this machine can't keep up, unless you pass
---force.";
+Real nodes use the stepped clock, so background load doesn't distort the results.";
 
 #[derive(Debug, Args)]
 pub(crate) struct CompareArgs {
@@ -66,12 +64,10 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| SUCCESS);
     }
-    if let Some(commands) = args.fleet.check_and_preview(&matrix.points[0].scenario)? {
-        return output::print(&commands).map(|()| SUCCESS);
-    }
+    reject_fleet_options(matrix.points[0].scenario.run.on, &args.fleet)?;
 
     let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
-    sweep::measure_and_print(plan, &args.options)
+    sweep::measure_and_print(plan, &args.options, &args.fleet, registry)
 }
 
 impl CompareArgs {
@@ -105,7 +101,7 @@ impl CompareArgs {
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
         let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
         let variants = self.variants.create(&self.options.sync, &scenario, backends, registry)?;
-        Experiment::new(scenario, variants)
+        self.options.experiment(scenario, variants)
     }
 }
 
@@ -123,9 +119,6 @@ fn default_strategies(matrix: &Matrix) -> Vec<SyncStrategy> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use rumormill_harness::Variant;
 
     use super::*;
     use crate::commands::{CliCommand, parse};
@@ -137,32 +130,6 @@ mod tests {
         args.experiment(matrix.points[0].scenario.clone(), &registry).expect("a valid experiment")
     }
 
-    fn sync_interval(variant: &Variant) -> Duration {
-        variant.scenario.node.read::<NodeSettings>().sync_interval
-    }
-
-    /// More traffic than any machine can handle.
-    const TOO_MUCH: &str = "--nodes 10 --set cluster.keys_per_node=1024 --set cluster.value_bytes=65536 \
-                            --set node.sync_interval=1ms";
-
-    #[test]
-    fn all_periodic_variants_get_the_interval_that_full_state_needs() {
-        let experiment = experiment(&format!("compare --clock real {TOO_MUCH}"));
-        let [full, digest, delta, tree] = experiment.variants.as_slice() else { panic!("four variants") };
-        let used = Duration::from_micros(full.interval_adjustment.expect("it does not fit").used_interval_us);
-
-        assert!(used >= Duration::from_secs(1), "{used:?}");
-        assert_eq!(used.subsec_nanos(), 0);
-        assert_eq!([full, digest, delta].map(sync_interval), [used; 3]);
-        assert_eq!(tree.interval_adjustment, None);
-
-        let saved = experiment.scenario_toml();
-        assert!(
-            saved.lines().any(|line| line.starts_with('#') && line.contains("node.sync_interval")),
-            "{saved}"
-        );
-    }
-
     #[test]
     fn the_saved_scenario_repeats_a_comparison_of_protocols() {
         let protocols = "--protocols rumormill,memberlist";
@@ -170,24 +137,5 @@ mod tests {
         let text = experiment.scenario_toml();
         assert!(text.contains(&format!("# rumormill compare scenario.toml {protocols}\n")), "{text}");
         assert!(text.contains("probe_interval = \"5s\"\n"), "{text}");
-    }
-
-    #[test]
-    fn small_forced_or_stepped_comparisons_keep_their_interval() {
-        for options in [
-            "compare --clock real --nodes 3".to_owned(),
-            format!("compare --clock real --force {TOO_MUCH}"),
-            format!("compare {TOO_MUCH}"),
-        ] {
-            let experiment = experiment(&options);
-            let interval = experiment.scenario.node.read::<NodeSettings>().sync_interval;
-            for variant in &experiment.variants {
-                assert_eq!(
-                    (variant.interval_adjustment, sync_interval(variant)),
-                    (None, interval),
-                    "{options}"
-                );
-            }
-        }
     }
 }

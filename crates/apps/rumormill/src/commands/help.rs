@@ -29,8 +29,8 @@ fn with_heading(option: Arg) -> Arg {
         "file" | "preset" | "nodes" | "duration" | "rate" | "max_rate" | "workload" | "values" | "fanout"
         | "spread" | "calls" | "stop" | "k" | "value_size" | "state_size" | "writers" | "topology"
         | "seed" | "set" | "price_per_gb" => "Scenario",
-        "on" | "backends" | "hosts" | "clock" | "processes" | "force" | "jobs" | "repetitions"
-        | "thresholds" => "Execution",
+        "on" | "backends" | "hosts" | "clock" | "processes" | "force" | "dry_run" | "jobs"
+        | "repetitions" | "thresholds" => "Execution",
         "faults" | "budget" | "invariants" | "threshold" | "min_effect" | "only" => "Checks",
         "plot" | "title" | "chart" | "metric" | "x" | "y" => "Plotting",
         "junit" | "out" | "json" | "markdown" | "schema" | "quiet" | "all_metrics" | "overwrite"

@@ -1,17 +1,18 @@
 //! `rumormill load`: finds the highest write rate that a cluster sustains.
 
 use clap::{Arg, Args};
-use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
+use rumormill_harness::{Error, Progress, Registry, Variant};
 use rumormill_load::{LoadOutcome, LoadTest, LoadThresholds, add_defaults, files::LoadDirectory};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{ParseNumberError, parse_number};
 use rumormill_report::summary::Point;
 use rumormill_scenario::{MatrixPoint, Scenario, ScenarioBuilder};
-use rumormill_sweep::{SweepProgress, start_message};
+use rumormill_sweep::{SweepProgress, counted};
 
 use crate::{
-    backends::{Backends, fleet::FleetOptions, programs},
+    backends::{Backends, fleet::FleetOptions, programs, reject_fleet_options},
     clock::ClockPolicy,
+    dry_run::DryRun,
     exit_code::{self, SUCCESS},
     invocation,
     monitor::Monitor,
@@ -132,14 +133,12 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
         if args.options.preview.print {
             return output::print(&matrix_toml.unwrap_or(scenario.to_toml())).map(|()| SUCCESS);
         }
-        if let Some(commands) = args.fleet.check_and_preview(&scenario)? {
-            return output::print(&commands).map(|()| SUCCESS);
-        }
+        reject_fleet_options(scenario.run.on, &args.fleet)?;
 
         let backends = Backends { options: &args.options.backend, fleet: &args.fleet };
         let variants = args.variants.create(&args.options.sync, &scenario, backends, registry)?;
         let test = LoadTest {
-            experiment: Experiment::new(scenario, variants)?,
+            experiment: args.options.experiment(scenario, variants)?,
             point,
             thresholds: thresholds.clone(),
             max_rate: args.max_rate,
@@ -154,6 +153,9 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
         .flat_map(|test| test.experiment.variants.iter().map(|variant| (&test.point, variant.name)));
     thresholds.check_selectors(&rows.collect::<Vec<_>>())?;
 
+    if args.options.dry_run {
+        return dry_run(&tests, registry).print(&args.fleet, registry);
+    }
     if tests.iter().flat_map(|test| &test.experiment.variants).any(Variant::has_programs)
         && let Some(code) = programs::enter_sandbox()?
     {
@@ -164,23 +166,29 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     measure_and_print(&tests, &scenario_toml, &args.options, registry)
 }
 
+fn dry_run(tests: &[LoadTest], registry: &Registry) -> DryRun {
+    let mut variants = Vec::new();
+    let mut warnings = Vec::new();
+    for test in tests {
+        variants.extend(test.experiment.variants.iter().cloned());
+        warnings.extend(test.experiment.unused_settings_warning(registry, &test.defaulted_keys));
+    }
+
+    let runs = counted(variants.len(), "load test")
+        + "; the figures below are for the initial --rate, and grow with each step";
+    DryRun { variants, runs, warnings }
+}
+
 /// Runs the load test for each sweep point. `tests` must not be empty.
 fn measure(tests: &[LoadTest], registry: &Registry, monitor: &mut Monitor) -> LoadOutcome {
     let first = &tests[0];
     let mut outcome = LoadOutcome::new(first, invocation::current(), registry);
-    let total_seconds = tests.iter().map(LoadTest::wall_seconds).sum();
-    monitor.notify(&start_message(
-        &outcome.result.scenario,
-        tests.len() * first.experiment.variants.len(),
-        "load test",
-        total_seconds,
-    ));
+    let count = counted(tests.len() * first.experiment.variants.len(), "load test");
+    monitor.notify(&format!("{}: {count}", outcome.result.scenario));
 
     let live_steps = monitor.live.as_ref().map(|live| live.dashboard().steps.clone()).unwrap_or_default();
-    let mut done_seconds = 0.0;
-    for test in tests {
-        done_seconds += test.wall_seconds();
-        monitor.set_next_run_end(done_seconds / total_seconds);
+    for (number, test) in (1..).zip(tests) {
+        monitor.set_next_run_end(f64::from(number) / tests.len() as f64);
         if tests.len() > 1 && !monitor.interrupted() {
             monitor.notify(&test.point.to_string());
         }

@@ -8,7 +8,10 @@ use rumormill_sweep::Plan;
 
 use super::presets;
 use crate::{
-    backends::{BackendChoice, Backends, fleet::FleetOptions, large_clusters, programs, select_programs},
+    backends::{
+        BackendChoice, Backends, fleet::FleetOptions, large_clusters, programs, reject_fleet_options,
+        select_programs,
+    },
     clock::{self, ClockPolicy},
     default_experiment,
     exit_code::SUCCESS,
@@ -86,16 +89,13 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| SUCCESS);
     }
-    let first = &matrix.points[0].scenario;
-    if let Some(commands) = args.fleet.check_and_preview(first)? {
-        return output::print(&commands).map(|()| SUCCESS);
-    }
+    reject_fleet_options(matrix.points[0].scenario.run.on, &args.fleet)?;
 
     args.options.backend.force |=
         matrix.points.iter().all(|point| was_sustained(&args.options, &point.scenario));
 
     let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
-    sweep::measure_and_print(plan, &args.options)
+    sweep::measure_and_print(plan, &args.options, &args.fleet, registry)
 }
 
 impl RunArgs {
@@ -131,7 +131,7 @@ impl RunArgs {
         // A single strategy is already part of the scenario.
         let compared = if self.options.sync.len() > 1 { &self.options.sync[..] } else { &[] };
         let variants = VariantOptions::default().create(compared, &scenario, backends, registry)?;
-        Experiment::new(scenario, variants)
+        self.options.experiment(scenario, variants)
     }
 }
 

@@ -13,7 +13,7 @@ use rumormill_scenario::{keys, presets};
 
 /// Commands that users are likely to guess, and their equivalents.
 const COMMAND_SYNONYMS: [(&str, &str); 10] = [
-    ("doctor", "check"),
+    ("doctor", "run --dry-run"),
     ("recipe", "check --program RECIPE.toml"),
     ("library", "check --library COMMAND"),
     ("schema", "keys --schema"),
@@ -69,6 +69,14 @@ pub(super) fn explain(
             if let Some(arguments) = suggest_command(&word) {
                 return format!("{problem}\nhint: use `rumormill {arguments}`");
             }
+        }
+        (ErrorKind::UnknownArgument | ErrorKind::MissingRequiredArgument, Some(command))
+            if command.get_name() == "check" =>
+        {
+            return format!(
+                "{problem}\nhint: `check` tests a `--program RECIPE.toml` or a `--library COMMAND`\n\
+                 hint: to validate and size a scenario, use `run --dry-run`"
+            );
         }
         (ErrorKind::UnknownArgument, None) => {
             let option = context(ContextKind::InvalidArg);

@@ -333,7 +333,7 @@ fn hint_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
     } else if word.split(',').all(|name| !name.contains('.') && builder.protocols().find(name).is_ok()) {
         "compare --protocols"
     } else if programs::built_in().any(|program| program == word) {
-        return format!("use `--program {word}` with `run`, `compare`, `load` or `check`");
+        return format!("use `--program {word}` with `run`, `compare` or `load`");
     } else {
         return "check the path, or choose a `--preset` from `rumormill run --list`".to_owned();
     };

@@ -13,7 +13,7 @@ use rumormill_harness::{LiveStatus, Phase};
 use rumormill_protocol::{printable, printable_lines};
 
 use super::{
-    bar,
+    Pace, bar,
     live::{self, LiveView},
 };
 
@@ -36,8 +36,8 @@ pub(crate) struct Display<W: Write> {
     /// Hidden unless standard error is a terminal.
     bar: ProgressBar,
     variant: String,
-    /// When all runs are expected to have ended.
-    expected_end: Option<Instant>,
+    /// Set if the remaining time is shown.
+    pub(crate) pace: Option<Pace>,
     /// The wall-clock time of the last line.
     printed_at: Instant,
     /// Upper bound on the remaining cluster time, taken at the start of the warm-up.
@@ -90,7 +90,7 @@ impl<W: Write> Display<W> {
             style,
             bar,
             variant: String::new(),
-            expected_end: None,
+            pace: None,
             printed_at: Instant::now(),
             total: None,
             phase: Phase::Boot,
@@ -124,15 +124,13 @@ impl<W: Write> Display<W> {
         self.part = if self.part.end < end { self.part.end } else { 0.0 }..end;
     }
 
-    /// Updates the estimate of the remaining time.
-    pub(crate) fn set_time_remaining(&mut self, left: Duration) {
-        self.expected_end = Instant::now().checked_add(left);
-    }
-
     /// Moves the bar to the fraction `done` of the current section.
-    fn advance(&self, done: f64) {
+    fn advance(&mut self, done: f64) {
         let fraction = self.part.start + done * (self.part.end - self.part.start);
         self.bar.set_position((fraction * STEPS as f64) as u64);
+        if let Some(pace) = &mut self.pace {
+            pace.record(Instant::now(), fraction);
+        }
     }
 
     /// Resets the display for a new variant.
@@ -205,9 +203,9 @@ impl<W: Write> Display<W> {
         if fraction.is_finite() { Some(fraction) } else { None }
     }
 
-    /// The remaining time as a line suffix, or an empty string once the estimate has passed.
+    /// The remaining time as a line suffix, or an empty string without an estimate.
     fn time_left(&self) -> String {
-        match self.expected_end.map_or(0, |end| end.saturating_duration_since(Instant::now()).as_secs()) {
+        match self.pace.as_ref().map_or(0, |pace| pace.seconds_left(Instant::now())) {
             0 => String::new(),
             seconds => format!(", about {} left", format_duration(Duration::from_secs(seconds))),
         }

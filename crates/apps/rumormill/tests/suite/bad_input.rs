@@ -125,7 +125,7 @@ fn rejection_with_limit(limit: &str, arguments: &str) -> String {
 #[test]
 fn the_memory_check_respects_the_address_space_limit() {
     // 10,000 real nodes need about 2 GB.
-    let message = rejection_with_limit("-v 1000000", "check --nodes 10k");
+    let message = rejection_with_limit("-v 1000000", "run --nodes 10k --dry-run");
     assert!(message.contains("memory"), "{message}");
 }
 
@@ -210,7 +210,8 @@ fn common_mistakes_get_a_hint() {
             ("compare --protocols full,delta", "--sync"),
             ("compare --sync foca", "--protocols"),
             ("compare --on sim,local", "--backends sim,local"),
-            ("check central", "--protocol central"),
+            ("run central", "--protocol central"),
+            ("check --nodes 10k", "--dry-run"),
             ("run --watch=web", "65535"),
             ("run --vus 5", "--nodes"),
             ("run -z 10s", "--duration"),
@@ -285,7 +286,7 @@ fn the_name_of_a_program_is_not_a_protocol() {
         &["run", "--preset", "idle", "--protocol", "redis-cluster"],
         &["--program redis-cluster"],
     );
-    assert_rejected(&["check", "serf"], &["--program serf"]);
+    assert_rejected(&["run", "serf"], &["--program serf"]);
     assert_rejected(&["compare", "--protocols", "libp2p,foca"], &["--program libp2p-gossipsub"]);
 }
 
@@ -470,11 +471,11 @@ fn help_version_and_printed_scenarios_are_not_errors() {
 }
 
 #[test]
-fn check_rejects_an_invalid_threshold() {
+fn a_dry_run_rejects_an_invalid_threshold() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(dir.path().join("p95.toml"), "thresholds = ['convergence-p95 < 1s']").expect("a writable file");
 
-    let output = rumormill(dir.path(), &["check", "p95.toml"]);
+    let output = rumormill(dir.path(), &["run", "p95.toml", "--dry-run"]);
     assert_eq!(output.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&output.stderr).contains("convergence-p95"), "{output:?}");
 }

@@ -290,8 +290,7 @@ fn the_pod_spec_is_valid() {
         "{text}"
     );
 
-    let (_, pod) =
-        text.lines().next().and_then(|line| line.split_once("--overrides=")).expect("the last option");
+    let (_, pod) = text.lines().find_map(|line| line.split_once("--overrides=")).expect("the last option");
     let pod: Value = serde_json::from_str(pod.trim_matches('\'')).expect("it is JSON");
     let spec = &pod["spec"];
     let read = |spec: &Value| serde_json::from_value::<PodSpec>(spec.clone()).ok();

@@ -12,10 +12,6 @@ fn shared_hints_suggest_an_accepted_option_or_name_another_command() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for line in [
         "check full",
-        "check --protocol memberlist",
-        "check --set network.downlink_rate=1mbit",
-        "check --set node.peers=uniform",
-        "check --set fault=[{at='1s',kind='restart',nodes=1,address='new'}]",
         "hunt serf",
         "hunt --protocol serf",
         "hunt --set node.peers=uniform",

@@ -138,19 +138,10 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
 }
 
 #[test]
-fn check_command_reports_ipv6_support() {
+fn a_dry_run_fails_without_ipv6_support() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let output = support::output(dir.path(), "check --nodes 2 --set network.ip=6 --json");
-    let report: Value = serde_json::from_slice(&output.stdout).expect("JSON");
-    let rows = report["rows"].as_array().expect("a list");
-    let row = rows.iter().find(|row| row["resource"] == "IPv6").expect("a row");
-
-    if has_ipv6() {
-        assert_eq!(row["verdict"], "fits");
-    } else {
-        assert_eq!(row["verdict"], "insufficient");
-        assert_eq!(output.status.code(), Some(2));
-    }
+    let output = support::output(dir.path(), "run --nodes 2 --set network.ip=6 --dry-run");
+    assert_eq!(output.status.code(), Some(if has_ipv6() { 0 } else { 2 }), "{output:?}");
 }
 
 #[test]

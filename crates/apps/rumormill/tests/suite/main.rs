@@ -12,6 +12,7 @@ mod command_line;
 mod compare;
 mod consistency;
 mod diff;
+mod dry_run;
 mod epidemic;
 mod faults;
 mod fidelity;

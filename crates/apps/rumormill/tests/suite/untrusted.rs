@@ -29,7 +29,7 @@ fn an_untrusted_result_cannot_reach_files_outside_its_directory() {
     let recipe = format!("start = 'touch \"{}\"'\nready = 'up'", path("ran").display());
     for name in ["untrusted/other.toml", "untrusted/delta-tree-r1/histograms/x.toml"] {
         fs::write(path(name), &recipe).expect("writable");
-        assert!(!printed(&format!("check {name}")).0);
+        assert!(!printed(&format!("run {name} --dry-run")).0);
         assert!(!path("ran").exists());
     }
 

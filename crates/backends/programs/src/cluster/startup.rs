@@ -118,7 +118,7 @@ impl ProgramCluster {
                 let started = self.running_nodes().count();
                 return Err(ClusterError::Programs(format!(
                     "ran out of memory after starting {started} nodes\n\
-                     hint: use fewer nodes; `rumormill check --program NAME --nodes N` shows how many fit"
+                     hint: use fewer nodes"
                 )));
             }
 

@@ -1,10 +1,7 @@
 //! Preflight warnings, and running a single variant of an experiment.
 
-use std::time::Duration;
-
-use humantime::format_duration;
 use rumormill_metrics::{Environment, METHOD_VERSION, Problem, RawData, RunResult, SCHEMA_VERSION};
-use rumormill_protocol::{text::list, units};
+use rumormill_protocol::units;
 use rumormill_scenario::{Clock, Scenario, changed_settings};
 
 use crate::{Error, Experiment, MeasuredVariant, Progress, Registry, busy_fraction, environment};
@@ -12,18 +9,12 @@ use crate::{Error, Experiment, MeasuredVariant, Progress, Registry, busy_fractio
 /// Warn if other processes use more than this fraction of the CPU before the run.
 const BUSY_BEFORE_START_FRACTION: f64 = 0.25;
 
-/// Suggest faster alternatives if a variant is expected to take longer than this.
-const LONG_VARIANT: Duration = Duration::from_secs(600);
-
 impl Experiment {
-    /// Warns about unused settings, very long runs and a busy machine, while the user can still cancel.
+    /// Warns about unused settings and a busy machine, while the user can still cancel.
     pub fn warn(&self, registry: &Registry, progress: &mut dyn Progress) {
         let name = &self.scenario.name;
         if let Some(problem) = self.unused_settings_warning(registry, &[]) {
             progress.notify(&format!("{name}: {problem}"));
-        }
-        if let Some(warning) = self.long_variants_warning() {
-            progress.notify(&format!("{name}: {warning}"));
         }
 
         let mut scenarios = self.variants.iter().map(|variant| &variant.scenario);
@@ -38,38 +29,6 @@ impl Experiment {
                 units::percent(fraction)
             ));
         }
-    }
-
-    /// Describes the sync strategies that will be slow to measure with real nodes, if any.
-    fn long_variants_warning(&self) -> Option<String> {
-        if !self.compares_strategies() {
-            return None;
-        }
-
-        let mut long = Vec::new();
-        let mut others = Vec::new();
-        for variant in &self.variants {
-            if variant.scenario.clock() != Some(Clock::Stepped) {
-                others.push(variant.name);
-                continue;
-            }
-
-            let duration = variant.backend.wall_time(variant);
-            if duration > LONG_VARIANT {
-                let whole_minutes = Duration::from_secs(duration.as_secs() / 60 * 60);
-                long.push(format!("{} takes about {}", variant.name, format_duration(whole_minutes)));
-            } else {
-                others.push(variant.name);
-            }
-        }
-
-        let fewer = if others.is_empty() {
-            "select fewer strategies with --sync".to_owned()
-        } else {
-            format!("run only --sync {}", others.join(","))
-        };
-        (!long.is_empty())
-            .then(|| format!("With real nodes, {}. Simulate them with --on sim, or {fewer}.", list(&long)))
     }
 
     /// Returns a warning if the user set any keys that affect none of the variants.

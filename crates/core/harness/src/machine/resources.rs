@@ -5,7 +5,7 @@ use std::{
     net::{Ipv6Addr, UdpSocket},
 };
 
-use super::{kernel::read_number, memory, raise_descriptor_limit, usable_cores};
+use super::{memory, raise_descriptor_limit, usable_cores};
 
 /// The fraction of available memory that runs may use. The rest is headroom for estimation error.
 const MEMORY_FRACTION: f64 = 0.9;
@@ -19,20 +19,10 @@ pub struct Resources {
     pub ports: Option<u64>,
     /// Whether a socket can be bound to the IPv6 loopback address.
     pub ipv6: Option<bool>,
-    /// The maximum socket receive buffer size (`net.core.rmem_max`).
-    pub receive_buffer_max_bytes: Option<u64>,
-    /// The maximum socket send buffer size (`net.core.wmem_max`).
-    pub send_buffer_max_bytes: Option<u64>,
     /// How much more memory this process can use without swapping or exceeding a limit.
     pub memory_available_bytes: Option<u64>,
-    /// Memory that is currently swapped out, in bytes.
-    pub swapped_out_bytes: Option<u64>,
     /// The available cores, which may be fractional under a container's CPU quota.
     pub cores: f64,
-    /// The clock source that the kernel uses.
-    pub clock_source: Option<String>,
-    /// The clock sources that the kernel could use.
-    pub clock_sources: Vec<String>,
 }
 
 impl Resources {
@@ -42,15 +32,8 @@ impl Resources {
             descriptors: Some(raise_descriptor_limit()),
             ports: read("/proc/sys/net/ipv4/ip_local_port_range").and_then(|range| port_count(&range)),
             ipv6: Some(UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_ok()),
-            receive_buffer_max_bytes: read_number("/proc/sys/net/core/rmem_max"),
-            send_buffer_max_bytes: read_number("/proc/sys/net/core/wmem_max"),
             memory_available_bytes: memory::available_bytes(),
-            swapped_out_bytes: memory::figures().map(|system| system.used_swap()),
             cores: usable_cores(),
-            clock_source: clock_sources("current").map(|name| name.trim().to_owned()),
-            clock_sources: clock_sources("available")
-                .map(|names| names.split_whitespace().map(str::to_owned).collect())
-                .unwrap_or_default(),
         }
     }
 
@@ -64,10 +47,6 @@ impl Resources {
 fn port_count(range: &str) -> Option<u64> {
     let (low, high) = range.trim().split_once('\t')?;
     Some((low.parse::<u16>().ok()?..=high.parse().ok()?).len() as u64)
-}
-
-fn clock_sources(which: &str) -> Option<String> {
-    read(&format!("/sys/devices/system/clocksource/clocksource0/{which}_clocksource"))
 }
 
 fn read(path: &str) -> Option<String> {

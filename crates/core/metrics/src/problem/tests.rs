@@ -29,12 +29,6 @@ fn examples() -> Vec<Problem> {
         RejectedWrites { rejected: 353, due: 380, rejection: RejectReason::Unsupported },
         Unsupported { features: vec!["writes"] },
         SettingsWithoutEffect { settings: vec!["node.sync_interval".into()] },
-        SyncIntervalRaised(IntervalAdjustment {
-            requested_interval_us: 1_000_000,
-            used_interval_us: 25_000_000,
-            requested_bytes_per_second: 1.2e9,
-            capacity_bytes_per_second: 50e6,
-        }),
         SyncBehind { fraction: 0.25 },
         ShortWarmUp { warm_up: Duration::from_secs(30), needed: Duration::from_secs(90) },
         UnsteadyTraffic { change: 0.3 },

@@ -6,7 +6,7 @@ use humantime::format_duration;
 use rumormill_protocol::{
     RejectReason,
     text::list,
-    units::{bytes, bytes_per_second, count, duration_us, percent, seconds},
+    units::{bytes, count, duration_us, percent, seconds},
 };
 use rumormill_scenario::{AUTO_QUIC_NODES_MAX, TYPICAL_CPU_PER_PACKET};
 
@@ -77,13 +77,6 @@ impl fmt::Display for Problem {
             Self::SettingsWithoutEffect { settings } => write!(out,
                 "{} have no effect in this run. Remove them.",
                 settings.join(" and ")),
-            Self::SyncIntervalRaised(adjustment) => write!(out,
-                "Nodes synced every {} instead of every {}, because the heaviest variant would need about {} \
-                 cluster-wide and this machine can handle about {}. Use fewer nodes, or pass --force to try \
-                 the requested interval anyway.",
-                duration_us(adjustment.used_interval_us), duration_us(adjustment.requested_interval_us),
-                bytes_per_second(adjustment.requested_bytes_per_second),
-                bytes_per_second(adjustment.capacity_bytes_per_second)),
             Self::SyncBehind { fraction } => write!(out,
                 "Only {} of the scheduled sync rounds took place because the links were still busy, so the \
                  bandwidth understates what this strategy needs. Raise node.sync_interval or network.rate.",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{ValueFileStats, VariantResult};
-use rumormill_scenario::{BackendKind, Clock, FaultKind, Rate};
+use rumormill_scenario::{BackendKind, Clock, FaultKind, Rate, Scenario};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
@@ -106,23 +106,7 @@ pub struct Workload {
 impl Cluster {
     /// Describes a run, given its complete scenario file and the settings that differ from the defaults.
     pub fn new(scenario_toml: &str, changed_settings: &[String], run: &VariantResult) -> Self {
-        let mut faults = BTreeMap::new();
-        for fault in &run.faults {
-            let nodes: &mut u64 = faults.entry(fault.kind.name().to_owned()).or_default();
-            *nodes = nodes.saturating_add(fault.nodes);
-        }
-        // The number of joins includes join storms.
-        faults.remove(FaultKind::JoinStorm.name());
-        for (kind, count) in [("join", run.churn.joined), ("leave", run.churn.left)] {
-            if count > 0 {
-                faults.insert(kind.to_owned(), count);
-            }
-        }
-
-        let settings = changed_settings.iter().filter(|setting| {
-            LISTED.iter().any(|prefix| setting.starts_with(prefix))
-                && !UNLISTED.iter().any(|key| setting.starts_with(key))
-        });
+        let faults = run.faults.iter().map(|fault| (fault.kind, fault.nodes));
         let workload = run.workload.clone().unwrap_or_default();
 
         Self {
@@ -147,10 +131,74 @@ impl Cluster {
                 age_seconds: workload.age_seconds,
             },
             measured_seconds: run.measured_seconds,
-            faults,
-            settings: settings.map(|setting| redact_setting(setting)).collect(),
+            faults: count_events(faults, run.churn.joined, run.churn.left),
+            settings: listed(changed_settings),
         }
     }
+
+    /// Describes a run that has yet to happen, given the settings that differ from the defaults.
+    pub fn planned(scenario: &Scenario, changed_settings: &[String]) -> Self {
+        let Scenario { cluster, workload, phases, plan, .. } = scenario;
+        let faults = plan.faults.iter().map(|fault| (fault.kind, fault.nodes.len() as u64));
+        let joined = scenario.total_nodes() - cluster.nodes;
+
+        let warm_up_writes = workload.writes_per_second * phases.warm_up.as_secs_f64();
+        let writes = scenario.random_write_count() - warm_up_writes + scenario.fixed_writes().count as f64;
+        let writers = scenario.writers.nodes().len();
+        let has_own_size = scenario.random_write_count() > 0.0 && scenario.values.file().is_none();
+
+        Self {
+            nodes: cluster.nodes as u64,
+            backend: scenario.run.on,
+            clock: scenario.clock(),
+            fidelity: scenario.clock().is_none().then(|| scenario.run.fidelity.to_string()),
+            model_of: scenario.node.capabilities.model_of.map(str::to_owned),
+            network: Network::new(&scenario.to_toml().parse().unwrap_or_default()),
+            workload: Workload {
+                writes_per_second: writes / phases.measure.as_secs_f64(),
+                writers: (writers < cluster.nodes).then_some(writers as u64),
+                values: scenario.values.name().to_owned(),
+                value_file: None,
+                write_bytes: has_own_size.then_some(workload.write_bytes as f64),
+                state_bytes_per_node: Some(scenario.initial_data().bytes as f64 / cluster.nodes as f64),
+                age_seconds: scenario.assumed_age().map(|age| age.as_secs_f64()),
+            },
+            measured_seconds: phases.measure.as_secs_f64(),
+            faults: count_events(faults, joined as u64, plan.leaves.len() as u64),
+            settings: listed(changed_settings),
+            ..Self::default()
+        }
+    }
+}
+
+/// See [`Cluster::faults`]. `faults` has the kind and the number of nodes of each fault.
+fn count_events(
+    faults: impl Iterator<Item = (FaultKind, u64)>,
+    joined: u64,
+    left: u64,
+) -> BTreeMap<String, u64> {
+    let mut events = BTreeMap::new();
+    for (kind, nodes) in faults {
+        let total: &mut u64 = events.entry(kind.name().to_owned()).or_default();
+        *total = total.saturating_add(nodes);
+    }
+
+    // The number of joins includes join storms.
+    events.remove(FaultKind::JoinStorm.name());
+    for (kind, count) in [("join", joined), ("leave", left)] {
+        if count > 0 {
+            events.insert(kind.to_owned(), count);
+        }
+    }
+    events
+}
+
+fn listed(changed_settings: &[String]) -> Vec<String> {
+    let settings = changed_settings.iter().filter(|setting| {
+        LISTED.iter().any(|prefix| setting.starts_with(prefix))
+            && !UNLISTED.iter().any(|key| setting.starts_with(key))
+    });
+    settings.map(|setting| redact_setting(setting)).collect()
 }
 
 impl Network {

@@ -3,9 +3,8 @@
 
 use rumormill_diff::{ComparedPoint, Comparison, Criteria, Sides};
 use rumormill_metrics::{
-    Busiest, Conflicts, ConsensusResult, ElectionResult, FalsePositiveDetails, IntervalAdjustment, Level,
-    Measurement, Metric, QueueDepths, Staleness, Throughput, Utilization, VariantResult, category_path,
-    metrics,
+    Busiest, Conflicts, ConsensusResult, ElectionResult, FalsePositiveDetails, Level, Measurement, Metric,
+    QueueDepths, Staleness, Throughput, Utilization, VariantResult, category_path, metrics,
 };
 use rumormill_report::{
     Detail, Report, run_files,
@@ -52,12 +51,6 @@ fn exposed(path: &str) -> String {
 
 #[test]
 fn each_metric_appears_in_all_tables_and_files_of_its_level() {
-    let interval_adjustment = IntervalAdjustment {
-        requested_interval_us: 0,
-        used_interval_us: 0,
-        requested_bytes_per_second: 0.0,
-        capacity_bytes_per_second: 0.0,
-    };
     let busiest = Some(Busiest::default());
     let mut cluster = VariantResult {
         name: "delta".into(),
@@ -80,7 +73,6 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
 
     (cluster.boot.mode, cluster.membership.observers) = ("join".into(), 1);
     (cluster.churn.joined, cluster.churn.restarts) = (1, 1);
-    cluster.bandwidth.interval_adjustment = Some(interval_adjustment);
     cluster.detection.false_positive_details = Some(FalsePositiveDetails::default());
 
     let cluster = run("delta", 0.0).with(|variant| *variant = cluster).measurement();

@@ -1,6 +1,6 @@
 //! Decides which runs share the machine, and how many threads each gets.
 
-use rumormill_harness::{ResourceDemand, Resources, SPARE_DESCRIPTORS, cores};
+use rumormill_harness::{Resources, SPARE_DESCRIPTORS, cores};
 
 /// The size of the default ephemeral port range (RFC 6335), which macOS uses.
 const DYNAMIC_PORTS: u64 = 16_384;
@@ -8,14 +8,23 @@ const DYNAMIC_PORTS: u64 = 16_384;
 /// The fraction of time that a run's threads spend working rather than waiting for each other.
 const THREAD_EFFICIENCY: f64 = 0.8;
 
+/// The resources that runs occupy in this process.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ResourceDemand {
+    pub(super) threads: usize,
+    pub(super) memory_bytes: f64,
+    /// UDP sockets, each of which takes a file descriptor and a port.
+    pub(super) sockets: u64,
+}
+
 /// A run that can share the machine.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Job {
     pub(super) position: usize,
     /// Once the job has started, `threads` is the number it was assigned.
     pub(super) demand: ResourceDemand,
-    /// The estimated wall time with one thread, above 0.
-    pub(super) seconds: f64,
+    /// Its cost relative to other jobs, above 0.
+    pub(super) cost: f64,
 }
 
 /// The resources available to all runs together. `jobs` overrides the core count.
@@ -41,7 +50,7 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn new(mut waiting: Vec<Job>, limits: ResourceDemand) -> Self {
-        waiting.sort_by(|left, right| right.seconds.total_cmp(&left.seconds));
+        waiting.sort_by(|left, right| right.cost.total_cmp(&left.cost));
         Self { limits, waiting, running: Vec::new() }
     }
 
@@ -77,14 +86,6 @@ impl Queue {
         Some(self.running.first()?.position)
     }
 
-    pub(super) fn waiting(&self) -> &[Job] {
-        &self.waiting
-    }
-
-    pub(super) const fn threads(&self) -> usize {
-        self.limits.threads
-    }
-
     fn free(&self) -> ResourceDemand {
         let mut free = self.limits;
         for Job { demand, .. } in &self.running {
@@ -99,8 +100,8 @@ impl Queue {
     /// otherwise outlast the rest of the batch, or if it leaves too little room for others to use the cores.
     fn threads_for(&self, job: &Job) -> usize {
         let cores = self.limits.threads as f64;
-        let total_seconds: f64 = self.waiting.iter().chain(&self.running).map(|job| job.seconds).sum();
-        let fair_share = cores * (job.seconds / total_seconds);
+        let total_cost: f64 = self.waiting.iter().chain(&self.running).map(|job| job.cost).sum();
+        let fair_share = cores * (job.cost / total_cost);
         let for_time = fair_share.floor().max((fair_share * THREAD_EFFICIENCY).ceil());
 
         let by_memory = self.limits.memory_bytes / job.demand.memory_bytes;
@@ -119,8 +120,7 @@ mod tests {
     const SMALL: ResourceDemand = ResourceDemand { threads: 1, memory_bytes: 1e6, sockets: 0 };
 
     fn queue(jobs: &[(f64, ResourceDemand)]) -> Queue {
-        let jobs =
-            jobs.iter().enumerate().map(|(position, &(seconds, demand))| Job { position, demand, seconds });
+        let jobs = jobs.iter().enumerate().map(|(position, &(cost, demand))| Job { position, demand, cost });
         Queue::new(jobs.collect(), MACHINE)
     }
 
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn the_longest_jobs_fill_all_cores() {
-        let jobs: Vec<_> = (1..=10).map(|seconds| (f64::from(seconds), SMALL)).collect();
+        let jobs: Vec<_> = (1..=10).map(|cost| (f64::from(cost), SMALL)).collect();
         let mut queue = queue(&jobs);
         assert_eq!(start(&mut queue), [9, 8, 7, 6, 5, 4, 3, 2].map(|position| (position, 1)));
 

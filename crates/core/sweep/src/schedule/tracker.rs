@@ -1,30 +1,20 @@
-//! Estimates how much of a batch is done, and how long the rest will take.
+//! Tracks how much of a batch is done.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use rumormill_harness::LiveStatus;
 
-use super::{Task, queue::Queue};
+use super::Task;
 
 pub(super) struct Tracker {
     runs: Vec<TrackedRun>,
-    cores: f64,
-    total_seconds: f64,
-    done_seconds: f64,
+    total_cost: f64,
+    done_cost: f64,
     ended: usize,
-    /// The cost model errs differently for each variant, so each is corrected by its own finished runs.
-    finished: BTreeMap<&'static str, FinishedTimes>,
 }
 
 struct TrackedRun {
-    variant: &'static str,
-    /// The estimated wall time with one thread.
-    seconds: f64,
-    /// The threads it can use or was assigned, or `None` if it runs alone.
-    threads: Option<usize>,
+    cost: f64,
     /// Progress from 0 to 1.
     fraction: f64,
     began_at: Instant,
@@ -32,42 +22,23 @@ struct TrackedRun {
     cluster_time: Option<Duration>,
 }
 
-struct FinishedTimes {
-    expected_seconds: f64,
-    actual_seconds: f64,
-}
-
 impl Tracker {
-    pub(super) fn new(tasks: &[Task<'_>], queue: &Queue) -> Self {
+    pub(super) fn new(tasks: &[Task<'_>]) -> Self {
         let mut runs = Vec::new();
-        for Task { run, .. } in tasks {
+        for task in tasks {
             runs.push(TrackedRun {
-                variant: run.variant_name(),
-                seconds: run.wall_seconds(),
-                threads: None,
+                cost: task.cost(),
                 fraction: 0.0,
                 began_at: Instant::now(),
                 cluster_time: None,
             });
         }
-        for job in queue.waiting() {
-            runs[job.position].threads = Some(job.demand.threads);
-        }
 
-        Self {
-            total_seconds: runs.iter().map(|run| run.seconds).sum(),
-            done_seconds: 0.0,
-            runs,
-            cores: queue.threads() as f64,
-            ended: 0,
-            finished: BTreeMap::new(),
-        }
+        Self { total_cost: runs.iter().map(|run| run.cost).sum(), done_cost: 0.0, runs, ended: 0 }
     }
 
-    pub(super) fn start(&mut self, position: usize, threads: usize) {
-        let run = &mut self.runs[position];
-        run.began_at = Instant::now();
-        run.threads = run.threads.and(Some(threads));
+    pub(super) fn start(&mut self, position: usize) {
+        self.runs[position].began_at = Instant::now();
     }
 
     pub(super) fn tick(&mut self, position: usize, status: &LiveStatus) {
@@ -81,7 +52,7 @@ impl Tracker {
     /// Records the fraction of a run that is done.
     pub(super) fn advance(&mut self, position: usize, fraction: f64) {
         let run = &mut self.runs[position];
-        self.done_seconds += run.seconds * (fraction - run.fraction);
+        self.done_cost += run.cost * (fraction - run.fraction);
         run.fraction = fraction;
     }
 
@@ -89,17 +60,7 @@ impl Tracker {
     pub(super) fn end(&mut self, position: usize) -> Duration {
         self.advance(position, 1.0);
         self.ended += 1;
-
-        let run = &self.runs[position];
-        let took = run.began_at.elapsed();
-        // Starting both sums at one second keeps a very short first run from skewing the correction.
-        let times = self
-            .finished
-            .entry(run.variant)
-            .or_insert(FinishedTimes { expected_seconds: 1.0, actual_seconds: 1.0 });
-        times.expected_seconds += run.seconds;
-        times.actual_seconds += took.as_secs_f64() * run.threads.unwrap_or(1) as f64;
-        took
+        self.runs[position].began_at.elapsed()
     }
 
     pub(super) const fn ended(&self) -> usize {
@@ -107,27 +68,6 @@ impl Tracker {
     }
 
     pub(super) fn fraction_done(&self) -> f64 {
-        self.done_seconds / self.total_seconds
-    }
-
-    pub(super) fn time_left(&self) -> Duration {
-        let mut alone = 0.0;
-        let mut per_core = 0.0;
-        let mut longest: f64 = 0.0;
-        for run in self.runs.iter().filter(|run| run.fraction < 1.0) {
-            let correction = self
-                .finished
-                .get(run.variant)
-                .map_or(1.0, |times| times.actual_seconds / times.expected_seconds);
-            let seconds = run.seconds * (1.0 - run.fraction) * correction;
-            if let Some(threads) = run.threads {
-                per_core += seconds / self.cores;
-                longest = longest.max(seconds / threads as f64);
-            } else {
-                alone += seconds;
-            }
-        }
-
-        Duration::try_from_secs_f64(alone + longest.max(per_core)).unwrap_or(Duration::MAX)
+        self.done_cost / self.total_cost
     }
 }

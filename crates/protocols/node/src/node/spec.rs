@@ -56,7 +56,7 @@ impl ProtocolSpec for Node {
                 Peers::Uniform => idle_connections(cluster.total_nodes),
             },
             packet_rates: Some(packet_rates(node, cluster, &cost)),
-            state_exchange: cost.state_exchange,
+            state_bytes_per_second: cost.state_bytes_per_second,
             ..Footprint::typical(cluster)
         }
     }

@@ -58,6 +58,6 @@ fn cost(config: &Config, cluster: &ClusterShape) -> TrafficEstimate {
     TrafficEstimate {
         packets_per_write: TrafficEstimate::PACKETS_PER_FLOODED_WRITE,
         write_packets_per_second_max: TrafficEstimate::PACKETS_PER_FLOODED_WRITE * exchanges_per_second,
-        state_exchange: None,
+        state_bytes_per_second: 0.0,
     }
 }

@@ -262,6 +262,6 @@ fn cost(config: &Config, _: &ClusterShape) -> TrafficEstimate {
     TrafficEstimate {
         packets_per_write: PACKETS_PER_WRITE,
         write_packets_per_second_max: PACKETS_PER_BATCH_INTERVAL / config.batch_interval.as_secs_f64(),
-        state_exchange: None,
+        state_bytes_per_second: 0.0,
     }
 }

@@ -1,7 +1,7 @@
 //! Scuttlebutt: peers exchange one version per writer and request the values they lack (van Renesse et al.,
 //! "Efficient reconciliation and flow control for anti-entropy protocols", 2008).
 
-use rumormill_protocol::{ClusterShape, MessageCategory, NodeId, StateExchange};
+use rumormill_protocol::{ClusterShape, MessageCategory, NodeId};
 
 use super::{
     StrategyDefinition, TrafficEstimate,
@@ -49,16 +49,9 @@ fn cost(config: &Config, cluster: &ClusterShape) -> TrafficEstimate {
     let nodes = cluster.nodes;
     let exchanges = config.exchanges_per_round(nodes);
 
-    let exchange = StateExchange {
-        name: "digests",
-        interval: config.sync_interval,
-        interval_key: "node.sync_interval",
-        bytes_per_interval: (nodes * exchanges) as f64 * (EXCHANGE_BYTES + 2 * nodes * VERSION_BYTES) as f64,
-        calculation: format!(
-            "node.sync is {}, so each of {nodes} nodes exchanges every node's version with its peers: \
-             {exchanges} × (2 × {nodes} × {VERSION_BYTES} bytes + {EXCHANGE_BYTES} of packet overhead)",
-            config.sync
-        ),
-    };
-    TrafficEstimate { state_exchange: Some(exchange), ..TrafficEstimate::default() }
+    let round_bytes = (nodes * exchanges) as f64 * (EXCHANGE_BYTES + 2 * nodes * VERSION_BYTES) as f64;
+    TrafficEstimate {
+        state_bytes_per_second: round_bytes / config.sync_interval.as_secs_f64(),
+        ..TrafficEstimate::default()
+    }
 }

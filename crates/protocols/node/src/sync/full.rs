@@ -1,6 +1,6 @@
 //! Full-state anti-entropy in both directions, like memberlist's push/pull.
 
-use rumormill_protocol::{ClusterShape, NodeId, StateExchange};
+use rumormill_protocol::{ClusterShape, NodeId};
 
 use super::{
     StrategyDefinition, TrafficEstimate,
@@ -49,16 +49,9 @@ fn cost(config: &Config, cluster: &ClusterShape) -> TrafficEstimate {
     let transfers = 2 * config.exchanges_per_round(nodes);
     let node_bytes = cluster.state_bytes_per_node + cluster.keys_per_node * ENTRY_OVERHEAD_BYTES;
 
-    let exchange = StateExchange {
-        name: "full state",
-        interval: config.sync_interval,
-        interval_key: "node.sync_interval",
-        bytes_per_interval: transfers as f64 * (nodes as f64).powi(2) * node_bytes,
-        calculation: format!(
-            "node.sync is {}, so each of {nodes} nodes exchanges the full cluster state with its peers: \
-             {transfers} × {nodes} × {node_bytes:.0} bytes of keys and values",
-            config.sync
-        ),
-    };
-    TrafficEstimate { state_exchange: Some(exchange), ..TrafficEstimate::default() }
+    let round_bytes = transfers as f64 * (nodes as f64).powi(2) * node_bytes;
+    TrafficEstimate {
+        state_bytes_per_second: round_bytes / config.sync_interval.as_secs_f64(),
+        ..TrafficEstimate::default()
+    }
 }

@@ -98,6 +98,6 @@ fn cost(config: &Config, _: &ClusterShape) -> TrafficEstimate {
     TrafficEstimate {
         packets_per_write: TrafficEstimate::PACKETS_PER_FLOODED_WRITE,
         write_packets_per_second_max: config.neighbors as f64 / config.gossip_interval.as_secs_f64(),
-        state_exchange: None,
+        state_bytes_per_second: 0.0,
     }
 }

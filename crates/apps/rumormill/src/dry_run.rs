@@ -1,0 +1,105 @@
+//! `--dry-run`: shows what a command would run and what that needs.
+
+use std::collections::BTreeSet;
+
+use rumormill_harness::{Error, Registry, ResourceNeeds, Variant};
+use rumormill_metrics::Problem;
+use rumormill_protocol::units;
+use rumormill_report::{
+    layout::{Fact, describe_clusters},
+    summary::Cluster,
+    terminal,
+};
+use rumormill_scenario::{Clock, changed_settings};
+
+use crate::{backends::fleet::FleetOptions, exit_code::SUCCESS, terminal::output};
+
+const UNKNOWN: &str = "depends on the program; measure a small cluster first";
+
+/// Everything that a command would run.
+pub(crate) struct DryRun {
+    /// The variants of all sweep points. Never empty.
+    pub(crate) variants: Vec<Variant>,
+    /// The number of runs, in words.
+    pub(crate) runs: String,
+    /// The problems that are known in advance, other than those of a variant.
+    pub(crate) warnings: Vec<Problem>,
+}
+
+impl DryRun {
+    /// Prints the plan, and then fails if the command itself would not fit on this machine.
+    pub(crate) fn print(&self, fleet: &FleetOptions, registry: &Registry) -> Result<u8, Error> {
+        let parts = [self.conditions(registry), self.resources()];
+        let mut parts = Vec::from(parts.map(|facts| terminal::facts(output::line_width(), &facts)));
+        if let Some(variant) = self.variants.iter().find(|variant| variant.scenario.run.on.has_hosts()) {
+            parts.push(fleet.fleet(&variant.scenario.name, false)?.dry_run()?);
+        }
+        output::print(&parts.join("\n"))?;
+
+        let warnings = self.warnings.iter().chain(self.variants.iter().flat_map(|variant| &variant.warnings));
+        for warning in warnings.map(Problem::to_string).collect::<BTreeSet<_>>() {
+            output::print_warning(&warning);
+        }
+        for variant in &self.variants {
+            variant.backend.check_capacity(variant)?;
+        }
+        Ok(SUCCESS)
+    }
+
+    fn conditions(&self, registry: &Registry) -> Vec<Fact> {
+        let mut clusters = Vec::new();
+        let mut names = Vec::new();
+        for variant in &self.variants {
+            let changed = changed_settings(&variant.scenario.to_toml(), registry.protocols());
+            clusters.push(Cluster {
+                agents: variant.needs().agents as u64,
+                ..Cluster::planned(&variant.scenario, &changed)
+            });
+            if !names.contains(&variant.name) {
+                names.push(variant.name);
+            }
+        }
+
+        let mut facts = describe_clusters(&clusters.iter().collect::<Vec<_>>());
+        facts.push(Fact::new("variants", names.join(", ")));
+        facts.push(Fact::new("runs", &self.runs));
+        facts
+    }
+
+    /// The most that any run needs of each resource. Runs only share the machine if there is room.
+    fn resources(&self) -> Vec<Fact> {
+        let needs: Vec<_> = self.variants.iter().map(Variant::needs).collect();
+        let has_hosts = self.variants.iter().any(|variant| variant.scenario.run.on.has_hosts());
+        let scope = if has_hosts { "per host" } else { "per run" };
+
+        let has_library = self.variants.iter().any(|variant| variant.command().is_some());
+        let library = if has_library { ", plus what the library uses" } else { "" };
+        let memory = match largest(&needs, |run| run.memory_bytes) {
+            Some(bytes) => format!("about {} {scope}{library}", units::bytes(bytes)),
+            None => UNKNOWN.to_owned(),
+        };
+
+        let is_real_time = self.variants.iter().any(|variant| variant.scenario.clock() == Some(Clock::Real));
+        let cores = match largest(&needs, |run| run.cores).map(|cores| units::count(cores.ceil() as u64)) {
+            Some(cores) if is_real_time => format!("about {cores} {scope}"),
+            Some(cores) => {
+                format!("any number, because time is virtual; about {cores} to match real time{library}")
+            }
+            None => UNKNOWN.to_owned(),
+        };
+
+        let descriptors = needs.iter().map(|run| run.descriptors).max().unwrap_or(0);
+        let ports = needs.iter().map(|run| run.ports).max().unwrap_or(0);
+        vec![
+            Fact::new("memory", memory),
+            Fact::new("descriptors", format!("{} per process", units::count(descriptors))),
+            Fact::new("ports", format!("{} {scope}", units::count(ports))),
+            Fact::new("cores", cores),
+        ]
+    }
+}
+
+/// The largest amount, or `None` if one of them is unknown.
+fn largest(needs: &[ResourceNeeds], amount: fn(&ResourceNeeds) -> Option<f64>) -> Option<f64> {
+    needs.iter().try_fold(0.0, |largest, run| Some(amount(run)?.max(largest)))
+}
