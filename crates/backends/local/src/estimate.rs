@@ -16,6 +16,14 @@ const PROCESS_BYTES: f64 = 20e6;
 /// Memory of a node without connections.
 const NODE_BYTES: f64 = 35e3;
 
+/// Memory that a run with writes needs for the load generator, compression and histograms.
+const BUSY_RUN_BYTES: f64 = 40e6;
+/// Memory that a node needs for stream buffers once there are writes.
+const BUSY_NODE_BYTES: f64 = 28e3;
+/// Memory per delivery while its write is spreading, and roughly how long that lasts.
+const DELIVERY_BYTES: f64 = 80.0;
+const DELIVERY_KEPT_SECONDS: f64 = 10.0;
+
 /// Per-write overhead on top of the value. Each write is stored once per process.
 const ENTRY_BYTES: f64 = 120.0;
 /// Memory per node for each writer from which it received writes: an id and a reference.
@@ -67,6 +75,17 @@ pub(crate) fn memory_bytes(scenario: &Scenario, footprint: &Footprint, processes
     processes as f64 * PROCESS_BYTES
         + nodes as f64 * (NODE_BYTES + connections * Footprint::CONNECTION_BYTES)
         + state_bytes(scenario, processes)
+        + traffic_bytes(scenario)
+}
+
+/// Memory for the writes in flight.
+fn traffic_bytes(scenario: &Scenario) -> f64 {
+    if !scenario.has_writes() {
+        return 0.0;
+    }
+    let recent_writes =
+        scenario.random_write_count().min(scenario.peak_writes_per_second() * DELIVERY_KEPT_SECONDS);
+    BUSY_RUN_BYTES + scenario.total_nodes() as f64 * (BUSY_NODE_BYTES + recent_writes * DELIVERY_BYTES)
 }
 
 /// Memory for data and membership views of all nodes. Values and keys are stored once in the process.
@@ -156,6 +175,16 @@ mod tests {
             let settings = [format!("cluster.nodes={nodes}"), format!("node.neighbors={neighbors}")];
             let ratio = memory(&settings.each_ref().map(String::as_str)) / measured;
             assert!((0.95..1.30).contains(&ratio), "{nodes} nodes, {neighbors} neighbors: {ratio}");
+        }
+    }
+
+    #[test]
+    fn the_memory_estimate_matches_measurements_with_writes() {
+        // Peak memory measured with `run --sync delta`.
+        for (nodes, rate, measured) in [(1_000, 10, 334e6), (1_000, 166, 689e6), (2_000, 33, 751e6)] {
+            let settings = [format!("cluster.nodes={nodes}"), format!("workload.writes_per_second={rate}")];
+            let ratio = memory(&settings.each_ref().map(String::as_str)) / measured;
+            assert!((0.8..1.2).contains(&ratio), "{settings:?}: {ratio}");
         }
     }
 
