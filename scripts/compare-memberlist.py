@@ -67,7 +67,6 @@ def agents(seeds):
                 "first_dead_ms": detection["first_dead_us"]["mean"] // 1000,
                 "known_to_all_ms": detection["all_dead_us"]["mean"] // 1000,
                 "events": convergence["writes"],
-                "event_at_half_ms": convergence["reach_50_us"]["mean"] // 1000,
                 "event_at_all_ms": convergence["reach_all_us"]["mean"] // 1000,
             }
 

@@ -587,7 +587,7 @@ def distance(args):
 
     times_us = {
         "delivery": variant["convergence"]["delivery_latency_us"]["p90"],
-        "discovery": variant["boot"]["discovery_us"]["max"],
+        "boot": variant["boot"]["seconds"] * 1e6,
         "action delay": fleet["agents"][1]["action_delay_us"]["p90"],
         "clock uncertainty": fleet["time_uncertainty_us"],
     }

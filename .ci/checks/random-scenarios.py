@@ -266,7 +266,7 @@ def scenario(seed):
 
 # These parts of the result must not depend on the number of threads.
 SAME = [
-    "event_hash", "bandwidth", "convergence", "staleness", "detection", "membership", "faults", "churn",
+    "event_hash", "bandwidth", "convergence", "detection", "membership", "faults", "churn",
     "catch_up",
 ]  # fmt: skip
 # The counts that should be 0, with their paths in result.json.

@@ -149,12 +149,7 @@ impl ReplayedAgent {
                 } else {
                     (at + latency(dot.writer, node), Event::Applied(dot))
                 };
-                reports[report_index(at)].push(TimedEvent {
-                    at: at + clock_ahead,
-                    node,
-                    event,
-                    sender: None,
-                });
+                reports[report_index(at)].push(TimedEvent { at: at + clock_ahead, node, event });
             }
         }
 

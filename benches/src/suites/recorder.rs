@@ -57,17 +57,12 @@ fn record_writes(scenario: &Scenario) {
     for writer in (0..WRITES).map(NodeId) {
         let request_id = recorder.schedule_write(writer, at, &key, Some(VALUE_BYTES));
         let dot = Dot { writer, counter: 1 };
-        recorder.record_event(TimedEvent {
-            at,
-            node: writer,
-            event: Event::Wrote { request_id, dot },
-            sender: None,
-        });
+        recorder.record_event(TimedEvent { at, node: writer, event: Event::Wrote { request_id, dot } });
         assert!(!recorder.is_settled(), "the recorder waits for the write");
 
         for node in (0..NODES).map(NodeId).filter(|&node| node != writer) {
             at += EVENT_INTERVAL;
-            recorder.record_event(TimedEvent { at, node, event: Event::Applied(dot), sender: Some(writer) });
+            recorder.record_event(TimedEvent { at, node, event: Event::Applied(dot) });
         }
     }
 
@@ -87,7 +82,7 @@ fn record_crashes(scenario: &Scenario) {
         for event in [Event::Suspected(crashed), Event::DeclaredDead(crashed)] {
             for node in (0..NODES).map(NodeId) {
                 at += EVENT_INTERVAL;
-                recorder.record_event(TimedEvent { at, node, event, sender: None });
+                recorder.record_event(TimedEvent { at, node, event });
             }
         }
     }

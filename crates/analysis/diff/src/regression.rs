@@ -188,9 +188,11 @@ fn has_vanished(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> bool {
         // A single unchecked run can hide any amount of divergence.
         MetricGroup::Consistency if in_all.old => !in_all.new,
         // Whether a short outage leaves a node behind depends on the seed and on the protocol. Catch-up has
-        // only vanished if a run doesn't track versions, and then it doesn't measure staleness either.
+        // only vanished if a run doesn't track versions, or has no writes to show that it does.
         MetricGroup::CatchUp => {
-            in_all.old && !in_any.new && runs.new.iter().any(|(_, run)| run.staleness.is_none())
+            in_all.old
+                && !in_any.new
+                && runs.new.iter().any(|(_, run)| metric.is_unreported(run) || run.convergence.writes == 0)
         }
         _ => in_any.old && !in_any.new,
     }

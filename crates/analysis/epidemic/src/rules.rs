@@ -1,9 +1,10 @@
 //! The variants of rumor spreading.
 
-use clap::ValueEnum;
+use strum::{EnumString, VariantNames};
 
 /// Direction in which a rumor spreads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, EnumString, VariantNames)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Spread {
     /// From caller to callee.
     Push,
@@ -14,7 +15,8 @@ pub enum Spread {
 }
 
 /// How calls are scheduled. Time is measured in rounds, each one period of a node's clock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, EnumString, VariantNames)]
+#[strum(serialize_all = "kebab-case")]
 pub enum CallSchedule {
     /// Synchronous rounds. A newly informed node starts spreading the rumor in the next round.
     Rounds,
@@ -31,7 +33,8 @@ pub enum CallSchedule {
 /// cycle, the node checks whether it sent a useful copy, meaning one whose receiver was uninformed at the
 /// start of the round (or, with independent clocks, when it was sent). Only the blind rules count cycles
 /// in which nothing was sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, EnumString, VariantNames)]
+#[strum(serialize_all = "kebab-case")]
 pub enum StopRule {
     /// Never. The epidemic ends when all nodes know the rumor.
     Never,

@@ -298,7 +298,7 @@ pub(crate) fn metrics(option: &str, names: &[String]) -> Result<Vec<Metric>, Err
         let Some(metric) = Metric::find(name) else {
             return Err(Error::BadInput(format!(
                 "unknown metric `{name}` for `{option}`\n\
-                 hint: expected a name such as `bandwidth`; `rumormill keys metrics` lists them all"
+                 hint: expected a name such as `bandwidth`; `rumormill keys metrics` lists them"
             )));
         };
         metrics.push(metric);

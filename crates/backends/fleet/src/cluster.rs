@@ -9,8 +9,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, BootTimes, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted,
-    OUTAGE_MAX, ProgressSample, RemoteCluster, StateQuery, StateReport, TimedEvent,
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted, OUTAGE_MAX,
+    ProgressSample, RemoteCluster, StateQuery, StateReport, TimedEvent,
 };
 use rumormill_metrics::{ClockOffset, FleetResult, MachineUsage};
 use rumormill_protocol::{IpVersion, NodeId, Time};
@@ -209,14 +209,10 @@ impl Cluster for FleetCluster {
         self.queue_action(Some(at), node, action)
     }
 
-    fn boot_times(&mut self) -> Result<Vec<BootTimes>, ClusterError> {
+    fn boot_times(&mut self) -> Result<Vec<Option<Time>>, ClusterError> {
         let responses = self.ask(Query::BootTimes, |link, response| match response {
             QueryResponse::BootTimes(all) if all.is_empty() || all.len() == link.nodes.len() => {
-                let in_run_time = |stamps: BootTimes| BootTimes {
-                    knew_all_at: stamps.knew_all_at.map(|at| link.run_time(at)),
-                    up_at: stamps.up_at.map(|at| link.run_time(at)),
-                };
-                Some(all.into_iter().map(in_run_time).collect::<Vec<_>>())
+                Some(all.into_iter().map(|up_at| up_at.map(|at| link.run_time(at))).collect::<Vec<_>>())
             }
             _ => None,
         })?;

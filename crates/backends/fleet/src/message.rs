@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use rumormill_harness::{BootTimes, Capabilities, StateQuery, StateReport};
+use rumormill_harness::{Capabilities, StateQuery, StateReport};
 use rumormill_metrics::{HostEnvironment, MachineUsage};
 use rumormill_net::tls::real::ClusterKey;
 use rumormill_protocol::{IpVersion, NodeId, Time, Value};
@@ -133,7 +133,7 @@ pub(crate) enum QueryResponse {
     SentBytes(Vec<u64>),
     BeginUsage,
     EndUsage(UsageJson),
-    BootTimes(Vec<BootTimes>),
+    BootTimes(Vec<Option<Time>>),
     Inspect(EncodedInspections),
     State(StateReport),
     EndRound {

@@ -12,8 +12,8 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_harness::{
-    Action, BootTimes, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter,
-    NodeProgress, PacketCounts, ProgressSample, TimedEvent,
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter, NodeProgress,
+    PacketCounts, ProgressSample, TimedEvent,
 };
 use rumormill_metrics::{Histogram, MachineUsage, Optimization};
 use rumormill_net::{
@@ -344,8 +344,8 @@ impl Cluster for LocalCluster {
         Ok(PacketCounts { sent, sockets })
     }
 
-    fn boot_times(&mut self) -> Result<Vec<BootTimes>, ClusterError> {
-        self.read_nodes(|_, node| node.boot_times)
+    fn boot_times(&mut self) -> Result<Vec<Option<Time>>, ClusterError> {
+        self.read_nodes(|_, node| node.up_at)
     }
 
     fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, ClusterError> {

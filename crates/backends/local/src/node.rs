@@ -1,6 +1,6 @@
 //! Drives one node: applies actions and moves packets between its QUIC endpoint and its port.
 
-use rumormill_harness::{Action, BootTimes, NodeSnapshot, TimedEvent};
+use rumormill_harness::{Action, NodeSnapshot, TimedEvent};
 use rumormill_metrics::is_member;
 use rumormill_net::{Lifecycle, NodeGeneration, QuicNode, QuicTemplate};
 use rumormill_protocol::{Command, NodeId, Time};
@@ -22,22 +22,15 @@ pub(crate) struct LocalNode {
     dials: usize,
     /// Whether the node is in the shard's queue of dialers.
     waits_to_dial: bool,
-    pub(crate) boot_times: BootTimes,
+    /// When it first saw all members alive and had established all of its connections.
+    pub(crate) up_at: Option<Time>,
 }
 
 impl LocalNode {
     /// Creates a node that is idle until it gets commands.
     pub(crate) fn new(index: usize, port: NetworkPort, template: &QuicTemplate, id: NodeId) -> Self {
         let lifecycle = Lifecycle::new(template, id);
-        Self {
-            index,
-            port,
-            lifecycle,
-            awake_since: Time::ZERO,
-            dials: 0,
-            waits_to_dial: false,
-            boot_times: BootTimes::default(),
-        }
+        Self { index, port, lifecycle, awake_since: Time::ZERO, dials: 0, waits_to_dial: false, up_at: None }
     }
 
     /// Whether incoming packets should wake the node. A crashed node still reads and discards them, so that
@@ -200,15 +193,14 @@ impl LocalNode {
 
         while let Some(event) = current.poll_event() {
             assert!(shard.events.len() < EVENTS_MAX, "events are drained while the cluster runs");
-            shard.events.push(TimedEvent { at: now, node, event, sender: None });
+            shard.events.push(TimedEvent { at: now, node, event });
         }
 
-        if self.boot_times.up_at.is_none()
+        if self.up_at.is_none()
             && let Some(goal) = &shard.boot_goal
             && is_member(&goal.capabilities, current.view().alive(), goal.members)
         {
-            self.boot_times.knew_all_at.get_or_insert(now);
-            self.boot_times.up_at = (current.pending_connections() == 0).then_some(now);
+            self.up_at = (current.pending_connections() == 0).then_some(now);
         }
     }
 

@@ -8,7 +8,7 @@ use rumormill_harness::{
     Backend, Error, IN_PROGRESS_LOGS_DIR, MeasuredVariant, Progress, ResourceNeeds, Resources, Variant,
     network, raise_descriptor_limit,
 };
-use rumormill_metrics::{MetricGroup, Problem, UnsupportedMetric, VariantResult, churn};
+use rumormill_metrics::{MetricGroup, Problem, UnsupportedMetric, VariantResult};
 use rumormill_protocol::{IpVersion, UnreportedData};
 use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario, Values};
 use tracing::info;
@@ -139,11 +139,7 @@ impl UnsupportedSetting {
             Self::Joins | Self::Leaves => vec![UnsupportedMetric::Group(MetricGroup::Churn)],
             Self::Clocks | Self::Blocks => Vec::new(),
             Self::Suspicions => UnsupportedMetric::for_unreported(UnreportedData::Suspicions),
-            Self::FailureDetection => vec![
-                UnsupportedMetric::Group(MetricGroup::Detection),
-                churn::RESTARTS_DECLARED_DEAD.as_unsupported(),
-                churn::RESTART_DEAD.as_unsupported(),
-            ],
+            Self::FailureDetection => vec![UnsupportedMetric::Group(MetricGroup::Detection)],
         }
     }
 }

@@ -234,7 +234,7 @@ impl ProgramCluster {
             }
         };
 
-        self.events.extend(event.map(|event| TimedEvent { at, node: id, event, sender: None }));
+        self.events.extend(event.map(|event| TimedEvent { at, node: id, event }));
         Ok(())
     }
 
@@ -261,7 +261,7 @@ impl ProgramCluster {
         if line_kind == LineKind::Dead {
             self.events.extend(self.suspicions.record_declared_dead(id, member));
         }
-        self.events.push(TimedEvent { at, node: id, event, sender: None });
+        self.events.push(TimedEvent { at, node: id, event });
     }
 
     /// Looks up a member by name, address or identity, with or without a port.
@@ -277,7 +277,7 @@ impl ProgramCluster {
         self.nodes[id.index()].restarted_at = Some(at);
         for node in self.nodes.iter().filter(|node| node.process.is_some()) {
             let event = node.view.apply_restart(id);
-            self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event, sender: None }));
+            self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event }));
         }
     }
 
@@ -291,7 +291,7 @@ impl ProgramCluster {
         for other in ready {
             for (node, member) in [(id, other), (other, id)] {
                 let event = self.nodes[node.index()].view.apply_status(LineKind::Alive, member);
-                self.events.extend(event.map(|event| TimedEvent { at, node, event, sender: None }));
+                self.events.extend(event.map(|event| TimedEvent { at, node, event }));
             }
         }
     }
@@ -304,7 +304,7 @@ impl ProgramCluster {
         self.events.extend(refuted.into_iter().flatten());
         for node in self.nodes.iter_mut().filter(|node| node.view.status(suspect) == Status::Suspect) {
             let event = node.view.apply_status(LineKind::Alive, suspect);
-            self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event, sender: None }));
+            self.events.extend(event.map(|event| TimedEvent { at, node: node.id, event }));
         }
     }
 

@@ -20,10 +20,7 @@ pub(crate) struct Suspicions(BTreeMap<NodeId, TimedEvent>);
 
 impl Suspicions {
     pub(crate) fn begin(&mut self, at: Time, observer: NodeId, suspect: NodeId) {
-        self.0.insert(
-            suspect,
-            TimedEvent { at, node: observer, event: Event::Suspected(suspect), sender: None },
-        );
+        self.0.insert(suspect, TimedEvent { at, node: observer, event: Event::Suspected(suspect) });
     }
 
     /// Confirms a suspicion by its refutation and returns its start and end events.
@@ -63,7 +60,7 @@ mod tests {
         suspicions.begin(Time(10), A, SUSPECT);
         // The suspect refutes a later suspicion.
         suspicions.begin(Time(90), B, SUSPECT);
-        let event = |at, event| TimedEvent { at: Time(at), node: B, event, sender: None };
+        let event = |at, event| TimedEvent { at: Time(at), node: B, event };
         let both = [event(90, Event::Suspected(SUSPECT)), event(95, Event::Alive(SUSPECT))];
         assert_eq!(suspicions.record_refutation(Time(95), SUSPECT), Some(both));
         assert_eq!(suspicions.record_refutation(Time(96), SUSPECT), None);
@@ -73,7 +70,7 @@ mod tests {
     fn a_confirmed_suspicion_counts_from_its_start() {
         let mut suspicions = Suspicions::default();
         suspicions.begin(Time(10), A, SUSPECT);
-        let began = TimedEvent { at: Time(10), node: B, event: Event::Suspected(SUSPECT), sender: None };
+        let began = TimedEvent { at: Time(10), node: B, event: Event::Suspected(SUSPECT) };
         assert_eq!(suspicions.record_declared_dead(B, SUSPECT), Some(began));
         suspicions.begin(Time(20), A, SUSPECT);
         assert_eq!(suspicions.record_crash(Time(30), SUSPECT).map(|found| found.at), Some(Time(30)));

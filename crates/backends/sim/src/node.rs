@@ -39,10 +39,10 @@ pub(crate) struct SimNode<M: SimTransport> {
     sent: u64,
     /// Bytes of the packets that arrived while the node was up, with UDP and IP headers.
     received_wire_bytes: u64,
-    /// Events that have already been attributed to a packet, because another input followed it.
-    caused: VecDeque<(Event, Option<NodeId>)>,
-    /// The sender of the packet to which new events are attributed.
-    last_sender: Option<NodeId>,
+    /// The events of packets that another input followed at the same instant.
+    collected: VecDeque<Event>,
+    /// Whether the last packet may have caused events that are still in the node.
+    has_uncollected: bool,
 }
 
 /// Elided packets, whose only effect on the receiver is to consume CPU time.
@@ -74,8 +74,8 @@ impl<M: SimTransport> SimNode<M> {
             resets: 0,
             sent: 0,
             received_wire_bytes: 0,
-            caused: VecDeque::new(),
-            last_sender: None,
+            collected: VecDeque::new(),
+            has_uncollected: false,
         }
     }
 
@@ -193,19 +193,19 @@ impl<M: SimTransport> SimNode<M> {
 
         let Some((current, local_time)) = self.lifecycle.running_mut(now) else { return };
         current.handle_packet(local_time, from, packet);
-        self.last_sender = Some(from);
+        self.has_uncollected = true;
     }
 
-    /// Attributes pending events to the last packet before another input is handled.
+    /// Collects the last packet's events before another input, such as a crash, is handled.
     fn collect_events(&mut self, now: Time) {
-        if self.last_sender.is_none() {
+        if !self.has_uncollected {
             return;
         }
         if let Some((current, _)) = self.lifecycle.running_mut(now) {
             current.buffer_outputs();
         }
         while let Some(event) = self.next_event(now) {
-            self.caused.push_back(event);
+            self.collected.push_back(event);
         }
     }
 
@@ -265,18 +265,14 @@ impl<M: SimTransport> SimNode<M> {
         }
     }
 
-    /// The next event of the node, and the sender of the message that caused it.
-    pub(crate) fn poll_event(&mut self, now: Time) -> Option<(Event, Option<NodeId>)> {
-        self.caused.pop_front().or_else(|| self.next_event(now))
+    pub(crate) fn poll_event(&mut self, now: Time) -> Option<Event> {
+        self.collected.pop_front().or_else(|| self.next_event(now))
     }
 
-    /// Polls the next event and attributes it to the last packet, which is forgotten once events run out.
-    fn next_event(&mut self, now: Time) -> Option<(Event, Option<NodeId>)> {
+    fn next_event(&mut self, now: Time) -> Option<Event> {
         let next = self.lifecycle.running_mut(now).and_then(|(current, _)| current.poll_event());
-        if next.is_none() {
-            self.last_sender = None;
-        }
-        Some((next?, self.last_sender))
+        self.has_uncollected &= next.is_some();
+        next
     }
 
     pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {

@@ -198,9 +198,9 @@ impl<M: SimTransport> Shard<M> {
     fn flush_node(&mut self, now: Time, id: NodeId, index: usize) {
         let node = &mut self.nodes[index];
         node.transmit(now, &mut self.buffers);
-        while let Some((event, sender)) = node.poll_event(now) {
+        while let Some(event) = node.poll_event(now) {
             self.event_hasher.event(now, id, &event);
-            self.events.push(TimedEvent { at: now, node: id, event, sender });
+            self.events.push(TimedEvent { at: now, node: id, event });
         }
 
         let mut send = |entry: QueuedEvent<M::Packet>| match entry.to.index() % self.shards {

@@ -72,7 +72,7 @@ pub(crate) trait SimTransport: NodeGeneration<Template: Sync + Send> + Send {
     fn handle_packet(&mut self, now: Time, from: NodeId, packet: Self::Packet);
 
     /// Buffers the outputs of the protocol: requests for `transmit`, and events for `poll_event`. The
-    /// simulator calls this between two inputs, to attribute each event to the packet that caused it.
+    /// simulator calls this between two inputs, because protocols expect to be drained after each.
     fn buffer_outputs(&mut self) {}
 
     fn poll_event(&mut self) -> Option<Event>;

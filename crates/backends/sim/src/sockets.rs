@@ -423,9 +423,6 @@ impl SocketNode {
         message: BoxedMessage,
     ) {
         assert!(to != self.generation.node, "a protocol must not send to itself");
-        if category == MessageCategory::Probe {
-            self.traffic_counters.probes += 1;
-        }
 
         if channel == Channel::Datagram {
             let sizes = message.sizes();

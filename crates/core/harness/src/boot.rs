@@ -2,14 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_metrics::{BootResult as BootReport, Histogram, INITIAL_WRITE, bytes_by_category, is_member};
+use rumormill_metrics::{BootResult as BootReport, INITIAL_WRITE, bytes_by_category, is_member};
 use rumormill_protocol::{
     Command, Contact, Entry, IpVersion, NodeId, ProtocolCapabilities, RandomStream, RngExt, Time, WarmBoot,
     derive_seed, seeded_rng,
 };
 
 use crate::{
-    Action, BootTimes, Cluster, Phase, ProgressSample, TimedEvent,
+    Action, Cluster, Phase, ProgressSample, TimedEvent,
     progress::Ticker,
     stop::Abort,
     workload::{entries, warm_entries},
@@ -158,30 +158,18 @@ pub(crate) fn random_members(
 struct BootProgress<'a> {
     began_at: Time,
     report: &'a mut BootReport,
-    /// Whether each node has ever been seen with complete membership.
-    knew_all: Vec<bool>,
     /// Whether each node has ever been seen with complete membership and all pinned connections up.
     was_linked: Vec<bool>,
-    discovery_latency: Histogram,
     capabilities: ProtocolCapabilities,
     ip: IpVersion,
 }
 
 impl<'a> BootProgress<'a> {
     fn new(began: Time, nodes: usize, scenario: &Scenario, report: &'a mut BootReport) -> Self {
-        let knew_all = vec![false; nodes];
         let was_linked = vec![false; nodes];
         let capabilities = scenario.node.capabilities;
         let ip = scenario.network.ip;
-        Self {
-            began_at: began,
-            report,
-            knew_all,
-            was_linked,
-            discovery_latency: Histogram::default(),
-            capabilities,
-            ip,
-        }
+        Self { began_at: began, report, was_linked, capabilities, ip }
     }
 
     fn wait(
@@ -190,7 +178,7 @@ impl<'a> BootProgress<'a> {
         ticker: &mut Ticker<'_>,
         record: &mut dyn FnMut(TimedEvent),
     ) -> Result<(), Abort> {
-        let nodes = self.knew_all.len();
+        let nodes = self.was_linked.len();
         let deadline = self.began_at + cluster.boot_timeout(nodes);
         let mut streak = 0;
         let mut sampled_at = self.began_at;
@@ -224,37 +212,24 @@ impl<'a> BootProgress<'a> {
     }
 
     fn record_sample(&mut self, now: Time, sample: &ProgressSample) {
-        let nodes = self.knew_all.len();
+        let nodes = self.was_linked.len();
         let nodes_up = self.update_nodes_up(sample) as u64;
-        for (node, knew_all) in sample.nodes.iter().zip(&mut self.knew_all) {
-            if !*knew_all && is_member(&self.capabilities, node.alive, nodes) {
-                *knew_all = true;
-                self.discovery_latency.record(now - self.began_at);
-            }
-        }
 
         let wire_bytes = sample.sent.wire_bytes(self.ip);
         let report = &mut *self.report;
         report.nodes_up = nodes_up;
         report.live_member_entries = sample.nodes[..nodes].iter().map(|node| node.alive as u64).sum();
         report.seconds = (now - self.began_at).as_secs_f64();
-        report.discovery_us = self.discovery_latency.summary();
         report.wire_bytes = wire_bytes;
         report.by_category_bytes = bytes_by_category(&sample.sent, self.ip);
         report.wire_bytes_per_node = if nodes > 0 { wire_bytes as f64 / nodes as f64 } else { 0.0 };
     }
 
     /// Replaces polled boot times with the nodes' own timestamps, if available.
-    fn record_timestamps(&mut self, began: Time, timestamps: &[BootTimes]) {
-        let Some(timestamps) = timestamps.get(..self.knew_all.len()) else { return };
+    fn record_timestamps(&mut self, began: Time, timestamps: &[Option<Time>]) {
+        let Some(timestamps) = timestamps.get(..self.was_linked.len()) else { return };
 
-        let mut discovery_latency = Histogram::default();
-        for at in timestamps.iter().filter_map(|timestamps| timestamps.knew_all_at) {
-            discovery_latency.record(at - began);
-        }
-        self.report.discovery_us = discovery_latency.summary();
-
-        let up_at: Option<Vec<Time>> = timestamps.iter().map(|timestamps| timestamps.up_at).collect();
+        let up_at: Option<Vec<Time>> = timestamps.iter().copied().collect();
         let is_complete = self.report.nodes_up == timestamps.len() as u64;
         if is_complete && let Some(last) = up_at.into_iter().flatten().max() {
             self.report.seconds = (last - began).as_secs_f64();
@@ -263,7 +238,7 @@ impl<'a> BootProgress<'a> {
 
     /// Updates `was_linked` and returns the number of nodes that are up.
     fn update_nodes_up(&mut self, sample: &ProgressSample) -> usize {
-        let nodes = self.knew_all.len();
+        let nodes = self.was_linked.len();
         let mut up = 0;
         for (node, was_linked) in sample.nodes.iter().zip(&mut self.was_linked) {
             let knows_all = is_member(&self.capabilities, node.alive, nodes) && !node.crashed;

@@ -3,8 +3,7 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    BootTimes, Capabilities, CounterSnapshot, FleetResult, Histogram, MachineUsage, ProgressSample,
-    TimedEvent,
+    Capabilities, CounterSnapshot, FleetResult, Histogram, MachineUsage, ProgressSample, TimedEvent,
 };
 use rumormill_net::PacketLog;
 use rumormill_protocol::{Contact, IpVersion, NodeId, RuntimeFailure, Time};
@@ -63,11 +62,11 @@ pub trait Cluster {
         self.act(node, action)
     }
 
-    /// The boot timestamps that the nodes recorded themselves, indexed by node ID. Empty if unsupported.
+    /// When each node was first up by its own account, indexed by node ID. Empty if unsupported.
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn boot_times(&mut self) -> Result<Vec<BootTimes>, ClusterError> {
+    fn boot_times(&mut self) -> Result<Vec<Option<Time>>, ClusterError> {
         Ok(Vec::new())
     }
 

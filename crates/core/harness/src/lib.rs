@@ -57,8 +57,7 @@ pub use steps::Steps;
 pub use variant::{MeasuredVariant, Variant};
 
 pub use rumormill_metrics::{
-    BootTimes, Capabilities, CounterSnapshot, DeliveryBatch, InterfaceCounter, Phase, ProgressSample, Stall,
-    TimedEvent,
+    Capabilities, CounterSnapshot, DeliveryBatch, InterfaceCounter, Phase, ProgressSample, Stall, TimedEvent,
 };
 pub use rumormill_net::{
     Action, ClockRate, Impairment, Inspection, NodeProgress, NodeSnapshot, StateQuery, StateReport,

@@ -34,7 +34,6 @@ pub(crate) fn wait_until_steady(
 ) -> Result<bool, Abort> {
     let window = WINDOW_MIN.max(2 * scenario.node.capabilities.period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
-    let began = cluster.now();
     let mut sent = cluster.sample_progress()?.sent.wire_bytes(scenario.network.ip);
     let mut last = None;
 
@@ -44,7 +43,6 @@ pub(crate) fn wait_until_steady(
         let window_bytes = (total.saturating_sub(sent) as f64 * window.div_duration_f64(elapsed)) as u64;
         sent = total;
 
-        report.settle_seconds = (cluster.now() - began).as_secs_f64();
         if let Some(before) = last.replace(window_bytes) {
             let change = relative_change(before, window_bytes);
             report.final_traffic_change_fraction = Some(change);

@@ -17,11 +17,11 @@ use rumormill_net::TrafficCounters;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Better::{Higher, Lower, Neither},
+    Better::{Higher, Lower},
     DistributionSpec, Item,
     Level::{Compared, Exported, Full, Listed, Matrix},
     MeasurementKind, Metric, MetricGroup, MetricSpec, NodeDistribution, Section,
-    Statistic::{Max, Mean, P50, P99},
+    Statistic::{Max, Mean, P99},
     Summary, VariantResult,
     field::{Readable, field},
     metric_spec::{ItemSpec, MetricDefaults},
@@ -102,9 +102,6 @@ pub struct Bandwidth {
     /// Control messages (announcements, requests and digests) per write. Absent without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_messages_per_write: Option<f64>,
-    /// Write amplification: wire bytes sent per delivered byte. Absent if a message can carry several writes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub wire_bytes_per_write_byte: Option<f64>,
 }
 
 /// Bytes per node per second at each protocol layer. Each layer includes the previous one.
@@ -113,8 +110,6 @@ pub struct Bandwidth {
 pub struct Layers {
     /// Messages as they left their nodes, after compression.
     pub payload: f64,
-    /// The same as `payload`.
-    pub compressed: f64,
     /// With the headers of QUIC or TCP, as payloads of UDP or IP packets.
     pub quic: f64,
     /// With UDP and IP headers.
@@ -152,7 +147,6 @@ impl Bandwidth {
         let messages = rate(departed.compressed.iter().sum::<u64>() as f64);
         let layers = Layers {
             payload: messages,
-            compressed: messages,
             // `wire_bytes` assumes full headers on every packet. IP fragments have shorter ones, and
             // `quic_bytes` was reduced to compensate.
             quic: rate((departed.quic_bytes + departed.overcounted_header_bytes) as f64),
@@ -346,12 +340,6 @@ pub const DROPPED: MetricSpec = MetricDefaults { group: MetricGroup::Transport, 
     .named("dropped", "Messages dropped")
     .one(field!(transport.messages_dropped), Count, Lower, Full);
 
-/// The catalog entry for `liveness_checks_per_period`.
-#[rustfmt::skip]
-pub const LIVENESS_CHECKS: MetricSpec = DEFAULTS
-    .named("checks", "Liveness checks per period, cluster-wide")
-    .one(field!(liveness_checks_per_period), Plain, Neither, Full);
-
 /// The catalog entry for `bandwidth.layers_bytes_per_node_per_second.payload`.
 #[rustfmt::skip]
 pub const PAYLOAD: MetricSpec = DEFAULTS
@@ -366,12 +354,11 @@ pub(crate) fn section() -> Section {
         .with(DEFAULTS.named("bandwidth-fault-free", "Fault-free bandwidth, mean")
             .one(field!(bandwidth.fault_free_wire_bytes_per_node_per_second), Rate, Lower, Full))
         .with(TCP)
-        .with(DEFAULTS.named("bandwidth-node-p50", "Bandwidth (sent per node), p50 over nodes")
-            .one(field!(bandwidth.wire_bytes_per_node_per_second).at(P50), Rate, Lower, Full))
         .with(WIRE_P99)
         .with(BUSIEST_NODE)
         .with(SENT_PER_SECOND)
         .with(CLUSTER)
+        .with(PAYLOAD)
         .with(ZSTD_SAVED)
         .with(PACKETS)
         .with(MESSAGES)
@@ -380,8 +367,6 @@ pub(crate) fn section() -> Section {
         .with(DEFAULTS.named("duplicates", "Duplicates per delivery")
             .one(field!(bandwidth.duplicates_per_write), Precise, Lower, Listed))
         .with(CONTROL_MESSAGES)
-        .with(DEFAULTS.named("write-amplification", "Write amplification")
-            .one(field!(bandwidth.wire_bytes_per_write_byte), Precise, Lower, Compared))
         .with(DEFAULTS.named("bandwidth-total", "Total bytes sent")
             .one(field!(bandwidth.reported_wire_bytes), Bytes, Lower, Full))
         .with(DEFAULTS.named("bandwidth-cross-zone", "Total cross-zone bytes")
@@ -391,18 +376,6 @@ pub(crate) fn section() -> Section {
         .with(DEFAULTS.named("kernel-total", "Total bytes sent (kernel count)")
             .one(field!(bandwidth.kernel_wire_bytes), Bytes, Lower, Full))
         .with(DROPPED)
-        .with(LIVENESS_CHECKS)
-}
-
-/// The per-layer metrics.
-#[rustfmt::skip]
-pub(crate) fn by_layer() -> Section {
-    Section::new("Bandwidth by layer")
-        .with(PAYLOAD)
-        .with(DEFAULTS.named("quic", "With QUIC or TCP headers")
-            .one(field!(bandwidth.layers_bytes_per_node_per_second.quic), Rate, Lower, Full))
-        .with(DEFAULTS.named("layer-wire", "With UDP and IP headers")
-            .one(field!(bandwidth.layers_bytes_per_node_per_second.wire), Rate, Lower, Full))
 }
 
 /// The per-category metrics that occur in `variants`.
@@ -525,7 +498,7 @@ mod tests {
         assert_eq!(bandwidth.packets_per_node_per_second, 23.0 / 12.0);
 
         let layers = bandwidth.layers_bytes_per_node_per_second;
-        assert_eq!((layers.payload, layers.compressed), (1_360.0 / 12.0, 1_360.0 / 12.0));
+        assert_eq!(layers.payload, 1_360.0 / 12.0);
         assert_eq!(layers.wire, (wire[0] + wire[1]) / 12.0);
         let spread = bandwidth.wire_bytes_per_node_per_second;
         assert_eq!((spread.mean, spread.max), (layers.wire, wire[0] / 2.0));

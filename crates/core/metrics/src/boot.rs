@@ -4,16 +4,12 @@ use std::collections::BTreeMap;
 
 use rumormill_protocol::{
     ProtocolCapabilities,
-    Unit::{Bytes, Count, Seconds},
+    Unit::{Bytes, Seconds},
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Better::{Higher, Lower},
-    DistributionSpec,
-    Level::Full,
-    MeasurementKind, MetricGroup, MetricSpec, Section, Summary,
-    field::field,
+    Better::Lower, Level::Full, MeasurementKind, MetricGroup, MetricSpec, Section, field::field,
     metric_spec::MetricDefaults,
 };
 
@@ -29,17 +25,12 @@ pub struct BootResult {
     pub live_member_entries: u64,
     /// Time from the first command until all nodes were up, or until the boot timed out.
     pub seconds: f64,
-    /// Time until each node first saw all members alive. Real nodes record it exactly, while simulated nodes
-    /// and programs are polled.
-    pub discovery_us: Summary,
     /// Bytes on the wire that the whole cluster sent in the boot.
     pub wire_bytes: u64,
     /// Bytes on the wire that the whole cluster sent in the boot, divided by the number of nodes.
     pub wire_bytes_per_node: f64,
     /// The bytes of the whole cluster by category. Categories without bytes are omitted.
     pub by_category_bytes: BTreeMap<String, u64>,
-    /// Time until traffic was steady.
-    pub settle_seconds: f64,
     /// The relative change in traffic between the last two windows before the warm-up. Absent if there were
     /// fewer than two.
     pub final_traffic_change_fraction: Option<f64>,
@@ -55,12 +46,6 @@ const DEFAULTS: MetricDefaults = MetricDefaults {
 pub const ALL_UP: MetricSpec =
     DEFAULTS.named("boot", "Boot time").one(field!(boot.seconds), Seconds, Lower, Full).worst_case();
 
-/// The catalog entry for `boot.discovery_us`.
-#[rustfmt::skip]
-pub const DISCOVERY: DistributionSpec = DEFAULTS
-    .named("boot-discovery", "Member discovery time at boot")
-    .times(field!(boot.discovery_us), Full, Full);
-
 /// The catalog entry for `boot.wire_bytes_per_node`.
 #[rustfmt::skip]
 pub const WIRE_BYTES: MetricSpec = DEFAULTS
@@ -72,12 +57,7 @@ pub const WIRE_BYTES: MetricSpec = DEFAULTS
 pub(crate) fn section() -> Section {
     Section::new("Boot")
         .with(ALL_UP)
-        .with(DISCOVERY)
-        .with(DEFAULTS.named("boot-nodes", "Nodes up")
-            .one(field!(boot.nodes_up), Count, Higher, Full))
         .with(WIRE_BYTES)
-        .with(DEFAULTS.named("settle", "Time to steady state")
-            .one(field!(boot.settle_seconds), Seconds, Lower, Full))
 }
 
 /// Whether a node has joined the cluster.

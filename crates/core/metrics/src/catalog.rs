@@ -9,24 +9,21 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
     Item, Level, Metric, Section, Statistic, VariantResult, bandwidth, boot, catch_up, churn, conflicts,
-    consensus, consistency, convergence, detection, election, fault, membership, queues, throughput, usage,
-    utilization, workload,
+    consensus, consistency, convergence, detection, election, fault, throughput, usage, utilization,
+    workload,
 };
 
-/// All metrics, including the per-category, per-failure and per-fault ones of `variants`.
+/// All metrics, including the per-category and per-fault ones of `variants`.
 fn catalog(variants: &[VariantResult]) -> Vec<Section> {
     vec![
         bandwidth::section(),
-        bandwidth::by_layer(),
         bandwidth::by_category(variants),
         convergence::section(),
         throughput::section(),
-        queues::section(),
-        detection::section(variants),
+        detection::section(),
         fault::section(variants),
         catch_up::section(),
         churn::section(),
-        membership::section(),
         consistency::section(),
         election::section(),
         consensus::section(),
@@ -43,7 +40,7 @@ pub fn metrics_from(level: Level) -> impl Iterator<Item = &'static Metric> {
     metrics().iter().filter(move |metric| metric.level >= level)
 }
 
-/// All metrics except the per-category, per-failure and per-fault ones, which depend on a result.
+/// All metrics except the per-category and per-fault ones, which depend on a result.
 pub fn metrics() -> &'static [Metric] {
     static METRICS: LazyLock<Vec<Metric>> =
         LazyLock::new(|| catalog(&[]).into_iter().flat_map(|section| section.metrics).collect());

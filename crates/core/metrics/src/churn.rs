@@ -3,14 +3,12 @@
 mod collector;
 mod restarts;
 
-use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Better::Neither,
     DistributionSpec,
     Level::{Compared, Full, Matrix},
-    MeasurementKind, MetricGroup, MetricSpec, Section, Summary,
+    MeasurementKind, MetricGroup, Section, Summary,
     field::field,
     metric_spec::MetricDefaults,
 };
@@ -36,11 +34,6 @@ pub struct Churn {
     pub leave_propagation_us: Summary,
     /// Temporary stops, caused by a `restart` fault or a `leave` fault with `for`.
     pub restarts: u64,
-    /// Restarts during which the node was declared dead. Two stops count as one if the node hadn't fully
-    /// rejoined in between.
-    pub restarts_declared_dead: u64,
-    /// For each of these, the time from the stop until the first live node declared the stopped node dead.
-    pub restart_dead_us: Summary,
     /// Perceived downtime of each restart that others noticed: from when the first live node considers the
     /// node dead or left until it is back up and none does.
     pub perceived_downtime_us: Summary,
@@ -54,22 +47,6 @@ impl Churn {
 }
 
 const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Churn, MeasurementKind::Times);
-const JOIN_OR_LEAVE_GROUP: MetricDefaults =
-    MetricDefaults { is_measured: |variant| variant.churn.joined + variant.churn.left > 0, ..DEFAULTS };
-const RESTART_GROUP: MetricDefaults =
-    MetricDefaults { is_measured: |variant| variant.churn.restarts > 0, ..DEFAULTS };
-
-/// The catalog entry for `churn.restarts_declared_dead`.
-pub const RESTARTS_DECLARED_DEAD: MetricSpec = RESTART_GROUP
-    .named("restarts-dead", "Restarted nodes declared dead")
-    .one(field!(churn.restarts_declared_dead), Count, Neither, Compared);
-
-/// The catalog entry for `churn.restart_dead_us`.
-pub const RESTART_DEAD: DistributionSpec = DEFAULTS.named("restart-dead", "Restart detection latency").times(
-    field!(churn.restart_dead_us),
-    Compared,
-    Compared,
-);
 
 /// The catalog entry for `churn.perceived_downtime_us`.
 pub const RESTART_MISSING: DistributionSpec = DEFAULTS
@@ -97,14 +74,6 @@ pub const LEAVE_PROPAGATION: DistributionSpec = DEFAULTS
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Churn")
-        .with(JOIN_OR_LEAVE_GROUP.named("joined", "Joins")
-            .one(field!(churn.joined), Count, Neither, Full))
-        .with(JOIN_OR_LEAVE_GROUP.named("left", "Leaves")
-            .one(field!(churn.left), Count, Neither, Full))
-        .with(RESTART_GROUP.named("restarts", "Restarts")
-            .one(field!(churn.restarts), Count, Neither, Full))
-        .with(RESTARTS_DECLARED_DEAD)
-        .with(RESTART_DEAD)
         .with(RESTART_MISSING)
         .with(JOIN_PROPAGATION)
         .with(JOIN_DISCOVERY)

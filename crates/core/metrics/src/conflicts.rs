@@ -42,8 +42,6 @@ const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Conflicts, Mea
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Conflicts on shared keys")
-        .with(DEFAULTS.named("shared-writes", "Writes to shared keys")
-            .one(field!(conflicts?.writes), Count, Neither, Full))
         .with(DEFAULTS.named("conflicts", "Concurrent write pairs")
             .one(field!(conflicts?.concurrent_pairs), Count, Neither, Full))
         .with(DEFAULTS.named("conflicts-reported", "Reported conflicts")

@@ -28,8 +28,6 @@ pub struct ConsensusResult {
     /// For each decided slot, the time from the scheduled proposal until the value reached every node that
     /// was up for the whole run.
     pub agreement_us: Summary,
-    /// For each slot, the time until the first node decided a value.
-    pub first_decision_us: Summary,
     /// Slots with more than one decided value, whether at different nodes or the same one.
     pub conflicting_decisions: u64,
     /// Slots for which no node decided a value, grouped by reason.
@@ -69,11 +67,6 @@ pub const AGREEMENT: DistributionSpec = DEFAULTS.named("decision", "Decision lat
     Full,
 );
 
-/// The catalog entry for `consensus.first_decision_us`.
-pub const FIRST_DECISION: DistributionSpec = DEFAULTS
-    .named("decision-first", "Decision latency (first node)")
-    .times(field!(consensus?.first_decision_us), Full, Full);
-
 /// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
@@ -83,7 +76,6 @@ pub(crate) fn section() -> Section {
         .with(DEFAULTS.named("decided", "Slots decided by all nodes")
             .one(field!(consensus?.decided), Count, Higher, Compared))
         .with(AGREEMENT)
-        .with(FIRST_DECISION)
         .with(DEFAULTS.named("conflicting-decisions", "Slots with conflicting decisions")
             .one(field!(consensus?.conflicting_decisions), Count, Lower, Full))
 }

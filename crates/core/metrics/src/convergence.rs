@@ -1,15 +1,13 @@
 //! Metrics for how quickly and reliably writes propagate.
 
 mod collector;
-mod hops;
 mod over_time;
 mod spread;
-mod staleness;
 mod tally;
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::Unit::{Count, Fraction, Micros, Precise};
+use rumormill_protocol::Unit::{Count, Fraction, Micros};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -24,7 +22,6 @@ use crate::{
 };
 
 pub(crate) use collector::ConvergenceCollector;
-pub(crate) use staleness::StalenessCollector;
 
 /// How quickly writes propagated. Latencies are in microseconds, from a write until a node applies it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -37,25 +34,13 @@ pub struct Convergence {
     pub expected_deliveries: u64,
     /// Delivery latency, with one sample per write per live node that applied it.
     pub delivery_latency_us: Summary,
-    /// For each write, the time until half of the live nodes had it.
-    pub reach_50_us: Summary,
-    /// For each write, the time until 90% of the live nodes had it.
-    pub reach_90_us: Summary,
-    /// For each write, the time until 95% of the live nodes had it.
-    pub reach_95_us: Summary,
     /// For each write, the time until 99% of the live nodes had it.
     pub reach_99_us: Summary,
     /// Convergence latency: for each write, the time until all live nodes had it.
     pub reach_all_us: Summary,
-    /// Mean hop count to the last node, over writes that reached all nodes. Simulator only.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub hops_to_last_node: Option<f64>,
     /// The mean fraction of live nodes that a write reached. Absent without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reliability: Option<f64>,
-    /// The lowest `reliability` of any window in `over_time`. Absent without writes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub min_reliability: Option<f64>,
     /// Convergence in each of 50 equal windows of the measured phase, omitting those without writes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub over_time: Vec<ConvergenceWindow>,
@@ -92,12 +77,6 @@ pub struct ConvergenceWindow {
     pub writes: u64,
     /// The mean fraction of live nodes that these writes reached.
     pub reliability: f64,
-    /// Median time until 95% of the live nodes had a write. Absent if no write reached as many.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reach_95_us: Option<u64>,
-    /// Mean hop count to the last node. Simulator only.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub hops_to_last_node: Option<f64>,
     /// `duplicates_per_write` of `bandwidth`, for the tenth of the measured phase that contains this window.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duplicates_per_write: Option<f64>,
@@ -128,30 +107,6 @@ pub const TIME_TO_ALL_MEAN: MetricSpec = DEFAULTS.named("convergence-mean", "Con
     Lower,
     Full,
 );
-
-/// The catalog entry for `convergence.min_reliability`.
-pub const LOWEST_RELIABILITY: MetricSpec = DEFAULTS
-    .named("reliability-min", "Reliability, worst of 50 windows")
-    .one(field!(convergence.min_reliability), Fraction, Higher, Full)
-    .worst_case();
-
-/// The catalog entry for `convergence.reach_50_us`.
-pub const TIME_TO_50_PERCENT: DistributionSpec = DEFAULTS
-    .named("convergence-50", "Time to reach 50% of nodes")
-    .times(field!(convergence.reach_50_us), Compared, Full)
-    .with_histogram();
-
-/// The catalog entry for `convergence.reach_90_us`.
-pub const TIME_TO_90_PERCENT: DistributionSpec = DEFAULTS
-    .named("convergence-90", "Time to reach 90% of nodes")
-    .times(field!(convergence.reach_90_us), Full, Full)
-    .with_histogram();
-
-/// The catalog entry for `convergence.reach_95_us`.
-pub const TIME_TO_95_PERCENT: DistributionSpec = DEFAULTS
-    .named("convergence-95", "Time to reach 95% of nodes")
-    .times(field!(convergence.reach_95_us), Listed, Listed)
-    .with_histogram();
 
 /// The catalog entry for `convergence.reach_99_us`.
 pub const TIME_TO_99_PERCENT: DistributionSpec = DEFAULTS
@@ -187,11 +142,6 @@ pub const UNISSUED: MetricSpec = DEFAULTS.named("unissued-writes", "Unissued wri
     Compared,
 );
 
-/// The catalog entry for `staleness.fraction`.
-pub const STALE_READS: MetricSpec = MetricDefaults { group: MetricGroup::Staleness, ..DEFAULTS }
-    .named("stale", "Stale reads")
-    .one(field!(staleness?.fraction), Fraction, Lower, Compared);
-
 /// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
@@ -202,23 +152,14 @@ pub(crate) fn section() -> Section {
             .one(field!(convergence.delivery_latency_us).at(Mean), Micros, Lower, Listed))
         .with(DEFAULTS.named("reliability", "Reliability (live nodes reached)")
             .one(field!(convergence.reliability), Fraction, Higher, Listed))
-        .with(LOWEST_RELIABILITY)
-        .with(TIME_TO_50_PERCENT)
-        .with(TIME_TO_90_PERCENT)
-        .with(TIME_TO_95_PERCENT)
         .with(TIME_TO_99_PERCENT)
         .with(TIME_TO_ALL)
         .with(TIME_TO_ALL_MEAN)
-        .with(DEFAULTS.named("hops", "Hops to the last node, mean")
-            .one(field!(convergence.hops_to_last_node), Precise, Lower, Compared))
         .with(UNDELIVERED)
         .with(DEFAULTS.named("undelivered-new", "Deliveries missed by new nodes")
             .one(field!(convergence.missed_by_new_nodes), Count, Lower, Compared))
         .with(DEFAULTS.named("disappeared", "Deliveries later lost")
             .one(field!(convergence.deliveries_lost_later), Count, Lower, Compared))
-        .with(DEFAULTS.named("disappeared-healthy", "Deliveries later lost, healthy nodes only")
-            .one(field!(convergence.deliveries_lost_later_between_healthy), Count, Lower, Full))
         .with(REJECTED)
         .with(UNISSUED)
-        .with(STALE_READS)
 }

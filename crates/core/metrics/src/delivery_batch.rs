@@ -26,7 +26,7 @@ impl DeliveryBatch {
     /// The deliveries as separate events.
     pub fn events(&self) -> impl Iterator<Item = TimedEvent> {
         let event = if self.has_earlier { Event::Applied(self.dot) } else { Event::Received(self.dot) };
-        self.arrivals.iter().map(move |&(node, at)| TimedEvent { at, node, event, sender: None })
+        self.arrivals.iter().map(move |&(node, at)| TimedEvent { at, node, event })
     }
 
     /// Removes and returns the deliveries before `end`, splitting the batches that span it.

@@ -13,12 +13,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Better::{Lower, Neither},
-    DistributionSpec, Item,
+    DistributionSpec,
     Level::{Compared, Full, Listed, Matrix, Validated},
-    MeasurementKind, Metric, MetricGroup, MetricSpec, MetricValue, Section, Summary, VariantResult,
-    ZoneDetection,
-    field::{Readable, field},
-    metric_spec::{ItemSpec, MetricDefaults},
+    MeasurementKind, MetricGroup, MetricSpec, MetricValue, Section, Summary, VariantResult, ZoneDetection,
+    field::field,
+    metric_spec::MetricDefaults,
 };
 
 pub(crate) use collector::DetectionCollector;
@@ -33,10 +32,6 @@ pub struct Detection {
     pub first_suspect_us: Summary,
     /// For each failure, the time until the first live node declared it dead.
     pub first_dead_us: Summary,
-    /// For each failure, the time until half of the live nodes had declared it dead.
-    pub detected_50_us: Summary,
-    /// For each failure, the time until 99% of the live nodes had declared it dead.
-    pub detected_99_us: Summary,
     /// For each failure, the time until all live nodes had declared it dead.
     pub all_dead_us: Summary,
     /// For each live node and each failure that it detected, the time until it declared the failed node dead.
@@ -64,36 +59,16 @@ pub struct Detection {
     /// The subset of `false_positives_of_healthy` reported by healthy observers (Lifeguard's false positives
     /// at healthy members).
     pub false_positives_of_healthy_at_healthy: u64,
-    /// The longest `detected_50_us` of the partitions. Absent if there were none, or if one was not noticed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub partition_detected_50_us: Option<u64>,
-    /// The longest `detected_99_us` of the partitions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub partition_detected_99_us: Option<u64>,
-    /// The longest `detected_us` of the partitions.
+    /// The longest `detected_us` of the partitions. Absent if there were none, or if one was not noticed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_detected_us: Option<u64>,
     /// The longest `false_positives_cleared_us` of the faults. Absent if no fault ended, or if a live node
     /// was considered dead when the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub false_positives_cleared_us: Option<u64>,
-    /// The longest `healed_95_us` of the faults.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub recovery_95_us: Option<u64>,
-    /// The longest `healed_99_us` of the faults.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub recovery_99_us: Option<u64>,
-    /// The longest `healed_us` of the faults. Absent if no fault ended, or if the effects of one lasted until
-    /// the end.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub recovery_us: Option<u64>,
-    /// A lower bound of `recovery_us`, if a fault had not healed when the run ended.
+    /// A lower bound of the recovery time, if a fault had not healed when the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lower_bounds: Option<RecoveryLowerBound>,
-    /// The times of each failure, ordered by node. Empty if there are 20 failures or more because percentiles
-    /// describe them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub per_failure: Vec<FailureTimes>,
     /// Detection latency and false positives by the observer's zone. Empty without zones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub by_zone: BTreeMap<String, ZoneDetection>,
@@ -134,24 +109,6 @@ pub struct RecoveryLowerBound {
     pub recovery_us: u64,
 }
 
-/// The detection times of one failure, in microseconds since the failure. Events that had not happened at the
-/// end of the run are missing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct FailureTimes {
-    /// ID of the failed node.
-    pub node: u32,
-    /// Time until the first live node suspected the failed node.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub first_suspect_us: Option<u64>,
-    /// Time until the first live node declared the failed node dead.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub first_dead_us: Option<u64>,
-    /// Time until all live nodes had declared the failed node dead.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub all_dead_us: Option<u64>,
-}
-
 const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Detection, MeasurementKind::Times);
 
 /// The catalog entry for `detection.failures`.
@@ -172,16 +129,6 @@ pub const FIRST_DEAD: DistributionSpec = DEFAULTS
     .times(field!(detection.first_dead_us), Compared, Full)
     .with_histogram();
 
-/// The catalog entry for `detection.detected_50_us`.
-pub const HALF_DEAD: DistributionSpec = DEFAULTS
-    .named("detection-50", "Time to detection by 50% of nodes")
-    .times(field!(detection.detected_50_us), Validated, Full);
-
-/// The catalog entry for `detection.detected_99_us`.
-pub const MOST_DEAD: DistributionSpec = DEFAULTS
-    .named("detection-99", "Time to detection by 99% of nodes")
-    .times(field!(detection.detected_99_us), Validated, Full);
-
 /// The catalog entry for `detection.all_dead_us`.
 pub const ALL_DEAD: DistributionSpec = DEFAULTS
     .named("detection", "Detection latency")
@@ -199,18 +146,6 @@ pub const PER_OBSERVER: DistributionSpec = DEFAULTS
 pub const UNDETECTED: MetricSpec = DEFAULTS
     .named("undetected", "Undetected crashes")
     .one(field!(detection.undetected), Count, Lower, Matrix);
-
-/// The catalog entry for `detection.partition_detected_50_us`.
-pub const PARTITION_50: MetricSpec = DEFAULTS
-    .named("partition-50", "Partition detection, 50% of views")
-    .one(field!(detection.partition_detected_50_us), Micros, Lower, Validated)
-    .worst_case();
-
-/// The catalog entry for `detection.partition_detected_99_us`.
-pub const PARTITION_99: MetricSpec = DEFAULTS
-    .named("partition-99", "Partition detection, 99% of views")
-    .one(field!(detection.partition_detected_99_us), Micros, Lower, Validated)
-    .worst_case();
 
 /// The catalog entry for `detection.partition_detected_us`.
 #[rustfmt::skip]
@@ -237,12 +172,6 @@ pub const FALSE_POSITIVES_OF_HEALTHY: MetricSpec = DEFAULTS
     .named("false-positives-healthy", "False positives about healthy nodes, per observer")
     .one(field!(detection.false_positives_of_healthy), Count, Lower, Compared);
 
-/// The catalog entry for `detection.recovery_us`.
-#[rustfmt::skip]
-pub const RECOVERY: MetricSpec = DEFAULTS
-    .named("recovery-100", "Membership recovery, all views")
-    .one(field!(detection.recovery_us), Micros, Lower, Validated).worst_case();
-
 /// The mean of `detection.all_dead_us`.
 pub const ALL_DEAD_MEAN: MetricSpec = DEFAULTS.named("detection-mean", "Detection latency, mean").one(
     field!(detection.all_dead_us).at(crate::Statistic::Mean),
@@ -264,20 +193,15 @@ pub const NO_FALSE_POSITIVE: MetricSpec = DEFAULTS
 
 /// This group's metrics, in display order.
 #[rustfmt::skip]
-pub(crate) fn section(variants: &[VariantResult]) -> Section {
+pub(crate) fn section() -> Section {
     Section::new("Failure detection")
         .with(FAILURES)
         .with(FIRST_SUSPECT)
         .with(FIRST_DEAD)
-        .with(HALF_DEAD)
-        .with(MOST_DEAD)
         .with(ALL_DEAD)
         .with(ALL_DEAD_MEAN)
         .with(PER_OBSERVER)
-        .with(each_failure(variants))
         .with(UNDETECTED)
-        .with(PARTITION_50)
-        .with(PARTITION_99)
         .with(PARTITION)
         .with(FALSE_SUSPICIONS)
         .with(FALSE_POSITIVES)
@@ -286,44 +210,7 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(FALSE_POSITIVES_OF_HEALTHY)
         .with(DEFAULTS.named("false-positives-both-healthy", "False positives between healthy nodes")
             .one(field!(detection.false_positives_of_healthy_at_healthy), Count, Lower, Full))
-        .with(DEFAULTS.named("recovery-95", "Membership recovery, 95% of views")
-            .one(field!(detection.recovery_95_us), Micros, Lower, Validated).worst_case())
-        .with(DEFAULTS.named("recovery-99", "Membership recovery, 99% of views")
-            .one(field!(detection.recovery_99_us), Micros, Lower, Validated).worst_case())
-        .with(RECOVERY)
         .with(NO_FALSE_POSITIVE)
-}
-
-/// Per-failure metrics, which results include when there are too few failures for percentiles.
-fn each_failure(variants: &[VariantResult]) -> Vec<Metric> {
-    let all = variants.iter().map(|variant| &variant.detection.per_failure).max_by_key(|all| all.len());
-    let all = all.map_or(&[][..], Vec::as_slice);
-
-    let mut metrics = Vec::new();
-    for (index, FailureTimes { node, .. }) in all.iter().enumerate() {
-        let label = format!("Time to first suspicion of node {node}");
-        metrics.push(failure_time(index, "first_suspect_us", label, |times| times.first_suspect_us));
-        let label = format!("Time to first detection of node {node}");
-        metrics.push(failure_time(index, "first_dead_us", label, |times| times.first_dead_us));
-        let label = format!("Detection latency for node {node}");
-        metrics.push(failure_time(index, "all_dead_us", label, |times| times.all_dead_us));
-    }
-    metrics
-}
-
-/// Builds one metric for the failure at `index`.
-fn failure_time(index: usize, key: &str, label: String, time: fn(&FailureTimes) -> Option<u64>) -> Metric {
-    let spec = ItemSpec {
-        item: Item::Failure,
-        field: "detection.per_failure",
-        key: format!("{index}.{key}"),
-        name: String::new(),
-        label,
-        unit: Micros,
-        better: Neither,
-        level: Full,
-    };
-    spec.metric(DEFAULTS, move |variant| time(variant.detection.per_failure.get(index)?).read(None))
 }
 
 /// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a

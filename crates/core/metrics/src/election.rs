@@ -58,6 +58,4 @@ pub(crate) fn section() -> Section {
         .with(WITHOUT_LEADER)
         .with(DEFAULTS.named("two-leaders", "Time with multiple leaders")
             .one(field!(election?.two_leaders_us), Micros, Lower, Validated))
-        .with(DEFAULTS.named("not-following", "Nodes not following the final leader")
-            .one(field!(election?.not_following), Count, Lower, Full))
 }

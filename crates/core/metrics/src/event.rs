@@ -14,7 +14,4 @@ pub struct TimedEvent {
     pub node: NodeId,
     /// The event.
     pub event: Event,
-    /// The sender of the message that caused the event. `None` if a timeout or a command caused it, or if the
-    /// backend does not know.
-    pub sender: Option<NodeId>,
 }

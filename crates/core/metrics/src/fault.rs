@@ -35,23 +35,10 @@ pub struct FaultReport {
     pub duration_us: Option<u64>,
     /// For a partition: the number of its nodes that others declared dead before its end.
     pub declared_dead: u64,
-    /// For a partition: time from its start until half of the separated pairs of nodes considered each other
+    /// For a partition: time from its start until all separated pairs of nodes considered each other
     /// dead. Absent if that was not reached, or if the partition separates only two groups of several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub detected_50_us: Option<u64>,
-    /// The same for 99% of the pairs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub detected_99_us: Option<u64>,
-    /// The same for all pairs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detected_us: Option<u64>,
-    /// Time from the end of the fault until at least 95% of live node pairs saw each other as alive and
-    /// continued to. Absent for restarts and joins, where views are merely out of date.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub healed_95_us: Option<u64>,
-    /// The same for 99% of the pairs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub healed_99_us: Option<u64>,
     /// Time from the end of the fault until no live node considered another live node dead. 0 if none did
     /// after the end. Absent if one still did when the run ended, or if the fault does not end.
     #[serde(default, skip_serializing_if = "Option::is_none")]

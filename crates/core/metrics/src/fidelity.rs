@@ -4,10 +4,13 @@ use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    FAILURE_DETAILS_LIMIT, Metric, MetricGroup, Statistic, VariantResult,
+    Metric, MetricGroup, Statistic, VariantResult,
     bandwidth::{PACKETS, WIRE},
     catalog::sections,
 };
+
+/// Percentiles of fewer samples are too noisy to compare.
+const SAMPLES_MIN: u64 = 20;
 
 /// Allowed relative difference of bytes on the wire.
 const WIRE_TOLERANCE: f64 = 0.03;
@@ -130,7 +133,7 @@ fn is_reliable(metric: &Metric, variant: &VariantResult) -> bool {
         _ => None,
     };
 
-    samples.is_none_or(|samples| samples >= FAILURE_DETAILS_LIMIT)
+    samples.is_none_or(|samples| samples >= SAMPLES_MIN)
         && !metric.get(variant).is_some_and(|measured| measured.is_lower_bound)
 }
 

@@ -20,10 +20,6 @@ pub enum MetricGroup {
     Convergence,
     /// Offered and delivered writes.
     Throughput,
-    /// Stale reads.
-    Staleness,
-    /// Gossip queue depths.
-    Queues,
     /// Failure detection and false positives.
     Detection,
     /// The faults of the scenario.

@@ -71,7 +71,7 @@ pub use consensus::{ConsensusResult, OpenReason, OpenSlots};
 pub use consistency::{ConsistencyResult, NotChecked};
 pub use convergence::{Convergence, ConvergenceWindow};
 pub use delivery_batch::DeliveryBatch;
-pub use detection::{Detection, FailureTimes, FalsePositiveDetails, RecoveryLowerBound};
+pub use detection::{Detection, FalsePositiveDetails, RecoveryLowerBound};
 pub use drift::Drift;
 pub use election::ElectionResult;
 pub use event::{INITIAL_WRITE, TimedEvent};
@@ -98,9 +98,7 @@ pub use recording::{NodeTraffic, Recording, STATUS_CHANGES_MAX, StatusChange, St
 pub use result::*;
 pub use schema::RESULT_SCHEMA;
 pub use series::{SAMPLES_MAX, SampledRate, SeriesInterval, TimeSeries, downsample};
-pub use snapshot::{
-    BootTimes, Capabilities, CounterSnapshot, InterfaceCounter, ProgressSample, TimedSnapshot,
-};
+pub use snapshot::{Capabilities, CounterSnapshot, InterfaceCounter, ProgressSample, TimedSnapshot};
 pub use stages::StageResult;
 pub use stall::Stall;
 pub use statistics::mean;
@@ -111,7 +109,7 @@ pub use usage::{CpuQuota, MachineUsage};
 pub use utilization::{Busiest, Utilization};
 pub use validity::{
     BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION, Conditions, DROPS_SATURATED_FRACTION, DetectorWarmUp,
-    FAILURE_DETAILS_LIMIT, HandshakeCause, LAG_SATURATED_US, LAG_WARNING_US, MEMORY_STALL_SATURATED_FRACTION,
+    HandshakeCause, LAG_SATURATED_US, LAG_WARNING_US, MEMORY_STALL_SATURATED_FRACTION,
     MEMORY_STALL_WARNING_FRACTION, ProbeTimeoutTooShort, RealTimeConditions, validate,
 };
 pub use workload::{ValueFileStats, WorkloadResult};

@@ -15,7 +15,7 @@ use crate::{
 pub struct Metric {
     /// Its dotted path within a variant in `result.json`.
     pub path: String,
-    /// A short name for command lines and column headers. Empty for per-failure and per-fault metrics.
+    /// A short name for command lines and column headers. Empty for per-fault metrics.
     pub name: String,
     /// A human-readable name for tables and charts.
     pub label: String,
@@ -33,7 +33,7 @@ pub struct Metric {
     pub group: MetricGroup,
     /// The statistic, if the underlying field is a distribution.
     pub statistic: Option<Statistic>,
-    /// The category, failure or fault that the metric refers to, if any.
+    /// The category or fault that the metric refers to, if any.
     pub item: Option<Item>,
     /// The path without the statistic and the item.
     pub field: &'static str,
@@ -49,8 +49,6 @@ type Read = dyn Fn(&VariantResult) -> Option<MetricValue> + Send + Sync;
 pub enum Item {
     /// A traffic category, by name.
     Category(String),
-    /// A dead node.
-    Failure,
     /// A scenario fault.
     Fault,
 }
@@ -152,7 +150,7 @@ impl Metric {
     /// Whether the metric counts something that went wrong, such as lost writes. Such counts add up over
     /// runs.
     pub fn is_error_count(&self) -> bool {
-        self.unit == Unit::Count && self.better == Better::Lower && self.group != MetricGroup::Queues
+        self.unit == Unit::Count && self.better == Better::Lower
     }
 
     /// Whether the metric is a cost of the machine, such as CPU time, and not of the protocol.

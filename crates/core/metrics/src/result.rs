@@ -6,7 +6,6 @@ mod fleet;
 mod node_distribution;
 mod optimization;
 mod replication;
-mod staleness;
 mod summary;
 mod transport;
 mod verdict;
@@ -17,8 +16,8 @@ use rumormill_scenario::{BackendKind, Clock};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    anomaly::*, environment::*, fleet::*, node_distribution::*, optimization::*, replication::*,
-    staleness::*, summary::*, transport::*, verdict::*, zones::*,
+    anomaly::*, environment::*, fleet::*, node_distribution::*, optimization::*, replication::*, summary::*,
+    transport::*, verdict::*, zones::*,
 };
 use crate::{
     Bandwidth, BootResult, CatchUpResult, Churn, Conflicts, ConsensusResult, ConsistencyResult, Convergence,
@@ -127,9 +126,6 @@ pub struct VariantResult {
     /// The metrics of each `[[stage]]`. Absent without stages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stages: Vec<StageResult>,
-    /// How many reads are stale. Absent without writes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub staleness: Option<Staleness>,
     /// Concurrent writes to shared keys. Absent without shared keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflicts: Option<Conflicts>,
@@ -160,9 +156,6 @@ pub struct VariantResult {
     /// Whether nodes agreed on proposed values. Absent if there were none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consensus: Option<ConsensusResult>,
-    /// Direct liveness checks per protocol period, for the whole cluster.
-    #[serde(default)]
-    pub liveness_checks_per_period: f64,
     /// How late nodes woke up for their timers.
     #[serde(default)]
     pub scheduler_lag_us: Summary,
@@ -255,7 +248,6 @@ mod tests {
                 layers_bytes_per_node_per_second: Layers { wire: 0.1, ..Layers::default() },
                 ..Bandwidth::default()
             },
-            liveness_checks_per_period: 0.98,
             load: MachineUsage { machine_busy_fraction: Some(0.25), ..MachineUsage::default() },
             ..VariantResult::default()
         };

@@ -85,15 +85,6 @@ impl From<CounterSnapshot> for ProgressSample {
     }
 }
 
-/// When a node reached each boot milestone, as recorded by the node itself.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BootTimes {
-    /// When it first saw all members alive.
-    pub knew_all_at: Option<Time>,
-    /// When it had also established all of its connections.
-    pub up_at: Option<Time>,
-}
-
 /// The kernel's count of the bytes that a network interface has sent since it came up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InterfaceCounter {

@@ -46,7 +46,7 @@ enum ErrorKind {
     Selector,
     #[error(
         "unknown metric `{0}`\nhint: try `convergence-p99 < 500ms` or `bandwidth < 20kB/s`; \
-         `rumormill keys metrics` lists all metrics"
+         `rumormill keys metrics` lists the metrics"
     )]
     UnknownMetric(String),
     #[error("unsupported percentile\nhint: use `{0}-p90`, `{0}-p99`, `{0}-p999` or `{0}-max`")]

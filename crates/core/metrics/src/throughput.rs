@@ -4,7 +4,7 @@ mod backlog;
 mod collector;
 mod outstanding;
 
-use rumormill_protocol::Unit::{Count, Fraction, Micros, Plain};
+use rumormill_protocol::Unit::{Count, Fraction, Plain};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -48,8 +48,6 @@ pub struct Throughput {
     /// Whether the latency of writes or the number of writes in flight rose steadily, until the end of the
     /// phase.
     pub backlog_grows: bool,
-    /// Latency growth in seconds per second. This is noise unless `backlog_grows` is true.
-    pub backlog_growth: f64,
     /// Time from the end of the measured phase until all writes had arrived everywhere. Absent if some never
     /// did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -87,37 +85,18 @@ pub const SUPERSEDED: MetricSpec = DEFAULTS
     .named("superseded", "Superseded writes")
     .one(field!(throughput?.superseded_fraction), Fraction, Lower, Listed);
 
-/// The catalog entry for `throughput.arrived_fraction`.
-#[rustfmt::skip]
-pub const ARRIVED: MetricSpec = DEFAULTS
-    .named("arrived", "Deliveries that arrived or were superseded")
-    .one(field!(throughput?.arrived_fraction), Fraction, Higher, Listed);
-
-/// The catalog entry for `throughput.backlog_growth`.
-pub const BACKLOG_GROWTH: MetricSpec = DEFAULTS
-    .named("backlog-growth", "Latency growth, seconds per second")
-    .one(field!(throughput?.backlog_growth), Plain, Lower, Listed);
-
 /// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Throughput")
         .with(OFFERED)
         .with(DELIVERED)
-        .with(DEFAULTS.named("late-writes", "Writes issued late")
-            .one(field!(throughput?.late_writes), Count, Lower, Full))
         .with(DEFAULTS.named("dropped-writes", "Writes dropped by the load generator")
             .one(field!(throughput?.dropped_writes), Count, Lower, Full)
             .basis(MeasurementKind::Facts))
-        .with(DEFAULTS.named("deliveries", "Deliveries")
-            .one(field!(throughput?.deliveries), Count, Neither, Full))
         .with(SUPERSEDED)
-        .with(ARRIVED)
         .with(DEFAULTS.named("backlog-grows", "Backlog growing (1) or steady (0)")
             .one(field!(throughput?.backlog_grows), Count, Lower, Full))
-        .with(BACKLOG_GROWTH)
-        .with(DEFAULTS.named("backlog-recovery", "Backlog drain time")
-            .one(field!(throughput?.recovery_us), Micros, Lower, Full).worst_case())
         .with(DEFAULTS.named("deliveries-per-cpu", "Deliveries per CPU-second")
             .one(field!(throughput?.deliveries_per_cpu_second), Count, Higher, Listed)
             .basis(MeasurementKind::Facts))

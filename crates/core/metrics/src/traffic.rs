@@ -190,28 +190,3 @@ pub(crate) fn changes_traffic(scenario: &Scenario) -> bool {
     let has_churn = !scenario.plan.joins.is_empty() || !scenario.plan.leaves.is_empty();
     has_churn || scenario.faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Crash))
 }
-
-/// Direct liveness checks per protocol period, for the whole cluster.
-pub(crate) fn liveness_checks_per_period(
-    counters_by_node: &[TrafficCounters],
-    measured_seconds: f64,
-    period: Duration,
-) -> f64 {
-    let checks: u64 = counters_by_node.iter().map(|traffic_counters| traffic_counters.probes).sum();
-    let periods = measured_seconds / period.as_secs_f64();
-    if periods > 0.0 { checks as f64 / periods } else { 0.0 }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn checks_are_summed_over_nodes_per_protocol_period() {
-        let checks = |checks| TrafficCounters { probes: checks, ..TrafficCounters::default() };
-        // Two nodes that check once in each of 20 periods, and one that is down.
-        let counters_by_node = [checks(20), checks(20), checks(0)];
-        assert_eq!(liveness_checks_per_period(&counters_by_node, 10.0, Duration::from_millis(500)), 2.0);
-        assert_eq!(liveness_checks_per_period(&counters_by_node, 0.0, Duration::from_millis(500)), 0.0);
-    }
-}

@@ -2,7 +2,7 @@
 
 use rumormill_protocol::UnreportedData;
 
-use crate::{MetricGroup, UnsupportedMetric, VariantResult, bandwidth, detection, membership};
+use crate::{MetricGroup, UnsupportedMetric, VariantResult, bandwidth, detection};
 
 impl UnsupportedMetric {
     /// The metrics that depend on `unreported`. The first one serves as the marker for
@@ -10,23 +10,19 @@ impl UnsupportedMetric {
     pub fn for_unreported(unreported: UnreportedData) -> Vec<Self> {
         match unreported {
             UnreportedData::Writes => {
-                vec![Self::Group(MetricGroup::Convergence), Self::Group(MetricGroup::Staleness)]
+                vec![Self::Group(MetricGroup::Convergence)]
             }
             UnreportedData::Deaths => vec![Self::Group(MetricGroup::Detection)],
             UnreportedData::Suspicions => vec![
                 detection::FIRST_SUSPECT.as_unsupported(),
                 detection::FALSE_SUSPICIONS.as_unsupported(),
-                membership::SUSPECT_PAIRS.as_unsupported(),
+                Self::Field("membership.suspect_entries".into()),
             ],
             UnreportedData::Hashes => {
                 vec![Self::Field("event_hash".into()), Self::Field("packet_hash".into())]
             }
             UnreportedData::MessageDetails => {
-                vec![
-                    bandwidth::DROPPED.as_unsupported(),
-                    bandwidth::CONTROL_MESSAGES.as_unsupported(),
-                    bandwidth::LIVENESS_CHECKS.as_unsupported(),
-                ]
+                vec![bandwidth::DROPPED.as_unsupported(), bandwidth::CONTROL_MESSAGES.as_unsupported()]
             }
         }
     }
@@ -46,8 +42,6 @@ impl UnsupportedMetric {
         vec![
             bandwidth::MESSAGES.as_unsupported(),
             bandwidth::PAYLOAD.as_unsupported(),
-            Self::Field("bandwidth.layers_bytes_per_node_per_second.compressed".into()),
-            bandwidth::LIVENESS_CHECKS.as_unsupported(),
             bandwidth::DROPPED.as_unsupported(),
         ]
     }

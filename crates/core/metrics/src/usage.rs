@@ -1,10 +1,10 @@
 //! CPU and memory usage of the machine running the benchmark.
 
-use rumormill_protocol::Unit::{Bytes, Fraction, Micros, Seconds};
+use rumormill_protocol::Unit::{Bytes, Micros, Seconds};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Better::{Lower, Neither},
+    Better::Lower,
     DistributionSpec,
     Level::{Compared, Exported, Full, Validated},
     MeasurementKind, MetricGroup, Optimization, Section, VariantResult,
@@ -83,23 +83,13 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
     } else {
         "Harness CPU per node/s"
     };
-    let busy = field!(@ [machine_busy_fraction], |variant| variant.load.machine_busy_fraction);
-    let other_cpu = field!(@ [other_cpu_fraction], |variant| variant.load.other_cpu_fraction);
 
     Section::new("This machine")
         .with(DEFAULTS.named("cpu-per-node", cpu_label)
             .one(field!(cpu_us_per_node_per_second), Micros, Lower, Validated))
         .with(SCHEDULER_LAG)
-        .with(DEFAULTS.named("measured", "Measured duration")
-            .one(field!(measured_seconds), Seconds, Neither, Full))
-        .with(DEFAULTS.named("wall", "Measured duration on the wall clock")
-            .one(field!(@ [wall_seconds], |variant| variant.load.wall_seconds), Seconds, Neither, Full))
         .with(DEFAULTS.named("cpu", "CPU time")
             .one(field!(@ [cpu_seconds], |variant| variant.load.cpu_seconds), Seconds, Lower, Compared))
-        .with(DEFAULTS.named("busy", "Cores busy")
-            .one(busy, Fraction, Neither, Full))
-        .with(DEFAULTS.named("other-cpu", "Cores busy with other programs")
-            .one(other_cpu, Fraction, Neither, Full))
         .with(DEFAULTS.named("memory", "Peak memory (harness)")
             .one(field!(@ [peak_rss_bytes], |variant| variant.load.peak_rss_bytes), Bytes, Lower, Compared).worst_case())
 }

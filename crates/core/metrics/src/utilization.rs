@@ -2,7 +2,7 @@
 
 mod collector;
 
-use rumormill_protocol::Unit::{Count, Fraction, Plain};
+use rumormill_protocol::Unit::Fraction;
 use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
 use serde::{Deserialize, Serialize};
 
@@ -43,8 +43,6 @@ pub struct Busiest {
     pub node: u32,
     /// Its utilization while it was up, from 0 to 1. Dropped packets don't count.
     pub fraction: f64,
-    /// Its bytes or its CPU time, as a multiple of the mean of all nodes.
-    pub imbalance: f64,
 }
 
 const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Utilization, MeasurementKind::Bytes);
@@ -52,40 +50,16 @@ const DEFAULTS: MetricDefaults = MetricDefaults::new(MetricGroup::Utilization, M
 /// This group's metrics, in display order.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
-    let cpu_drops = field!(@ [utilization dropped_by_cpu], |variant| variant.utilization.cpu_drops());
-    let packet_rate =
-        field!(@ [utilization packets_per_second_max], |variant| variant.utilization.packet_rate());
-
     Section::new("Busiest nodes")
         .with(DEFAULTS.named("uplink", "Busiest uplink, utilization")
             .one(field!(utilization.uplink?.fraction), Fraction, Lower, Full).worst_case())
-        .with(DEFAULTS.named("uplink-imbalance", "Busiest uplink, relative to the mean")
-            .one(field!(utilization.uplink?.imbalance), Plain, Lower, Full).worst_case())
         .with(DEFAULTS.named("downlink", "Busiest downlink, utilization")
             .one(field!(utilization.downlink?.fraction), Fraction, Lower, Full).worst_case())
-        .with(DEFAULTS.named("downlink-imbalance", "Busiest downlink, relative to the mean")
-            .one(field!(utilization.downlink?.imbalance), Plain, Lower, Full).worst_case())
         .with(DEFAULTS.named("node-cpu", "Busiest simulated CPU, utilization")
             .one(field!(utilization.cpu?.fraction), Fraction, Lower, Full).worst_case())
-        .with(DEFAULTS.named("node-cpu-imbalance", "Busiest simulated CPU, relative to the mean")
-            .one(field!(utilization.cpu?.imbalance), Plain, Lower, Full).worst_case())
-        .with(DEFAULTS.named("dropped-by-cpu", "Packets dropped by busy CPUs")
-            .one(cpu_drops, Count, Lower, Full))
-        .with(DEFAULTS.named("packets-node-max", "Packets sent and received per second, busiest node")
-            .one(packet_rate, Plain, Lower, Full).worst_case())
 }
 
 impl Utilization {
-    /// The packets that busy CPUs dropped. `None` without simulated CPUs.
-    fn cpu_drops(&self) -> Option<u64> {
-        self.cpu.is_some().then_some(self.dropped_by_cpu)
-    }
-
-    /// The packets per second of the busiest node. `None` without packets.
-    fn packet_rate(&self) -> Option<f64> {
-        (self.packets_per_second_max > 0.0).then_some(self.packets_per_second_max)
-    }
-
     /// Warns if simulated CPUs were overloaded, or if CPU time matters but wasn't modeled.
     pub(crate) fn check_simulation(&self, verdict: &mut Verdict) {
         if self.dropped_by_cpu > 0 {

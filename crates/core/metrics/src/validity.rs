@@ -19,8 +19,6 @@ pub use machine::{
     LAG_WARNING_US, MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION,
 };
 
-/// With fewer failures than this, results also list each failure's detection times.
-pub const FAILURE_DETAILS_LIMIT: u64 = 20;
 /// Warn if more than this fraction of writes is rejected.
 const REJECTED_WARNING_FRACTION: f64 = 0.01;
 /// A periodic strategy that completes less than this fraction of its rounds is behind schedule.

@@ -2,7 +2,7 @@
 
 mod collector;
 
-use rumormill_protocol::Unit::{Bytes, Fraction, Plain};
+use rumormill_protocol::Unit::{Bytes, Fraction};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -39,8 +39,6 @@ pub struct WorkloadResult {
     /// report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_bytes_per_node: Option<f64>,
-    /// Writes and deletes issued per live node per second, including nodes that never write.
-    pub writes_per_node_per_second: f64,
     /// Mean size of the written values, in bytes. Absent without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_bytes: Option<f64>,
@@ -76,10 +74,6 @@ pub(crate) fn section() -> Section {
     Section::new("Workload")
         .with(DEFAULTS.named("state", "State size per node, mean")
             .one(field!(workload?.state_bytes_per_node), Bytes, Neither, Full))
-        .with(DEFAULTS.named("node-writes", "Writes per node per second")
-            .one(field!(workload?.writes_per_node_per_second), Plain, Neither, Full))
-        .with(DEFAULTS.named("write-size", "Write size, mean")
-            .one(field!(workload?.write_bytes), Bytes, Neither, Full))
         .with(STATE_CHANGE_RATE)
 }
 

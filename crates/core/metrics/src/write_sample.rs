@@ -28,10 +28,6 @@ impl<T> WriteSample<T> {
         number.is_multiple_of(self.stride)
     }
 
-    pub(crate) const fn len(&self) -> usize {
-        self.values.len()
-    }
-
     /// Removes every second write until at most `length` remain.
     pub(crate) fn limit(&mut self, length: usize) {
         while self.values.len() > length {

@@ -13,9 +13,6 @@ const CATEGORIES: usize = MessageCategory::ALL.len();
 pub struct TrafficCounters {
     /// Messages sent, indexed by [`MessageCategory::index`].
     pub messages: [u64; CATEGORIES],
-    /// Direct probes that the protocol tried to send. Unlike `messages`, this includes those dropped while
-    /// waiting for a connection.
-    pub probes: u64,
     /// Compressed message bytes by category, counted as the packets that carry them are sent.
     pub compressed: [u64; CATEGORIES],
     /// Bytes saved by compression.
@@ -100,7 +97,6 @@ macro_rules! parts {
     ($traffic_counters:expr) => {
         parts!(
             $traffic_counters,
-            probes,
             saved_bytes,
             quic_bytes,
             packets,
@@ -309,7 +305,6 @@ mod tests {
 
     fn traffic_counters(scale: u64) -> TrafficCounters {
         let mut traffic_counters = TrafficCounters {
-            probes: 9 * scale,
             quic_bytes: 1_000 * scale,
             packets: 10 * scale,
             handshake_bytes: 11 * scale,

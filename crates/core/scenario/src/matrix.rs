@@ -439,7 +439,6 @@ mod tests {
             "[node]\nfanout = 2\n[matrix]\n\"node.preset\" = [\"lan\", \"memberlist-lan\"]",
             "[matrix]\n\"node.protocol_period\" = [\"2s\", \"200ms\"]",
             "[node]\nprobe_timeout = \"100ms\"\n[matrix]\n\"node.protocol_period\" = [\"200ms\", \"2s\"]",
-            "spread = \"push\"\n[matrix]\nspread = [\"push\", \"pull\"]",
             "[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\n[matrix]\n\"fault.nodes\" = [2, \"10%\"]",
         ] {
             let matrix = expand(text).expect("a matrix");

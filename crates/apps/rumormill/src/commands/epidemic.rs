@@ -1,13 +1,17 @@
 //! `rumormill epidemic`: how many rounds a rumor needs in the textbook model.
 
-use std::time::Instant;
+use std::{str::FromStr, time::Instant};
 
-use clap::Args;
+use clap::{
+    Args,
+    builder::{PossibleValuesParser, TypedValueParser},
+};
 use rumormill_epidemic::{CallSchedule, Epidemic, Prediction, Spread, StopRule, Theory, Trajectory};
 use rumormill_harness::{Error, cores, pool};
 use rumormill_protocol::{Unit, units};
 use rumormill_report::{Table, terminal};
 use serde_json::json;
+use strum::{ParseError, VariantNames};
 
 use crate::{
     exit_code::SUCCESS,
@@ -43,17 +47,19 @@ pub(crate) struct EpidemicArgs {
     #[arg(long, value_name = "F", default_value_t = 1, value_parser = count_up_to(NODES_MAX))]
     fanout: usize,
     /// Direction
-    #[arg(long, default_value = "push")]
+    #[arg(long, default_value = "push", value_parser = one_of::<Spread>())]
     spread: Spread,
     /// Timing
-    #[arg(long, default_value = "rounds")]
+    ///
+    /// Nodes call in synchronous rounds, at the times of a Poisson process, or on timers with random phases.
+    #[arg(long, default_value = "rounds", value_parser = one_of::<CallSchedule>())]
     calls: CallSchedule,
     /// When a node stops spreading the rumor (see --help)
     ///
     /// With `never`, the epidemic ends when all nodes know the rumor. With `blind-counter`, a node stops after k
     /// rounds, and with `blind-coin` it stops with probability 1/k after each round. `feedback-counter` and
     /// `feedback-coin` count only the rounds in which all its copies went to nodes that already knew.
-    #[arg(long, default_value = "never", hide_possible_values = true)]
+    #[arg(long, default_value = "never", value_parser = one_of::<StopRule>(), hide_possible_values = true)]
     stop: StopRule,
     /// Parameter of --stop; higher values spread the rumor for longer [default: 1]
     #[arg(short, value_parser = count_up_to(COUNT_MAX))]
@@ -67,6 +73,13 @@ pub(crate) struct EpidemicArgs {
     /// Print the results as JSON
     #[arg(long)]
     json: bool,
+}
+
+fn one_of<T>() -> impl TypedValueParser<Value = T>
+where
+    T: FromStr<Err = ParseError> + VariantNames + Clone + Send + Sync + 'static,
+{
+    PossibleValuesParser::new(T::VARIANTS).try_map(|name| name.parse())
 }
 
 /// The means over all repetitions of one size.

@@ -1,12 +1,13 @@
 //! `rumormill keys`: the reference for scenario keys and metrics.
 
+mod metrics;
+
 use clap::Args;
 use rumormill_harness::Error;
-use rumormill_metrics::{Metric, RESULT_SCHEMA, all_sections, metrics};
+use rumormill_metrics::RESULT_SCHEMA;
 use rumormill_scenario::{Protocols, ScenarioKey, keys, search};
-use serde_json::{Value, json};
 
-use crate::terminal::output::paragraph;
+use crate::terminal::output::{line_width, paragraph};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -21,9 +22,12 @@ Set keys in a scenario file or with `--set KEY=VALUE`. To see a complete scenari
 
 #[derive(Debug, Args)]
 pub(crate) struct KeysArgs {
-    /// Search for keys by name or topic, or pass `metrics` to list the metrics
+    /// A key, table or topic to describe, or `metrics` to list the metrics
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
+    /// List all metrics rather than the most useful ones
+    #[arg(long)]
+    pub(crate) all: bool,
     /// Print the key reference as Markdown (docs/reference/scenario.md)
     #[arg(long, conflicts_with_all = ["word", "json"])]
     pub(crate) markdown: bool,
@@ -37,52 +41,64 @@ pub(crate) struct KeysArgs {
 
 /// Renders the command's output.
 pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Error> {
+    if args.word.as_deref() == Some("metrics") {
+        return Ok(if args.json { metrics::json(args.all) } else { metrics::list(args.all) });
+    }
+    if args.all {
+        let problem = "`--all` only applies to metrics\nhint: use `rumormill keys metrics --all`";
+        return Err(Error::BadInput(problem.to_owned()));
+    }
     if args.schema {
         return Ok(RESULT_SCHEMA.to_owned());
     }
     if args.markdown {
         return Ok(markdown(&keys(protocols)));
     }
-    if args.word.as_deref() == Some("metrics") {
-        return Ok(if args.json { metrics_json() } else { metric_list() });
+
+    let word = args.word.as_deref().unwrap_or_default();
+    let mut found = search(word, protocols).map_err(|error| Error::BadInput(error.to_string()))?;
+    // A word that is also the name of a top-level key, such as `seed`, remains a search.
+    let is_named = |key: &ScenarioKey| {
+        !table(key).is_empty() && (key.path == word || key.path.starts_with(&format!("{word}.")))
+    };
+    if found.keys.iter().any(is_named) {
+        found.keys.retain(is_named);
     }
 
-    let found = search(args.word.as_deref().unwrap_or_default(), protocols)
-        .map_err(|error| Error::BadInput(error.to_string()))?;
     if args.json {
         return Ok(serde_json::to_string_pretty(&found.keys).expect("keys are plain data") + "\n");
     }
 
+    if word.is_empty() {
+        return Ok(overview(&found.keys));
+    }
     let note = found.note.map_or_else(String::new, |note| paragraph("", &note) + "\n");
     Ok(note + &found.keys.iter().map(lines).collect::<Vec<_>>().join("\n"))
 }
 
-const METRICS_HEAD: &str = "\
-Use these names in thresholds, as in --threshold 'convergence-p99 <= 1s'. Paths into result.json
-also work.
-
-  bandwidth    bytes sent per node per second
-  convergence  time for a write to reach every node
-  detection    time for every node to declare a crashed node dead
-";
-
-/// Lists each metric's name and label, grouped by section.
-fn metric_list() -> String {
-    let width = metrics().iter().map(|metric| metric.name.len()).max().unwrap_or(0);
-    let mut text = METRICS_HEAD.to_owned();
-    for section in all_sections() {
-        text += &format!("\n{}\n", section.title);
-        for Metric { name, label, .. } in &section.metrics {
-            text += &paragraph(&format!("  {name:width$}  "), label);
+/// One line per key, grouped by table. A key that several protocols have appears once.
+fn overview(all: &[ScenarioKey]) -> String {
+    let mut tables: Vec<(&str, Vec<&ScenarioKey>)> = Vec::new();
+    for key in all {
+        match tables.iter_mut().find(|(name, _)| *name == table(key)) {
+            Some((_, keys)) if keys.iter().any(|known| known.path == key.path) => {}
+            Some((_, keys)) => keys.push(key),
+            None => tables.push((table(key), vec![key])),
         }
     }
-    text + "\nbandwidth-for-CAUSE is the bandwidth of one message type, such as bandwidth-for-delta.\n"
-}
 
-fn metrics_json() -> String {
-    let row =
-        |metric: &Metric| json!({ "name": metric.name, "path": metric.path, "description": metric.label });
-    format!("{:#}\n", metrics().iter().map(row).collect::<Value>())
+    let mut text = String::new();
+    for (name, keys) in tables {
+        text += &format!("{}:\n", if name.is_empty() { "top level" } else { name });
+        let width = keys.iter().map(|key| key.path.len()).max().unwrap_or(0);
+        for ScenarioKey { path, description, .. } in keys {
+            let first_sentence = description.split(". ").next().unwrap_or_default().trim_end_matches('.');
+            let line = format!("  {path:width$}  {first_sentence}");
+            text += &format!("{}\n", console::truncate_str(&line, line_width(), "…"));
+        }
+        text.push('\n');
+    }
+    text + "Use `rumormill keys KEY` or `rumormill keys TABLE` for defaults and details.\n"
 }
 
 fn lines(key: &ScenarioKey) -> String {
@@ -204,7 +220,13 @@ mod tests {
         let registry = crate::standard_registry();
         let search = |word: &str| {
             text(
-                &KeysArgs { word: Some(word.to_owned()), markdown: false, json: false, schema: false },
+                &KeysArgs {
+                    word: Some(word.to_owned()),
+                    all: false,
+                    markdown: false,
+                    json: false,
+                    schema: false,
+                },
                 registry.protocols(),
             )
         };
@@ -214,5 +236,20 @@ mod tests {
         assert!(loss.contains("fault.loss\n"), "{loss}");
         assert!(!loss.contains("phases."), "{loss}");
         assert!(search("xyzzy").is_err());
+
+        for (word, prefix) in [("network.loss", "network.loss ="), ("phases", "phases.")] {
+            let details = search(word).expect("some keys match");
+            let mut heads = details.lines().filter(|line| line.contains(" = ") && !line.starts_with(' '));
+            assert!(heads.all(|line| line.starts_with(prefix)), "{details}");
+        }
+    }
+
+    #[test]
+    fn the_overview_has_one_line_per_key() {
+        let all = keys(crate::standard_registry().protocols());
+        let text = overview(&all);
+        for key in &all {
+            assert_eq!(text.matches(&format!("\n  {} ", key.path)).count(), 1, "{}", key.path);
+        }
     }
 }

@@ -24,7 +24,6 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
-  rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --on sim --set network.loss=1%";
 
 pub(crate) const DETAILS: &str = "\
@@ -32,6 +31,7 @@ More examples:
   rumormill run --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill run --preset idle --on sim --nodes 100,1k,10k
   rumormill run --preset crash --set node.protocol_period=1s,2s,4s --threshold 'detection <= 20s'
+  rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
   rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
   rumormill run --preset join --nodes 300

@@ -192,7 +192,7 @@ fn common_mistakes_get_a_hint() {
     assert_errors(
         "mistakes",
         &[
-            ("doctor --nodes 10", "rumormill check"),
+            ("doctor --nodes 10", "--dry-run"),
             ("recipe check serf", "rumormill check --program RECIPE.toml"),
             ("library check ./mine", "rumormill check --library COMMAND"),
             ("schema", "rumormill keys --schema"),
@@ -293,7 +293,7 @@ fn the_name_of_a_program_is_not_a_protocol() {
 #[test]
 fn an_unknown_protocol_points_to_programs_and_libraries() {
     for name in ["consul", "serf", "loki", "valkey", "chitchat", "gossipsub", "swim", "Foca", "xyzzy"] {
-        for command in ["run", "load", "hunt", "check"] {
+        for command in ["run", "load", "hunt"] {
             assert_rejected(&[command, "--protocol", name], &[name, "--program", "--library"]);
         }
     }
@@ -417,7 +417,7 @@ fn excessive_full_state_traffic_error_shows_estimate() {
     let mut arguments =
         vec!["run", "--preset", "idle", "--nodes", "10", "--clock", "real", "--set", "node.sync=full"];
     arguments.extend(asked.iter().flat_map(|setting| ["--set", setting]));
-    assert_rejected(&arguments, &["67133440", "1ms", "node.sync_interval", "--force"]);
+    assert_rejected(&arguments, &["cores in real time", "less state", "--force"]);
 }
 
 #[test]

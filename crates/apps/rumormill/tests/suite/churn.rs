@@ -348,25 +348,18 @@ nodes = 4
         let churn = run(dir.path(), SCENARIO, &["--protocol", protocol])["churn"].clone();
         let count_at = |path: &str| count(churn.pointer(path).expect("a metric"));
         assert_eq!(
-            (count_at("/restarts"), count_at("/restarts_declared_dead")),
+            (count_at("/restarts"), count_at("/perceived_downtime_us/count")),
             (4, 4),
             "{protocol}: {churn}"
         );
 
-        let first = count_at("/restart_dead_us/min");
-        let last = count_at("/restart_dead_us/max");
-        assert!(first > 500_000, "{protocol}: {churn}");
-        assert!(last < 60_000_000, "{protocol}: {churn}");
-        // The two intervals add up to the 2-minute downtime, plus a few seconds to rejoin.
-        let least = count_at("/perceived_downtime_us/min") + last;
-        let most = count_at("/perceived_downtime_us/max") + first;
-        assert!(least >= 119_900_000, "{protocol}: {churn}");
-        assert!(most < 130_000_000, "{protocol}: {churn}");
+        // Detection takes less than half of the 2-minute downtime, and rejoining a few seconds.
+        assert!(count_at("/perceived_downtime_us/min") > 60_000_000, "{protocol}: {churn}");
+        assert!(count_at("/perceived_downtime_us/max") < 129_500_000, "{protocol}: {churn}");
     }
 
     let leave = ["--protocol", "memberlist", "--set", "node.preset=consul", "--set", "fault.kind=leave"];
     let churn = run(dir.path(), SCENARIO, &leave)["churn"].clone();
-    assert_eq!(count(&churn["restarts_declared_dead"]), 0, "they left gracefully: {churn}");
     let missing = ["min", "max"].map(|key| count(&churn["perceived_downtime_us"][key]));
     assert!(missing.iter().all(|us| us.abs_diff(120_000_000) < 2_000_000), "{churn}");
 }

@@ -33,7 +33,7 @@ fn no_arguments_and_the_help_command_print_help() {
 fn the_help_lists_each_protocol_and_preset() {
     let registry = rumormill::standard_registry();
     let names: Vec<_> = registry.names().chain(rumormill_scenario::presets()).collect();
-    for command in ["run", "compare", "hunt", "check"] {
+    for command in ["run", "compare", "hunt"] {
         let help = printed(&format!("{command} --help"), 0);
         for name in &names {
             assert!(help.contains(name), "{name} is missing from `{command} --help`");

@@ -52,8 +52,8 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
 
         let layers = &variant["bandwidth"]["layers_bytes_per_node_per_second"];
         let layer = |name: &str| layers[name].as_f64().expect("a number");
-        assert!(0.0 < layer("compressed"));
-        assert!(layer("compressed") < layer("quic"));
+        assert!(0.0 < layer("payload"));
+        assert!(layer("payload") < layer("quic"));
         assert!(layer("quic") < layer("wire"));
 
         let categories =
@@ -258,7 +258,7 @@ fn a_row_is_the_same_alone_in_a_comparison_and_in_a_sweep() {
     let compared = &default_rows("compare --nodes 12 --rate 1")[2];
     let swept = &default_rows("run --sync delta --nodes 5,12 --rate 20,1")[3];
 
-    for metric in ["bandwidth", "convergence", "convergence-max", "measured"] {
+    for metric in ["bandwidth", "convergence", "convergence-max", "writes"] {
         assert!(alone["metrics"][metric].is_number(), "{metric}");
         assert_eq!([&compared["metrics"][metric], &swept["metrics"][metric]], [&alone["metrics"][metric]; 2]);
     }

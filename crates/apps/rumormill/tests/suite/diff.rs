@@ -324,7 +324,7 @@ fn two_settings_of_one_result_are_compared() {
     let (code, text) = diff(dir, "sweep --across node.compression=zstd,none --threshold bandwidth<=+0%");
     assert_eq!(code, 1, "an explicit threshold applies: {text}");
     // The comparison has no row for this metric, but its threshold must still pair up the sweep points.
-    let (code, text) = diff(dir, "sweep sweep --threshold bandwidth-node-p50<=+0%");
+    let (code, text) = diff(dir, "sweep sweep --threshold bandwidth-node-max<=+0%");
     assert_eq!(code, 0, "{text}");
 
     let message = error_message(&output(dir, "diff sweep --across node.gossip_fanout=2,9"));

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{simulate, summary};
+use crate::support::{count, run, simulate, summary};
 
 fn summarize(scenario: &str, options: &str) -> Value {
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -48,9 +48,12 @@ fn later_partition_does_not_undo_restart_propagation() {
         ]
     "#;
 
-    let summary = summarize(scenario, "");
-    assert!(metric(&summary, "pairs-false-positive") > 0.0);
-    assert_eq!(metric(&summary, "pairs-outdated"), 0.0);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let views = &run(dir.path(), scenario, &[])["membership"];
+    assert!(count(&views["false_positive_entries"]) > 0);
+    assert_eq!(views["stale_generation_entries"], 0);
+
+    let summary = summary(&dir.path().join("out"));
     let recovery = &summary["rows"][0]["metrics"]["recovery"];
     assert!(
         recovery.is_null() || is_lower_bound(&summary, "recovery"),

@@ -157,7 +157,7 @@ fn only_simultaneous_outages_count_against_the_cluster_size() {
         )
     };
 
-    simulate(dir.path(), &deploy(2), "--threshold diverged<=0 --threshold restarts>=10");
+    simulate(dir.path(), &deploy(2), "--threshold diverged<=0");
 
     fs::write(dir.path().join("overlapping.toml"), deploy(21)).expect("writable");
     let message = error_message(&output(dir.path(), "run overlapping.toml"));

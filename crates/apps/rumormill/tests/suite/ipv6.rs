@@ -47,7 +47,7 @@ fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
         for same in ["convergence", "transport", "event_hash", "packet_hash"] {
             assert_eq!(four[same], six[same], "{fidelity}: {same}");
         }
-        for layer in ["payload", "compressed", "quic"] {
+        for layer in ["payload", "quic"] {
             let layer = format!("/bandwidth/layers_bytes_per_node_per_second/{layer}");
             assert_eq!(number(&four, &layer), number(&six, &layer), "{fidelity}");
         }

@@ -73,16 +73,15 @@ fn only_the_central_protocol_depends_on_its_coordinator() {
 }
 
 #[test]
-fn probe_count_is_quadratic_for_all_to_all_and_linear_for_gossip() {
-    let checks = |nodes: &str, protocol: &str| {
+fn idle_traffic_is_quadratic_for_all_to_all_and_linear_for_gossip() {
+    let per_node = |nodes: &str, protocol: &str| {
         let run = ["run", "--preset", "idle", "--seconds", "10", "--nodes", nodes, "--protocol", protocol];
-        variants(&run)[0]["liveness_checks_per_period"].as_f64().expect("a number")
+        variants(&run)[0]["bandwidth"]["messages_per_node_per_second"].as_f64().expect("a number")
     };
-    assert_eq!(checks("100", "all-to-all"), 100.0 * 99.0);
-    assert_eq!(checks("40", "all-to-all"), 40.0 * 39.0);
-    assert_eq!(checks("40", "central"), 39.0);
-    // One probe serves both ends of a link.
-    assert_eq!(checks("40", "rumormill"), 40.0 / 2.0);
+    for (protocol, expected) in [("all-to-all", 99.0 / 39.0), ("central", 1.0), ("rumormill", 1.0)] {
+        let growth = per_node("100", protocol) / per_node("40", protocol);
+        assert!((growth / expected - 1.0).abs() < 0.1, "{protocol}: {growth}");
+    }
 }
 
 #[test]
@@ -164,7 +163,6 @@ fn the_traffic_of_an_idle_foca_node_matches_its_message_format() {
             idle["bandwidth"]["layers_bytes_per_node_per_second"]["payload"].as_f64().expect("bytes");
         let by_format = 29.0 + 29.0 + (26.0 + 1_150.0) / 30.0;
         assert!((payload / by_format - 1.0).abs() < 0.01, "{payload} at {nodes} nodes, {fidelity}");
-        assert_eq!(idle["liveness_checks_per_period"], nodes.parse::<f64>().expect("a number"));
     }
 }
 

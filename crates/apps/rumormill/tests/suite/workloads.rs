@@ -47,7 +47,6 @@ fn values_file_is_not_saved_and_is_required_for_reruns() {
         result(dir, "run --on sim --nodes 20 --values private.txt --state-size 2kB --rate 30/min/node");
     let workload = &first["variants"][0]["workload"];
     assert!((number(&workload["state_bytes_per_node"]) / 2_000.0 - 1.0).abs() < 0.05, "{workload}");
-    assert!((number(&workload["writes_per_node_per_second"]) - 0.5).abs() < 1e-9, "{workload}");
     assert_eq!(codes(&first), [""; 0]);
 
     let out = dir.join("out");
@@ -175,7 +174,10 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
     let [foca, own] = [0, 1].map(|index| &both[index]["workload"]);
     assert!(foca["state_bytes_per_node"].is_null(), "{foca}");
     assert_eq!(
-        [number(&own["state_bytes_per_node"]), number(&own["writes_per_node_per_second"])],
+        [
+            number(&own["state_bytes_per_node"]),
+            number(&both[1]["throughput"]["offered_per_second"]) / number(&both[1]["nodes"])
+        ],
         [544.0, 0.4]
     );
 

@@ -205,12 +205,8 @@ impl RunningAgent {
                 QueryResponse::EndUsage(UsageJson::new(&self.usage)?)
             }
             Query::BootTimes => {
-                let mut stamps_by_node = self.cluster.boot_times()?;
-                for stamps in &mut stamps_by_node {
-                    stamps.knew_all_at = stamps.knew_all_at.map(|at| at + self.origin);
-                    stamps.up_at = stamps.up_at.map(|at| at + self.origin);
-                }
-                QueryResponse::BootTimes(stamps_by_node)
+                let times = self.cluster.boot_times()?.into_iter();
+                QueryResponse::BootTimes(times.map(|up_at| up_at.map(|at| at + self.origin)).collect())
             }
             Query::Inspect { members, writers } => QueryResponse::Inspect(
                 EncodedInspections::from_inspections(&self.cluster.inspect(&members, &writers)?),

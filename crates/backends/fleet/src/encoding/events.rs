@@ -75,12 +75,7 @@ impl EncodedEvents {
             for &(index, since) in &run.events {
                 at_us = at_us.checked_add(since)?;
                 let event = *self.kinds.get(index as usize)?;
-                events.push(TimedEvent {
-                    at: Time(at_us.checked_mul(1_000)?),
-                    node: NodeId(node),
-                    event,
-                    sender: None,
-                });
+                events.push(TimedEvent { at: Time(at_us.checked_mul(1_000)?), node: NodeId(node), event });
             }
         }
 
@@ -95,7 +90,7 @@ mod tests {
     use super::*;
 
     fn timed(us: u64, node: u32, event: Event) -> TimedEvent {
-        TimedEvent { at: Time(us * 1_000), node: NodeId(node), event, sender: None }
+        TimedEvent { at: Time(us * 1_000), node: NodeId(node), event }
     }
 
     fn round_trip(events: Vec<TimedEvent>) -> (usize, Vec<TimedEvent>) {

@@ -82,12 +82,7 @@ impl Cluster for StubCluster {
             Action::Restart { .. } => return Err(ClusterError::WorkerExited("this".into())),
             Action::Crash => self.crashed[(node.0 - self.first) as usize] = true,
             Action::Command(Command::Put { request_id, .. }) => {
-                self.events.push(TimedEvent {
-                    at,
-                    node,
-                    event: Event::Wrote { request_id, dot },
-                    sender: None,
-                });
+                self.events.push(TimedEvent { at, node, event: Event::Wrote { request_id, dot } });
                 // Most tests drop the receiver.
                 let _ = self.truth.send((node, now));
             }

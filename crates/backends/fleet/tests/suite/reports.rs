@@ -124,7 +124,7 @@ impl Cluster for SimulatedFleet {
 }
 
 fn timed(at_us: u64, node: u32, event: Event) -> TimedEvent {
-    TimedEvent { at: Time(at_us * 1_000), node: NodeId(node), event, sender: None }
+    TimedEvent { at: Time(at_us * 1_000), node: NodeId(node), event }
 }
 
 fn random_scenario(registry: &Registry, seed: u64) -> Scenario {
@@ -195,7 +195,7 @@ fn measure(registry: &Registry, scenario: &Scenario, agents: usize) -> (VariantR
 /// The metrics that come from events. Fractions are rounded because they depend on the order of summation.
 fn event_metrics(mut result: VariantResult) -> String {
     result.throughput.as_mut().expect("there are writes").deliveries_per_cpu_second = None;
-    let writes = (result.convergence, result.throughput, result.staleness, result.catch_up, result.conflicts);
+    let writes = (result.convergence, result.throughput, result.catch_up, result.conflicts);
     format!("{:#.9?}", (writes, result.consistency, result.detection, result.faults, result.churn))
 }
 

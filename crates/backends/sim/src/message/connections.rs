@@ -57,9 +57,6 @@ impl MessageNode {
                 Output::SetAddress { id, address } => self.directory.set_address(id, address),
                 Output::Send { to, channel, category, message } => {
                     assert!(to != self.me, "a protocol must not send to itself");
-                    if category == MessageCategory::Probe {
-                        self.traffic_counters.probes += 1;
-                    }
 
                     let sizes = message.sizes();
                     self.check_declared_size(&message, sizes.payload);

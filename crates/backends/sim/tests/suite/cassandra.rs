@@ -28,7 +28,8 @@ fn detection_takes_2_3_heartbeats_for_each_step_of_the_threshold() {
     for threshold in [5.0, 8.0, 12.0] {
         let setting = format!("node.phi_convict_threshold={threshold}");
         let detection = with_fault(r#"kind = "crash", nodes = 2"#, &[&setting]).detection;
-        let fraction = detection.detected_50_us.p50 as f64 / 1e6 / (threshold * std::f64::consts::LN_10);
+        let fraction =
+            detection.detection_latency_us.p50 as f64 / 1e6 / (threshold * std::f64::consts::LN_10);
         assert!((0.85..1.25).contains(&fraction), "{threshold}: {fraction}");
         assert_eq!(detection.undetected, 0, "{threshold}: {fraction}");
     }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_harness::{Action, ClockRate, Cluster, Impairment, TimedEvent};
-use rumormill_protocol::{Command, Event, NodeId, NodeSet, Status};
+use rumormill_protocol::{Command, Event, MessageCategory, NodeId, NodeSet, Status};
 
 use crate::support::{Fidelity, Plan, act, run_for};
 
@@ -192,7 +192,11 @@ fn probe_rate_follows_clock_rate() {
 
         let checks = |cluster: &mut dyn Cluster| -> Vec<u64> {
             let snapshot = cluster.snapshot().expect("a simulation cannot fail");
-            snapshot.nodes.iter().map(|node| node.traffic_counters.probes).collect()
+            snapshot
+                .nodes
+                .iter()
+                .map(|node| node.traffic_counters.messages[MessageCategory::Probe as usize])
+                .collect()
         };
         for (node, clock_rate) in [(1, 2.0), (2, 0.5), (3, 0.1), (4, 1.25)] {
             act(cluster, node, Action::ClockRate(ClockRate::from_fraction(clock_rate)));

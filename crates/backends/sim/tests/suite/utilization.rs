@@ -50,10 +50,8 @@ fn sent_and_received_packets_both_cost_cpu_time() {
     for transport in TRANSPORTS {
         let variant = measure(transport, &["cluster.cpu_per_packet=1ms"]);
         let cpu = variant.utilization.cpu.expect("nodes have a CPU");
-        let packets = variant.transport.packets_sent + variant.transport.packets_received;
-        let expected = packets as f64 * 0.001 / (10.0 * 5.0);
-        let mean = cpu.fraction / cpu.imbalance;
-        assert!((mean / expected - 1.0).abs() < 0.03, "{transport:?}: {mean} instead of {expected}");
+        let expected = variant.utilization.packets_per_second_max * 0.001;
+        assert!((cpu.fraction / expected - 1.0).abs() < 0.03, "{transport:?}: {cpu:?} instead of {expected}");
         assert_eq!(variant.utilization.dropped_by_cpu, 0, "{transport:?}");
     }
 }
@@ -66,7 +64,6 @@ fn the_server_of_central_is_the_busiest_node() {
     for busiest in [utilization.uplink, utilization.downlink, utilization.cpu] {
         let busiest = busiest.expect("the resource has a limit");
         assert_eq!(busiest.node, 0, "{utilization:?}");
-        assert!(busiest.imbalance > 1.5, "{utilization:?}");
     }
     let expected = variant.bandwidth.wire_bytes_per_node_per_second.max * 8.0 / 1e6;
     assert!(utilization.uplink.is_some_and(|uplink| (uplink.fraction - expected).abs() < 1e-6));

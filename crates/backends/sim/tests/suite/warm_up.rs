@@ -77,7 +77,7 @@ fn detection_is_the_same_after_the_default_warm_up_and_after_ten_minutes() {
 /// Mean time until half of the nodes have detected a crash.
 fn mean_detection_us(protocol: &str, settings: &[&str]) -> f64 {
     let settings = [&[CRASH], settings].concat();
-    let sum_us: u64 = SEEDS.map(|seed| measure(protocol, seed, &settings).detected_50_us.max).sum();
+    let sum_us: u64 = SEEDS.map(|seed| measure(protocol, seed, &settings).detection_latency_us.p50).sum();
     sum_us as f64 / SEEDS.count() as f64
 }
 

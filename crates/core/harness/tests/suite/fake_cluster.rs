@@ -112,7 +112,7 @@ impl FakeCluster {
 
     fn schedule_event(&mut self, nodes: &[NodeId], after: Duration, event: Event) {
         let at = self.now() + after;
-        self.pending_events.extend(nodes.iter().map(|&node| TimedEvent { at, node, event, sender: None }));
+        self.pending_events.extend(nodes.iter().map(|&node| TimedEvent { at, node, event }));
     }
 
     fn disconnect(&mut self, member: NodeId, observers: &[NodeId]) {
@@ -148,12 +148,7 @@ impl FakeCluster {
     fn catch_up(&mut self, node: NodeId) {
         for (&writer, &counter) in &self.written {
             let event = Event::Applied(Dot { writer, counter });
-            self.pending_events.push(TimedEvent {
-                at: self.clock.get() + UPDATE_DELAY,
-                node,
-                event,
-                sender: None,
-            });
+            self.pending_events.push(TimedEvent { at: self.clock.get() + UPDATE_DELAY, node, event });
         }
     }
 
@@ -320,7 +315,6 @@ impl Cluster for FakeCluster {
 
             let seconds = crashed.unwrap_or(&self.now()).nanos() / 1_000_000_000;
             for _ in 0..seconds {
-                node.traffic_counters.probes += 1;
                 node.traffic_counters
                     .message(MessageCategory::Probe, MessageSizes { payload: 10, compressed: 10 });
                 node.traffic_counters.packets += 1;

@@ -15,14 +15,8 @@ use crate::{
 /// The shortest fault-free period from which a rate is computed.
 const FAULT_FREE_SECONDS_MIN: f64 = 10.0;
 
-/// Computes the bandwidth, given the faults that began, the number of writes and their mean size.
-pub(crate) fn finish(
-    end: &End<'_>,
-    faults: &[FaultReport],
-    writes: u64,
-    write_bytes: Option<f64>,
-    details: &mut Details,
-) -> Bandwidth {
+/// Computes the bandwidth, given the faults that began and the number of writes.
+pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details: &mut Details) -> Bandwidth {
     let traffic = end.traffic;
     let Traffic { scenario, counters_by_node, .. } = traffic;
     let mut bandwidth =
@@ -82,8 +76,6 @@ pub(crate) fn finish(
     if scenario.node.capabilities.sends_single_writes && bandwidth.writes_applied > 0 {
         let applied = bandwidth.writes_applied as f64;
         bandwidth.copies_per_write = Some(traffic.messages(MessageCategory::Delta) as f64 / applied);
-        let mean = write_bytes.unwrap_or(scenario.workload.write_bytes as f64);
-        bandwidth.wire_bytes_per_write_byte = Some(bandwidth.reported_wire_bytes as f64 / (applied * mean));
     }
 
     bandwidth.sent_bytes_per_second =

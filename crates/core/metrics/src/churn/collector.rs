@@ -37,14 +37,14 @@ impl Collector for ChurnCollector {
             }
             Observation::Reported { node, event: Event::Left(member) } => {
                 self.record_departure_seen(at, Pair { observer: node, member }, &truth.generations);
-                self.restarts.record_left(at, node, member);
+                self.restarts.record_seen_down(at, node, member);
             }
             Observation::Detected(pair) => {
                 self.record_departure_seen(at, pair, &truth.generations);
-                self.restarts.record_declared_dead(at, pair.observer, pair.member);
+                self.restarts.record_seen_down(at, pair.observer, pair.member);
             }
             Observation::DetectedLate(pair) => {
-                self.restarts.record_declared_dead(at, pair.observer, pair.member);
+                self.restarts.record_seen_down(at, pair.observer, pair.member);
             }
             Observation::Up(node) => self.restarts.record_return(at, node),
             Observation::Down(departure) => self.record_departure(at, departure, &truth.generations),

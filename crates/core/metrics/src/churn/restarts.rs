@@ -26,9 +26,7 @@ impl Restarts {
         match stops.last_mut().filter(|stop| stop.seen_down_count > 0) {
             Some(stop) => stop.is_up = false,
             None => stops.push(NodeStop {
-                at,
                 is_up: false,
-                declared_dead: None,
                 missing_from: None,
                 missing_until: None,
                 seen_down_by: NodeSet::default(),
@@ -37,7 +35,7 @@ impl Restarts {
         }
 
         for &observer in declared_dead_by {
-            self.record_declared_dead(at, observer, node);
+            self.record_seen_down(at, observer, node);
         }
     }
 
@@ -57,14 +55,7 @@ impl Restarts {
         }
     }
 
-    pub(super) fn record_declared_dead(&mut self, at: Time, observer: NodeId, member: NodeId) {
-        if let Some(stop) = self.latest_stop_mut(member) {
-            stop.declared_dead.get_or_insert(at);
-            stop.record_seen_down(at, observer);
-        }
-    }
-
-    pub(super) fn record_left(&mut self, at: Time, observer: NodeId, member: NodeId) {
+    pub(super) fn record_seen_down(&mut self, at: Time, observer: NodeId, member: NodeId) {
         if let Some(stop) = self.latest_stop_mut(member) {
             stop.record_seen_down(at, observer);
         }
@@ -82,14 +73,8 @@ impl Restarts {
 
     /// Fills in the metrics of a run that ended at `end`.
     pub(super) fn report(&self, end: Time, churn: &mut Churn) {
-        let mut dead = CensoredHistogram::default();
         let mut missing = CensoredHistogram::default();
         for stop in self.stops.values().flatten() {
-            match stop.declared_dead {
-                Some(at) => dead.record_observed(at - stop.at),
-                None if !stop.is_up && stop.missing_from.is_none() => dead.record_censored(end - stop.at),
-                None => {}
-            }
             match (stop.missing_from, stop.missing_until) {
                 (Some(from), Some(until)) => missing.record_observed(until - from),
                 (Some(from), None) => missing.record_censored(end - from),
@@ -98,19 +83,14 @@ impl Restarts {
         }
 
         churn.restarts = self.count;
-        churn.restarts_declared_dead = dead.count();
-        churn.restart_dead_us = dead.summary();
         churn.perceived_downtime_us = missing.summary();
     }
 }
 
 #[derive(Debug)]
 struct NodeStop {
-    at: Time,
     /// Whether the node has started again.
     is_up: bool,
-    /// When the first live node declared it dead.
-    declared_dead: Option<Time>,
     missing_from: Option<Time>,
     missing_until: Option<Time>,
     /// Live nodes that consider the stopped node dead or gone.

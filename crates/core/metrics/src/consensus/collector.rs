@@ -77,7 +77,6 @@ impl ConsensusCollector {
     fn report(&self, end: Time, up_since: &[Option<Time>]) -> Option<ConsensusResult> {
         let mut open = BTreeMap::<OpenReason, Vec<u64>>::new();
         let mut all = CensoredHistogram::default();
-        let mut first = CensoredHistogram::default();
         let mut proposals = 0;
 
         for (&number, slot) in &self.slots {
@@ -86,13 +85,9 @@ impl ConsensusCollector {
             if slot.decisions.is_empty() {
                 open.entry(slot.open_reason(scheduled, up_since)).or_default().push(number);
             }
-            for (times, at) in
-                [(&mut first, slot.first_decided_at()), (&mut all, slot.decided_at(scheduled, up_since))]
-            {
-                match at {
-                    Some(at) => times.record_observed(at - scheduled),
-                    None => times.record_censored(end - scheduled),
-                }
+            match slot.decided_at(scheduled, up_since) {
+                Some(at) => all.record_observed(at - scheduled),
+                None => all.record_censored(end - scheduled),
             }
         }
 
@@ -101,7 +96,6 @@ impl ConsensusCollector {
             proposals,
             decided: all.count(),
             agreement_us: all.summary(),
-            first_decision_us: first.summary(),
             conflicting_decisions,
             undecided: open.into_iter().map(|(reason, slots)| OpenSlots { reason, slots }).collect(),
         })
@@ -174,7 +168,6 @@ mod tests {
         let report = collector.report(s(20), &up).expect("a value was proposed");
         assert_eq!((report.proposals, report.decided, report.conflicting_decisions), (1, 1, 0));
         assert!(report.agreement_us.max.abs_diff(5_000_000) <= 5_000);
-        assert!(report.first_decision_us.max.abs_diff(1_000_000) <= 1_000);
     }
 
     #[test]

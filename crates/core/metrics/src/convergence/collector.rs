@@ -102,7 +102,6 @@ impl Collector for ConvergenceCollector {
             convergence.unissued_writes -= writes.pending().count() as u64;
             convergence.missed_by_new_nodes = None;
             convergence.reliability = None;
-            convergence.min_reliability = None;
         }
         end.traffic.add_messages(&mut convergence.over_time);
         convergence

@@ -198,18 +198,12 @@ impl Detection {
 
     /// Fills in the worst-case detection and recovery times over `faults`.
     pub(crate) fn with_recovery(self, faults: &[FaultReport], end: &End<'_>) -> Self {
-        let longest_partition =
-            |time| FaultReport::longest(faults, |fault| fault.kind == FaultKind::Partition, time);
-        let longest_ended = |time| FaultReport::longest(faults, FaultReport::has_ended, time);
-
+        let is_partition = |fault: &FaultReport| fault.kind == FaultKind::Partition;
         Self {
-            partition_detected_50_us: longest_partition(|fault| fault.detected_50_us),
-            partition_detected_99_us: longest_partition(|fault| fault.detected_99_us),
-            partition_detected_us: longest_partition(|fault| fault.detected_us),
-            false_positives_cleared_us: longest_ended(|fault| fault.false_positives_cleared_us),
-            recovery_95_us: longest_ended(|fault| fault.healed_95_us),
-            recovery_99_us: longest_ended(|fault| fault.healed_99_us),
-            recovery_us: FaultReport::recovery_us(faults),
+            partition_detected_us: FaultReport::longest(faults, is_partition, |fault| fault.detected_us),
+            false_positives_cleared_us: FaultReport::longest(faults, FaultReport::has_ended, |fault| {
+                fault.false_positives_cleared_us
+            }),
             lower_bounds: FaultReport::recovery_lower_bound(faults, micros(end.at - end.traffic.before.at)),
             ..self
         }

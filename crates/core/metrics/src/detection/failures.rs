@@ -4,10 +4,8 @@ use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::{NodeId, Time};
 
-use super::{ALL_DEAD, Detection, FIRST_DEAD, FIRST_SUSPECT, FailureTimes, PER_OBSERVER};
-use crate::{
-    CensoredHistogram, FAILURE_DETAILS_LIMIT, Histograms, time::micros, truth::ZoneMap, zone_times::ZoneTimes,
-};
+use super::{ALL_DEAD, Detection, FIRST_DEAD, FIRST_SUSPECT, PER_OBSERVER};
+use crate::{CensoredHistogram, Histograms, truth::ZoneMap, zone_times::ZoneTimes};
 
 const NEVER: Time = Time(u64::MAX);
 
@@ -115,13 +113,10 @@ impl Failures {
         let observer_count = live.iter().filter(|&&live| live).count();
         let mut first_suspect = CensoredHistogram::default();
         let mut first_dead = CensoredHistogram::default();
-        let mut half_dead = CensoredHistogram::default();
-        let mut most_dead = CensoredHistogram::default();
         let mut all_dead = CensoredHistogram::default();
         let mut pairs = CensoredHistogram::default();
-        let mut times_by_failure = Vec::new();
 
-        for (node, crash) in &self.crashes {
+        for crash in self.crashes.values() {
             let waited = end - crash.at;
             let first_dead_at = crash.declared_dead_at.iter().min().filter(|&&at| at != NEVER);
             match crash.suspected_at {
@@ -147,17 +142,6 @@ impl Failures {
                 pairs.record_censored(waited);
             }
 
-            for (times, percent) in [(&mut half_dead, 50), (&mut most_dead, 99)] {
-                let quorum = (observer_count * percent).div_ceil(100);
-                if quorum == 0 {
-                    continue;
-                }
-                match declarations.get(quorum - 1) {
-                    Some(&at) => times.record_observed(at - crash.at),
-                    None => times.record_censored(waited),
-                }
-            }
-
             // A detection doesn't count if the observer later reverted it.
             let is_known_to_all = declarations.len() == observer_count && !crash.is_missed;
             let all_dead_at = if is_known_to_all { declarations.last() } else { None };
@@ -166,13 +150,6 @@ impl Failures {
                 None if observer_count > 0 => all_dead.record_censored(waited),
                 None => {}
             }
-
-            times_by_failure.push(FailureTimes {
-                node: node.0,
-                first_suspect_us: crash.suspected_at.map(|at| micros(at - crash.at)),
-                first_dead_us: first_dead_at.map(|&at| micros(at - crash.at)),
-                all_dead_us: all_dead_at.map(|&at| micros(at - crash.at)),
-            });
         }
 
         let failures = self.count();
@@ -180,12 +157,9 @@ impl Failures {
             failures,
             first_suspect_us: histograms.insert_and_summarize(FIRST_SUSPECT, first_suspect),
             first_dead_us: histograms.insert_and_summarize(FIRST_DEAD, first_dead),
-            detected_50_us: half_dead.summary(),
-            detected_99_us: most_dead.summary(),
             all_dead_us: histograms.insert_and_summarize(ALL_DEAD, all_dead),
             detection_latency_us: histograms.insert_and_summarize(PER_OBSERVER, pairs),
             undetected: self.crashes.values().filter(|crash| crash.is_missed).count() as u64,
-            per_failure: if failures < FAILURE_DETAILS_LIMIT { times_by_failure } else { Vec::new() },
             ..Detection::default()
         }
     }

@@ -12,13 +12,6 @@ use crate::{
     truth::{ActiveFault, GroundTruth, Pair, WriteCoverage},
 };
 
-/// The fractions of incorrect views tolerated by [`FaultReport::healed_95_us`] and
-/// [`FaultReport::healed_99_us`].
-const WRONG_VIEW_FRACTIONS: [f64; 2] = [0.05, 0.01];
-
-/// Fractions of the separated pairs for [`FaultReport::detected_50_us`], `detected_99_us` and `detected_us`.
-const DETECTED_FRACTIONS: [f64; 3] = [0.5, 0.99, 1.0];
-
 /// Tracks each fault until the cluster has recovered from it.
 #[derive(Debug)]
 pub(crate) struct RecoveryCollector {
@@ -29,23 +22,19 @@ pub(crate) struct RecoveryCollector {
     /// Whether any live node is suspected or considered dead.
     has_alarms: bool,
     has_false_positives: bool,
-    /// Since when incorrect views have stayed within each of [`WRONG_VIEW_FRACTIONS`].
-    mostly_correct_since: [Option<Time>; 2],
 }
 
 #[derive(Clone, Debug, Default)]
 struct Recovery {
     healed_at: Option<Time>,
-    /// [`RecoveryCollector::mostly_right`] at the time when the fault had healed.
-    mostly_healed: [Option<Time>; 2],
     /// False positives between nodes that this partition separates.
     cross_partition_declarations: u64,
     /// The nodes of this partition that others have declared dead.
     declared_dead: BTreeSet<NodeId>,
     /// How many of the fault's nodes were live when it began.
     live: usize,
-    /// When `cross_partition_declarations` reached each of [`DETECTED_FRACTIONS`].
-    detected_at: [Option<Time>; 3],
+    /// When `cross_partition_declarations` reached the number of separated pairs.
+    detected_at: Option<Time>,
     /// The last time after its end, before it healed, at which a live node was considered dead.
     last_false_positive: Option<Time>,
     /// Restarted and new nodes that others must know again before the fault has healed. The last one is
@@ -121,7 +110,6 @@ impl RecoveryCollector {
             healing: Vec::new(),
             has_alarms: false,
             has_false_positives: false,
-            mostly_correct_since: [None; 2],
         }
     }
 
@@ -141,11 +129,6 @@ impl RecoveryCollector {
     pub(crate) fn update_healed(&mut self, at: Time, truth: &GroundTruth) {
         let false_positives = truth.false_positives.active_pairs();
         let wrong_views = truth.false_suspicions.active_pairs() + false_positives;
-        let up = truth.generations.count_up();
-        let pairs = (up * up.saturating_sub(1)) as f64;
-        for (since, fraction) in self.mostly_correct_since.iter_mut().zip(WRONG_VIEW_FRACTIONS) {
-            *since = if wrong_views as f64 <= fraction * pairs { Some(since.unwrap_or(at)) } else { None };
-        }
 
         let had_alarms = std::mem::replace(&mut self.has_alarms, wrong_views > 0);
         if wrong_views > 0 && !had_alarms {
@@ -174,7 +157,6 @@ impl RecoveryCollector {
             let healed = recovery.awaited_nodes.is_empty();
             if healed {
                 recovery.healed_at = Some(at);
-                recovery.mostly_healed = self.mostly_correct_since;
             }
             !healed
         });
@@ -194,12 +176,9 @@ impl RecoveryCollector {
                 recovery.declared_dead.insert(member);
             }
 
-            let pairs =
-                (2 * recovery.live * truth.generations.count_up().saturating_sub(recovery.live)) as f64;
-            for (detected, fraction) in recovery.detected_at.iter_mut().zip(DETECTED_FRACTIONS) {
-                if detected.is_none() && recovery.cross_partition_declarations as f64 >= fraction * pairs {
-                    *detected = Some(at);
-                }
+            let pairs = 2 * recovery.live * truth.generations.count_up().saturating_sub(recovery.live);
+            if recovery.cross_partition_declarations >= pairs as u64 {
+                recovery.detected_at.get_or_insert(at);
             }
         }
     }
@@ -221,17 +200,6 @@ impl RecoveryCollector {
         // Keys are rotated one node at a time, so recovery starts after the last node.
         let ended = if truth.faults.rekey_continues(planned) { None } else { fault.ended_at };
 
-        let detected_us = recovery.detected_at.map(|at| at.map(|at| micros(at - began)));
-        let mostly_healed =
-            if recovery.healed_at.is_some() { recovery.mostly_healed } else { self.mostly_correct_since };
-        let mostly_healed_us = mostly_healed.map(|since| {
-            if !fault.impairs_nodes() {
-                return None;
-            }
-            let ended = ended?;
-            Some(micros(since?.max(ended) - ended))
-        });
-
         let recovery_start = if planned.kind == FaultKind::JoinStorm { fault.began_at } else { ended };
         let healed_us = recovery_start.zip(recovery.healed_at).map(|(start, healed)| micros(healed - start));
         let false_positives_cleared_us = if !fault.impairs_nodes() {
@@ -250,11 +218,7 @@ impl RecoveryCollector {
             until_us: ended.map(|ended| micros_between(truth.measured.start, ended)),
             duration_us: planned.duration.map(micros),
             declared_dead: recovery.declared_dead.len() as u64,
-            detected_50_us: detected_us[0],
-            detected_99_us: detected_us[1],
-            detected_us: detected_us[2],
-            healed_95_us: mostly_healed_us[0],
-            healed_99_us: mostly_healed_us[1],
+            detected_us: recovery.detected_at.map(|at| micros(at - began)),
             false_positives_cleared_us,
             healed_us,
             converged_us: ended.and_then(|ended| {

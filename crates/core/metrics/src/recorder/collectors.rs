@@ -11,7 +11,7 @@ use crate::{
     conflicts::ConflictsCollector,
     consensus::ConsensusCollector,
     consistency::ConsistencyCollector,
-    convergence::{ConvergenceCollector, StalenessCollector},
+    convergence::ConvergenceCollector,
     detection::DetectionCollector,
     election::ElectionCollector,
     fault::RecoveryCollector,
@@ -19,7 +19,6 @@ use crate::{
     queues::QueuesCollector,
     stages::StagesCollector,
     throughput::ThroughputCollector,
-    traffic::liveness_checks_per_period,
     truth::GroundTruth,
     usage, utilization,
     workload::WorkloadCollector,
@@ -37,7 +36,6 @@ pub(super) struct Collectors {
     queues: QueuesCollector,
     pub(super) recovery: RecoveryCollector,
     pub(super) detection: DetectionCollector,
-    staleness: StalenessCollector,
     throughput: ThroughputCollector,
     stages: StagesCollector,
     workload: WorkloadCollector,
@@ -62,7 +60,6 @@ impl Collectors {
             queues: QueuesCollector::default(),
             recovery: RecoveryCollector::new(truth),
             detection: DetectionCollector::default(),
-            staleness: StalenessCollector::new(truth.measured.clone()),
             throughput: ThroughputCollector::default(),
             stages: StagesCollector::new(scenario, start),
             workload: WorkloadCollector::default(),
@@ -83,7 +80,6 @@ impl Collectors {
         self.queues.observe(at, observation, truth);
         self.recovery.observe(at, observation, truth);
         self.detection.observe(at, observation, truth);
-        self.staleness.observe(at, observation, truth);
         self.throughput.observe(at, observation, truth);
         self.stages.observe(at, observation, truth);
         self.workload.observe(at, observation, truth);
@@ -103,7 +99,6 @@ impl Collectors {
             && self.queues.is_settled(truth)
             && self.recovery.is_settled(truth)
             && self.detection.is_settled(truth)
-            && self.staleness.is_settled(truth)
             && self.throughput.is_settled(truth)
             && self.stages.is_settled(truth)
             && self.workload.is_settled(truth)
@@ -117,7 +112,6 @@ impl Collectors {
         let detection = self.detection.finish(end, details).with_recovery(&faults, end);
         let convergence = self.convergence.finish(end, details);
         let workload = self.workload.finish(end, details);
-        let write_bytes = workload.as_ref().and_then(|workload| workload.write_bytes);
         let lag = traffic.after.snapshot.lag.since(&traffic.before.snapshot.lag);
         let transport = traffic.transport();
         let offload = (transport.offloaded_packets > 0).then_some(Optimization::SegmentationOffload);
@@ -131,19 +125,13 @@ impl Collectors {
             membership: self.membership.finish(end, details),
             consistency: self.consistency.finish(end, details),
             queues: self.queues.finish(end, details),
-            staleness: self.staleness.finish(end, details),
             throughput: self.throughput.finish(end, details),
             stages: self.stages.finish(end, details),
-            bandwidth: bandwidth::finish(end, &faults, convergence.writes, write_bytes, details),
+            bandwidth: bandwidth::finish(end, &faults, convergence.writes, details),
             workload,
             transport,
             optimizations: end.capabilities.optimizations.iter().copied().chain(offload).collect(),
             utilization: utilization::finish(end),
-            liveness_checks_per_period: liveness_checks_per_period(
-                &traffic.counters_by_node,
-                traffic.seconds(),
-                end.scenario.node.capabilities.period,
-            ),
             scheduler_lag_us: details.histograms.insert_and_summarize(usage::SCHEDULER_LAG, lag),
             faults,
             detection,

@@ -25,7 +25,7 @@ impl Recorder<'_> {
 
         for batch in batches.iter().filter(|batch| !batch.arrivals.is_empty()) {
             self.applied_writes += batch.arrivals.len() as u64;
-            self.record_arrivals(batch.dot, &batch.arrivals, None, batch.has_earlier);
+            self.record_arrivals(batch.dot, &batch.arrivals, batch.has_earlier);
         }
     }
 
@@ -66,7 +66,7 @@ impl Recorder<'_> {
 
     /// Records an event. Events of one node must be in order, and events of different nodes roughly in order.
     /// Events of a node that is down do not count.
-    pub fn record_event(&mut self, TimedEvent { at, node, event, sender }: TimedEvent) {
+    pub fn record_event(&mut self, TimedEvent { at, node, event }: TimedEvent) {
         if matches!(event, Event::Applied(_) | Event::Received(_)) {
             self.applied_writes += 1;
         }
@@ -86,10 +86,10 @@ impl Recorder<'_> {
             Event::Applied(dot) | Event::Received(dot) if self.truth.disappeared.record_return(node, dot) => {
             }
             Event::Applied(dot) => {
-                self.record_arrivals(dot, &[(node, at)], sender, true);
+                self.record_arrivals(dot, &[(node, at)], true);
                 self.advance_bootstrap(node, dot);
             }
-            Event::Received(dot) => self.record_arrivals(dot, &[(node, at)], sender, false),
+            Event::Received(dot) => self.record_arrivals(dot, &[(node, at)], false),
             Event::WriteLost(dot) => self.record_lost_write(at, node, dot),
             Event::Suspected(member) => self.record_suspicion(at, Pair { observer: node, member }),
             Event::DeclaredDead(member) => self.record_declared_dead(at, Pair { observer: node, member }),
@@ -99,7 +99,7 @@ impl Recorder<'_> {
             Event::Ignored(_) | Event::Dropped(_) | Event::Corrupted(_) => return,
             // These change no ground truth.
             Event::LeaderChosen { .. } | Event::LeaderLost => {
-                self.leader_events.insert(node, TimedEvent { at, node, event, sender });
+                self.leader_events.insert(node, TimedEvent { at, node, event });
             }
             Event::Conflict(..) | Event::Decided { .. } => {}
         }
@@ -133,14 +133,8 @@ impl Recorder<'_> {
     /// nodes also have all of the writer's earlier writes.
     // Inlining removes the loops for a single event.
     #[inline(always)]
-    fn record_arrivals(
-        &mut self,
-        dot: Dot,
-        arrivals: &[(NodeId, Time)],
-        sender: Option<NodeId>,
-        has_earlier: bool,
-    ) {
-        let progress = self.truth.writes.record_applied(dot, arrivals, sender);
+    fn record_arrivals(&mut self, dot: Dot, arrivals: &[(NodeId, Time)], has_earlier: bool) {
+        let progress = self.truth.writes.record_applied(dot, arrivals);
         let Some(&(_, last_at)) = arrivals.last() else { return };
         self.truth.deliveries.record(last_at, progress.scheduled_at);
         if progress.scheduled_at.is_none() && progress.count == arrivals.len() {

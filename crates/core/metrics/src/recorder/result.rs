@@ -4,8 +4,8 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::Recorder;
 use crate::{
-    Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, MachineUsage, Phase, Recording, TimeSeries,
-    TimedSnapshot, UnsupportedMetric, VariantResult,
+    Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, MachineUsage, MetricGroup, Phase, Recording,
+    TimeSeries, TimedSnapshot, UnsupportedMetric, VariantResult,
     collector::{Details, End, Observation},
     time::micros,
     traffic::Traffic,
@@ -98,6 +98,9 @@ impl<'a> Recorder<'a> {
         let mut unsupported: Vec<_> = unreported.collect();
         if has_partial_views {
             unsupported.extend(UnsupportedMetric::for_partial_views());
+        }
+        if !self.truth.writes.are_ordered() && !scenario.is_stable() {
+            unsupported.push(UnsupportedMetric::Group(MetricGroup::CatchUp));
         }
 
         VariantResult {

@@ -7,7 +7,6 @@ mod detection;
 mod eviction;
 mod faults;
 mod restarts;
-mod staleness;
 mod throughput;
 mod writes;
 
@@ -95,7 +94,7 @@ fn cluster(initial_nodes: usize, newcomers: usize, faults: Vec<PlannedFault>) ->
 
 fn feed(recorder: &mut Recorder, events: &[(u64, u32, Event)]) {
     for &(at, node, event) in events {
-        recorder.record_event(TimedEvent { at: ms(at), node: NodeId(node), event, sender: None });
+        recorder.record_event(TimedEvent { at: ms(at), node: NodeId(node), event });
     }
 }
 

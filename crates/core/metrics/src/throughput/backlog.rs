@@ -38,7 +38,7 @@ pub(super) struct WriteLatency {
 pub(super) struct Backlog {
     pub(super) grows: bool,
     /// In seconds per second. 0 if the latency falls, or if there are too few writes.
-    pub(super) growth: f64,
+    growth: f64,
 }
 
 /// The median scheduled time and the quartiles of the latency of some writes, in seconds.

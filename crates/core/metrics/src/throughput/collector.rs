@@ -113,7 +113,6 @@ impl Collector for ThroughputCollector {
             superseded_fraction: ratio(totals.superseded_pairs as f64, awaited),
             arrived_fraction,
             backlog_grows: (backlog.grows || falls_behind) && !totals.outstanding.is_absorbed(),
-            backlog_growth: backlog.growth,
             recovery_us: has_recovered.then(|| micros(totals.last_arrival - measured.end)),
             deliveries_per_cpu_second: (end.capabilities.clock.is_some() && cpu_seconds > 0.0)
                 .then(|| totals.deliveries_in_phase as f64 / cpu_seconds),
@@ -132,7 +131,7 @@ impl ThroughputTotals {
         let times = &deliveries.times;
         let awaited = times.len() + deliveries.missing_nodes.len();
         let superseded = deliveries.superseded_times.len() as u64;
-        let last = deliveries.last.map_or(Time::ZERO, |(at, _)| at);
+        let last = deliveries.last;
 
         self.deliveries_in_phase +=
             count_within(times, measured) - count_within(&deliveries.superseded_times, measured);

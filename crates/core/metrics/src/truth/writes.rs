@@ -1,6 +1,5 @@
 //! Tracks each write until all nodes have it.
 
-mod arrivals;
 mod forgotten;
 mod reach;
 
@@ -15,7 +14,6 @@ use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_multi
 
 use super::receivers::Receivers;
 use crate::bits::BitSet;
-use arrivals::{Arrival, WriteArrivals};
 use forgotten::ForgottenWrites;
 pub(crate) use reach::WriteCoverage;
 
@@ -88,7 +86,7 @@ struct OpenWrite {
     /// IDs of the nodes that applied it during the warm-up.
     early_receivers: BitSet,
     /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
-    arrivals: WriteArrivals,
+    arrivals: Vec<(NodeId, Time)>,
     /// Whether a live node had it at the end.
     is_active: bool,
     /// Whether a live node was missing it at the end.
@@ -273,12 +271,7 @@ impl Writes {
 
     /// Records deliveries, given in chronological order.
     #[inline(always)]
-    pub(crate) fn record_applied(
-        &mut self,
-        dot: Dot,
-        arrivals: &[(NodeId, Time)],
-        sender: Option<NodeId>,
-    ) -> WriteProgress {
+    pub(crate) fn record_applied(&mut self, dot: Dot, arrivals: &[(NodeId, Time)]) -> WriteProgress {
         if dot.counter <= self.last_initial(dot.writer) {
             return WriteProgress::default();
         }
@@ -298,8 +291,12 @@ impl Writes {
             write.early_receivers.insert(node.index());
         }
         // An agent can name any write, so only those that were requested get room in advance.
-        let expected = if write.scheduled_at.is_some() { self.initial_versions.len() } else { 0 };
-        write.arrivals.extend(&arrivals[early_count..], sender, expected);
+        // Batches arrive so fast that growing step by step would be a large part of their cost.
+        let on_time = &arrivals[early_count..];
+        if on_time.len() > 1 && write.scheduled_at.is_some() {
+            write.arrivals.reserve_exact(self.initial_versions.len().saturating_sub(write.arrivals.len()));
+        }
+        write.arrivals.extend_from_slice(on_time);
 
         write.count += arrivals.len();
         WriteProgress { count: write.count, scheduled_at: write.scheduled_at }
@@ -386,13 +383,6 @@ impl Writes {
     pub(crate) fn count_forgotten_missing(&self, receivers: &Receivers) -> u64 {
         let writers = self.forgotten.iter().filter(|(writer, _)| !self.left_at.contains_key(writer));
         writers.map(|(&writer, writes)| writes.count_missing(receivers.is_always_up(writer))).sum()
-    }
-
-    /// Whether the writer has issued a later write than this one, or has been asked to.
-    pub(crate) fn has_successor(&self, dot: Dot) -> bool {
-        let later = Dot { counter: dot.counter.saturating_add(1), ..dot }..=Dot { counter: u64::MAX, ..dot };
-        self.open.range(later).next().is_some()
-            || self.pending.values().any(|request| request.writer == dot.writer)
     }
 
     /// Whether every counted write was issued and has reached all live nodes.
@@ -487,7 +477,7 @@ impl Writes {
                 reported[index] = true;
             }
             // Ignore the writer because a restarted writer can get its own writes back.
-            for (node, at) in write.arrivals.times().filter(|(node, _)| *node != dot.writer) {
+            for (node, at) in write.arrivals.iter().copied().filter(|(node, _)| *node != dot.writer) {
                 let Some(index) = receivers.index(node, at) else { continue };
                 received_at[index] = Some(received_at[index].map_or(at, |first: Time| first.min(at)));
                 reported[index] = true;

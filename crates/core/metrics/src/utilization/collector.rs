@@ -12,14 +12,6 @@ use crate::{collector::End, traffic::Traffic};
 /// Nodes that were up for less than this fraction of the phase are ignored because their rates are noisy.
 const UPTIME_FRACTION_MIN: f64 = 0.1;
 
-/// The use of a link or a CPU by one node.
-struct Usage {
-    /// Bytes or nanoseconds.
-    amount: u64,
-    /// The time for which the resource was busy. `None` if it has no limit.
-    busy_seconds: Option<f64>,
-}
-
 pub(crate) fn finish(end: &End<'_>) -> Utilization {
     let traffic = end.traffic;
     let links = LinkRates::from_scenario(end.scenario);
@@ -34,10 +26,7 @@ pub(crate) fn finish(end: &End<'_>) -> Utilization {
     Utilization {
         uplink: busiest(traffic, |node, counters| links.uplink(node, counters)),
         downlink: busiest(traffic, |node, counters| links.downlink(node, counters)),
-        cpu: busiest(traffic, |_, counters| Usage {
-            amount: counters.cpu_busy_ns,
-            busy_seconds: has_cpu.then(|| counters.cpu_busy_ns as f64 / 1e9),
-        }),
+        cpu: busiest(traffic, |_, counters| has_cpu.then(|| counters.cpu_busy_ns as f64 / 1e9)),
         dropped_by_cpu: traffic.counters_by_node.iter().map(|counters| counters.cpu_drops).sum(),
         packets_per_second_max,
     }
@@ -55,27 +44,22 @@ fn long_lived_nodes<'a>(
 }
 
 /// Finds the node with the highest utilization, or `None` if the resource is unlimited.
-fn busiest(traffic: &Traffic<'_>, usage: impl Fn(NodeId, &TrafficCounters) -> Usage) -> Option<Busiest> {
-    let mut total_amount = 0.0;
-    let mut total_seconds = 0.0;
+fn busiest(
+    traffic: &Traffic<'_>,
+    busy_seconds: impl Fn(NodeId, &TrafficCounters) -> Option<f64>,
+) -> Option<Busiest> {
     let mut busiest: Option<(NodeId, f64)> = None;
-    let mut busiest_rate = 0.0;
     for (node, counters, seconds) in long_lived_nodes(traffic) {
-        let Usage { amount, busy_seconds } = usage(node, counters);
-        total_amount += amount as f64;
-        total_seconds += seconds;
-        let Some(fraction) = busy_seconds.map(|busy| busy / seconds) else { continue };
+        let Some(fraction) = busy_seconds(node, counters).map(|busy| busy / seconds) else { continue };
         if busiest.is_none_or(|(_, largest)| fraction > largest) {
             busiest = Some((node, fraction));
-            busiest_rate = amount as f64 / seconds;
         }
     }
 
     let (node, fraction) = busiest?;
-    let imbalance = if total_amount > 0.0 { busiest_rate * total_seconds / total_amount } else { 1.0 };
     // Utilization can exceed 1 because received bytes are counted when enqueued and modeled ACKs bypass the
     // queue.
-    Some(Busiest { node: node.0, fraction: fraction.min(1.0), imbalance })
+    Some(Busiest { node: node.0, fraction: fraction.min(1.0) })
 }
 
 /// The limits of all links, in bits per second.
@@ -120,13 +104,12 @@ impl LinkRates {
         group.map_or(self.default_access, |(_, access)| *access)
     }
 
-    /// The usage of a node's busiest outgoing link.
-    fn uplink(&self, node: NodeId, counters: &TrafficCounters) -> Usage {
-        let amount = counters.wire_bytes(self.ip);
+    /// How many seconds a node's busiest outgoing link was in use, or `None` if none has a limit.
+    fn uplink(&self, node: NodeId, counters: &TrafficCounters) -> Option<f64> {
         let paths =
             self.zone_by_node.get(node.index()).map_or(&[][..], |&zone| &self.paths[usize::from(zone)]);
 
-        let mut common_bytes = amount;
+        let mut common_bytes = counters.wire_bytes(self.ip);
         let mut busy_seconds = Vec::new();
         for (zone, rate) in paths.iter().enumerate() {
             let Some(rate) = *rate else { continue };
@@ -136,12 +119,11 @@ impl LinkRates {
         }
 
         busy_seconds.extend(self.access(node).up.map(|rate| seconds_on_link(common_bytes, rate)));
-        Usage { amount, busy_seconds: busy_seconds.into_iter().reduce(f64::max) }
+        busy_seconds.into_iter().reduce(f64::max)
     }
 
-    fn downlink(&self, node: NodeId, counters: &TrafficCounters) -> Usage {
-        let amount = counters.wire_bytes_received;
-        Usage { amount, busy_seconds: self.access(node).down.map(|rate| seconds_on_link(amount, rate)) }
+    fn downlink(&self, node: NodeId, counters: &TrafficCounters) -> Option<f64> {
+        self.access(node).down.map(|rate| seconds_on_link(counters.wire_bytes_received, rate))
     }
 }
 

@@ -86,7 +86,6 @@ impl Collector for WorkloadCollector {
             age_seconds: end.scenario.assumed_age().map(|age| age.as_secs_f64()),
             writers: (writers < end.scenario.cluster.nodes).then_some(writers as u64),
             state_bytes_per_node: state_bytes,
-            writes_per_node_per_second: writes as f64 / node_seconds,
             write_bytes: self.sizes.mean(),
             changed_fraction_per_second: state_bytes
                 .map(|bytes| (changed_bytes as f64 / node_seconds / bytes).min(1.0)),

@@ -74,9 +74,6 @@ impl QuicNode {
 
     fn dispatch(&mut self, now: Time, to: NodeId, queued: QueuedMessage<&[u8]>) {
         let QueuedMessage { channel, category, sizes, body } = queued;
-        if category == MessageCategory::Probe {
-            self.traffic_counters.probes += 1;
-        }
 
         assert!(body.len() <= MAX_MESSAGE_BYTES, "a protocol must split larger data");
         assert!(to != self.me, "a protocol must not send to itself");

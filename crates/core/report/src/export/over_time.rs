@@ -3,8 +3,6 @@
 //!
 //! - `time_s` is the start of the window.
 //! - `reliability` is the mean fraction of live nodes that a write reached.
-//! - `convergence_95_s` is the median time to reach 95% of live nodes.
-//! - `hops` is the mean hop count of a write's last delivery.
 //! - `duplicates` and `control_messages` are per write, over the enclosing tenth of the phase.
 //!
 //! A field is empty if the protocol has no such metric.
@@ -13,21 +11,16 @@ use rumormill_metrics::{ConvergenceWindow, VariantResult};
 
 use super::csv::{field, format_number};
 
-const HEADER: &str = "variant,time_s,writes,reliability,convergence_95_s,hops,duplicates,control_messages\n";
+const HEADER: &str = "variant,time_s,writes,reliability,duplicates,control_messages\n";
 
 pub(crate) fn write(variant: &VariantResult) -> Option<String> {
     let mut table = HEADER.to_owned();
 
     for at in &variant.convergence.over_time {
-        let ConvergenceWindow { from_us, writes, reliability, reach_95_us, hops_to_last_node, .. } = at;
+        let ConvergenceWindow { from_us, writes, reliability, .. } = at;
         let mut fields = vec![field(&variant.name), format_number(*from_us as f64 / 1e6), writes.to_string()];
         fields.push(format_number(*reliability));
-        for metric in [
-            reach_95_us.map(|time| time as f64 / 1e6),
-            *hops_to_last_node,
-            at.duplicates_per_write,
-            at.control_messages_per_write,
-        ] {
+        for metric in [at.duplicates_per_write, at.control_messages_per_write] {
             fields.push(metric.map(format_number).unwrap_or_default());
         }
         table += &(fields.join(",") + "\n");

@@ -3,8 +3,8 @@
 
 use rumormill_diff::{ComparedPoint, Comparison, Criteria, Sides};
 use rumormill_metrics::{
-    Busiest, Conflicts, ConsensusResult, ElectionResult, FalsePositiveDetails, Level, Measurement, Metric,
-    QueueDepths, Staleness, Throughput, Utilization, VariantResult, category_path, metrics,
+    Busiest, Conflicts, ConsensusResult, ElectionResult, Level, Measurement, Metric, Throughput, Utilization,
+    VariantResult, category_path, metrics,
 };
 use rumormill_report::{
     Detail, Report, run_files,
@@ -54,13 +54,11 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     let busiest = Some(Busiest::default());
     let mut cluster = VariantResult {
         name: "delta".into(),
-        staleness: Some(Staleness::default()),
         catch_up: Some(rumormill_metrics::CatchUpResult::default()),
         conflicts: Some(Conflicts::default()),
         election: Some(ElectionResult::default()),
         consensus: Some(ConsensusResult::default()),
         workload: Some(rumormill_metrics::WorkloadResult::default()),
-        queues: Some(QueueDepths::default()),
         throughput: Some(Throughput::default()),
         utilization: Utilization {
             uplink: busiest,
@@ -72,8 +70,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     };
 
     (cluster.boot.mode, cluster.membership.observers) = ("join".into(), 1);
-    (cluster.churn.joined, cluster.churn.restarts) = (1, 1);
-    cluster.detection.false_positive_details = Some(FalsePositiveDetails::default());
+    cluster.churn.joined = 1;
 
     let cluster = run("delta", 0.0).with(|variant| *variant = cluster).measurement();
 

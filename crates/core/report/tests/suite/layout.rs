@@ -1,8 +1,7 @@
 //! Which metrics the terminal shows for synthetic runs, and how it marks them.
 
 use rumormill_metrics::{
-    Conflicts, Difference, FailureTimes, FaultReport, FleetResult, NotChecked, Staleness, Throughput,
-    VariantResult,
+    Conflicts, Difference, FaultReport, FleetResult, NotChecked, Throughput, VariantResult,
 };
 use rumormill_report::{Detail, summary::Point};
 use rumormill_scenario::FaultKind;
@@ -98,14 +97,12 @@ fn columns_that_do_not_fit_continue_in_a_table_with_the_same_keys() {
 }
 
 #[test]
-fn stale_reads_and_conflicts_have_rows_if_they_were_measured() {
-    assert!(!all_metrics(&[run("full", 1.0)]).contains(&metric("stale").label));
+fn conflicts_have_rows_if_they_were_measured() {
+    assert!(!all_metrics(&[run("full", 1.0)]).contains(&metric("conflicts").label));
     let shared = run("delta", 1.0).with(|variant| {
-        variant.staleness = Some(Staleness { fraction: 0.0123 });
         variant.conflicts = Some(Conflicts { writes: 30, concurrent_pairs: 12, ..Conflicts::default() });
     });
     let text = all_metrics(&[run("full", 1.0), shared]);
-    assert_eq!(row(&text, &metric("stale").label), ["–", "1.23%"]);
     assert_eq!(row(&text, &metric("conflicts.concurrent_pairs").label), ["–", "12"]);
 }
 
@@ -121,19 +118,14 @@ fn fault(kind: FaultKind, at: i64, until: Option<i64>, healed: Option<u64>) -> F
 }
 
 #[test]
-fn individual_faults_and_crashes_have_rows() {
+fn individual_faults_have_rows() {
     let text = all_metrics(&[run("full", 1.0).with(|variant| {
         variant.faults =
             vec![fault(FaultKind::Partition, 5, Some(25), Some(3)), fault(FaultKind::Crash, 6, None, None)];
-        variant.detection.failures = 2;
-        variant.detection.per_failure = [3, 4]
-            .map(|node| FailureTimes { node, all_dead_us: Some(7_000_000), ..FailureTimes::default() })
-            .into();
     })]);
 
     assert_eq!(row(&text, "1: recovery from partition of 20 nodes, 5.00 s to 25.0 s"), ["3.00 s"]);
     assert_eq!(row(&text, "2: recovery from crash of 20 nodes, 6.00 s"), ["–"]);
-    assert_eq!(row(&text, "Detection latency for node 3"), ["7.00 s"]);
 
     let restarts = (1..=50).map(|at| fault(FaultKind::Restart, at, Some(at + 1), Some(1))).collect();
     let text = all_metrics(&[run("full", 1.0).with(|variant| variant.faults = restarts)]);
@@ -146,15 +138,13 @@ fn all_metrics_include_traffic_categories_cross_checks_and_the_commit() {
         variant.bandwidth.by_category_bytes_per_node_per_second.insert("delta".into(), 7_000.0);
         variant.bandwidth.submitted_wire_bytes = 1_000_000;
         variant.bandwidth.kernel_wire_bytes = Some(1_000_500);
-        variant.membership.observers = 99;
-        variant.membership.undetected_dead_entries = 1_234;
         variant.fleet = Some(FleetResult { time_uncertainty_us: 431, ..FleetResult::default() });
     });
     run.result.environment.commit = "0123456789ab-dirty".into();
 
     let text = all_metrics(&[run]);
     assert_eq!(row(&text, &metric("bandwidth-for-delta").label), ["7.00 kB/s"]);
-    for value in ["1,000,000", "1,000,500", "1,234", "431 µs", "0123456789ab-dirty"] {
+    for value in ["1,000,000", "1,000,500", "431 µs", "0123456789ab-dirty"] {
         assert!(text.contains(value), "{value}: {text}");
     }
 }

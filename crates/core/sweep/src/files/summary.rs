@@ -64,8 +64,8 @@ pub fn read(directory: &Path) -> Result<Option<Summary>, ReadSummaryError> {
         if !is_below(directory, &run.directory) {
             return Err(ReadSummaryError::RunOutsideDirectory(run.directory.clone()));
         }
-        // Different paths can resolve to one directory. Missing ones are fine, because `reproduce` saves only
-        // the summary.
+        // Different paths can resolve to one directory. Missing ones are fine, because a summary may be
+        // shared on its own.
         let is_duplicate =
             directory.join(&run.directory).canonicalize().is_ok_and(|real| !named.insert(real));
         if is_duplicate {

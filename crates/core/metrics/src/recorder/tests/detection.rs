@@ -172,17 +172,3 @@ fn multi_observer_false_positives_must_overlap() {
     let detection = detection_of(&recorder(&[dead(2_000, 0), dead(3_000, 2)]));
     assert_eq!((detection.false_positives, detection.false_positives_multi_observer), (1, 1));
 }
-
-#[test]
-fn half_of_the_nodes_know_of_a_failure_before_all_do() {
-    let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
-    recorder.begin_fault(0, ms(2_000));
-    let dead = Event::DeclaredDead(NodeId(2));
-    feed(&mut recorder, &[(3_000, 1, dead), (5_000, 0, dead)]);
-    let detection = detection_of(&recorder);
-    let times =
-        [detection.detected_50_us, detection.detected_99_us, detection.all_dead_us].map(|times| times.p50);
-    assert!(near(times[0], 1_000_000), "{times:?}");
-    assert!(near(times[1], 3_000_000), "{times:?}");
-    assert!(near(times[2], 3_000_000), "{times:?}");
-}

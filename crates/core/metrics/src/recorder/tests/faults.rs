@@ -151,10 +151,7 @@ fn a_partition_is_noticed_and_heals_step_by_step() {
 
     let report = &result(&recorder).faults[0];
     assert_eq!(report.declared_dead, 1, "the others are not isolated");
-    let detected = [report.detected_50_us, report.detected_99_us, report.detected_us];
-    assert_eq!(detected, [1, 2, 2].map(|seconds| Some(seconds * 1_000_000)));
-    let healed = [report.healed_95_us, report.healed_99_us, report.healed_us];
-    assert_eq!(healed, [1, 2, 3].map(|seconds| Some(seconds * 1_000_000)));
+    assert_eq!((report.detected_us, report.healed_us), (Some(2_000_000), Some(3_000_000)));
 }
 
 /// Consul does this after a short partition: the isolated node's suspicions never got out, so they couldn't

@@ -176,13 +176,6 @@ fn restarted_node_is_measured_only_after_catching_up() {
         near(convergence.delivery_latency_us.including_missing().max, micros(END - ms(8_000))),
         "{convergence:?}"
     );
-
-    let stale = result(&recorder).staleness.expect("there were writes");
-    // Each node reads from two writers. Node 0 and 1 count for 10 s each, node 2 for 3 s and then from 6 s
-    // on. Node 1 is missing four writes for 0.1 s each. Node 2 is missing the first for 0.1 s, and is stale
-    // from 7 s to the end.
-    let stale_seconds = 4.0 * 0.1 + 0.1 + 4.0;
-    assert!((stale.fraction - stale_seconds / (2.0 * (10.0 + 10.0 + 3.0 + 5.0))).abs() < 1e-12, "{stale:?}");
 }
 
 fn dead(at: u64, observer: u32) -> (u64, u32, Event) {
@@ -203,14 +196,13 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
 
     feed(&mut recorder, &[sees_alive(7_500, 0, 2)]);
     let churn = result(&recorder).churn;
-    assert_eq!((churn.restarts, churn.restarts_declared_dead), (1, 1));
-    assert!(near(churn.restart_dead_us.max, 1_000_000), "{churn:?}");
+    assert_eq!((churn.restarts, churn.perceived_downtime_us.count), (1, 1));
     assert!(near(churn.perceived_downtime_us.max, 4_500_000), "{churn:?}");
     assert_eq!((churn.perceived_downtime_us.count, churn.perceived_downtime_us.lower_bounds), (1, None));
 }
 
 #[test]
-fn a_node_that_leaves_for_a_while_is_missing_but_not_declared_dead() {
+fn a_node_that_leaves_for_a_while_is_missing() {
     let leave = PlannedFault { duration: Some(Duration::from_secs(5)), ..planned(FaultKind::Leave, &[2]) };
     let mut recorder = cluster(3, 0, vec![leave]);
     recorder.begin_fault(0, ms(2_000));
@@ -219,8 +211,7 @@ fn a_node_that_leaves_for_a_while_is_missing_but_not_declared_dead() {
     feed(&mut recorder, &[0, 1].map(|observer| sees_alive(7_000, observer, 2)));
 
     let churn = result(&recorder).churn;
-    assert_eq!((churn.left, churn.restarts, churn.restarts_declared_dead), (0, 1, 0));
-    assert_eq!((churn.restart_dead_us.count, churn.restart_dead_us.lower_bounds), (0, None));
+    assert_eq!((churn.left, churn.restarts, churn.perceived_downtime_us.count), (0, 1, 1));
     assert!(near(churn.perceived_downtime_us.max, 5_000_000), "{churn:?}");
 }
 
@@ -233,19 +224,14 @@ fn each_detected_restart_records_downtime() {
     recorder.end_fault(0, ms(3_000));
     feed(&mut recorder, &[0, 1].map(|observer| sees_alive(3_100, observer, 2)));
     let unnoticed = result(&recorder).churn;
-    assert_eq!((unnoticed.restarts, unnoticed.restarts_declared_dead), (1, 0));
-    assert_eq!(
-        [unnoticed.restart_dead_us, unnoticed.perceived_downtime_us]
-            .map(|times| times.including_missing().max),
-        [0; 2]
-    );
+    assert_eq!((unnoticed.restarts, unnoticed.perceived_downtime_us.count), (1, 0));
+    assert_eq!(unnoticed.perceived_downtime_us.including_missing().max, 0);
 
     recorder.begin_fault(1, ms(5_000));
     recorder.end_fault(1, ms(6_000));
     feed(&mut recorder, &[sees_alive(6_100, 0, 2), dead(6_500, 1), sees_alive(6_700, 1, 2)]);
     let churn = result(&recorder).churn;
-    assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
-    assert!(near(churn.restart_dead_us.max, 1_500_000), "{churn:?}");
+    assert_eq!((churn.restarts, churn.perceived_downtime_us.count), (2, 1));
     assert!(near(churn.perceived_downtime_us.max, 200_000), "{churn:?}");
 }
 
@@ -261,7 +247,7 @@ fn overlapping_restart_downtimes_are_merged() {
     recorder.end_fault(1, ms(6_000));
     feed(&mut recorder, &[sees_alive(7_000, 0, 2)]);
     let churn = result(&recorder).churn;
-    assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
+    assert_eq!((churn.restarts, churn.perceived_downtime_us.count), (2, 1));
     assert!(near(churn.perceived_downtime_us.max, 4_000_000), "{churn:?}");
 }
 
@@ -269,11 +255,8 @@ fn overlapping_restart_downtimes_are_merged() {
 fn a_run_that_ends_before_the_restart_gives_lower_bounds() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
     recorder.begin_fault(0, ms(2_000));
-    let bound = result(&recorder).churn.restart_dead_us.lower_bounds.expect("no node has noticed the stop");
-    assert!(near(bound.max, micros(END - ms(2_000))), "{bound:?}");
     feed(&mut recorder, &[dead(4_000, 0)]);
     let churn = result(&recorder).churn;
-    assert_eq!((churn.restarts_declared_dead, churn.restart_dead_us.lower_bounds), (1, None));
     let bound = churn.perceived_downtime_us.lower_bounds.expect("the node should still be down");
     assert!(near(bound.max, micros(END - ms(4_000))), "{bound:?}");
 }

@@ -42,7 +42,6 @@ fn an_overloaded_cluster_delivers_its_capacity() {
         let found = throughput(&steady_workload(|at| at * factor));
         assert_eq!(found.delivered_per_second, 100.0 / factor as f64);
         assert!(found.backlog_grows, "{found:?}");
-        assert!((found.backlog_growth - (factor - 1) as f64).abs() < 1e-6, "{found:?}");
         assert_eq!(found.recovery_us, None);
     }
 }

@@ -32,11 +32,8 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
     assert_eq!((convergence.writes, convergence.undelivered_writes), (2, 1));
     assert_eq!(convergence.delivery_latency_us.count, 3);
     assert!(near(convergence.delivery_latency_us.min, 100_000));
-    assert_eq!(
-        (convergence.reach_50_us.count, convergence.reach_90_us.count, convergence.reach_all_us.count),
-        (2, 1, 1)
-    );
-    assert!(near(convergence.reach_50_us.max, 200_000));
+    assert_eq!((convergence.reach_99_us.count, convergence.reach_all_us.count), (1, 1));
+    assert!(near(convergence.reach_99_us.max, 400_000));
     assert!(near(convergence.reach_all_us.max, 400_000));
 
     // The last pair was missing for 8 s, from 3 s until the end.
@@ -181,23 +178,4 @@ fn a_rejected_write_is_not_confused_with_the_next_one() {
     assert_eq!((convergence.writes, convergence.rejected_writes), (1, 1));
     assert!(near(convergence.delivery_latency_us.max, 100_000));
     assert!(recorder.is_settled());
-}
-
-/// Node 1 receives the write directly and forwards it to node 2.
-#[test]
-fn the_last_delivery_is_followed_back_to_the_writer() {
-    let mut recorder = recorder(&[]);
-    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
-    feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
-    for (at, node, from) in [(2_010, 1, 0), (2_100, 2, 1)] {
-        recorder.record_event(TimedEvent {
-            at: ms(at),
-            node: NodeId(node),
-            event: Event::Received(dot(0, 1)),
-            sender: Some(NodeId(from)),
-        });
-    }
-
-    let convergence = convergence_of(&recorder);
-    assert_eq!(convergence.hops_to_last_node, Some(2.0));
 }

@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
-use super::{Arrival, OpenWrite, WAIT_MAX, WAIT_MIN, Writes};
+use super::{OpenWrite, WAIT_MAX, WAIT_MIN, Writes};
 use crate::truth::{GroundTruth, Receiver, Receivers};
 
 /// How far a write has spread.
@@ -34,8 +34,8 @@ pub(crate) struct WriteDeliveries {
     /// The subset of `times` for which the write was superseded.
     pub(crate) superseded_times: Vec<Time>,
     pub(crate) missing_nodes: Vec<NodeId>,
-    /// The latest of `times`, and its node.
-    pub(crate) last: Option<(Time, NodeId)>,
+    /// When the last delivery arrived, or [`Time::ZERO`] if none did.
+    pub(crate) last: Time,
 }
 
 /// An expected delivery.
@@ -57,17 +57,6 @@ impl WriteCoverage<'_> {
     /// Whether the write belongs to the measured phase.
     pub(crate) fn counts(&self) -> bool {
         self.writes.counts(self.scheduled_at)
-    }
-
-    /// The number of arrivals after the warm-up. Excludes nodes that got a later write of the same writer
-    /// first.
-    pub(crate) const fn count_arrivals(&self) -> usize {
-        self.write.arrivals.len()
-    }
-
-    /// The first of these arrivals at a node that is not later than `until`.
-    pub(crate) fn arrival(&self, node: NodeId, until: Time) -> Option<Arrival> {
-        self.write.arrivals.find(node, until)
     }
 
     /// The expected deliveries, excluding those to nodes that went down before receiving the write.
@@ -95,7 +84,7 @@ impl WriteCoverage<'_> {
             let mut count = 0;
             let mut superseded_times = Vec::new();
             let mut missing_nodes = Vec::new();
-            let mut last = (Time::ZERO, NodeId(0));
+            let mut last = Time::ZERO;
             // Unlike a `for` loop, this makes no call per receiver if the compiler doesn't inline the filters.
             self.awaited().for_each(|pair| {
                 let Some(at) = pair.received_at else {
@@ -106,13 +95,11 @@ impl WriteCoverage<'_> {
                 if pair.is_superseded {
                     superseded_times.push(at);
                 }
-                if at >= last.0 {
-                    last = last.max((at, pair.node));
-                }
+                last = last.max(at);
             });
 
             times.truncate(count);
-            WriteDeliveries { last: (count > 0).then_some(last), times, superseded_times, missing_nodes }
+            WriteDeliveries { last, times, superseded_times, missing_nodes }
         })
     }
 
@@ -120,7 +107,7 @@ impl WriteCoverage<'_> {
     /// is missing it.
     pub(crate) fn completed(&self) -> Option<Time> {
         let deliveries = self.deliveries();
-        deliveries.missing_nodes.is_empty().then_some(deliveries.last.map_or(Time::ZERO, |(at, _)| at))
+        deliveries.missing_nodes.is_empty().then_some(deliveries.last)
     }
 
     /// Whether all live nodes have the write, or it cannot spread.
