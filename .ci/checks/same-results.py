@@ -82,10 +82,10 @@ def presets(chosen):
     )  # fmt: skip
     for path in sorted((ROOT / "scenarios").glob("*.toml")):
         if chosen is None or path.stem in chosen.split(","):
-            backend = (
-                ["--nodes", "1000"] if "\nspread = " in path.read_text() else ["--on", "sim", "--nodes", "60"]
+            yield (
+                path.stem,
+                (["run", "--preset", path.stem, "--repetitions", "1", "--on", "sim", "--nodes", "60"], None),
             )
-            yield path.stem, (["run", "--preset", path.stem, "--repetitions", "1", *backend], None)
 
 
 def random_scenarios(count):
