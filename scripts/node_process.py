@@ -1,4 +1,4 @@
-"""Starts `rumormill node` processes and talks to them, for node-cost.py and .ci/checks/check-node.py."""
+"""Starts `rumormill node` processes and talks to them, for node-cost.py and the checks in .ci/checks."""
 
 import contextlib
 import http.client
@@ -29,24 +29,25 @@ def require(condition, message):
 class Node:
     """One process. A restart creates a new `Node` with the same ID and data directory."""
 
-    def __init__(self, home, id, address, http, options):
+    def __init__(self, home, id, address, http, options, prefix=(), name=None):
         self.id, self.address, self.http = id, address, http
-        self.data_dir = home / f"n{id}"
+        self.data_dir = home / (name or f"n{id}")
+        self.log_file = self.data_dir.with_suffix(".log")
         self.stopped = False
         # These come from the log. `changes` holds (monotonic time, member ID, state, generation).
         self.generation = None
         self.changes = []
 
         command = [
-            PROGRAM, "node", "--id", str(id), "--listen", address, "--http", http,
+            *prefix, PROGRAM, "node", "--id", str(id), "--listen", address, "--http", http,
             "--data-dir", self.data_dir, "--key-file", home / "cluster.key", *options,
         ]  # fmt: skip
         self.process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
-        self.log_reader = threading.Thread(target=self._read_log, args=[home / f"n{id}.log"])
+        self.log_reader = threading.Thread(target=self._read_log)
         self.log_reader.start()
 
-    def _read_log(self, path):
-        with self.process.stderr as lines, path.open("a", buffering=1) as log:
+    def _read_log(self):
+        with self.process.stderr as lines, self.log_file.open("a", buffering=1) as log:
             for line in lines:
                 log.write(line)
                 if found := re.search(r"started id=\d+ generation=(\d+)", line):
@@ -61,11 +62,16 @@ class Node:
 
     def request(self, method, path, body=None):
         """Returns the status and the body."""
-        # A write can block for 10 s after a restart.
-        with contextlib.closing(http.client.HTTPConnection(self.http, timeout=20)) as connection:
+        with contextlib.closing(http.client.HTTPConnection(self.http, timeout=30)) as connection:
             connection.request(method, path, body and body.encode())
             response = connection.getresponse()
             return response.status, response.read().decode()
+
+    def is_ready(self):
+        try:
+            return self.request("GET", "/health")[0] == 200
+        except ConnectionError:
+            return False
 
     def put(self, key, value):
         status, body = self.request("PUT", f"/kv/{key}", value)
@@ -154,6 +160,7 @@ class Cluster:
         nodes = self.running()
         addresses = {node.id: node.address for node in nodes}
         self.wait_for("correct member lists", lambda: all(node.alive() == addresses for node in nodes))
+        self.wait_for("all nodes to be ready", lambda: all(node.is_ready() for node in nodes))
 
     def wait_for_replicas(self, expected):
         """Waits for equal replicas that have the expected values by (owner, key), with None for deleted."""

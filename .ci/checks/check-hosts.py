@@ -165,8 +165,30 @@ def ssh(args):
 
 
 def slurm(args):
-    """Runs the demonstration scenario with Slurm."""
-    demo(args, ["--engine", "slurm", "--agents", str(HOSTS), "--agent-program", args.program])
+    """Runs the demonstration scenario with Slurm, and checks how many cores the agents get."""
+    engine = ["--engine", "slurm", "--agents", str(HOSTS), "--agent-program", args.program]
+    demo(args, engine)
+
+    all_cores = len(os.sched_getaffinity(0))
+    salloc = ["salloc", "--nodes", str(HOSTS)]
+    idle = [
+        "run",
+        "--preset",
+        "idle",
+        "--nodes",
+        "8",
+        "--seconds",
+        "1",
+        "--set",
+        "phases.warm_up=1s",
+        *engine,
+    ]
+    for prefix, cores in [([], all_cores), ([*salloc, "--exclusive"], all_cores), (salloc, 1)]:
+        variant = Run(args, idle, prefix=prefix).measured()
+        given = {agent["environment"]["cores"] for agent in variant["fleet"]["agents"]}
+        expect(given == {cores}, f"{prefix} gave the agents {given} cores instead of {cores}")
+        has_warning = "shared-host" in json.dumps(variant["verdict"])
+        expect(has_warning == (cores < os.cpu_count()), f"wrong verdict for {prefix}: {variant['verdict']}")
 
 
 def demo(args, engine):

@@ -35,3 +35,9 @@ check() {
 check compare --duration 10s
 check run --preset churn --protocol memberlist
 "$checks/scrape-live.py" "$program"
+
+address=127.0.0.153:18153
+timeout 30 "$program" node --id 1 --listen 127.0.0.1:0 --http "$address" --data-dir node --key-file key --new-cluster &
+curl --silent --fail --noproxy '*' --retry 5 --retry-connrefused "$address/metrics" | promtool check metrics
+kill $!
+wait

@@ -1,13 +1,13 @@
 //! The task that feeds packets, timers and requests to the sans-I/O node.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use rumormill_net::{NodeGeneration, QuicNode};
-use rumormill_node::{RECOVERY_TIMEOUT, generation_of};
+use rumormill_node::generation_of;
 use rumormill_protocol::{self as protocol, Command, Key, NodeId, RejectReason, Status, Time, Value};
 use tokio::{
     select,
-    sync::{broadcast, mpsc, oneshot, watch},
+    sync::{broadcast, mpsc, watch},
     task::yield_now,
 };
 
@@ -31,28 +31,18 @@ const RECEIVE_BYTES: usize = 1500;
 /// A request from a handle, which runs on the driver's task.
 pub(crate) type Call = Box<dyn FnOnce(&mut Driver) + Send>;
 
-type WriteReply = oneshot::Sender<Result<(), WriteError>>;
-
 pub(crate) struct Driver {
-    host: Host,
+    pub(crate) host: Host,
     /// Until the generation is known, a placeholder that only resets the previous generation's connections.
     pub(crate) node: QuicNode,
-    pub(crate) generation: watch::Sender<Option<u32>>,
+    generation: u32,
     pub(crate) is_alone: watch::Sender<bool>,
     events: broadcast::Sender<Event>,
-    /// Writes that the node has queued during recovery, by request ID. The node bounds their number.
-    pending_writes: BTreeMap<u64, PendingWrite>,
-    next_request_id: u64,
+    /// An upper bound on the size of our own values, which saves adding them up for every write.
+    own_bytes_bound: usize,
     last_write_at: Time,
-    /// Until this time, peers may have keys of ours that we haven't recovered yet.
-    recovering_until: Time,
     /// The next step of a graceful leave, and when it is due.
     leaving: Option<(LeaveStep, Time)>,
-}
-
-struct PendingWrite {
-    value_bytes: usize,
-    reply: WriteReply,
 }
 
 #[derive(Clone, Copy)]
@@ -62,29 +52,27 @@ enum LeaveStep {
 }
 
 impl Driver {
-    pub(crate) fn new(host: Host, events: broadcast::Sender<Event>) -> Self {
+    pub(crate) fn new(mut host: Host, events: broadcast::Sender<Event>) -> Self {
         Self {
-            node: host.new_node(0),
+            node: host.new_node(host.clock.now(), 0, false),
             host,
-            generation: watch::Sender::new(None),
+            generation: 0,
             is_alone: watch::Sender::new(true),
             events,
-            pending_writes: BTreeMap::new(),
-            next_request_id: 0,
+            own_bytes_bound: 0,
             last_write_at: Time::ZERO,
-            recovering_until: Time::ZERO,
             leaving: None,
         }
     }
 
     /// Stores the generation that follows `last`, and then starts the node in it.
-    pub(crate) fn begin_generation(&mut self, last: Option<u32>) -> Result<(), Error> {
+    pub(crate) fn begin_generation(&mut self, last: Option<u32>, may_start_alone: bool) -> Result<(), Error> {
         let generation = self.host.data_dir.begin_generation(last)?;
-        self.node = self.host.new_node(generation);
-        self.command(Command::Join { seeds: Vec::new() });
-        self.recovering_until = self.host.clock.now() + RECOVERY_TIMEOUT;
+        let now = self.host.clock.now();
+        self.generation = generation;
+        self.node = self.host.new_node(now, generation, may_start_alone);
+        self.node.handle_command(now, Command::Join { seeds: Vec::new() });
 
-        self.generation.send_replace(Some(generation));
         tracing::info!(id = self.host.me.0, generation, address = %self.node.address(), "started");
         Ok(())
     }
@@ -106,7 +94,7 @@ impl Driver {
                     None => return Ok(()),
                 },
                 Some(discovery) = discoveries.recv(), if self.leaving.is_none() => match discovery {
-                    Discovery::LastGeneration(last) => self.begin_generation(last)?,
+                    Discovery::Generation { last, is_founder } => self.begin_generation(last, is_founder)?,
                     Discovery::Seeds(seeds) => self.command(Command::Join { seeds }),
                 },
             }
@@ -122,6 +110,9 @@ impl Driver {
             }
 
             self.receive(now);
+            if let Some(address) = self.host.guard.health.borrow().duplicate {
+                return Err(Error::DuplicateId(address));
+            }
             if self.node.poll_timeout().is_some_and(|at| at <= now) {
                 self.node.handle_timeout(now);
             }
@@ -136,42 +127,45 @@ impl Driver {
         }
     }
 
-    /// Writes a value, or deletes the key if there is none.
-    pub(crate) fn write(&mut self, key: Key, value: Option<Value>, reply: WriteReply) {
-        if let Err(error) = self.check_write(&key, value.as_deref()) {
-            let _ = reply.send(Err(error));
-            return;
+    /// Checks that the node accepts writes.
+    pub(crate) fn health(&self) -> Result<(), WriteError> {
+        if self.leaving.is_some() {
+            Err(WriteError::Stopped)
+        } else if self.host.guard.health.borrow().is_ready {
+            Ok(())
+        } else {
+            Err(WriteError::NotReady)
         }
-
-        let request_id = self.next_request_id;
-        self.next_request_id += 1;
-        let value_bytes = value.as_ref().map_or(0, |value| value.len());
-        self.pending_writes.insert(request_id, PendingWrite { value_bytes, reply });
-
-        self.command(match value {
-            Some(value) => Command::Put { request_id, key, value },
-            None => Command::Delete { request_id, key },
-        });
     }
 
-    fn check_write(&self, key: &str, value: Option<&[u8]>) -> Result<(), WriteError> {
-        if self.leaving.is_some() {
-            return Err(WriteError::Stopped);
+    /// Writes a value, or deletes the key if there is none.
+    pub(crate) fn write(&mut self, key: Key, value: Option<Value>) -> Result<(), WriteError> {
+        self.health()?;
+        if let Some(value) = &value {
+            self.reserve(&key, value.len())?;
         }
-        if self.generation.borrow().is_none() {
-            return Err(WriteError::NotReady);
-        }
+        self.command(match value {
+            Some(value) => Command::Put { request_id: 0, key, value },
+            None => Command::Delete { request_id: 0, key },
+        });
 
+        // A ready node has finished recovering, so it decides at once. `run` has drained all earlier events.
+        if let Some(protocol::Event::Rejected { rejection, .. }) = self.node.poll_event() {
+            return Err(write_error(rejection));
+        }
+        self.last_write_at = self.host.clock.now();
+        Ok(())
+    }
+
+    /// Checks that a new value for `key` fits the quota, or is no larger than the old one.
+    fn reserve(&mut self, key: &str, value_bytes: usize) -> Result<(), WriteError> {
         let me = self.host.me;
-        let Some(value) = value else {
-            let may_exist =
-                self.host.clock.now() < self.recovering_until || state::value(&self.node, me, key).is_some();
-            return if may_exist { Ok(()) } else { Err(WriteError::NotFound) };
-        };
+        if self.own_bytes_bound + value_bytes > OWN_VALUE_BYTES_MAX {
+            self.own_bytes_bound = self.node.view().stored_bytes(me).unwrap_or(0);
+        }
+        self.own_bytes_bound += value_bytes;
 
-        let pending_bytes: usize = self.pending_writes.values().map(|write| write.value_bytes).sum();
-        let total_bytes = self.node.view().stored_bytes(me).unwrap_or(0) + pending_bytes + value.len();
-        let bytes_to_free = total_bytes.saturating_sub(OWN_VALUE_BYTES_MAX).min(value.len());
+        let bytes_to_free = self.own_bytes_bound.saturating_sub(OWN_VALUE_BYTES_MAX).min(value_bytes);
         if bytes_to_free > 0 && state::value(&self.node, me, key).is_none_or(|old| old.len() < bytes_to_free)
         {
             return Err(WriteError::Full);
@@ -196,14 +190,13 @@ impl Driver {
     }
 
     async fn transmit(&mut self, now: Time, packet: &mut Vec<u8>) -> Result<(), Error> {
-        let generation = self.generation.borrow().unwrap_or(0);
         loop {
             let transmit = self.node.poll_transmit(now, packet);
 
             // SWIM refutes any claim about a node by outbidding it. If that took us into another generation,
             // the ID has a new owner, and the refutation must not be sent.
-            if self.node.view().generation_of(self.host.me) > generation {
-                return Err(Error::Superseded(generation));
+            if self.node.view().generation_of(self.host.me) > self.generation {
+                return Err(Error::Superseded(self.generation));
             }
 
             // An unreachable peer is the failure detector's business, so a failed send is just a lost packet.
@@ -221,17 +214,14 @@ impl Driver {
             protocol::Event::Suspected(id) => self.publish_member(id, Status::Suspect),
             protocol::Event::DeclaredDead(id) => self.publish_member(id, Status::Dead),
             protocol::Event::Left(id) => self.publish_member(id, Status::Left),
-            protocol::Event::Wrote { request_id, .. } => {
-                self.last_write_at = self.host.clock.now();
-                self.reply(request_id, Ok(()));
-            }
-            protocol::Event::Rejected { request_id, rejection } => {
-                self.reply(request_id, Err(write_error(rejection)));
-            }
             protocol::Event::Applied(dot) => {
-                let generation = generation_of(dot);
-                if dot.writer == self.host.me && Some(generation) >= *self.generation.borrow() {
-                    return Err(Error::GenerationReused(generation));
+                if dot.writer == self.host.me {
+                    let generation = generation_of(dot);
+                    if generation >= self.generation {
+                        return Err(Error::GenerationReused(generation));
+                    }
+                    // Make the next write count the recovered values.
+                    self.own_bytes_bound = OWN_VALUE_BYTES_MAX;
                 }
                 if self.events.receiver_count() > 0
                     && let Some(change) = state::change(&self.node, dot)
@@ -251,12 +241,6 @@ impl Driver {
         tracing::info!(generation = member.generation, address, "node {} {verb} {}", id.0, status.name());
         let _ = self.events.send(Event::Member(member));
     }
-
-    fn reply(&mut self, request_id: u64, outcome: Result<(), WriteError>) {
-        if let Some(PendingWrite { reply, .. }) = self.pending_writes.remove(&request_id) {
-            let _ = reply.send(outcome);
-        }
-    }
 }
 
 pub(crate) fn write_error(rejection: RejectReason) -> WriteError {
@@ -264,7 +248,7 @@ pub(crate) fn write_error(rejection: RejectReason) -> WriteError {
         RejectReason::KeyLength => WriteError::InvalidKey,
         RejectReason::ValueLength => WriteError::ValueTooLarge,
         RejectReason::Absent => WriteError::NotFound,
-        RejectReason::TooManyKeys => WriteError::Full,
+        RejectReason::TooManyKeys => WriteError::TooManyKeys,
         RejectReason::TooManyWaiting => WriteError::NotReady,
         RejectReason::Unsupported | RejectReason::CommandFailed => {
             unreachable!("only other protocols reject writes as {rejection:?}")

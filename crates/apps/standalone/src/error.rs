@@ -51,6 +51,9 @@ pub enum Error {
     /// An earlier process wrote in the same generation, so peers would ignore some of this node's writes.
     #[error("another process has already written with this ID in generation {0}")]
     GenerationReused(u32),
+    /// Another process runs, or has run, with the same ID and generation at this address.
+    #[error("duplicate node ID: the cluster knows another process with this ID at {0}")]
+    DuplicateId(SocketAddr),
     /// An operation on a file, a socket or the TLS library failed.
     #[error("failed to {0}: {1}")]
     Io(String, Arc<io::Error>),
@@ -78,11 +81,18 @@ pub enum WriteError {
     /// The key to delete doesn't exist.
     #[error("no such key")]
     NotFound,
-    /// The node already owns 65,536 keys or 8 MiB of values.
-    #[error("this node has reached its storage limit")]
+    /// The node's values would exceed its quota.
+    #[error("this node has reached its limit of 8 MiB of values")]
     Full,
-    /// The node is still asking for its generation or recovering its earlier writes. Try again later.
-    #[error("the node is waiting for its seeds")]
+    /// The node has too many keys and tombstones. It can only collect tombstones while it is sure to know all
+    /// of its keys.
+    #[error(
+        "this node has reached its limit of 65,536 keys, which includes deleted keys (tombstones) after a \
+         restart; reuse key names, or move to a new ID"
+    )]
+    TooManyKeys,
+    /// The node has yet to join the cluster and catch up. See [`Node::ready`](crate::Node::ready).
+    #[error("the node is still joining the cluster and catching up")]
     NotReady,
     /// The node is leaving or has stopped.
     #[error("the node is shutting down")]

@@ -1,18 +1,17 @@
 //! The async handle to a running node.
 
-use std::{net::SocketAddr, time::Duration};
+use std::net::SocketAddr;
 
-use rumormill_net::QuicNode;
 use rumormill_protocol::{Key, NodeId, RejectReason, Value, is_multi_writer};
 use tokio::{
     sync::{broadcast, mpsc, oneshot, watch},
     task::JoinSet,
-    time::timeout,
 };
 
 use crate::{
-    Error, Event, KeyValue, Member, Options, WriteError,
+    Error, Event, KeyValue, Member, Options, Stats, WriteError,
     driver::{Call, Driver, write_error},
+    guarded::Health,
     host::Host,
     join::Joiner,
     state,
@@ -20,9 +19,6 @@ use crate::{
 
 const QUEUED_CALLS_MAX: usize = 64;
 const QUEUED_EVENTS_MAX: usize = 1024;
-
-/// How long a write waits for the seeds to supply the generation.
-const GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A handle to a running node, which is cheap to clone.
 ///
@@ -33,7 +29,7 @@ pub struct Node {
     address: SocketAddr,
     calls: mpsc::Sender<Call>,
     events: broadcast::WeakSender<Event>,
-    generation: watch::Receiver<Option<u32>>,
+    health: watch::Receiver<Health>,
     outcome: watch::Receiver<Option<Result<(), Error>>>,
 }
 
@@ -55,7 +51,7 @@ impl Node {
         let mut driver = Driver::new(host, events.clone());
         let needs_generation = last_generation.is_none() && !options.join.is_empty();
         if !needs_generation {
-            driver.begin_generation(last_generation)?;
+            driver.begin_generation(last_generation, true)?;
         }
 
         let (discoveries, discovery_queue) = mpsc::channel(1);
@@ -70,14 +66,14 @@ impl Node {
         let (calls, call_queue) = mpsc::channel(QUEUED_CALLS_MAX);
         let (report_outcome, outcome) = watch::channel(None);
         let address = driver.node.address();
-        let generation = driver.generation.subscribe();
+        let health = driver.host.guard.health.subscribe();
         tokio::spawn(async move {
             // Dropping the set cancels the task.
             let _joining = JoinSet::from_iter([joiner.run(needs_generation)]);
             report_outcome.send_replace(Some(driver.run(call_queue, discovery_queue).await));
         });
 
-        Ok(Self { address, calls, events: events.downgrade(), generation, outcome })
+        Ok(Self { address, calls, events: events.downgrade(), health, outcome })
     }
 
     /// The address that this node advertises to its peers.
@@ -85,10 +81,26 @@ impl Node {
         self.address
     }
 
+    /// Waits until the node has copied the state of a ready peer, after which it accepts writes.
+    ///
+    /// So that a whole cluster can restart, a node that has its data directory also becomes ready if no ready
+    /// peer answers for 10 s.
+    pub async fn ready(&self) -> Result<(), Error> {
+        let _ = self.health.clone().wait_for(|health| health.is_ready).await;
+        self.health().await.map_err(|_| Error::Stopped)
+    }
+
+    /// Checks that the node is [ready](Self::ready) and isn't leaving.
+    ///
+    /// # Errors
+    /// Returns [`WriteError::NotReady`] or [`WriteError::Stopped`], as a write would.
+    pub async fn health(&self) -> Result<(), WriteError> {
+        self.call(|driver| driver.health()).await.unwrap_or(Err(WriteError::Stopped))
+    }
+
     /// Sets one of this node's keys.
     ///
     /// Success means that the write is in local memory, so it is lost if the node stops before it spreads.
-    /// After a restart, this waits up to 10 s for peers to send back the node's earlier writes.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -107,18 +119,23 @@ impl Node {
     /// Reads a key of any node from the local replica.
     pub async fn get(&self, node: u16, key: &str) -> Result<Option<Value>, Error> {
         let key = Key::from(key);
-        self.read(move |local| state::value(local, NodeId(node.into()), &key)).await
+        self.call(move |driver| state::value(&driver.node, NodeId(node.into()), &key)).await
     }
 
     /// Returns the whole local replica, sorted by node and then from oldest write to newest.
     pub async fn entries(&self) -> Result<Vec<KeyValue>, Error> {
-        self.read(state::entries).await
+        self.call(|driver| state::entries(&driver.node)).await
     }
 
     /// Returns all known members including this node, sorted by ID. The list is empty while the node is
     /// asking its seeds for its generation.
     pub async fn members(&self) -> Result<Vec<Member>, Error> {
-        self.read(state::members).await
+        self.call(|driver| state::members(&driver.node)).await
+    }
+
+    /// Returns the size of the replica and the traffic so far.
+    pub async fn stats(&self) -> Result<Stats, Error> {
+        self.call(|driver| state::stats(&driver.node)).await
     }
 
     /// Returns the events from now until the node stops. A receiver that falls 1,024 events behind is told
@@ -156,18 +173,21 @@ impl Node {
             return Err(WriteError::InvalidKey);
         }
 
-        let _ = timeout(GENERATION_TIMEOUT, self.generation.clone().wait_for(Option::is_some)).await;
-        let (reply, response) = oneshot::channel();
-        let _ = self.calls.send(Box::new(|driver| driver.write(key, value, reply))).await;
-        response.await.unwrap_or(Err(WriteError::Stopped))
+        self.call(|driver| driver.write(key, value)).await.unwrap_or(Err(WriteError::Stopped))
     }
 
-    async fn read<T: Send + 'static>(
+    /// Runs `call` on the driver's task, unless the caller has given up by then.
+    async fn call<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&QuicNode) -> T + Send + 'static,
+        call: impl FnOnce(&mut Driver) -> T + Send + 'static,
     ) -> Result<T, Error> {
         let (reply, response) = oneshot::channel();
-        let _ = self.calls.send(Box::new(|driver| drop(reply.send(read(&driver.node))))).await;
+        let call = |driver: &mut Driver| {
+            if !reply.is_closed() {
+                let _ = reply.send(call(driver));
+            }
+        };
+        let _ = self.calls.send(Box::new(call)).await;
         response.await.map_err(|_| Error::Stopped)
     }
 }

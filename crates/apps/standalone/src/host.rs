@@ -15,11 +15,12 @@ use rumormill_net::{
 };
 use rumormill_node::Config;
 use rumormill_protocol::{NodeId, Time, make_nodes};
-use tokio::net::UdpSocket;
+use tokio::{net::UdpSocket, sync::watch};
 
 use crate::{
     Error, Options,
     files::{self, DataDir},
+    guarded::{GuardConfig, GuardedNode},
     seeds::Seeds,
 };
 
@@ -30,6 +31,7 @@ pub(crate) struct Host {
     pub(crate) data_dir: DataDir,
     pub(crate) clock: Clock,
     pub(crate) seeds: Seeds,
+    pub(crate) guard: GuardConfig,
     template: QuicTemplate,
 }
 
@@ -52,16 +54,22 @@ impl Host {
         let tls_failed = |error| Error::failed_to("set up TLS")(io::Error::other(error));
         let authority = Authority::from_key(&key).map_err(tls_failed)?;
         let credentials = authority.credentials(me).map_err(tls_failed)?;
-        let template = template(options, address, &authority, credentials.clone());
+        let guard = GuardConfig {
+            node: Arc::new(Config::from(&options.settings)),
+            health: watch::Sender::default(),
+            may_start_alone: false,
+        };
+        let template = template(options, address, &authority, credentials.clone(), guard.clone());
         let seeds = Seeds::new(options, address, authority, credentials);
 
-        Ok(Self { me, socket, data_dir, clock: Clock::start(), seeds, template })
+        Ok(Self { me, socket, data_dir, clock: Clock::start(), seeds, guard, template })
     }
 
     /// Creates a node, which refuses connections until it is told to join.
-    pub(crate) fn new_node(&self, generation: u32) -> QuicNode {
+    pub(crate) fn new_node(&mut self, now: Time, generation: u32, may_start_alone: bool) -> QuicNode {
+        self.template.make = make_nodes::<GuardedNode>(GuardConfig { may_start_alone, ..self.guard.clone() });
         let generation = Generation { node: self.me, number: generation, address_changes: 0 };
-        QuicNode::new(&self.template, generation, self.clock.now())
+        QuicNode::new(&self.template, generation, now)
     }
 }
 
@@ -70,13 +78,14 @@ fn template(
     address: SocketAddr,
     authority: &Authority,
     credentials: Credentials,
+    guard: GuardConfig,
 ) -> QuicTemplate {
     let me = NodeId(options.id.into());
     let links = options.settings.pool_config(1);
 
     QuicTemplate {
         seed: random(),
-        make: make_nodes::<rumormill_node::Node>(Arc::new(Config::from(&options.settings))),
+        make: make_nodes::<GuardedNode>(guard),
         transport: transport(links.quic_idle_timeout(), links.ack_delay),
         links,
         epoch: Instant::now(),

@@ -12,23 +12,24 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{
-    host::random,
-    seeds::{Answer, Seeds},
-};
+use crate::{host::random, seeds::Seeds};
 
 /// The retry delay while this node has no peers.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
 
-/// If no seed can know our last generation, we skip one to two times this many. Reusing a generation would
-/// lose writes silently, whereas guessing too low merely stops the node with an error.
+/// If the seeds may not know our last generation, we skip one to two times this many. Reusing a generation
+/// would lose writes silently, whereas guessing too low stops the node with an error.
 const SKIPPED_GENERATIONS: u32 = 1024;
 
 /// Something learned from the seeds.
 pub(crate) enum Discovery {
-    /// The last generation that any seed remembers, if this node has run before.
-    LastGeneration(Option<u32>),
+    Generation {
+        /// The last generation in which this node may have run.
+        last: Option<u32>,
+        /// Whether there was no cluster to join.
+        is_founder: bool,
+    },
     Seeds(Vec<Contact>),
 }
 
@@ -45,8 +46,7 @@ pub(crate) struct Joiner {
 impl Joiner {
     pub(crate) async fn run(self, needs_generation: bool) {
         if needs_generation {
-            let last = self.last_generation().await;
-            let _ = self.discoveries.send(Discovery::LastGeneration(last)).await;
+            let _ = self.discoveries.send(self.find_generation().await).await;
         }
 
         let tasks: JoinSet<()> = self.names.iter().map(|name| self.clone().follow(name.clone())).collect();
@@ -54,36 +54,46 @@ impl Joiner {
     }
 
     /// Asks all seeds rather than the first to respond, because one that has just restarted knows nothing.
-    async fn last_generation(&self) -> Option<u32> {
+    async fn find_generation(&self) -> Discovery {
         let mut log = ProblemLog::default();
+        let mut has_explained = false;
         loop {
             let mut lookups = JoinSet::new();
             for name in self.names.clone() {
                 let seeds = self.seeds.clone();
                 lookups.spawn(async move {
                     let lookup = seeds.look_up(&name).await;
-                    let answer = seeds.ask_for_generation(&lookup.contacts).await;
-                    (name, lookup, answer)
+                    let answers = seeds.ask_for_generation(&lookup.contacts).await;
+                    (name, lookup, answers)
                 });
             }
 
-            let mut best_answer = None;
-            let mut cluster_exists = false;
-            for (name, lookup, answer) in lookups.join_all().await {
+            let mut answers = Vec::new();
+            let mut all_answered = true;
+            let mut is_founder = self.may_found;
+            for (name, lookup, more) in lookups.join_all().await {
+                all_answered &= lookup.problems.is_empty() && more.len() == lookup.contacts.len();
+                is_founder &= lookup.contacts.is_empty();
+                answers.extend(more);
                 log.update(&name, lookup.problems);
-                best_answer = best_answer.max(answer);
-                cluster_exists |= !lookup.contacts.is_empty();
             }
 
-            match best_answer {
-                Some(Answer::LastGeneration(last)) => return Some(last),
-                Some(Answer::NeverSeen) => return None,
-                Some(Answer::Inconclusive) => {
-                    return Some(SKIPPED_GENERATIONS + random() as u32 % SKIPPED_GENERATIONS);
+            if is_founder || answers.iter().any(|answer| answer.is_ready) {
+                let mut last = answers.iter().filter_map(|answer| answer.last_generation).max();
+                if !all_answered || answers.iter().any(|answer| !answer.is_ready || !answer.is_current) {
+                    let skipped = SKIPPED_GENERATIONS + random() as u32 % SKIPPED_GENERATIONS;
+                    last = Some(last.unwrap_or(0) + skipped);
                 }
-                None if self.may_found && !cluster_exists => return None,
-                None => sleep(RETRY_DELAY_MIN).await,
+                return Discovery::Generation { last, is_founder };
             }
+
+            if !std::mem::replace(&mut has_explained, true) {
+                tracing::warn!(
+                    "waiting for a ready seed, because the data directory has no generation; if all nodes \
+                     have lost their directories, restart one of them with `--new-cluster`"
+                );
+            }
+            sleep(RETRY_DELAY_MIN).await;
         }
     }
 

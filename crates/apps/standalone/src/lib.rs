@@ -23,6 +23,7 @@
 //! let first = Node::start(Options { new_cluster: true, ..options(1) }).await?;
 //! let second = Node::start(Options { join: vec![first.address().to_string()], ..options(2) }).await?;
 //!
+//! second.ready().await?;
 //! let mut events = second.subscribe();
 //! first.put("color", b"blue").await?;
 //! while !matches!(events.recv().await?, Event::Changed { node: 1, .. }) {}
@@ -36,10 +37,12 @@
 mod driver;
 mod error;
 mod files;
+mod guarded;
 mod handle;
 mod host;
 mod join;
 mod options;
+mod readiness;
 mod seeds;
 mod state;
 
@@ -48,4 +51,4 @@ pub use handle::Node;
 pub use options::Options;
 pub use rumormill_node::{NodeSettings, SyncStrategy};
 pub use rumormill_protocol::{Key, Status, Value};
-pub use state::{Event, KeyValue, Member};
+pub use state::{Event, KeyValue, Member, Stats};

@@ -6,15 +6,15 @@ use std::{collections::BTreeSet, io, net::SocketAddr, sync::Arc, time::Duration}
 
 use quinn::{ClientConfig, Connection, Endpoint, crypto};
 use rumormill_net::{Credentials, FrameReader, frame, server_name, tls::real::Authority};
-use rumormill_node::{Body, Compression, Hello, IdEncoding, Message};
-use rumormill_protocol::{Contact, NodeId, Wire};
+use rumormill_node::{Body, Hello, Message};
+use rumormill_protocol::{Contact, NodeId, Status, Wire};
 use tokio::{
     net::lookup_host,
     task::JoinSet,
     time::{sleep, timeout},
 };
 
-use crate::Options;
+use crate::{Options, guarded::plain};
 
 /// Long enough for QUIC to retransmit the first packet once.
 const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -45,13 +45,13 @@ pub(crate) struct Lookup {
     pub(crate) problems: BTreeSet<String>,
 }
 
-/// What a seed remembers about this node, ordered from least to most informative.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Answer {
-    /// The seed has restarted and not rejoined, so it wouldn't know.
-    Inconclusive,
-    NeverSeen,
-    LastGeneration(u32),
+/// What a seed remembers about this node.
+#[derive(Clone, Copy)]
+pub(crate) struct Answer {
+    pub(crate) last_generation: Option<u32>,
+    pub(crate) is_ready: bool,
+    /// Whether the seed is in touch with all other members, so that none should know a later generation.
+    pub(crate) is_current: bool,
 }
 
 impl Seeds {
@@ -111,8 +111,8 @@ impl Seeds {
         }
     }
 
-    /// Asks every seed for this node's last generation. Returns the best answer, if any responded.
-    pub(crate) async fn ask_for_generation(&self, seeds: &[Contact]) -> Option<Answer> {
+    /// Asks every seed for this node's last generation. Returns the answers of those that responded.
+    pub(crate) async fn ask_for_generation(&self, seeds: &[Contact]) -> Vec<Answer> {
         let mut tasks = JoinSet::new();
         for &seed in seeds {
             let client = self.clone();
@@ -126,7 +126,7 @@ impl Seeds {
                 }
             }));
         }
-        tasks.join_all().await.into_iter().flatten().max()
+        tasks.join_all().await.into_iter().flatten().collect()
     }
 
     /// Performs the first half of a join: we read the seed's member table, but don't send ours.
@@ -138,25 +138,39 @@ impl Seeds {
 
         let mut incoming = connection.accept_uni().await?;
         let mut frames = FrameReader::default();
-        let mut answer = Answer::Inconclusive;
+        let mut last_generation = None;
+        let mut is_ready = false;
+        let mut is_in_touch = true;
+        let mut knows_cluster = false;
         while let Some(mut chunk) = incoming.read_chunk(usize::MAX, true).await? {
             while let Some(bytes) = frames.read(&mut chunk.bytes).map_err(io::Error::other)? {
                 // A member that left and expired isn't in the table, but is sent ahead of it.
                 let (updates, is_last) = match Message::decode(&bytes).map_err(io::Error::other)?.body {
                     Body::Updates(updates) => (updates, false),
                     Body::Members { updates, more, .. } => (updates, !more),
-                    Body::Hello(hello) if !hello.joining || hello.generation == 0 => {
-                        answer = answer.max(Answer::NeverSeen);
+                    Body::Hello(hello) => {
+                        is_ready = !hello.joining;
+                        // A seed that has restarted and is alone may have forgotten everyone.
+                        knows_cluster |= hello.generation == 0;
                         continue;
                     }
                     _ => continue,
                 };
 
-                for update in updates.iter().filter(|update| update.member == self.me) {
-                    answer = answer.max(Answer::LastGeneration(update.state.generation()));
+                for update in updates.iter().filter(|update| update.member != seed.id) {
+                    knows_cluster = true;
+                    if update.member == self.me {
+                        last_generation = last_generation.max(Some(update.state.generation()));
+                    } else if matches!(update.state.status(), Status::Suspect | Status::Dead) {
+                        is_in_touch = false;
+                    }
                 }
                 if is_last {
-                    return Ok(answer);
+                    return Ok(Answer {
+                        last_generation,
+                        is_ready,
+                        is_current: is_in_touch && knows_cluster,
+                    });
                 }
             }
         }
@@ -177,6 +191,6 @@ impl Seeds {
 fn joining_hello() -> Vec<u8> {
     let body = Body::Hello(Hello { joining: true, ..Hello::default() });
     let mut bytes = Vec::new();
-    Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body }.encode(&mut bytes);
+    plain(body).encode(&mut bytes);
     bytes
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use rumormill_net::{NodeGeneration, QuicNode};
-use rumormill_protocol::{Dot, Entry, Key, NodeId, Status, Value};
+use rumormill_protocol::{Dot, Entry, IpVersion, Key, MessageCategory, NodeId, Status, Value};
 
 /// A member of the cluster, as this node sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +41,29 @@ pub enum Event {
         /// The key that changed.
         key: Key,
     },
+}
+
+/// What a node stores, and what it has sent since it started.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stats {
+    /// The number of keys with a value, from all nodes.
+    pub keys: usize,
+    /// The bytes of each type of message, after compression.
+    pub message_bytes: Vec<(&'static str, u64)>,
+    /// The bytes on the wire, including QUIC, UDP and IP overhead.
+    pub wire_bytes: u64,
+}
+
+pub(crate) fn stats(node: &QuicNode) -> Stats {
+    let logs = node.view().stored_state().into_iter().flat_map(|state| state.logs);
+    let keys = logs.map(|(_, log)| log.iter().filter(|entry| has_value(entry)).count()).sum();
+
+    let sent = node.traffic_counters();
+    let message_bytes =
+        MessageCategory::ALL.map(|category| (category.name(), sent.compressed[category.index()]));
+    let ip = IpVersion::from_address(node.address().ip());
+
+    Stats { keys, message_bytes: message_bytes.into(), wire_bytes: sent.wire_bytes(ip) }
 }
 
 pub(crate) fn member(node: &QuicNode, id: NodeId, status: Status) -> Option<Member> {

@@ -135,7 +135,8 @@ fn split_port(host: &str) -> (String, Option<&str>) {
 fn srun(agent: &[&str], number: usize, has_job: bool, options: &[String]) -> AgentCommand {
     let node = if has_job { format!("--relative={number}") } else { "--exclusive".to_owned() };
     let options = options.iter().map(String::as_str);
-    let words = ["srun", "--nodes=1", "--ntasks=1", &node].into_iter().chain(options);
+    // Some sites bind each task to one core by default.
+    let words = ["srun", "--nodes=1", "--ntasks=1", "--cpu-bind=none", &node].into_iter().chain(options);
     command(format!("Slurm node {}", number + 1), words.chain(["--"]).chain(agent.iter().copied()))
 }
 
@@ -258,7 +259,7 @@ mod tests {
         let line =
             |has_job| srun(&["rumormill", "agent"], 3, has_job, &["--partition=test".into()]).to_string();
         let rest = "--partition=test -- rumormill agent";
-        assert_eq!(line(false), format!("srun --nodes=1 --ntasks=1 --exclusive {rest}"));
-        assert_eq!(line(true), format!("srun --nodes=1 --ntasks=1 --relative=3 {rest}"));
+        assert_eq!(line(false), format!("srun --nodes=1 --ntasks=1 --cpu-bind=none --exclusive {rest}"));
+        assert_eq!(line(true), format!("srun --nodes=1 --ntasks=1 --cpu-bind=none --relative=3 {rest}"));
     }
 }

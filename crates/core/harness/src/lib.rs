@@ -42,8 +42,8 @@ pub use failure::Error;
 pub use live_run::LiveRun;
 pub use machine::{
     ContentionDetector, Lock, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter, UsageSampler,
-    busy_fraction, cores, environment, ignores_hangups, max_parallel_runs, raise_descriptor_limit, set_jobs,
-    thread_cpu_time, usable_cores,
+    busy_fraction, cores, environment, ignores_hangups, machine_cores, max_parallel_runs,
+    raise_descriptor_limit, set_jobs, thread_cpu_time, usable_cores,
 };
 pub use network::network;
 pub use pool::pool;

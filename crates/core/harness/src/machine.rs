@@ -15,7 +15,7 @@ mod usage;
 
 pub use budget::{SPARE_DESCRIPTORS, cores, max_parallel_runs, set_jobs};
 pub use contention::ContentionDetector;
-pub use environment::environment;
+pub use environment::{environment, machine_cores};
 pub(crate) use kernel::descriptor_limit;
 pub use kernel::{ignores_hangups, raise_descriptor_limit, thread_cpu_time};
 pub use lock::Lock;

@@ -169,6 +169,8 @@ pub enum Problem {
     LostHost { host: String, at_us: u64, why: String },
     /// Some latencies are smaller than the clock uncertainty between hosts.
     ClockUncertainty { uncertainty_us: u64 },
+    /// An agent was given only some of its host's cores.
+    SharedHost { host: String, cores: u32, host_cores: u32 },
     /// The coordinator took `busy_fraction` seconds to record each second of the measured phase.
     SlowCoordinator { busy_fraction: f64 },
     /// Attributes `problem` to the worst-affected host, keeping its code and severity. `others` lists the
@@ -252,6 +254,7 @@ impl Problem {
             Self::NetworkLoss { .. } => "network-loss",
             Self::LostHost { .. } => "lost-host",
             Self::ClockUncertainty { .. } => "clock-uncertainty",
+            Self::SharedHost { .. } => "shared-host",
             Self::SlowCoordinator { .. } => "slow-coordinator",
             Self::OnHost { problem, .. } => problem.code(),
         }

@@ -187,6 +187,7 @@ fn check_machine(verdict: &mut Verdict, variant: &VariantResult, conditions: &Co
     if let Some(real_time) = &conditions.real_time {
         machine::validate(verdict, variant, real_time, conditions);
         if let Some(fleet) = &variant.fleet {
+            hosts::check_shares(verdict, fleet);
             hosts::check_actions(verdict, fleet, real_time);
             hosts::check_loss(verdict, fleet, real_time.real_loss_max);
             delay::check_clocks(verdict, variant, fleet.time_uncertainty_us);

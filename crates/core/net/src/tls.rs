@@ -9,4 +9,4 @@ mod name_reader;
 pub mod null;
 pub mod real;
 
-pub use name_reader::{NameReader, WrongKey};
+pub use name_reader::{BadCertificate, NameReader};

@@ -320,7 +320,11 @@ fn handle_state_change(cx: &mut Context, member: NodeId, before: MemberState, af
         _ => false,
     };
     if affects_neighbors && cx.has_neighbors() {
-        cx.neighbors.recompute_soon(cx.now);
+        if before == MemberState::UNKNOWN {
+            cx.neighbors.recompute_after_join(cx.now, cx.members.count());
+        } else {
+            cx.neighbors.recompute_soon(cx.now);
+        }
     }
 }
 

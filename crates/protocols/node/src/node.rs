@@ -32,7 +32,7 @@ use crate::{
     quorum::Quorum,
     replication::{LinkChange, LocalWrite, Replication, send_flow_ack, store::WarmBootState},
     sync,
-    wire::{Body, Message},
+    wire::{Body, Message, Update},
 };
 
 /// How long to keep seed connections after joining, so that our last messages are delivered.
@@ -288,6 +288,11 @@ impl Node {
     /// Whether `key` has a value. A key without `@` is looked up in `writer`'s namespace.
     pub fn contains_key(&self, writer: NodeId, key: &str) -> bool {
         self.replication.replica.store().has(writer, key)
+    }
+
+    /// Returns the state and address of a member, as an update to send to that member.
+    pub fn member(&self, member: NodeId) -> Update {
+        self.cx.update(member, member, self.cx.members.state(member))
     }
 
     /// Returns how many of `writer`'s writes this node stores, including tombstones but not overwritten

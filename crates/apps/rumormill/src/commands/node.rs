@@ -1,5 +1,6 @@
 //! `rumormill node`: runs one gossip node with an HTTP API.
 
+mod connections;
 mod http;
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
@@ -32,6 +33,8 @@ HTTP API:
   GET /kv/ID/KEY  Read a key of node ID
   GET /kv         List all keys and values
   GET /members    List the members and their states
+  GET /health     200 once the node has joined and caught up, otherwise 503
+  GET /metrics    Members, keys and traffic in Prometheus format
 
 This is a reference node, not a database: values live in memory, clocks must be within minutes of
 each other, and anyone who has the key file is fully trusted. SIGINT and SIGTERM leave gracefully.";
@@ -114,14 +117,11 @@ fn settings(args: &NodeArgs, registry: &Registry) -> Result<NodeSettings, Error>
 
 async fn serve(options: Options, http: Option<SocketAddr>, stop: &Notify) -> Result<(), Error> {
     // Bind first, so that a taken port doesn't look like a crash to the cluster.
-    let listener = match http {
-        Some(address) => Some(listen(address).await?),
-        None => None,
-    };
+    let listener = http.map(listen).transpose()?;
     let node = Node::start(options).await.map_err(|error| Error::BadInput(with_hint(&error)))?;
     if let Some(listener) = listener {
         tracing::info!(address = listener.local_addr().ok().map(tracing::field::display), "serving HTTP");
-        tokio::spawn(axum::serve(listener, http::routes(node.clone())).into_future());
+        tokio::spawn(connections::serve(listener, http::routes(node.clone())));
     }
 
     let outcome = select! {
@@ -134,7 +134,7 @@ async fn serve(options: Options, http: Option<SocketAddr>, stop: &Notify) -> Res
     outcome.map_err(|error| Error::Failed(with_hint(&error)))
 }
 
-async fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
+fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
     if !address.ip().is_loopback() {
         return Err(Error::BadInput(format!(
             "--http {address}: the HTTP API has no authentication, so it only listens on loopback\n\
@@ -142,7 +142,7 @@ async fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
             address.port()
         )));
     }
-    let bound = TcpListener::bind(address).await;
+    let bound = connections::listen(address);
     bound.map_err(|error| Error::BadInput(format!("failed to listen on {address}: {error}")))
 }
 
@@ -160,7 +160,7 @@ fn with_hint(error: &standalone::Error) -> String {
         InvalidGeneration(_) => "delete it and start with `--join`, so that the node asks its seeds",
         UnknownGeneration => "pass `--join HOST:PORT`, or `--new-cluster` for the first node",
         GenerationsExhausted => "choose another `--id`",
-        Superseded(_) | GenerationReused(_) => {
+        Superseded(_) | GenerationReused(_) | DuplicateId(_) => {
             "if no other node has this `--id`, delete the data directory and restart with `--join`"
         }
         _ => return error.to_string(),

@@ -42,7 +42,7 @@ pub(crate) fn start(filter: &str) {
     };
 
     FILTER.get_or_init(|| filter.to_owned());
-    let lines = fmt::layer().with_timer(fmt::time::uptime()).with_writer(|| EscapedLines);
+    let lines = fmt::layer().with_writer(|| EscapedLines);
     // A binary that embeds this crate may already have installed a subscriber.
     let _ = tracing::subscriber::set_global_default(tracing_subscriber::registry().with(targets).with(lines));
 }

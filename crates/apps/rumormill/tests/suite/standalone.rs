@@ -3,7 +3,7 @@
 use std::{
     fs::{self, File},
     io::{Read, Write},
-    net::TcpStream,
+    net::{TcpStream, UdpSocket},
     os::unix::fs::PermissionsExt,
     path::Path,
     process::Child,
@@ -34,6 +34,12 @@ impl Process {
 
     fn join(dir: &Path, id: u16, seed: &Self) -> Self {
         Self::start(dir, id, &format!("--join {}", seed.logged_address("started")))
+    }
+
+    #[track_caller]
+    fn ready(self) -> Self {
+        self.wait_for_value("/health", "ready\n");
+        self
     }
 
     #[track_caller]
@@ -122,6 +128,8 @@ fn nodes_share_values_and_notice_crashes_and_leaves() {
     let address = first.logged_address("started");
     assert_eq!(second.list("/members")[0], json!({ "id": 1, "address": address, "state": "alive" }));
 
+    assert!(second.request("GET", "/metrics", "").1.contains("\nrumormill_node_keys 1\n"));
+
     assert_eq!(first.request("DELETE", "/kv/color", "").0, 204);
     second.wait_for(|_| (second.request("GET", "/kv/1/color", "").0 == 404).then_some(()));
 
@@ -141,7 +149,7 @@ fn writes_arrive_after_restarts_with_and_without_the_data_directory() {
     let seed = Process::start(dir.path(), 7, "--new-cluster");
 
     for generation in 0..4 {
-        let node = Process::join(dir.path(), 2, &seed);
+        let node = Process::join(dir.path(), 2, &seed).ready();
         node.wait_for_line(&format!("started id=2 generation={generation}"));
         assert_eq!(node.request("PUT", &format!("/kv/{generation}"), "written").0, 204);
         seed.wait_for_value(&format!("/kv/2/{generation}"), "written");
@@ -166,6 +174,32 @@ fn a_seed_that_has_lost_its_members_does_not_make_a_node_reuse_its_generation() 
 }
 
 #[test]
+fn a_node_skips_generations_while_a_seed_is_silent() {
+    let dir = tempdir().expect("a directory");
+    let seed = Process::start(dir.path(), 1, "--new-cluster");
+    let silent = UdpSocket::bind("127.0.0.1:0").expect("a free port");
+    let seeds = format!("--join {},{}", seed.logged_address("started"), silent.local_addr().expect("a port"));
+
+    let _node = Process::start(dir.path(), 2, &seeds).ready();
+    let generation = fs::read_to_string(dir.path().join("n2/node-2.generation")).expect("a generation file");
+    assert!(generation.trim().parse::<u32>().expect("a number") > 1024, "{generation}");
+}
+
+#[test]
+fn a_rolling_restart_that_waits_for_health_keeps_every_key() {
+    let dir = tempdir().expect("a directory");
+    let mut survivor = Process::start(dir.path(), 1, "--new-cluster");
+    for key in 0..40 {
+        assert_eq!(survivor.request("PUT", &format!("/kv/{key}"), &"v".repeat(60_000)).0, 204);
+    }
+
+    for id in [2, 1, 2] {
+        survivor = Process::join(dir.path(), id, &survivor).ready();
+        assert_eq!(survivor.list("/kv").len(), 40);
+    }
+}
+
+#[test]
 fn a_node_exits_when_its_id_has_a_higher_generation() {
     let dir = tempdir().expect("a directory");
     let seed = Process::start(dir.path(), 7, "--new-cluster");
@@ -174,7 +208,7 @@ fn a_node_exits_when_its_id_has_a_higher_generation() {
     assert!(error_message(&output(dir.path(), &arguments(2))).contains("in use by another node"));
 
     fs::remove_dir_all(dir.path().join("n2")).expect("a data directory");
-    let new = Process::join(dir.path(), 2, &seed);
+    let new = Process::join(dir.path(), 2, &seed).ready();
     old.wait_for_line("higher generation");
     assert_eq!(old.exit_code(), Some(5));
 
@@ -191,6 +225,7 @@ fn a_node_with_the_wrong_key_neither_joins_nor_accepts_writes() {
 
     stranger.wait_for_line("wrong cluster key");
     assert_eq!(stranger.request("PUT", "/kv/color", "red").0, 503);
+    assert_eq!(stranger.request("GET", "/health", "").0, 503);
     assert_eq!(seed.list("/members").len(), 1);
 }
 

@@ -7,7 +7,9 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use rumormill_harness::{DeliveryBatch, contacts, environment, raise_descriptor_limit, warm_boot};
+use rumormill_harness::{
+    DeliveryBatch, contacts, environment, machine_cores, raise_descriptor_limit, warm_boot,
+};
 use rumormill_local::{BoundSockets, SpareSockets};
 use rumormill_metrics::{Environment, HostEnvironment};
 use rumormill_net::tls::real::{Authority, ClusterKey};
@@ -217,9 +219,14 @@ impl<'a> AgentServer<'a> {
 
 fn host_environment() -> HostEnvironment {
     let Environment { cpu_model, cores, kernel, os, .. } = environment();
+    // Slurm doesn't always confine a job to the cores that it has allocated.
+    let allocated = std::env::var("SLURM_CPUS_ON_NODE").ok().and_then(|cores| cores.parse().ok());
+    let is_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
+
     HostEnvironment {
         cpu_model,
-        cores,
+        cores: cores.min(allocated.unwrap_or(cores)),
+        host_cores: (!is_pod).then(machine_cores),
         kernel,
         os,
         program_sha256: OwnExecutable::read().ok().map(|program| program.hash),

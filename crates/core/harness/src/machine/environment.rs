@@ -31,10 +31,19 @@ pub fn environment() -> Environment {
     }
 }
 
-fn cpu_model() -> Option<String> {
+/// The number of cores in this machine, including those that this process may not use.
+pub fn machine_cores() -> u32 {
+    u32::try_from(processors().cpus().len()).unwrap_or(u32::MAX)
+}
+
+fn processors() -> System {
     let mut system = System::new();
     system.refresh_cpu_list(CpuRefreshKind::nothing());
-    system.cpus().iter().map(|cpu| cpu.brand().to_owned()).find(|brand| !brand.is_empty())
+    system
+}
+
+fn cpu_model() -> Option<String> {
+    processors().cpus().iter().map(|cpu| cpu.brand().to_owned()).find(|brand| !brand.is_empty())
 }
 
 fn unknown() -> String {

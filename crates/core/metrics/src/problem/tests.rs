@@ -98,6 +98,7 @@ fn examples() -> Vec<Problem> {
         },
         LostHost { host: "b".into(), at_us: 42_000_000, why: "its connection has ended".into() },
         ClockUncertainty { uncertainty_us: 2_000 },
+        SharedHost { host: "node07".into(), cores: 1, host_cores: 64 },
         SlowCoordinator { busy_fraction: 1.6 },
     ]
 }

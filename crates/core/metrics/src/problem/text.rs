@@ -339,6 +339,9 @@ impl fmt::Display for Problem {
                 "Host clocks may differ by up to {}, so shorter latencies are marked with !. List a \
                  centrally located host first in --hosts, and check for clock drift.",
                 duration_us(*uncertainty_us)),
+            Self::SharedHost { host, cores, host_cores } => write!(out,
+                "The agent on {host} has only {cores} of the host's {host_cores} cores, so other jobs may \
+                 distort the results. Reserve whole hosts, on Slurm with salloc --exclusive."),
             Self::SlowCoordinator { busy_fraction } => write!(out,
                 "The coordinator took {busy_fraction:.1} s to record each second, so it would issue writes \
                  late in a long run. Run it on a faster machine or lower the write rate."),

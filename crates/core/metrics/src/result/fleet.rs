@@ -50,6 +50,8 @@ pub struct HostEnvironment {
     pub cpu_model: String,
     /// The cores that the agent may use.
     pub cores: u32,
+    /// All cores of the host. Null for a pod, whose share is set by `--pod-cpu`.
+    pub host_cores: Option<u32>,
     /// The release of the kernel.
     pub kernel: String,
     /// The operating system and the architecture.

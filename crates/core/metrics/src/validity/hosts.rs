@@ -62,6 +62,18 @@ pub(super) fn stalled(fleet: &FleetResult) -> Option<&str> {
     (agent.stall_us_max > 0).then_some(&agent.name)
 }
 
+/// Reports the agent with the fewest cores among those that have only part of their host.
+pub(super) fn check_shares(verdict: &mut Verdict, fleet: &FleetResult) {
+    let shared = fleet.agents.iter().filter_map(|agent| {
+        let environment = agent.environment.as_ref()?;
+        let host_cores = environment.host_cores.filter(|all| environment.cores < *all)?;
+        Some((environment.cores, host_cores, &agent.name))
+    });
+    if let Some((cores, host_cores, host)) = shared.min() {
+        verdict.add(Problem::SharedHost { host: host.clone(), cores, host_cores });
+    }
+}
+
 /// Checks for late writes and faults. Latency is measured from the scheduled time, so these have the same
 /// effect and thresholds as scheduler lag.
 pub(super) fn check_actions(verdict: &mut Verdict, fleet: &FleetResult, conditions: &RealTimeConditions) {

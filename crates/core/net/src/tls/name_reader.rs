@@ -20,13 +20,19 @@ use crate::{parse_server_name, server_name};
 #[derive(Debug)]
 pub struct NameReader {
     verifier: Arc<WebPkiServerVerifier>,
-    outcome: OnceLock<Result<NodeId, WrongKey>>,
+    outcome: OnceLock<Result<NodeId, BadCertificate>>,
 }
 
-/// The server's certificate wasn't issued by our authority.
+/// Why the server's certificate was rejected.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("wrong cluster key: its certificate was issued with a different key file")]
-pub struct WrongKey;
+pub enum BadCertificate {
+    /// Another authority issued it.
+    #[error("wrong cluster key: its certificate was issued with a different key file")]
+    WrongKey,
+    /// It isn't valid now. Our certificates span centuries, so the local clock must be wrong.
+    #[error("this host's clock is too far off to verify certificates; set the date and time")]
+    WrongClock,
+}
 
 const ABORT: rustls::Error =
     rustls::Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure);
@@ -37,15 +43,20 @@ impl NameReader {
     }
 
     /// Returns the server's ID, or `None` if no certificate has arrived.
-    pub fn outcome(&self) -> Option<Result<NodeId, WrongKey>> {
+    pub fn outcome(&self) -> Option<Result<NodeId, BadCertificate>> {
         self.outcome.get().copied()
     }
 
-    fn read(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> Option<NodeId> {
-        let node = named_node(certificate)?;
-        let name = ServerName::try_from(server_name(node)).ok()?;
-        self.verifier.verify_server_cert(certificate, &[], &name, &[], now).ok()?;
-        Some(node)
+    fn read(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> Result<NodeId, BadCertificate> {
+        let node = named_node(certificate).ok_or(BadCertificate::WrongKey)?;
+        let name = ServerName::try_from(server_name(node)).map_err(|_| BadCertificate::WrongKey)?;
+        match self.verifier.verify_server_cert(certificate, &[], &name, &[], now) {
+            Ok(_) => Ok(node),
+            Err(rustls::Error::InvalidCertificate(
+                CertificateError::NotValidYetContext { .. } | CertificateError::ExpiredContext { .. },
+            )) => Err(BadCertificate::WrongClock),
+            Err(_) => Err(BadCertificate::WrongKey),
+        }
     }
 }
 
@@ -58,7 +69,7 @@ impl ServerCertVerifier for NameReader {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        self.outcome.get_or_init(|| self.read(certificate, now).ok_or(WrongKey));
+        self.outcome.get_or_init(|| self.read(certificate, now));
         Err(ABORT)
     }
 

@@ -32,6 +32,11 @@ impl Exposition {
         *self.samples(name, help, kind) += &format!("{name}{} {value}\n", self::labels(labels));
     }
 
+    /// Adds a sample of a counter, whose name should end in `_total`.
+    pub fn add_counter(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: u64) {
+        *self.samples(name, help, "counter") += &format!("{name}{} {value}\n", self::labels(labels));
+    }
+
     /// Adds a histogram of latencies, converted from microseconds to seconds.
     pub fn add_latencies(&mut self, name: &str, help: &str, labels: &[(&str, &str)], latencies: &Histogram) {
         let count = latencies.count();

@@ -21,6 +21,10 @@ pub(crate) struct CatchUp {
     waiting: VecDeque<NodeId>,
     /// The log length after the last repair message.
     last: u64,
+    /// Whether we are fetching the whole state, having started with none.
+    is_bootstrapping: bool,
+    /// The log length after the last message of that transfer.
+    bootstrap_end: u64,
 }
 
 impl CatchUp {
@@ -30,7 +34,14 @@ impl CatchUp {
     }
 
     fn finish_source(&mut self, peer: NodeId) {
-        self.source.take_if(|(source, _)| *source == peer);
+        if self.source.take_if(|(source, _)| *source == peer).is_some() {
+            self.is_bootstrapping = false;
+        }
+    }
+
+    /// Whether the log contains writes at or after `position` that we fetched when we joined.
+    pub(crate) const fn has_bootstrap_from(&self, position: u64) -> bool {
+        position < self.bootstrap_end
     }
 
     /// Whether the log contains repaired writes at or after `position`.
@@ -81,6 +92,7 @@ impl Replica {
     /// Sends our digest to the next source, unless the current one is still active.
     pub(crate) fn request_next(&mut self, cx: &mut Context) {
         if let Some(source) = self.catch_up.start_next_source(cx.now, request_timeout(cx)) {
+            self.catch_up.is_bootstrapping |= self.store.versions().all(|(writer, _)| writer == cx.start.me);
             for digest in digests(&self.store) {
                 cx.send(source, Channel::Stream, MessageCategory::Digest, Body::Digest(digest));
             }
@@ -169,6 +181,9 @@ impl Replication {
         }
 
         self.replica.catch_up.last = self.replica.log.end();
+        if self.replica.catch_up.is_bootstrapping {
+            self.replica.catch_up.bootstrap_end = self.replica.log.end();
+        }
         if let Some(cursor) = self.replica.cursors.get_mut(from)
             && self.replica.store.hash() != hash_before
         {

@@ -307,7 +307,8 @@ impl NodeStore {
         if is_multi_writer(key) {
             return self.current_siblings(key).iter().any(|dot| self.entry(*dot).is_some_and(has_value));
         }
-        self.state.view(writer).iter().any(has_value)
+        // Short-lived keys are near the end.
+        self.state.view(writer).iter().rev().any(has_value)
     }
 
     fn writes_after(&self, writer: NodeId, version: u64) -> &[Entry] {

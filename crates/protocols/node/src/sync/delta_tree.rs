@@ -208,10 +208,12 @@ impl DeltaTree {
         // Nodes that catch up at the same time would otherwise push each other the same old writes.
         let is_catching_up = replica.catch_up.has_repairs_from(unsent.start)
             && (cx.is_healing() || unsent.end - unsent.start >= ANNOUNCE_BATCH);
+        // The rest of the cluster already has the state that a joining node fetches.
+        let is_old = replica.catch_up.has_bootstrap_from(unsent.start);
         // Values for an unreachable peer would sit in the stream, and arrive after it has caught up.
         let pushes = self.role(peer).is_eager(cx, peer) && !cx.members.state(peer).is_suspect_or_dead();
 
-        if pushes && !is_catching_up {
+        if pushes && !is_catching_up && !is_old {
             replica.queue_pushes(cx, peer, unsent, QueueReason::Push);
         } else {
             replica.announce_up_to(cx, peer, unsent.end);

@@ -36,6 +36,12 @@ const RECOMPUTE_AFTER_CHANGE: Duration = Duration::from_secs(1);
 /// handshakes are expensive.
 const RECOMPUTE_INTERVAL_MIN: Duration = Duration::from_secs(5);
 
+/// In a cluster of up to this size most members are neighbors anyway, so waiting would save few handshakes.
+const SMALL_CLUSTER: usize = 16;
+
+/// Delay before recomputing neighbors after a join in a small cluster.
+const RECOMPUTE_AFTER_SMALL_JOIN: Duration = Duration::from_millis(150);
+
 /// This node's overlay neighbors and their probe order.
 #[derive(Debug)]
 pub(crate) struct Neighbors {
@@ -229,6 +235,15 @@ impl Neighbors {
         self.schedule_recompute(
             self.last_recompute.map_or(soon, |last| soon.max(last + RECOMPUTE_INTERVAL_MIN)),
         );
+    }
+
+    /// Schedules a recomputation after this node or a new member has joined.
+    pub(crate) fn recompute_after_join(&mut self, now: Time, member_count: usize) {
+        if member_count <= SMALL_CLUSTER {
+            self.schedule_recompute(now + RECOMPUTE_AFTER_SMALL_JOIN);
+        } else {
+            self.recompute_soon(now);
+        }
     }
 
     fn schedule_recompute(&mut self, at: Time) {

@@ -1,0 +1,658 @@
+#!/usr/bin/env python3
+"""Runs `rumormill node` processes through one fault case, in a network namespace of their own.
+
+Needs root and nftables, and faketime for the cases about clocks. RUMORMILL names the program
+[target/release/rumormill]. Exits with code 1 if the case fails.
+"""
+
+import argparse
+import collections
+import contextlib
+import glob
+import itertools
+import os
+import pathlib
+import random
+import resource
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
+from node_process import Cluster, Failure, Node, require
+
+EXPIRE_SECONDS = 15
+KEYS_MAX = 65_536
+CASES = {}
+
+
+def case(function):
+    CASES[function.__name__] = function
+    return function
+
+
+def sh(command):
+    subprocess.run(command, shell=True, check=True)
+
+
+def ip(slot):
+    return f"127.0.0.{slot + 10}"
+
+
+def drop(source, target, percent=100):
+    some = f"numgen random mod 100 < {percent}" if percent < 100 else ""
+    sh(f"nft 'add rule ip faults input ip saddr {ip(source)} ip daddr {ip(target)} {some} drop'")
+
+
+def cut(left, right):
+    for one, other in itertools.product(left, right):
+        drop(one, other)
+        drop(other, one)
+
+
+def heal():
+    sh("nft flush chain ip faults input")
+
+
+def fake_time(offset):
+    library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]
+    return ["env", f"LD_PRELOAD={library}", f"FAKETIME={offset}", "FAKETIME_DONT_FAKE_MONOTONIC=1"]
+
+
+class Lab(Cluster):
+    """A cluster whose nodes occupy numbered slots, which fix their addresses and directories."""
+
+    def __init__(self, args):
+        super().__init__(f"--set=node.expire_after={EXPIRE_SECONDS}s")
+        self.args = args
+        # The last acknowledged value of each (owner, key), or None if it must be absent.
+        self.expected = {}
+
+    def __getitem__(self, slot):
+        return self.nodes[slot]
+
+    def launch(self, slot, seeds, *options, id=None, listen=None, sync=None, prefix=()):
+        joins = [f"--join={ip(seed)}:7001" for seed in seeds if seed != slot]
+        options = [*joins, "--sync", sync or self.args.sync, *options, *self.options]
+        address, http = listen or f"{ip(slot)}:7001", f"127.0.0.1:{8000 + slot}"
+        self.nodes[slot] = Node(self.home, id or slot, address, http, options, prefix, f"n{slot}")
+        return self[slot]
+
+    def join(self, slot, *options, **named):
+        self.wait_for(f"node {slot} to be ready", self.launch(slot, *options, **named).is_ready)
+
+    def rejoin(self, slot):
+        self.join(slot, list(self.nodes))
+
+    def form(self, count=3):
+        """Starts a cluster in which every node has written the key `a`."""
+        self.join(1, [], "--new-cluster")
+        for slot in range(2, count + 1):
+            self.join(slot, [1])
+        for slot in self.nodes:
+            self.put(slot, "a")
+        self.settle()
+
+    def put(self, slot, key, size=12):
+        value = os.urandom(size // 2).hex()
+        self[slot].put(key, value)
+        self.expected[self[slot].id, key] = value
+
+    def delete(self, slot, key):
+        status, body = self[slot].request("DELETE", f"/kv/{key}")
+        require(status in (204, 404), f"node {slot} answered a DELETE with {status}: {body}")
+        if status == 204:
+            self.expected[self[slot].id, key] = None
+
+    def wipe(self, slot):
+        self[slot].kill()
+        shutil.rmtree(self[slot].data_dir)
+
+    def settle(self):
+        """Heals the network, and checks that all nodes get every acknowledged write."""
+        heal()
+        self.wait_for_members()
+        self.wait_for_replicas(self.expected)
+
+    def log(self, slot):
+        return self[slot].log_file.read_text() if self[slot].log_file.exists() else ""
+
+    def expect_log(self, slot, text):
+        self.wait_for(f"node {slot} to log `{text}`", lambda: text in self.log(slot))
+
+    def expect_exit(self, slot, text):
+        self[slot].stopped = True
+        self.expect_log(slot, text)
+        require(self[slot].process.wait(10) > 0, f"node {slot} should have failed")
+
+    def expect_rejection(self, slot, status, text=""):
+        answer = self[slot].request("PUT", "/kv/rejected", "x")
+        require(answer[0] == status and text in answer[1], f"expected {status}, got {answer}")
+        self.expected[slot, "rejected"] = None
+
+    def pipeline(self, slot, requests):
+        """Sends (method, key) pairs on one connection, and counts the statuses."""
+        statuses = collections.Counter()
+        with socket.create_connection(("127.0.0.1", 8000 + slot), timeout=30) as connection:
+            for first in range(0, len(requests), 200):
+                batch, received = requests[first : first + 200], b""
+                rest = "HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n"
+                connection.sendall("".join(f"{method} /kv/{key} {rest}" for method, key in batch).encode())
+                while received.count(b"\r\n\r\n") < len(batch):
+                    require(more := connection.recv(1 << 20), "the node closed the connection")
+                    received += more
+                statuses.update(int(part[:3]) for part in received.split(b"HTTP/1.1 ")[1:])
+        return statuses
+
+
+# Generations and IDs
+
+
+@case
+def lostdir(lab):
+    lab.form()
+    lab.wipe(1)
+    lab.rejoin(1)
+    lab.put(1, "b")
+
+
+@case
+def staleseed(lab, has_left=False):
+    """Node 1 loses its directory, and only reaches a peer that missed its last restart."""
+    lab.form()
+    if has_left:
+        lab[1].leave()
+    else:
+        lab[1].kill()
+    cut([3], [1, 2])
+    lab.rejoin(1)
+    lab.put(1, "b")
+    lab.put(1, "c")
+    lab.wait_for("node 2 to get the writes", lambda: (1, "c") in lab[2].replica())
+    if has_left:
+        lab.wait_for("node 3 to expire node 1", lambda: (1, "a") not in lab[3].replica())
+
+    lab.wipe(1)
+    lab[2].process.send_signal(signal.SIGSTOP)
+    heal()
+    lab.rejoin(1)
+    lab.put(1, "b")
+    lab.put(1, "d")
+    lab[2].process.send_signal(signal.SIGCONT)
+
+
+@case
+def staleexpiry(lab):
+    staleseed(lab, has_left=True)
+
+
+@case
+def backup(lab):
+    lab.form()
+    shutil.copytree(lab[1].data_dir, lab.home / "saved")
+    lab[1].kill()
+    lab.rejoin(1)
+    lab.put(1, "b")
+    lab.settle()
+
+    lab.wipe(1)
+    shutil.copytree(lab.home / "saved", lab[1].data_dir)
+    restored = lab.launch(1, [2, 3])
+    while restored.process.poll() is None:
+        with contextlib.suppress(ConnectionError):
+            lab.expect_rejection(1, 503)
+    lab.expect_exit(1, "already written")
+
+
+@case
+def duplicate(lab):
+    lab.form()
+    lab.launch(4, [1], id=2)
+    lab.expect_exit(2, "higher generation")
+
+
+@case
+def twins(lab):
+    """Two new nodes with one ID join through different seeds at the same time."""
+    lab.form(2)
+    cut([1, 3], [2, 4])
+    both = [lab.launch(3, [1]), lab.launch(4, [2], id=3)]
+    lab.wait_for("the twins to be ready", lambda: all(twin.is_ready() for twin in both))
+    for twin in both:
+        twin.stopped = True
+    heal()
+    lab.wait_for("a twin to exit", lambda: any(twin.process.poll() for twin in both))
+    lab.wait_for("its error", lambda: "no other node has this `--id`" in lab.log(3) + lab.log(4))
+    for twin in both:
+        twin.process.kill()
+
+
+@case
+def alllost(lab):
+    lab.form()
+    lab.expected.clear()
+    for slot in lab.nodes:
+        lab.wipe(slot)
+    for slot in lab.nodes:
+        lab.launch(slot, [1, 2, 3])
+    lab.expect_log(1, "--new-cluster")
+    lab.expect_rejection(1, 503)
+
+    lab[1].kill()
+    lab.join(1, [2, 3], "--new-cluster")
+    lab.put(1, "b")
+
+
+# Restarts and leaves
+
+
+@case
+def kill9(lab):
+    lab.form()
+    lab[1].kill()
+    lab.expect_log(2, "node 1 is dead")
+    lab.rejoin(1)
+    lab.put(1, "b")
+
+
+@case
+def fastrolling(lab, keys=20):
+    lab.form()
+    for slot, key in itertools.product(lab.nodes, range(keys)):
+        lab.put(slot, f"k{key}", 60_000)
+    lab.settle()
+    for slot in lab.nodes:
+        lab[slot].leave()
+        lab.rejoin(slot)
+
+
+@case
+def checkedrolling(lab):
+    fastrolling(lab, keys=100)
+
+
+@case
+def rolling(lab):
+    fastrolling(lab, keys=0)
+    time.sleep(EXPIRE_SECONDS + 5)
+
+
+@case
+def allrestart(lab):
+    lab.form()
+    lab.expected.clear()
+    for node in lab.running():
+        node.kill()
+    for slot in lab.nodes:
+        lab.launch(slot, [1, 2, 3])
+    lab.settle()
+    for slot in lab.nodes:
+        lab.put(slot, "b")
+
+
+@case
+def uparrow(lab, stop=Node.leave, seconds=1):
+    """Restarts the first node with the command that started it."""
+    lab.form()
+    stop(lab[1])
+    time.sleep(seconds)
+    lab.join(1, [], "--new-cluster")
+    lab.put(1, "b")
+
+
+@case
+def uparrow9(lab):
+    uparrow(lab, Node.kill)
+
+
+@case
+def uparrowlate(lab):
+    uparrow(lab, seconds=EXPIRE_SECONDS + 5)
+    lab.expected[1, "a"] = None
+
+
+@case
+def moved(lab):
+    lab.form()
+    for slot in (2, 3):
+        lab[slot].kill()
+        lab[slot].data_dir.rename(lab.home / f"n{slot + 5}")
+    for slot in (2, 3):
+        lab.join(slot + 5, [1], id=slot)
+    lab.put(7, "b")
+
+
+@case
+def earlyleave(lab):
+    lab.form()
+    lab[1].leave()
+    for slot in (2, 3):
+        lab.expect_log(slot, "node 1 has left")
+
+
+@case
+def missedleave(lab):
+    lab.form()
+    cut([3], [1, 2])
+    lab[1].leave()
+    time.sleep(EXPIRE_SECONDS + 5)
+    lab.expected[1, "a"] = None
+
+
+@case
+def missedrejoin(lab):
+    lab.form()
+    lab[1].leave()
+    cut([3], [1, 2])
+    lab.rejoin(1)
+    time.sleep(EXPIRE_SECONDS + 5)
+
+
+@case
+def leavecut(lab):
+    lab.form()
+    cut([1], [2, 3])
+    lab[1].leave()
+
+
+@case
+def deleteisolated(lab):
+    lab.form()
+    cut([1], [2, 3])
+    lab[1].kill()
+    lab.rejoin(1)
+    lab.put(1, "b")
+    lab.delete(1, "a")
+
+
+# Networks and clocks
+
+
+@case
+def pause(lab):
+    lab.form()
+    lab[3].process.send_signal(signal.SIGSTOP)
+    lab.put(1, "b")
+    lab.delete(2, "a")
+    time.sleep(90)
+    lab[3].process.send_signal(signal.SIGCONT)
+    lab.put(3, "b")
+
+
+@case
+def partition(lab):
+    lab.form(5)
+    cut([1, 2], [3, 4, 5])
+    time.sleep(20)
+    for slot in lab.nodes:
+        lab.put(slot, "b")
+        lab.delete(slot, "a")
+    time.sleep(60)
+
+
+@case
+def oneway(lab):
+    lab.form(4)
+    drop(1, 2)
+    drop(3, 4, percent=40)
+    time.sleep(5)
+    for slot in lab.nodes:
+        lab.put(slot, "b")
+    lab.wait_for_replicas(lab.expected)
+    time.sleep(40)
+
+
+@case
+def deaf(lab):
+    lab.form(4)
+    for slot in (1, 2, 3):
+        drop(slot, 4)
+    lab.put(4, "b")
+    time.sleep(45)
+
+
+@case
+def skew(lab):
+    lab.form(2)
+    for slot, offset in [(3, "+1d"), (4, "-365d"), (5, "+10m")]:
+        lab.join(slot, [1], prefix=fake_time(offset))
+        lab.put(slot, "a")
+    lab.settle()
+    lab[2].kill()
+    for slot in (1, 3, 4, 5):
+        lab.expect_log(slot, "node 2 is dead")
+
+
+@case
+def epoch(lab):
+    lab.form(2)
+    lab.launch(3, [1], prefix=fake_time("@1970-01-02 00:00:00"))
+    lab.expect_log(3, "clock")
+    lab.expect_rejection(3, 503)
+    lab[3].kill()
+
+
+@case
+def ipv6(lab):
+    lab.join(1, [], "--new-cluster", listen="[::1]:7001")
+    lab.join(2, [], "--join=[::1]:7001", listen="[::1]:7002")
+    lab.put(2, "a")
+
+
+@case
+def dns(lab):
+    hosts = lab.home / "hosts"
+    hosts.touch()
+    sh(f"mount --bind {hosts} /etc/hosts")
+    lab.form(1)
+    lab.launch(2, [], "--join=seeds.test:7001")
+    lab.expect_log(2, "can't join")
+    hosts.write_text("".join(f"{ip(slot)} seeds.test\n" for slot in (89, 1, 2)))
+
+
+@case
+def garbage(lab):
+    lab.form()
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        for _ in range(60_000):
+            head = random.choice([b"", b"\xc0\x00\x00\x00\x01\x08", b"\x40"])
+            sender.sendto(head + os.urandom(random.choice([0, 20, 1200, 3000])), (ip(1), 7001))
+            time.sleep(0.0002)
+    lab.join(4, [1])
+    lab.put(1, "b")
+
+
+# Configuration
+
+
+@case
+def wrongkey(lab):
+    lab.form(2)
+    (lab.home / "cluster.key").write_text("ab" * 32)
+    lab.launch(3, [1])
+    lab.expect_log(3, "wrong cluster key")
+    lab.expect_rejection(3, 503)
+    lab[3].kill()
+
+
+@case
+def baddirs(lab):
+    lab.form(2)
+    directory = lab.home / "n3"
+    directory.mkdir()
+    for options, fill, error in [
+        ("ro", "true", "Read-only"),
+        ("size=4k", "head -c 4096 /dev/zero >full", "No space"),
+        ("rw", "echo junk >node-3.generation", "invalid generation"),
+    ]:
+        sh(f"mount -t tmpfs -o {options} none {directory} && cd {directory} && {fill}")
+        lab.launch(3, [1])
+        lab.expect_exit(3, error)
+        sh(f"umount {directory}")
+
+
+@case
+def mismatch(lab):
+    """Nodes with different strategies still catch up when they join."""
+    lab.form(1)
+    lab.join(2, [1], sync="delta")
+    lab.join(3, [1], sync="full")
+
+
+# Quotas and HTTP clients
+
+
+@case
+def sessions(lab):
+    """Tombstones are collected until the first restart. After that, the error names them."""
+    lab.form(2)
+    requests = [(method, f"s{key}") for key in range(66_000) for method in ("PUT", "DELETE")]
+    require(set(lab.pipeline(1, requests)) == {204}, "generation 0 ran out of keys")
+    before = lab[1].cpu_seconds()
+    lab.settle()
+
+    lab[1].kill()
+    lab.rejoin(1)
+    lab.pipeline(1, requests)
+    print(f"CPU time: {before:.1f} s in generation 0, {lab[1].cpu_seconds():.1f} s in generation 1")
+    lab.expect_rejection(1, 507, "deleted keys")
+    lab.put(1, "s0")
+
+
+@case
+def big(lab):
+    lab.form()
+    lab.delete(1, "a")
+    for count in range(1500):
+        lab.put(1, f"k{count % 128}", 65_536)
+    lab.expect_rejection(1, 507, "8 MiB")
+
+
+@case
+def slowhttp(lab, keys=0, requests=(b"", b"GET /kv HT")):
+    """Over 1,000 clients send the start of a request and then stall."""
+    lab.form(1)
+    lab.pipeline(1, [("PUT", f"k{key}") for key in range(keys)])
+    lab.join(2, [1], prefix=["prlimit", "--nofile=1024:1024"])
+
+    resource.setrlimit(resource.RLIMIT_NOFILE, (4096, 4096))
+    with contextlib.ExitStack() as clients:
+        for request in itertools.islice(itertools.cycle(requests), 1100):
+            client = clients.enter_context(socket.socket())
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+            client.connect(("127.0.0.1", 8002))
+            client.sendall(request)
+
+        began = time.monotonic()
+        lab.put(2, "b")
+        seconds, peak_mb = time.monotonic() - began, lab[2].rss_bytes("VmHWM") / 1e6
+    print(f"answered after {seconds:.1f} s, with a peak of {peak_mb:.0f} MB")
+    require(peak_mb < 150, "the node used too much memory")
+    require("is dead" not in lab.log(1), "the node stopped gossiping")
+
+
+@case
+def many(lab):
+    slowhttp(lab, KEYS_MAX, [b"GET /kv HTTP/1.1\r\nHost: localhost\r\n\r\n"])
+
+
+@case
+def slowbody(lab):
+    head = b"PUT /kv/x HTTP/1.1\r\nHost: localhost\r\nContent-Length: 65536\r\n\r\n"
+    slowhttp(lab, requests=[head + bytes(65_000)])
+
+
+# Everything at once
+
+
+@case
+def campaign(lab):
+    """Random kills, pauses, partitions and lost directories lose only the writes that the guide allows."""
+    rng, slots = random.Random(lab.args.seed), [1, 2, 3, 4, 5]
+    # What each paused node held when it was paused.
+    paused, wiped, excused = {}, set(), []
+    lab.form(len(slots))
+
+    def resume():
+        for slot in paused:
+            lab[slot].process.send_signal(signal.SIGCONT)
+        paused.clear()
+
+    def excuse_last_copies(victim):
+        replicas = {slot: paused[slot] if slot in paused else lab[slot].replica() for slot in slots}
+        own = replicas.pop(victim)
+        for key, value in list(lab.expected.items()):
+            copies = [replica.get(key) == value for replica in replicas.values()]
+            # A node that lacks a key may not have its tombstone either.
+            if own.get(key) == value and not (any(copies) if value else all(copies)):
+                excused.append(lab.expected.pop(key))
+
+    for step in range(1, lab.args.steps + 1):
+        for slot in slots:
+            if slot not in paused and lab[slot].is_ready():
+                lab.put(slot, f"step{step}")
+                rng.choice([lab.put, lab.delete])(slot, f"k{rng.randrange(5)}")
+
+        slot = rng.choice([slot for slot in slots if slot not in paused])
+        fault = rng.choice(["kill", "kill", "wipe", "pause", "resume", "partition", "heal"])
+        print(f"step {step}: {fault} {slot}", flush=True)
+        if fault in ("kill", "wipe"):
+            excuse_last_copies(slot)
+            # The guide makes no promise if a node skips generations twice without its peers knowing.
+            if fault == "wipe" and slot not in wiped and len(wiped) < len(slots) - 1:
+                wiped.add(slot)
+                lab.wipe(slot)
+            else:
+                lab[slot].kill()
+            starts = lab.log(slot).count("serving HTTP")
+            lab.launch(slot, slots)
+            while lab.running() and lab.log(slot).count("serving HTTP") == starts:
+                time.sleep(0.01)
+        elif fault == "pause" and len(paused) < 2:
+            paused[slot] = lab[slot].replica()
+            lab[slot].process.send_signal(signal.SIGSTOP)
+        elif fault == "partition":
+            side = {slot, rng.choice(slots)}
+            heal()
+            cut(side, set(slots) - side)
+        elif fault == "heal":
+            heal()
+        else:
+            resume()
+        time.sleep(rng.choice([0, 0.2, 1, 4]))
+
+        if step % 25 == 0 or step == lab.args.steps:
+            resume()
+            lab.settle()
+            wiped.clear()
+    print(f"checked {len(lab.expected)} keys; {len(excused)} writes may have lost their last copy")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("case", choices=CASES)
+    parser.add_argument("--sync", default="delta-tree")
+    parser.add_argument("--steps", type=int, default=200, help="length of the campaign")
+    parser.add_argument("--seed", type=int, default=1, help="seed of the campaign")
+    parser.add_argument("--unshared", action="store_true", help=argparse.SUPPRESS)
+    args = parser.parse_args()
+    if not args.unshared:
+        os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv, "--unshared"])
+
+    sh("ip link set lo up")
+    sh("nft 'add table ip faults; add chain ip faults input { type filter hook input priority 0; }'")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(f"error: {args.case} was terminated"))
+    try:
+        with Lab(args) as lab:
+            CASES[args.case](lab)
+            lab.settle()
+    except Failure as failure:
+        sys.exit(f"error: {args.case}: {failure}")
+    print(f"ok: {args.case}")
+
+
+if __name__ == "__main__":
+    main()

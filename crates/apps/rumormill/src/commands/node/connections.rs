@@ -1,0 +1,71 @@
+//! Serves HTTP with limits, so that slow or idle clients can't exhaust memory or file descriptors.
+
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+
+use axum::{
+    Router,
+    extract::Request,
+    http::{StatusCode, header},
+    middleware::{self, Next},
+    response::{IntoResponse, Response},
+    serve::Listener,
+};
+use hyper::server::conn::http1;
+use hyper_util::{
+    rt::{TokioIo, TokioTimer},
+    service::TowerToHyperService,
+};
+use tokio::{
+    net::{TcpListener, TcpSocket},
+    sync::Semaphore,
+    time::timeout,
+};
+use tokio_io_timeout::TimeoutWriter;
+
+/// Half of the usual limit on file descriptors.
+const CONNECTIONS_MAX: usize = 512;
+
+/// How many more connections may wait in the kernel.
+const BACKLOG: u32 = 1024;
+
+/// Limit on each connection's read and write buffers.
+const BUFFER_BYTES: usize = 16 << 10;
+
+/// How long a client may take to send its headers, to send its body, or to read more of a response.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(super) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
+
+pub(super) async fn serve(mut listener: TcpListener, routes: Router) {
+    let service = TowerToHyperService::new(routes.layer(middleware::from_fn(limit_time)));
+    let mut http = http1::Builder::new();
+    http.timer(TokioTimer::new()).header_read_timeout(TIMEOUT).max_buf_size(BUFFER_BYTES);
+
+    let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
+        let (stream, _) = Listener::accept(&mut listener).await;
+        let mut stream = TimeoutWriter::new(stream);
+        stream.set_timeout(Some(TIMEOUT));
+
+        let connection = http.serve_connection(TokioIo::new(Box::pin(stream)), service.clone());
+        tokio::spawn(async move {
+            if let Err(error) = connection.await {
+                tracing::debug!(%error, "closed an HTTP connection");
+            }
+            drop(slot);
+        });
+    }
+}
+
+/// Prefers a finished response to an expired timer, so a write that took effect is never reported as failed.
+async fn limit_time(request: Request, next: Next) -> Response {
+    timeout(TIMEOUT, next.run(request)).await.unwrap_or_else(|_| {
+        let close = [(header::CONNECTION, "close")];
+        (StatusCode::REQUEST_TIMEOUT, close, "the request timed out\n").into_response()
+    })
+}
