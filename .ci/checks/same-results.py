@@ -31,7 +31,7 @@ KEYS = (
 ).split()
 LABELS = ["on the wall clock", "CPU time", "Cores busy", "Peak memory", "<dt>machine<"]
 # The same metrics in summary.json and the CSV files.
-NAMES = "wall cpu memory busy other-cpu".split()
+NAMES = ["cpu", "memory"]
 PATTERNS = [
     "rumormill_(cpu|peak|wall|machine|other_cpu|memory|busy)",
     r"\d{4}-\d\d-\d\dT[\d:]+Z",

@@ -204,7 +204,7 @@ impl LoadResult {
     pub const NAME: &str = "load.json";
 
     /// Increases when a release renames or removes a field, or changes its unit.
-    pub const SCHEMA_VERSION: u32 = 2;
+    pub const SCHEMA_VERSION: u32 = 3;
 
     /// The chart's file name.
     pub const CHART: &str = "load.svg";

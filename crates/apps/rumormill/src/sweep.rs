@@ -38,6 +38,9 @@ pub(crate) fn measure_and_print(
 
     options.junit.check()?;
     if options.dry_run {
+        if let Some(out) = options.output.out.as_deref().filter(|out| out.exists()) {
+            Destination::claim(&plan, Some(out), options.existing_policy())?;
+        }
         let warnings =
             plan.experiments().filter_map(|experiment| experiment.unused_settings_warning(registry, &[]));
         let dry_run = DryRun {

@@ -16,6 +16,10 @@ const PROCESS_BYTES: f64 = 20e6;
 /// Memory of a node without connections.
 const NODE_BYTES: f64 = 35e3;
 
+/// While nodes join, neighbors change quickly and their connections linger. A joining node and the members that
+/// it displaces each hold about this many extra sets of connections.
+const JOIN_CONNECTION_SETS: f64 = 2.0;
+
 /// Memory that a run with writes needs for the load generator, compression and histograms.
 const BUSY_RUN_BYTES: f64 = 40e6;
 /// Memory that a node needs for stream buffers once there are writes.
@@ -72,8 +76,12 @@ pub(crate) fn descriptors(scenario: &Scenario, processes: usize, cores: f64) -> 
 pub(crate) fn memory_bytes(scenario: &Scenario, footprint: &Footprint, processes: usize) -> f64 {
     let nodes = scenario.total_nodes();
     let connections = footprint.connections.min(nodes.saturating_sub(1)) as f64;
+    let joining = if scenario.cluster.boot == Boot::Join { nodes } else { nodes - scenario.cluster.nodes };
+    let connection_sets = nodes as f64 + JOIN_CONNECTION_SETS * nodes.min(2 * joining) as f64;
+
     processes as f64 * PROCESS_BYTES
-        + nodes as f64 * (NODE_BYTES + connections * Footprint::CONNECTION_BYTES)
+        + nodes as f64 * NODE_BYTES
+        + connection_sets * connections * Footprint::CONNECTION_BYTES
         + state_bytes(scenario, processes)
         + traffic_bytes(scenario)
 }

@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Schema version, incremented whenever a field is renamed, removed or changes its unit.
-pub const SCHEMA_VERSION: u32 = 4;
+pub const SCHEMA_VERSION: u32 = 5;
 
 /// Version of the measurement method. Results with different versions are not comparable.
 pub const METHOD_VERSION: u32 = 1;

@@ -4,7 +4,7 @@ mod backlog;
 mod collector;
 mod outstanding;
 
-use rumormill_protocol::Unit::{Count, Fraction, Plain};
+use rumormill_protocol::Unit::{Count, Fraction, Micros, Plain};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -97,6 +97,8 @@ pub(crate) fn section() -> Section {
         .with(SUPERSEDED)
         .with(DEFAULTS.named("backlog-grows", "Backlog growing (1) or steady (0)")
             .one(field!(throughput?.backlog_grows), Count, Lower, Full))
+        .with(DEFAULTS.named("backlog-recovery", "Backlog drain time")
+            .one(field!(throughput?.recovery_us), Micros, Lower, Full).worst_case())
         .with(DEFAULTS.named("deliveries-per-cpu", "Deliveries per CPU-second")
             .one(field!(throughput?.deliveries_per_cpu_second), Count, Higher, Listed)
             .basis(MeasurementKind::Facts))

@@ -189,7 +189,7 @@ impl Summary {
     /// The name of the file.
     pub const FILE: &str = "summary.json";
     /// Incremented whenever a field is renamed, removed or changes its unit.
-    pub const SCHEMA_VERSION: u32 = 2;
+    pub const SCHEMA_VERSION: u32 = 3;
 
     /// Serializes the summary as JSON.
     pub fn json(&self) -> String {

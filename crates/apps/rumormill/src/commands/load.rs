@@ -154,6 +154,9 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     thresholds.check_selectors(&rows.collect::<Vec<_>>())?;
 
     if args.options.dry_run {
+        if let Some(out) = args.options.output.out.as_deref().filter(|out| out.exists()) {
+            LoadDirectory::claim(Some(out), args.options.existing_policy())?;
+        }
         return dry_run(&tests, registry).print(&args.fleet, registry);
     }
     if tests.iter().flat_map(|test| &test.experiment.variants).any(Variant::has_programs)

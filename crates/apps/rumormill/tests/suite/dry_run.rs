@@ -81,3 +81,12 @@ fn a_cluster_that_cannot_fit_is_described_and_rejected() {
     assert_eq!(code, Some(2), "{text}");
     assert_eq!(fact(&text, "ports"), "100,000 per run");
 }
+
+#[test]
+fn an_output_directory_that_the_run_would_refuse_is_rejected() {
+    let out = tempfile::tempdir().expect("a temporary directory");
+    fs::write(out.path().join("notes"), "").expect("writable");
+    for command in ["run", "load"] {
+        assert_eq!(dry_run(&format!("{command} --on sim --out {}", out.path().display())).0, Some(2));
+    }
+}

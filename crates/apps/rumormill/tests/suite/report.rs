@@ -233,7 +233,7 @@ fn the_schema_is_printed() {
 #[test]
 fn duplicate_run_directories_are_rejected() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let summary = r#"{"schema_version": 2, "runs": [{"directory": "a"}, {"directory": "a"}]}"#;
+    let summary = r#"{"schema_version": 3, "runs": [{"directory": "a"}, {"directory": "a"}]}"#;
     fs::write(dir.path().join("summary.json"), summary).expect("writable");
     fs::create_dir(dir.path().join("a")).expect("writable");
     expect_test::expect![[r#"

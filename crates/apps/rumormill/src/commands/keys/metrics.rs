@@ -39,7 +39,8 @@ const HEAD: &str = "Use these names in thresholds, as in --threshold 'convergenc
     declare a crashed node dead.";
 
 const TAIL: &str = "Metrics marked with * are distributions, which also accept -p50, -p90, -p99, -p999 and \
-    -max. bandwidth-for-TYPE is the bandwidth of one message type, such as bandwidth-for-delta.";
+    -max. Delivery, convergence and detection accept -mean too. bandwidth-for-TYPE is the bandwidth of one \
+    message type, such as bandwidth-for-delta.";
 
 /// Lists each metric's name and label, grouped by section. A distribution has a single line.
 pub(super) fn list(shows_all: bool) -> String {
