@@ -1,10 +1,10 @@
-//! Tests the presets `new-node`, `outage` and `partition`.
+//! Tests the presets `join`, `new-node`, `outage` and `partition`.
 
 use std::path::Path;
 
 use serde_json::Value;
 
-use crate::support::{command, normalized_stdout, summary};
+use crate::support::{command, measure, normalized_stdout, summary};
 
 const COMPARE: &str = "compare --on sim --sync full,delta --repetitions 1";
 
@@ -70,4 +70,25 @@ fn the_rate_determines_how_many_writes_a_node_misses() {
 
     let [few, many] = metric(&summary, "catch-up-bytes");
     assert!(few < many, "{few} vs. {many}");
+}
+
+#[test]
+fn small_clusters_form_within_a_second() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let line = "run --preset join --on sim --nodes 3,10 --duration 2s --repetitions 5";
+    for variant in measure(dir.path(), line) {
+        assert!(variant["boot"]["seconds"].as_f64().expect("a time") <= 1.0, "{}", variant["boot"]);
+    }
+}
+
+/// Sending 20 × 20 kB at 1 Mbit/s takes 3.2 s.
+#[test]
+fn a_node_joins_the_tree_within_twice_the_transfer_time() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let line = "run --preset new-node --on sim --nodes 20 --state-size 20kB --values random \
+        --set network.rate=1mbit --repetitions 3";
+    for variant in measure(dir.path(), line) {
+        let time_us = variant["catch_up"]["time_us"]["max"].as_u64().expect("a time");
+        assert!(time_us < 6_400_000, "{time_us}");
+    }
 }

@@ -207,7 +207,7 @@ impl Node {
         }
         self.seeds_due = Some(self.cx.now + SEED_GRACE);
         if self.cx.has_neighbors() {
-            self.cx.neighbors.recompute_after_join(self.cx.now, self.cx.members.count());
+            self.cx.neighbors.recompute_soon(self.cx.now);
         }
     }
 

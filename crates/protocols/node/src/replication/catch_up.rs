@@ -12,6 +12,10 @@ use crate::{
     wire::{Body, Digest},
 };
 
+/// How long after its deadline a source may still be sending. On a slow link that it shares with other
+/// transfers, one chunk can take several seconds.
+const SLOW_SOURCE_GRACE: Duration = Duration::from_secs(10);
+
 /// Queue of peers to catch up from. We use one at a time, or they would all send the same writes.
 #[derive(Debug, Default)]
 pub(crate) struct CatchUp {
@@ -68,7 +72,9 @@ impl CatchUp {
 impl Replica {
     /// Whether we're currently catching up from `peer`.
     pub(crate) fn receives_from(&self, cx: &Context, peer: NodeId) -> bool {
-        self.catch_up.source.is_some_and(|(source, until)| source == peer && until > cx.now)
+        self.catch_up
+            .source
+            .is_some_and(|(source, until)| source == peer && until + SLOW_SOURCE_GRACE > cx.now)
     }
 
     /// When to give up on the current source, if another is waiting.

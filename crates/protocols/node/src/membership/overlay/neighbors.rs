@@ -36,11 +36,10 @@ const RECOMPUTE_AFTER_CHANGE: Duration = Duration::from_secs(1);
 /// handshakes are expensive.
 const RECOMPUTE_INTERVAL_MIN: Duration = Duration::from_secs(5);
 
-/// In a cluster of up to this size most members are neighbors anyway, so waiting would save few handshakes.
-const SMALL_CLUSTER: usize = 16;
-
-/// Delay before recomputing neighbors after a join in a small cluster.
+/// Delay before recomputing neighbors after a join in a small cluster. Most members are neighbors there
+/// anyway, so waiting longer would save few handshakes.
 const RECOMPUTE_AFTER_SMALL_JOIN: Duration = Duration::from_millis(150);
+const SMALL_CLUSTER: usize = 16;
 
 /// This node's overlay neighbors and their probe order.
 #[derive(Debug)]
@@ -55,6 +54,10 @@ pub(crate) struct Neighbors {
     /// When this node next moves on each ring.
     own_moves: Vec<Time>,
     next_recompute: Option<Time>,
+    /// Set after a join in a small cluster, and cleared if that turns out to be the start of a mass join.
+    early_recompute: Option<Time>,
+    /// Whether the current neighbors were chosen so soon after a join that they may not have heard of it.
+    pub(crate) were_chosen_early: bool,
     last_recompute: Option<Time>,
     /// Probing is deferred until this time, or until all neighbors have connected.
     hold: Option<Time>,
@@ -92,6 +95,8 @@ impl Neighbors {
             all_were_up: true,
             own_moves: Vec::new(),
             next_recompute: None,
+            early_recompute: None,
+            were_chosen_early: false,
             last_recompute: None,
             hold: None,
         }
@@ -107,6 +112,7 @@ impl Neighbors {
         random: &mut Random,
     ) -> NeighborChanges {
         self.last_recompute = Some(now);
+        self.were_chosen_early = self.early_recompute.take().is_some();
         let moved: Vec<bool> = self.own_moves.iter().map(|moves| *moves <= now).collect();
         self.ring_neighbors = self.ring_neighbors(me, members, shared_cache, now);
         let successors: BTreeSet<NodeId> = self.ring_neighbors.iter().map(|found| found.successor).collect();
@@ -237,13 +243,11 @@ impl Neighbors {
         );
     }
 
-    /// Schedules a recomputation after this node or a new member has joined.
+    /// Schedules a recomputation after a new member has joined.
     pub(crate) fn recompute_after_join(&mut self, now: Time, member_count: usize) {
-        if member_count <= SMALL_CLUSTER {
-            self.schedule_recompute(now + RECOMPUTE_AFTER_SMALL_JOIN);
-        } else {
-            self.recompute_soon(now);
-        }
+        self.recompute_soon(now);
+        let early = self.early_recompute.unwrap_or(now + RECOMPUTE_AFTER_SMALL_JOIN);
+        self.early_recompute = (member_count <= SMALL_CLUSTER).then_some(early);
     }
 
     fn schedule_recompute(&mut self, at: Time) {
@@ -251,12 +255,12 @@ impl Neighbors {
     }
 
     pub(crate) fn is_recompute_due(&self, now: Time) -> bool {
-        self.next_recompute.is_some_and(|at| at <= now)
+        earliest([self.next_recompute, self.early_recompute]).is_some_and(|at| at <= now)
     }
 
     /// When the next dial or recomputation is due.
     pub(crate) fn next_deadline(&self) -> Option<Time> {
-        earliest([self.next_dial, self.next_recompute])
+        earliest([self.next_dial, self.next_recompute, self.early_recompute])
     }
 
     fn mark_changed(&mut self) {
