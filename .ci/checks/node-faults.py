@@ -231,6 +231,20 @@ def twins(lab):
 
 
 @case
+def clone(lab):
+    """A copy of a running node's directory starts at another address. Only the copy may exit."""
+    lab.form()
+    shutil.copytree(lab[2].data_dir, lab.home / "n4")
+    lab[2].kill()
+    lab.rejoin(2)
+    lab.settle()
+    lab.launch(4, [1, 3], id=2)
+    lab.expect_exit(4, "duplicate")
+    time.sleep(15)
+    lab.put(2, "b")
+
+
+@case
 def alllost(lab):
     lab.form()
     lab.expected.clear()
@@ -281,6 +295,22 @@ def rolling(lab):
 
 
 @case
+def emptypeer(lab):
+    """A rolling restart continues after node 1 became ready, but stayed empty, during a partition."""
+    lab.form()
+    for slot, key in itertools.product(lab.nodes, range(30)):
+        lab.put(slot, f"k{key}", 60_000)
+    lab.settle()
+
+    cut([1], [2, 3])
+    for slot in lab.nodes:
+        lab[slot].kill()
+        lab.rejoin(slot)
+        lab.put(slot, "b")
+        heal()
+
+
+@case
 def allrestart(lab):
     lab.form()
     lab.expected.clear()
@@ -295,7 +325,9 @@ def allrestart(lab):
 
 @case
 def uparrow(lab, stop=Node.leave, seconds=1):
-    """Restarts the first node with the command that started it."""
+    """Restarts the first node with the command that started it, so its peers have to find it."""
+    if seconds < EXPIRE_SECONDS:
+        lab.options = []
     lab.form()
     stop(lab[1])
     time.sleep(seconds)

@@ -88,7 +88,7 @@ pub enum WriteError {
     /// of its keys.
     #[error(
         "this node has reached its limit of 65,536 keys, which includes deleted keys (tombstones) after a \
-         restart; reuse key names, or move to a new ID"
+         restart; reuse the names of deleted keys"
     )]
     TooManyKeys,
     /// The node has yet to join the cluster and catch up. See [`Node::ready`](crate::Node::ready).

@@ -7,14 +7,14 @@ use std::{
     sync::Arc,
 };
 
-use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node};
+use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node, Update, generation_of};
 use rumormill_protocol::{
     Channel, Command, ConnectionEvent, Event, MessageCategory, NodeId, Output, Protocol, RejectReason,
     StartParams, Status, Time, View,
 };
 use tokio::sync::watch;
 
-use crate::readiness::{CatchUp, Step};
+use crate::readiness::{CatchUp, Ready};
 
 /// What the safeguards have concluded so far.
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,7 +35,7 @@ pub(crate) struct GuardConfig {
 
 pub(crate) struct GuardedNode {
     node: Node,
-    start: StartParams,
+    me: NodeId,
     health: watch::Sender<Health>,
     /// `None` once the node is ready.
     catch_up: Option<CatchUp>,
@@ -51,9 +51,9 @@ impl Protocol for GuardedNode {
     fn new(config: &GuardConfig, start: &StartParams, now: Time) -> Self {
         let mut guarded = Self {
             node: Node::new(&config.node, start, now),
-            start: *start,
+            me: start.me,
             health: config.health.clone(),
-            catch_up: Some(CatchUp::new(now, config.may_start_alone)),
+            catch_up: Some(CatchUp::new(now, start.generation > 0, config.may_start_alone)),
             joining_hellos: BTreeMap::new(),
             outputs: VecDeque::new(),
         };
@@ -64,27 +64,26 @@ impl Protocol for GuardedNode {
         guarded
     }
 
-    fn handle_message(&mut self, now: Time, from: NodeId, message: Message) {
-        self.check_identity(from, &message.body);
-        let step = self.catch_up.as_mut().map(|catch_up| catch_up.handle_message(now, from, &message.body));
+    fn handle_message(&mut self, now: Time, from: NodeId, mut message: Message) {
+        self.check_identity(from, &mut message.body);
+        let fetches =
+            self.catch_up.as_mut().is_some_and(|catch_up| catch_up.handle_message(now, from, &message.body));
         self.node.handle_message(now, from, message);
 
-        match step {
-            // The node answers with its digest, which makes the peer send what is missing.
-            Some(Step::Fetch) => self.node.handle_message(now, from, plain(Body::DigestRequest)),
-            Some(Step::Done) => {
-                tracing::info!("ready after catching up with node {}", from.0);
-                self.become_ready();
+        if fetches {
+            // The node answers with its inventory and its digest, which make the peer send what is missing.
+            for request in [Body::EndedGenerationsHash { hash: u64::MAX }, Body::DigestRequest] {
+                self.node.handle_message(now, from, plain(request));
             }
-            Some(Step::Wait) | None => {}
         }
+        self.check_readiness(now);
     }
 
     fn handle_connection_event(&mut self, now: Time, peer: NodeId, event: ConnectionEvent) {
         if let Some(catch_up) = &mut self.catch_up
             && event != ConnectionEvent::DialFailed
         {
-            catch_up.forget(peer);
+            catch_up.disconnect(now, peer);
             self.joining_hellos.remove(&peer);
         }
         self.node.handle_connection_event(now, peer, event);
@@ -92,16 +91,23 @@ impl Protocol for GuardedNode {
 
     fn handle_timeout(&mut self, now: Time) {
         self.node.handle_timeout(now);
-        if self.give_up_at().is_some_and(|at| at <= now) {
-            tracing::warn!("ready without catching up, because no ready peer has answered");
-            self.become_ready();
-        }
+        self.check_readiness(now);
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
+        if let Command::Join { seeds } = &command
+            && let Some(catch_up) = &mut self.catch_up
+        {
+            for seed in seeds {
+                catch_up.add_seed(seed.id);
+                // Any message opens a connection.
+                self.outputs.push_back(send(seed.id, MessageCategory::Reconnect, Body::Updates(Vec::new())));
+            }
+        }
+
         match command {
             // A restarted node would write a tombstone, in case it has yet to recover the key.
-            Command::Delete { request_id, key } if !self.node.contains_key(self.start.me, &key) => {
+            Command::Delete { request_id, key } if !self.node.contains_key(self.me, &key) => {
                 let rejected = Event::Rejected { request_id, rejection: RejectReason::Absent };
                 self.outputs.push_back(Output::Event(rejected));
             }
@@ -111,17 +117,27 @@ impl Protocol for GuardedNode {
 
     fn poll_output(&mut self) -> Option<Output<Message>> {
         let mut output = self.node.poll_output().or_else(|| self.outputs.pop_front())?;
-        if let Output::Send { to, message: Message { body: Body::Hello(hello), .. }, .. } = &mut output {
-            hello.joining = self.catch_up.is_some();
-            if hello.joining {
-                self.joining_hellos.insert(*to, *hello);
+        match (&mut output, &mut self.catch_up) {
+            (Output::Send { to, message: Message { body: Body::Hello(hello), .. }, .. }, catch_up) => {
+                hello.joining = catch_up.is_some();
+                if hello.joining {
+                    self.joining_hellos.insert(*to, *hello);
+                }
             }
+            (Output::Event(Event::Applied(dot)), Some(catch_up))
+                if generation_of(*dot) < self.node.generation_of(dot.writer) =>
+            {
+                catch_up.record_old_write()
+            }
+            // The protocol is content with one seed, but we still need the others.
+            (Output::Close(_), Some(_)) => return self.poll_output(),
+            _ => {}
         }
         Some(output)
     }
 
     fn poll_timeout(&self) -> Option<Time> {
-        self.node.poll_timeout().into_iter().chain(self.give_up_at()).min()
+        self.node.poll_timeout().into_iter().chain(self.catch_up.as_ref().and_then(CatchUp::deadline)).min()
     }
 
     fn view(&self) -> &dyn View {
@@ -130,8 +146,15 @@ impl Protocol for GuardedNode {
 }
 
 impl GuardedNode {
-    fn give_up_at(&self) -> Option<Time> {
-        self.catch_up.as_ref()?.give_up_at
+    fn check_readiness(&mut self, now: Time) {
+        match self.catch_up.as_mut().and_then(|catch_up| catch_up.poll(now)) {
+            Some(Ready::CaughtUp) => tracing::info!("caught up and ready"),
+            Some(Ready::Alone) => {
+                tracing::warn!("ready without catching up, because no ready peer has answered")
+            }
+            None => return,
+        }
+        self.become_ready();
     }
 
     fn become_ready(&mut self) {
@@ -139,38 +162,59 @@ impl GuardedNode {
         self.health.send_modify(|health| health.is_ready = true);
 
         for (peer, hello) in std::mem::take(&mut self.joining_hellos) {
-            self.send(peer, MessageCategory::Hello, Body::Hello(Hello { is_reply: true, ..hello }));
+            self.outputs.push_back(send(
+                peer,
+                MessageCategory::Hello,
+                Body::Hello(Hello { is_reply: true, ..hello }),
+            ));
         }
     }
 
-    /// Tells each peer under which address we know it, and checks what peers say about ours. An address can
-    /// only change together with the generation.
-    fn check_identity(&mut self, from: NodeId, body: &Body) {
+    /// Tells each peer under which address we know it, and checks the addresses that peers report.
+    fn check_identity(&mut self, from: NodeId, body: &mut Body) {
         match body {
             Body::Hello(_) if self.node.status(from) == Status::Alive => {
-                self.send(from, MessageCategory::Updates, Body::Updates(vec![self.node.member(from)]));
+                self.outputs.push_back(send(
+                    from,
+                    MessageCategory::Updates,
+                    Body::Updates(vec![self.node.member(from)]),
+                ));
             }
-            Body::Updates(updates) | Body::Members { updates, .. } => {
-                for update in updates.iter().filter(|update| update.member == self.start.me) {
-                    let is_current = update.state.generation() == self.start.generation
-                        && update.state.status() == Status::Alive;
-                    if is_current && update.address.is_some_and(|address| !self.has_address(address)) {
-                        self.health.send_modify(|health| health.duplicate = update.address);
-                    }
+            Body::Updates(updates)
+            | Body::Members { updates, .. }
+            | Body::Ping { updates, .. }
+            | Body::Ack { updates, .. } => {
+                for update in updates {
+                    self.check_address(update);
                 }
             }
             _ => {}
         }
     }
 
-    /// Ignores the scope of an IPv6 address, which isn't gossiped.
-    fn has_address(&self, address: SocketAddr) -> bool {
-        address.ip() == self.start.address.ip() && address.port() == self.start.address.port()
-    }
+    /// An address can only change together with the generation, so a second one belongs to a duplicate.
+    fn check_address(&self, update: &mut Update) {
+        let known = self.node.member(update.member);
+        let (Some(first), Some(second)) = (known.address, update.address) else { return };
+        // The scope of an IPv6 address isn't gossiped.
+        let is_same = (first.ip(), first.port()) == (second.ip(), second.port());
+        if is_same
+            || known.state.generation() != update.state.generation()
+            || known.state.status() != Status::Alive
+        {
+            return;
+        }
 
-    fn send(&mut self, to: NodeId, category: MessageCategory, body: Body) {
-        self.outputs.push_back(Output::Send { to, channel: Channel::Stream, category, message: plain(body) });
+        // Keeping the first address makes the newcomer the one that exits.
+        update.address = known.address;
+        if update.member == self.me && update.state.status() == Status::Alive {
+            self.health.send_modify(|health| health.duplicate = Some(second));
+        }
     }
+}
+
+const fn send(to: NodeId, category: MessageCategory, body: Body) -> Output<Message> {
+    Output::Send { to, channel: Channel::Stream, category, message: plain(body) }
 }
 
 /// Wraps a body in the encoding that every peer understands.

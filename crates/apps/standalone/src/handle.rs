@@ -81,7 +81,7 @@ impl Node {
         self.address
     }
 
-    /// Waits until the node has copied the state of a ready peer, after which it accepts writes.
+    /// Waits until the node has copied the state of its ready seeds, after which it accepts writes.
     ///
     /// So that a whole cluster can restart, a node that has its data directory also becomes ready if no ready
     /// peer answers for 10 s.

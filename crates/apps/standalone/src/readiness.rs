@@ -1,97 +1,198 @@
 //! Decides when a node has caught up with the cluster.
 //!
 //! State lives in memory, so a node that has just started is no substitute for any other until it has copied
-//! the state of a *ready* peer. Nodes that aren't ready set the joining flag in their Hellos.
+//! the state of a *ready* peer. That peer may itself be behind after a partition, so the node also copies
+//! from every ready seed that it can reach. Nodes that aren't ready set the joining flag in their Hellos.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use rumormill_node::{Body, RECOVERY_TIMEOUT};
 use rumormill_protocol::{NodeId, Time};
 
-/// The first transfer that a peer completes may answer a digest from before it was ready. The second can't.
-const TRANSFERS_NEEDED: u8 = 2;
+use crate::seeds::IDENTIFY_TIMEOUT;
+
+/// How many exchanges with a peer must end without bringing old writes. The first may answer a digest from
+/// before the peer was ready, and a peer skips gap repair while its send window is still full.
+const QUIET_ROUNDS_NEEDED: u8 = 3;
+
+/// How long a connected, ready peer may take to deliver its next chunk.
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A timer that fires this late means that we were paused, so our peers had no chance to answer.
+const STALL: Duration = Duration::from_millis(200);
 
 /// The progress of a node that isn't ready yet.
 pub(crate) struct CatchUp {
-    /// How many transfers each connected, ready peer has completed.
-    transfers: BTreeMap<NodeId, u8>,
-    /// When to stop waiting for a ready peer, if ever.
-    pub(crate) give_up_at: Option<Time>,
+    may_start_alone: bool,
+    /// Until this time, more seeds may be found.
+    discovering_until: Option<Time>,
+    last_progress_at: Time,
+    seeds: BTreeSet<NodeId>,
+    peers: BTreeMap<NodeId, Peer>,
 }
 
-/// What to do after a message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Peer {
+    NotReady,
+    Sending { quiet_rounds: u8 },
+    Copied,
+}
+
+/// How the wait ended.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Step {
-    Wait,
-    /// Ask the sender for everything that we lack.
-    Fetch,
-    Done,
+pub(crate) enum Ready {
+    CaughtUp,
+    Alone,
 }
 
 impl CatchUp {
-    pub(crate) fn new(now: Time, may_start_alone: bool) -> Self {
-        Self { transfers: BTreeMap::new(), give_up_at: may_start_alone.then(|| now + RECOVERY_TIMEOUT) }
+    pub(crate) fn new(now: Time, has_restarted: bool, may_start_alone: bool) -> Self {
+        Self {
+            may_start_alone,
+            discovering_until: has_restarted.then(|| now + IDENTIFY_TIMEOUT),
+            last_progress_at: now,
+            seeds: BTreeSet::new(),
+            peers: BTreeMap::new(),
+        }
     }
 
-    pub(crate) fn handle_message(&mut self, now: Time, from: NodeId, body: &Body) -> Step {
-        let step = match (body, self.transfers.get_mut(&from)) {
-            (Body::Hello(hello), None) if !hello.joining => {
-                self.transfers.insert(from, 0);
-                Step::Fetch
+    pub(crate) fn add_seed(&mut self, seed: NodeId) {
+        self.seeds.insert(seed);
+    }
+
+    /// Returns whether to ask the sender for everything that we lack.
+    pub(crate) fn handle_message(&mut self, now: Time, from: NodeId, body: &Body) -> bool {
+        let peer = match (body, self.peers.get(&from)) {
+            (Body::Hello(hello), None) if hello.joining => {
+                self.peers.insert(from, Peer::NotReady);
+                return false;
             }
-            (Body::Delta { complete: true, .. }, Some(transfers)) => {
-                *transfers += 1;
-                if *transfers < TRANSFERS_NEEDED { Step::Fetch } else { Step::Done }
+            (Body::Hello(hello), None | Some(Peer::NotReady)) if !hello.joining => {
+                Peer::Sending { quiet_rounds: 0 }
             }
-            (Body::Delta { .. } | Body::FullState(_), Some(_)) => Step::Wait,
-            _ => return Step::Wait,
+            (Body::Delta { complete: true, .. }, Some(Peer::Sending { quiet_rounds })) => {
+                match quiet_rounds + 1 {
+                    QUIET_ROUNDS_NEEDED => Peer::Copied,
+                    quiet_rounds => Peer::Sending { quiet_rounds },
+                }
+            }
+            (Body::Delta { .. } | Body::FullState(_), Some(Peer::Sending { .. })) => {
+                self.last_progress_at = now;
+                return false;
+            }
+            _ => return false,
         };
 
-        self.give_up_at = self.give_up_at.map(|_| now + RECOVERY_TIMEOUT);
-        step
+        self.last_progress_at = now;
+        self.peers.insert(from, peer);
+        peer != Peer::Copied
     }
 
-    /// Forgets a peer whose connection was closed or replaced, since it may have restarted.
-    pub(crate) fn forget(&mut self, peer: NodeId) {
-        self.transfers.remove(&peer);
+    /// Records the arrival of a write from a generation that has ended. Versions can't tell whether more of
+    /// those are missing.
+    pub(crate) fn record_old_write(&mut self) {
+        for peer in self.peers.values_mut() {
+            if let Peer::Sending { quiet_rounds } = peer {
+                *quiet_rounds = 0;
+            }
+        }
+    }
+
+    /// Abandons the transfer from a peer whose connection was closed or replaced, since it may have restarted.
+    pub(crate) fn disconnect(&mut self, now: Time, peer: NodeId) {
+        if let Some(Peer::Sending { .. }) = self.peers.get(&peer) {
+            self.peers.remove(&peer);
+            self.last_progress_at = now;
+        }
+    }
+
+    /// When to call [`poll`](Self::poll) if no message arrives.
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        let is_receiving = self.peers.values().any(|peer| matches!(peer, Peer::Sending { .. }));
+        let patience = if is_receiving { CHUNK_TIMEOUT } else { RECOVERY_TIMEOUT };
+        let may_give_up = self.may_start_alone || self.has_copy();
+        self.discovering_until.or(may_give_up.then(|| self.last_progress_at + patience))
+    }
+
+    pub(crate) fn poll(&mut self, now: Time) -> Option<Ready> {
+        if self.deadline().is_some_and(|at| now > at + STALL) {
+            self.last_progress_at = now;
+        }
+        self.discovering_until.take_if(|until| *until <= now);
+
+        let is_settled = |seed| matches!(self.peers.get(seed), Some(Peer::NotReady | Peer::Copied));
+        let has_heard_all = self.discovering_until.is_none() && self.seeds.iter().all(is_settled);
+        let has_timed_out = self.deadline().is_some_and(|at| at <= now);
+        if self.has_copy() {
+            (has_heard_all || has_timed_out).then_some(Ready::CaughtUp)
+        } else {
+            has_timed_out.then_some(Ready::Alone)
+        }
+    }
+
+    fn has_copy(&self) -> bool {
+        self.peers.values().any(|peer| *peer == Peer::Copied)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use rumormill_node::Hello;
 
     use super::*;
 
-    const PEER: NodeId = NodeId(2);
+    fn at(seconds: u64) -> Time {
+        Time::ZERO + Duration::from_secs(seconds)
+    }
 
     fn hello(joining: bool) -> Body {
         Body::Hello(Hello { joining, ..Hello::default() })
     }
 
-    fn delta(complete: bool) -> Body {
-        Body::Delta { complete, entries: Vec::new() }
+    fn transfer(catch_up: &mut CatchUp, peer: u32, joining: bool) {
+        catch_up.handle_message(at(0), NodeId(peer), &hello(joining));
+        for _ in 0..QUIET_ROUNDS_NEEDED {
+            catch_up.handle_message(
+                at(0),
+                NodeId(peer),
+                &Body::Delta { complete: true, entries: Vec::new() },
+            );
+        }
     }
 
     #[test]
-    fn only_a_ready_peer_completes_the_catch_up() {
-        let mut catch_up = CatchUp::new(Time::ZERO, true);
-        let steps = [hello(true), delta(true), delta(true), hello(false), delta(true), delta(true)]
-            .map(|body| catch_up.handle_message(Time::ZERO, PEER, &body));
-        assert_eq!(steps, [Step::Wait, Step::Wait, Step::Wait, Step::Fetch, Step::Fetch, Step::Done]);
+    fn a_node_copies_from_every_ready_seed() {
+        let mut catch_up = CatchUp::new(at(0), false, true);
+        for seed in 1..=3 {
+            catch_up.add_seed(NodeId(seed));
+        }
+        transfer(&mut catch_up, 1, true);
+        transfer(&mut catch_up, 2, false);
+        assert_eq!(catch_up.poll(at(1)), None);
+
+        transfer(&mut catch_up, 3, false);
+        assert_eq!(catch_up.poll(at(1)), Some(Ready::CaughtUp));
     }
 
     #[test]
-    fn a_slow_transfer_postpones_giving_up() {
-        let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
-        let mut catch_up = CatchUp::new(at(0), true);
-        catch_up.handle_message(at(1), PEER, &hello(true));
-        assert_eq!(catch_up.give_up_at, Some(at(10)));
+    fn only_a_node_with_its_directory_starts_without_a_ready_peer() {
+        for has_directory in [true, false] {
+            let mut catch_up = CatchUp::new(at(0), false, has_directory);
+            transfer(&mut catch_up, 1, true);
+            assert_eq!(catch_up.poll(at(9)), None);
+            assert_eq!(catch_up.poll(at(10)), has_directory.then_some(Ready::Alone));
+        }
+    }
 
-        catch_up.handle_message(at(2), PEER, &hello(false));
-        catch_up.handle_message(at(9), PEER, &delta(false));
-        assert_eq!(catch_up.give_up_at, Some(at(19)));
+    #[test]
+    fn neither_a_slow_peer_nor_our_own_pause_counts_as_silence() {
+        let mut catch_up = CatchUp::new(at(0), false, true);
+        assert_eq!(catch_up.poll(at(11)), None);
+
+        catch_up.handle_message(at(12), NodeId(1), &hello(false));
+        assert_eq!(catch_up.poll(at(22)), None);
     }
 }

@@ -17,7 +17,7 @@ use tokio::{
 use crate::{Options, guarded::plain};
 
 /// Long enough for QUIC to retransmit the first packet once.
-const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// For up to 6 s, a seed may prefer its connection to our previous generation and close the new one.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);

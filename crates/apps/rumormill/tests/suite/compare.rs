@@ -31,7 +31,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let result = read_json(&out.join("delta-r1/result.json"));
     assert_eq!(
         (&result["schema_version"], &result["backend"], &result["seed"]),
-        (&4.into(), &"local".into(), &1.into())
+        (&5.into(), &"local".into(), &1.into())
     );
 
     let variants = variants(&out);

@@ -1,6 +1,6 @@
 //! Serves HTTP with limits, so that slow or idle clients can't exhaust memory or file descriptors.
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, time::Duration};
 
 use axum::{
     Router,
@@ -22,8 +22,8 @@ use tokio::{
 };
 use tokio_io_timeout::TimeoutWriter;
 
-/// Half of the usual limit on file descriptors.
-const CONNECTIONS_MAX: usize = 512;
+/// One permit per connection, for half of the usual limit on file descriptors.
+static SLOTS: Semaphore = Semaphore::const_new(512);
 
 /// How many more connections may wait in the kernel.
 const BACKLOG: u32 = 1024;
@@ -46,8 +46,7 @@ pub(super) async fn serve(mut listener: TcpListener, routes: Router) {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(TIMEOUT).max_buf_size(BUFFER_BYTES);
 
-    let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
+    while let Ok(slot) = SLOTS.acquire().await {
         let (stream, _) = Listener::accept(&mut listener).await;
         let mut stream = TimeoutWriter::new(stream);
         stream.set_timeout(Some(TIMEOUT));
@@ -64,8 +63,11 @@ pub(super) async fn serve(mut listener: TcpListener, routes: Router) {
 
 /// Prefers a finished response to an expired timer, so a write that took effect is never reported as failed.
 async fn limit_time(request: Request, next: Next) -> Response {
-    timeout(TIMEOUT, next.run(request)).await.unwrap_or_else(|_| {
-        let close = [(header::CONNECTION, "close")];
-        (StatusCode::REQUEST_TIMEOUT, close, "the request timed out\n").into_response()
-    })
+    let close = [(header::CONNECTION, "close")];
+    match timeout(TIMEOUT, next.run(request)).await {
+        // Make room for the clients that are waiting.
+        Ok(response) if SLOTS.available_permits() == 0 => (close, response).into_response(),
+        Ok(response) => response,
+        Err(_) => (StatusCode::REQUEST_TIMEOUT, close, "the request timed out\n").into_response(),
+    }
 }
