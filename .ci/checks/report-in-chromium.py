@@ -9,7 +9,7 @@ The script checks that
 - the status, and the leading chart or else the key figures, are on the first screen;
 - every chart is drawn, and the kinds of --charts exist;
 - nothing is wider than the page, and no text overlaps another one or is cut off;
-- the status and the embedded summary agree with the JSON file. check-summaries.py compares the numbers in the
+- the status and the embedded summary agree with the JSON file. The laws compare the numbers in the
   table.
 
 It needs Chromium and the Python package websocket-client.

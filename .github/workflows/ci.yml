@@ -18,7 +18,7 @@ jobs:
           - steps: format lints structure workflows rustdoc book
           - steps: tests real-run
           - steps: instructions benchmarks
-          - steps: slow-tests laws guides node
+          - steps: slow-tests alarms guides node
           - steps: programs libraries
           - steps: report watch prometheus
           - steps: hosts slurm

@@ -1,0 +1,97 @@
+//! A scenario gives the same result however it is described and executed.
+
+use std::{collections::BTreeSet, env, fs, path::Path};
+
+use proptest::{prelude::*, test_runner::TestCaseResult};
+
+use crate::{
+    generator::{BASE, NETWORK, NODE, WORKLOAD, harsh_scenarios, scenarios},
+    program::{BINARY, Outcome, run, run_command, run_in},
+    recovery::recoverable_scenarios,
+    runner::check,
+    scenario::Scenario,
+};
+
+/// The options that are shorthand for a key.
+const FLAGS: [(&str, &str); 7] = [
+    ("cluster.nodes", "--nodes"),
+    ("node.sync", "--sync"),
+    ("phases.measure", "--duration"),
+    ("seed", "--seed"),
+    ("workload.values", "--values"),
+    ("workload.writers", "--writers"),
+    ("workload.writes_per_second", "--rate"),
+];
+
+fn short_scenarios() -> impl Strategy<Value = Scenario> {
+    let fixed = "cluster.nodes = 8; phases.warm_up = '2s'; phases.measure = '6s'";
+    scenarios(fixed, &[NODE, NETWORK, WORKLOAD, &[("repetitions", 0.3, "2")]])
+}
+
+fn matches(expected: &BTreeSet<String>, outcome: &Outcome, how: &str) -> TestCaseResult {
+    let differences = expected ^ &outcome.fingerprint();
+    prop_assert!(differences.is_empty(), "the result differs {how}: {differences:?}");
+    Ok(())
+}
+
+#[test]
+fn threads_do_not_change_the_result() {
+    check("threads", 6, prop_oneof![harsh_scenarios(), recoverable_scenarios()], |scenario| {
+        matches(
+            &run(scenario)?.fingerprint(),
+            &run_command(scenario, &["run", "--threads=2"])?,
+            "on two threads",
+        )
+    });
+}
+
+#[test]
+fn flags_give_the_same_result_as_a_file() {
+    check("flags", 6, short_scenarios(), |scenario| {
+        let mut arguments = vec!["run".to_owned()];
+        for (key, value) in &scenario.0 {
+            let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            arguments.push(match FLAGS.iter().find(|(flagged, _)| flagged == key) {
+                Some((_, flag)) => format!("{flag}={value}"),
+                None => format!("--set={key}={value}"),
+            });
+        }
+
+        let expected = run(scenario)?.fingerprint();
+        let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
+        matches(&expected, &run_command(&Scenario::default(), &arguments)?, "with flags")
+    });
+}
+
+#[test]
+fn a_point_is_the_same_alone_in_a_sweep_and_resumed() {
+    check("sweeps", 6, short_scenarios(), |scenario| {
+        let expected = run(scenario)?.fingerprint();
+        let swept = run_command(scenario, &["run", "--nodes=6,8"])?;
+        matches(&expected, &swept, "in a sweep")?;
+
+        let resumed = run_in(swept.dir, BINARY, scenario, &["run", "--nodes=5,6,8", "--resume"])?;
+        matches(&expected, &resumed, "after resuming")
+    });
+}
+
+#[test]
+#[ignore = "set RUMORMILL_BASELINE to the binary from before a refactoring"]
+fn another_build_gives_the_same_results() {
+    let baseline = env::var("RUMORMILL_BASELINE").expect("RUMORMILL_BASELINE is an absolute path");
+    let law = |scenario: &Scenario| {
+        let expected = run_in(tempfile::tempdir()?, &baseline, scenario, &["run"])?.fingerprint();
+        let outcome = run(scenario).map_err(|error| TestCaseError::fail(error.to_string()))?;
+        matches(&expected, &outcome, "from the baseline")
+    };
+
+    let presets = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scenarios");
+    for path in fs::read_dir(presets).expect("a directory").flatten().map(|file| file.path()) {
+        if path.extension().is_some_and(|extension| extension == "toml") {
+            let preset = Scenario::from_toml(&fs::read_to_string(&path).expect("a readable file"));
+            law(&preset.with(BASE).with("cluster.nodes = 60"))
+                .unwrap_or_else(|error| panic!("{path:?}: {error}"));
+        }
+    }
+    check("baseline", 100, prop_oneof![harsh_scenarios(), recoverable_scenarios()], law);
+}

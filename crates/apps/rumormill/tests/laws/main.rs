@@ -1,0 +1,23 @@
+//! Properties that hold for random scenarios.
+//!
+//! The laws pass scenario text to the binary and read `summary.json`, so they know nothing of its internals.
+//! `cargo test` checks a fixed sample. For a campaign with new scenarios, set the number of cases per law:
+//!
+//! ```sh
+//! PROPTEST_CASES=200 cargo test --workspace --test laws
+//! ```
+//!
+//! A failure is shrunk and printed as a scenario file. Once it is fixed, save the file in `cases/LAW/`, where
+//! it is checked before the random ones.
+
+mod accounting;
+mod equivalence;
+mod generator;
+mod outputs;
+mod program;
+mod recovery;
+mod runner;
+mod scenario;
+mod settings;
+mod summaries;
+mod workloads;

@@ -1,0 +1,181 @@
+//! Given time, our node recovers from faults and overload without losing data.
+
+use proptest::{prelude::*, test_runner::TestCaseResult};
+
+use crate::{
+    accounting::bytes_add_up,
+    generator::{ANY, FAULT, NETWORK, NODE, WORKLOAD, scenarios, with_faults},
+    program::{metric, run},
+    runner::check,
+    scenario::{Scenario, seconds},
+};
+
+/// Caps on the size of all values together. Full state is sent every second, so it is slow to simulate.
+const STATE_BYTES_MAX: f64 = 3e6;
+const FULL_STATE_BYTES_MAX: f64 = 2e5;
+
+/// A node that restarts in isolation has to write without its earlier keys.
+const ISOLATED_RESTART: &str = "[{ at = '4s', kind = 'restart', nodes = [3], for = '1s' },
+    { at = '4s', kind = 'partition', nodes = [3], for = '20s' }]";
+
+/// Small clusters with any settings and up to three faults, followed by a long cool-down.
+pub(crate) fn recoverable_scenarios() -> impl Strategy<Value = Scenario> {
+    let cluster = [
+        ("cluster.nodes", 1.0, "13, 20, 33, 50"),
+        ("cluster.boot", 0.3, "'join'"),
+        ("cluster.keys_per_node", 0.6, "1, 100"),
+    ];
+    let healthy = scenarios(
+        "phases.warm_up = '5s'; phases.measure = '30s'; phases.cool_down = '5m'",
+        &[&cluster, NODE, NETWORK, WORKLOAD],
+    );
+    with_faults(healthy, 0..=3, &[FAULT], |kind| !["filter", "rekey"].contains(&kind)).prop_map(limit_state)
+}
+
+#[test]
+fn a_cluster_recovers_from_any_faults() {
+    check("faults", 16, recoverable_scenarios(), recovers);
+}
+
+#[test]
+fn a_cluster_recovers_from_incidents_that_last_minutes_or_affect_everyone() {
+    let incidents = "[{ at = '20s', kind = 'pause', nodes = '100%', for = '5s' }],
+        [{ at = '20s', kind = 'pause', nodes = '100%', for = '20s' }],
+        [{ at = '10s', kind = 'partition', nodes = 1, for = '2m' }],
+        [{ at = '10s', kind = 'partition', nodes = '30%', for = '5m' }],
+        [{ at = '10s', kind = 'partition', nodes = '50%', for = '2m' }],
+        [{ at = '5s', kind = 'restart', nodes = '80%', over = '2m', for = '3s' }]";
+    let cluster = [
+        ("fault", 1.0, incidents),
+        ("cluster.nodes", 1.0, "13, 20, 50"),
+        ("workload.writes_per_second", 1.0, "0, 1"),
+    ];
+    let scenarios =
+        scenarios("phases.measure = '330s'; phases.cool_down = '5m'", &[NODE, NETWORK, WORKLOAD, &cluster]);
+    check("incidents", 4, scenarios.prop_map(limit_state), recovers);
+}
+
+#[test]
+fn replicas_end_up_equal_after_overload() {
+    let busy_then_quiet = [2, 25, 100].map(|rate| {
+        format!("[{{ duration = '20s', writes_per_second = {rate} }}, {{ duration = '220s', writes_per_second = 0 }}]")
+    });
+    let cluster = [
+        ("stage", 1.0, &*busy_then_quiet.join(",")),
+        ("fault", 0.25, ISOLATED_RESTART),
+        ("node.sync", 1.0, ANY),
+        ("cluster.nodes", 1.0, "4, 5, 7, 10, 14, 20, 30"),
+        ("cluster.keys_per_node", 0.6, "2, 64, 200"),
+        ("workload.write_bytes", 0.8, "16, 2000, 20000, 60000"),
+        ("workload.delete_fraction", 0.4, "0.5"),
+        ("workload.hot_keys", 0.15, "3"),
+        ("network.latency", 1.0, "'1ms', '40ms'"),
+        ("network.loss", 0.5, "0.01, 0.05"),
+        ("network.rate", 0.7, "'10mbit', '2mbit', '1mbit'"),
+    ];
+    let faults = [("fault.nodes", 1.0, "1, '20%'"), ("fault.for", 0.5, "'100ms', '40s', '90s'")];
+    let kinds = |kind: &str| ["crash", "restart", "leave", "join_storm", "partition", "loss"].contains(&kind);
+    let fixed = "workload.writes_per_second = 0; workload.values = 'random'; workload.hot_fraction = 0.3
+        phases.warm_up = '1s'; phases.cool_down = '5m'";
+
+    let scenarios = with_faults(scenarios(fixed, &[&cluster]), 0..=4, &[FAULT, &faults], kinds);
+    check("overload", 16, scenarios.prop_map(limit_state), |scenario| {
+        replicas_are_equal(&run(scenario)?.row())
+    });
+}
+
+/// Reduces the keys, and then the values, until the state is quick to simulate and fits a slow link.
+fn limit_state(mut scenario: Scenario) -> Scenario {
+    let total =
+        if scenario.text("node.sync") == Some("full") { FULL_STATE_BYTES_MAX } else { STATE_BYTES_MAX };
+    let per_node = total / scenario.number("cluster.nodes").expect("a size");
+    let value_bytes = scenario.number("workload.write_bytes").unwrap_or(128.0);
+
+    let keys_max = (per_node / (value_bytes + 50.0)).max(2.0);
+    if scenario.number("cluster.keys_per_node").unwrap_or(8.0) > keys_max {
+        scenario.set("cluster.keys_per_node", keys_max as i64);
+    }
+    let value_bytes_max = if scenario.has("workload.hot_keys") { 2000.0 } else { per_node / 2.0 };
+    if value_bytes > value_bytes_max {
+        scenario.set("workload.write_bytes", value_bytes_max as i64);
+    }
+    scenario
+}
+
+fn replicas_are_equal(row: &serde_json::Value) -> TestCaseResult {
+    for name in ["diverged", "lost-keys"] {
+        prop_assert_eq!(metric(row, name), Some(0.0), "{}", name);
+    }
+    Ok(())
+}
+
+fn recovers(scenario: &Scenario) -> TestCaseResult {
+    let outcome = run(scenario)?;
+    let row = outcome.row();
+    let count = |name| metric(&row, name).unwrap_or(0.0);
+    prop_assert_eq!(outcome.exit_code, 0, "{}", outcome.stdout);
+    replicas_are_equal(&row)?;
+    for name in must_be_zero(scenario) {
+        prop_assert_eq!(count(name), 0.0, "{}", name);
+    }
+
+    let details = outcome.details(&outcome.summary()["runs"][0]);
+    for name in ["unknown_entries", "undetected_dead_entries", "stale_generation_entries"] {
+        prop_assert_eq!(&details["membership"][name], 0, "{}", name);
+    }
+
+    // A node can stop before any peer has received its proposal.
+    if !scenario.has_fault(&["crash", "leave", "restart"]) && !scenario.has("workload.leaves_per_second") {
+        prop_assert_eq!(count("decided"), count("proposals"));
+    }
+
+    // The number of writes varies no more than in a Poisson process.
+    let rate = scenario.number("workload.writes_per_second").expect("a rate");
+    let scheduled = rate * scenario.seconds("phases.measure").expect("a duration");
+    let accounted = count("writes") + count("rejected-writes") + count("unissued-writes");
+    prop_assert!(
+        (accounted - scheduled).abs() <= 6.0 * scheduled.sqrt(),
+        "{accounted} of {scheduled} writes"
+    );
+
+    bytes_add_up(&row)
+}
+
+/// The error counts for which this scenario offers no excuse.
+fn must_be_zero(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
+    let faults = scenario.faults();
+    let has_loss = scenario.has("network.loss");
+    let is_calm = !has_loss
+        && faults.iter().all(|fault| {
+            matches!(fault["kind"].as_str(), Some("join_storm" | "leave")) && fault.get("for").is_none()
+        });
+
+    // A departed node's writes can expire before a long partition heals.
+    let may_expire = scenario.has("workload.leaves_per_second")
+        && faults.iter().filter_map(|fault| fault.get("for")).any(|duration| seconds(duration) >= 60.0);
+    let confirms_suspicions = matches!(scenario.text("node.lifeguard"), None | Some("all" | "suspicion"))
+        && scenario.number("node.indirect_probes") != Some(0.0);
+    let has_time = leaves_time_for_probes(scenario);
+
+    let counts = [
+        ("undetected", true),
+        ("conflicts-missed", true),
+        ("conflicts-spurious", true),
+        ("conflicting-decisions", true),
+        ("undelivered", !may_expire),
+        ("two-leaders", !scenario.has_fault(&["skew"])),
+        ("false-positives-both-healthy", has_time && (confirms_suspicions || !has_loss)),
+        ("false-suspicions", has_time && is_calm),
+        ("dropped", is_calm),
+    ];
+    counts.into_iter().filter_map(|(name, applies)| applies.then_some(name))
+}
+
+/// SWIM needs a protocol period of at least three round trips (Das et al. 2002, section 3.1).
+fn leaves_time_for_probes(scenario: &Scenario) -> bool {
+    let one_way: f64 =
+        ["network.latency", "network.jitter"].iter().filter_map(|key| scenario.seconds(key)).sum();
+    // A reordered packet takes up to twice as long.
+    let round_trip = if scenario.has("network.reorder") { 4.0 * one_way } else { 2.0 * one_way };
+    scenario.seconds("node.protocol_period").unwrap_or(1.0) >= 3.0 * round_trip
+}

@@ -1,0 +1,101 @@
+//! A setting either changes the result or is reported as unused.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+
+use crate::{
+    generator::BASE,
+    program::{KEYS, items, run_command, text},
+    scenario::Scenario,
+};
+
+const SMALL: &str = "cluster.nodes = 12; workload.writes_per_second = 10
+    workload.values = 'random'; phases.warm_up = '2s'; phases.measure = '5s'";
+
+/// These keys label or judge a result, choose its runs, or only matter to real hosts and programs.
+const EXEMPT: [&str; 10] = [
+    "name",
+    "zones.name",
+    "thresholds",
+    "matrix",
+    "on",
+    "clock",
+    "network.real_loss_max",
+    "network.congestion_control",
+    "cluster.connections",
+    "group.connections",
+];
+
+/// An entry of `settings.toml`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Case {
+    scenario: String,
+    #[serde(default)]
+    changes: Vec<String>,
+    #[serde(default)]
+    unused: Vec<String>,
+}
+
+fn cases() -> Vec<Case> {
+    let mut file: toml::Table = include_str!("settings.toml").parse().expect("TOML");
+    file.remove("case").expect("a list").try_into().expect("valid cases")
+}
+
+#[test]
+fn a_setting_changes_the_result_or_is_reported_as_unused() {
+    let mut problems = Vec::new();
+    for case in cases() {
+        let scenario = Scenario::parse(BASE).with(SMALL).with(&case.scenario);
+        let before = measure(&scenario);
+
+        for setting in case.changes.iter().chain(&case.unused) {
+            let changed = apply(&scenario, setting);
+            let after = measure(&changed);
+            let is_reported = after.contains("settings-without-effect");
+            if is_reported != case.unused.contains(setting) || after == before {
+                problems.push(format!("`{setting}` is ignored or wrongly reported in\n{changed}"));
+            }
+        }
+    }
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+#[test]
+fn every_key_has_a_scenario_in_which_it_matters() {
+    let mut covered = BTreeSet::new();
+    for case in cases() {
+        let protocol = Scenario::parse(&case.scenario).text("protocol").unwrap_or("rumormill").to_owned();
+        let keys = Scenario::parse(&case.changes.join(";")).0.into_keys();
+        covered.extend(keys.map(|key| (key, protocol.clone())));
+    }
+
+    // iroh is an optional feature.
+    for key in
+        KEYS.iter().filter(|key| key["protocols"][0] != "iroh" && !EXEMPT.contains(&text(&key["path"])))
+    {
+        let protocols = items(&key["protocols"]);
+        let is_covered = covered.iter().any(|(path, protocol)| {
+            key["path"] == *path && (protocols.is_empty() || protocols.iter().any(|name| name == protocol))
+        });
+        assert!(is_covered, "settings.toml has no change of {} for {protocols:?}", key["path"]);
+    }
+}
+
+fn measure(scenario: &Scenario) -> BTreeSet<String> {
+    run_command(scenario, &["run"]).unwrap_or_else(|error| panic!("{error}\n{scenario}")).fingerprint()
+}
+
+/// Applies a setting. A key of a list, such as `fault.at`, changes the first entry.
+fn apply(scenario: &Scenario, setting: &str) -> Scenario {
+    let mut changed = scenario.clone();
+    for (key, value) in Scenario::parse(setting).0 {
+        let (list, name) = key.rsplit_once('.').unwrap_or_default();
+        match changed.0.get_mut(list).and_then(|list| list[0].as_table_mut()) {
+            Some(entry) => drop(entry.insert(name.to_owned(), value)),
+            None => changed.set(&key, value),
+        }
+    }
+    changed
+}
