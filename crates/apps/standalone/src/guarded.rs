@@ -127,7 +127,7 @@ impl Protocol for GuardedNode {
             (Output::Event(Event::Applied(dot)), Some(catch_up))
                 if generation_of(*dot) < self.node.generation_of(dot.writer) =>
             {
-                catch_up.record_old_write()
+                catch_up.record_old_write();
             }
             // The protocol is content with one seed, but we still need the others.
             (Output::Close(_), Some(_)) => return self.poll_output(),
@@ -150,7 +150,7 @@ impl GuardedNode {
         match self.catch_up.as_mut().and_then(|catch_up| catch_up.poll(now)) {
             Some(Ready::CaughtUp) => tracing::info!("caught up and ready"),
             Some(Ready::Alone) => {
-                tracing::warn!("ready without catching up, because no ready peer has answered")
+                tracing::warn!("ready without catching up, because no ready peer has answered");
             }
             None => return,
         }

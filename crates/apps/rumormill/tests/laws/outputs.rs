@@ -39,7 +39,7 @@ pub(crate) fn csv_matches(outcome: &Outcome, name: &str, entries: &[Value]) -> T
         for (column, cell) in line {
             match (column.as_str(), entry.get(column).or(entry["point"].get(column))) {
                 ("warnings", _) => {
-                    prop_assert_eq!(BTreeSet::from_iter(cell.split_whitespace()), warnings(entry))
+                    prop_assert_eq!(BTreeSet::from_iter(cell.split_whitespace()), warnings(entry));
                 }
                 ("variant" | "event_hash" | "status", Some(label)) => prop_assert_eq!(label, cell),
                 (_, Some(_)) => {}

@@ -78,8 +78,15 @@ fn all_outputs_of_a_load_test_agree() {
     check("load", 4, scenarios("cluster.nodes = 3; cluster.keys_per_node = 32", &[&menu]), |scenario| {
         let outcome = run_command(scenario, &["load", "--rate=4", "--max-rate=8", "--duration=3s"])?;
         let load = outcome.json("load.json");
-        // The round trip exceeds the probe timeout in every step.
-        prop_assert!(!scenario.has("network.latency") || warnings(&load).contains("short-probe-timeout"));
+
+        // These warnings don't depend on the write rate.
+        let plain = run(&scenario.with("workload.writes_per_second = 4; phases.measure = '3s'"))?.summary();
+        for code in ["short-probe-timeout", "no-congestion-control"] {
+            prop_assert!(
+                warnings(&load).contains(code) || !warnings(&plain).contains(code),
+                "{code} is missing"
+            );
+        }
         outputs_agree(&outcome, &load)
     });
 }
