@@ -73,8 +73,9 @@ def run_check(check, program):
 def cluster(fleet):
     """Runs one cluster with writes and crashes in two pods."""
     variant = fleet.measure(
-        "--preset", "compare", "--set", "phases.warm_up=5s", "--agents", "2", "--pod-cpu", "700m",
-        "--nodes", "20", "--duration", "5s",
+        "--preset", "writes", "--set", "phases.warm_up=5s", "--agents", "2", "--pod-cpu", "700m",
+        "--nodes", "20", "--duration", "5s", "--rate", "10", "--set", "phases.cool_down=1m",
+        "--set", 'fault=[{at="1s",kind="crash",nodes=3}]',
     )  # fmt: skip
     agents, verdict = variant["fleet"]["agents"], variant["verdict"]
     expect(verdict["status"] in ("valid", "saturated"), f"the verdict is {verdict}")

@@ -137,6 +137,9 @@ fn srun(agent: &[&str], number: usize, has_job: bool, options: &[String]) -> Age
     let options = options.iter().map(String::as_str);
     // Some sites bind each task to one core by default.
     let words = ["srun", "--nodes=1", "--ntasks=1", "--cpu-bind=none", &node].into_iter().chain(options);
+    // `--exclusive` reserves the whole node, but gives its step only one core. A second step gets them all.
+    let whole_node: &[&str] = if has_job { &[] } else { &["--", "srun", "--overlap", "--whole"] };
+    let words = words.chain(whole_node.iter().copied());
     command(format!("Slurm node {}", number + 1), words.chain(["--"]).chain(agent.iter().copied()))
 }
 
@@ -258,8 +261,11 @@ mod tests {
         assert_eq!(slurm.commands(&["rumormill".into()], None, 0).len(), slurm.agents());
         let line =
             |has_job| srun(&["rumormill", "agent"], 3, has_job, &["--partition=test".into()]).to_string();
-        let rest = "--partition=test -- rumormill agent";
-        assert_eq!(line(false), format!("srun --nodes=1 --ntasks=1 --cpu-bind=none --exclusive {rest}"));
-        assert_eq!(line(true), format!("srun --nodes=1 --ntasks=1 --cpu-bind=none --relative=3 {rest}"));
+        let srun = "srun --nodes=1 --ntasks=1 --cpu-bind=none";
+        assert_eq!(
+            line(false),
+            format!("{srun} --exclusive --partition=test -- srun --overlap --whole -- rumormill agent")
+        );
+        assert_eq!(line(true), format!("{srun} --relative=3 --partition=test -- rumormill agent"));
     }
 }

@@ -7,8 +7,8 @@ use crate::{MachineUsage, Problem, Remedy, Severity, StallEffect, VariantResult,
 pub const LAG_SATURATED_US: u64 = 100_000;
 /// Scheduler lag (p99, in µs) above which a run on real nodes gets a warning.
 pub const LAG_WARNING_US: u64 = 25_000;
-/// Scheduler lag (p99, in µs) above which bandwidth can be off by 3%, as measured by
-/// `scripts/byte-limits.py`.
+/// Scheduler lag (p99, in µs) above which bandwidth can be off by 3%.
+/// This limit was found by measurement.
 const LAG_AFFECTS_BANDWIDTH_US: u64 = 50_000;
 /// Kernel drop rate above which bandwidth can be off by 3%.
 const DROPS_AFFECT_BANDWIDTH_FRACTION: f64 = 0.01;
