@@ -1,8 +1,7 @@
 //! Plans, schedules and saves the runs of a scenario. The crate prints nothing.
 //!
 //! A [`Plan`] lists one run per variant, sweep point and seed. [`measure_and_save`] measures them into a
-//! [`Destination`] and returns their summary, and [`measure`] does the same without files. A single run takes
-//! the same path as a sweep of thousands.
+//! [`Destination`] and returns their summary. A single run takes the same path as a sweep of thousands.
 
 mod destination;
 pub mod files;
