@@ -27,7 +27,7 @@ impl Capacity {
         let scenario = &variant.scenario;
         check_processes(self.processes, scenario.cluster.nodes)?;
         let footprint = variant.require_factory()?.footprint(scenario);
-        self.examine(scenario, &footprint, &Resources::current(), PacketCost::current())
+        self.examine(scenario, &footprint, &Resources::current(), self.packet_cost())
     }
 
     /// Estimates what all processes together need at the variant's highest write rate.
@@ -46,9 +46,14 @@ impl Capacity {
                 usable_cores() / self.processes as f64,
             ),
             ports: scenario.total_nodes() as u64,
-            cores: Some(estimate::cores(scenario, &footprint, rate, PacketCost::current())),
+            cores: Some(estimate::cores(scenario, &footprint, rate, self.packet_cost())),
             ..ResourceNeeds::default()
         })
+    }
+
+    /// `force` skips the calibration, whose result couldn't reject the run.
+    fn packet_cost(&self) -> PacketCost {
+        if self.force { PacketCost::REFERENCE } else { PacketCost::current() }
     }
 
     /// Checks the definite limits before the estimates.
