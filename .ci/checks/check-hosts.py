@@ -716,7 +716,8 @@ def slow_host(args):
     expect(max(late_us[0], *late_us[2:]) < late_us[1] / 3, "the other hosts were late too")
 
 
-MEASURING = ["ssh", "slurm"]
+# These checks run one at a time, because the others would take their CPU.
+MEASURING = ["ssh", "slurm", "distance"]
 CHECKS = {
     "ssh": ssh,
     "slurm": slurm,

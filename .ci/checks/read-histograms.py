@@ -22,7 +22,7 @@ from hdrh.log import HistogramLogReader
 
 BANDWIDTH = "bandwidth.sent_bytes_per_second"
 METRICS = [BANDWIDTH, "convergence.delivery_latency_us"]
-METRICS += [f"convergence.reach_{key}_us" for key in (50, 90, 95, 99, "all")]
+METRICS += [f"convergence.reach_{key}_us" for key in (99, "all")]
 METRICS += [f"detection.{key}_us" for key in ("first_suspect", "first_dead", "all_dead", "detection_latency")]
 METRICS += ["scheduler_lag_us"]
 PLOTTED = {
