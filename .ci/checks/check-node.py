@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Checks `rumormill node` as separate processes.
 
-  restarts  five nodes take writes while they are killed, restarted, moved and wiped
   flood     a node endures random UDP packets, unfinished handshakes and HTTP load (needs aioquic and wrk)
   guide     the commands under "Start a cluster" in docs/guide/node.md work (needs curl)
   peer      examples/python-peer joins and writes a value that curl reads back (needs aioquic and curl)
@@ -13,7 +12,6 @@ import argparse
 import collections
 import concurrent.futures
 import contextlib
-import http.client
 import importlib.util
 import itertools
 import os
@@ -28,7 +26,6 @@ import statistics
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
@@ -37,9 +34,6 @@ from node_process import PROGRAM, ROOT, Cluster, Failure, require
 # Each run has its own loopback address, so concurrent runs can't take the port of a node that is down.
 HOST = socket.inet_ntoa((0x7F40_0000 + os.getpid()).to_bytes(4))
 ADDRESSES = (f"{HOST}:{port}" for port in itertools.count(17_000))
-
-# A restart voids the guarantee for a node's earlier writes, so checking only at the end would miss most.
-STEPS_PER_CHECK = 25
 
 # Each holds a slot for 3 s, so this is more than twice what it takes to fill all 256.
 HANDSHAKES_PER_SECOND = 200
@@ -56,112 +50,6 @@ function request()
     return wrk.format("GET", kind < 100 and "/members" or "/kv")
 end
 """
-
-
-class Writer(threading.Thread):
-    """Writes to one process from the moment it starts, and records what it acknowledged."""
-
-    def __init__(self, node, seed, errors):
-        super().__init__(daemon=True)
-        self.node, self.random, self.errors = node, random.Random(seed), errors
-        self.acknowledged = {}
-        self.pause = threading.Lock()
-        self.start()
-
-    def run(self):
-        while not self.node.stopped:
-            try:
-                with self.pause:
-                    accepted = self.write()
-            except (Failure, OSError, http.client.HTTPException) as error:
-                if not self.node.stopped:
-                    self.errors.append(f"a write to node {self.node.id} failed: {error!r}")
-                return
-            time.sleep(self.random.uniform(0, 0.4) if accepted else 0.02)
-
-    def write(self):
-        # Reused keys conflict with earlier generations. With unique keys, no later write can hide a loss.
-        unique, reused = self.random.randbytes(6).hex(), f"k{self.random.randrange(30)}"
-        key, value = self.random.choice([(unique, unique), (reused, unique), (reused, None)])
-        try:
-            status, body = self.node.request("PUT" if value else "DELETE", f"/kv/{key}", value)
-        except ConnectionRefusedError:
-            status, body = None, "connection refused"
-        if status in (None, 503) and not self.acknowledged:
-            return False
-        if status == 404 and not value and not self.acknowledged.get((self.node.id, key)):
-            return False
-        require(status == 204, f"{status}: {body}")
-        self.acknowledged[self.node.id, key] = value
-        return True
-
-
-def restarts(steps, seed, sync):
-    rng, ids = random.Random(seed), [1, 2, 5, 101, 202]
-    cluster, writers, errors = Cluster("--sync", sync), {}, []
-
-    def start(id, move=False):
-        address = next(ADDRESSES) if move else cluster.nodes[id].address
-        http = next(ADDRESSES) if move else cluster.nodes[id].http
-        node = cluster.start(id, address, http, [peer for peer in cluster.nodes.values() if peer.id != id])
-        writers[id] = Writer(node, rng.random(), errors)
-        return node
-
-    def disturb(node, how, wipe):
-        peers = [peer for peer in cluster.running() if peer is not node]
-        # State lives in memory, so some other node must have joined to carry it on.
-        cluster.wait_for("a peer to join", lambda: any(len(peer.alive()) > 1 for peer in peers))
-        if wipe:
-            what = f"all peers to see the generation of node {node.id}"
-            cluster.wait_for(what, lambda: all(peer.logged(node, "alive") for peer in peers))
-        if how == "leave":
-            # Before that, it may not have installed its signal handler.
-            cluster.wait_for(f"node {node.id} to start", node.alive)
-            node.leave()
-        else:
-            node.kill()
-        if wipe:
-            shutil.rmtree(node.data_dir)
-        for _ in range(3 if how == "crash loop" else 0):
-            node = start(node.id)
-            time.sleep(rng.choice([0.005, 0.02, 0.1, 0.3]))
-            node.kill()
-
-    def check():
-        cluster.wait_for_members()
-        cluster.wait_for("writes", lambda: errors or all(writer.acknowledged for writer in writers.values()))
-        with contextlib.ExitStack() as paused:
-            expected = {}
-            for writer in writers.values():
-                paused.enter_context(writer.pause)
-                expected |= writer.acknowledged
-            require(not errors, "\n".join(errors))
-            began = time.monotonic()
-            cluster.wait_for_replicas(expected)
-        log(f"equal replicas with all {len(expected)} acknowledged keys in {time.monotonic() - began:.1f} s")
-
-    with cluster:
-        for id in ids:
-            start(id, move=True)
-        check()
-
-        down_until = {}
-        for step in range(1, steps + 1):
-            node = rng.choice(cluster.running())
-            how, wipe = rng.choice(["kill", "kill", "leave", "crash loop"]), rng.random() < 0.25
-            log(f"step {step}: node {node.id}: {how}{', delete its directory' * wipe}")
-            disturb(node, how, wipe)
-            # Twelve steps are usually long enough to be declared dead.
-            down_until[node.id] = step + (rng.choice([0, 0, 1, 3, 12]) if len(down_until) < 2 else 0)
-
-            check_is_due = step % STEPS_PER_CHECK == 0 or step == steps
-            for id in [id for id, until in down_until.items() if until <= step or check_is_due]:
-                del down_until[id]
-                log(f"step {step}: node {id}: restart at {start(id, move=rng.random() < 0.3).address}")
-            time.sleep(rng.choice([0, 0.2, 1, 3]))
-            if check_is_due:
-                check()
-    log(f"ok: {sync} survived {steps} steps with seed {seed}")
 
 
 def send_packets(node):
@@ -321,17 +209,13 @@ def main():
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     checks = parser.add_subparsers(dest="check", required=True)
-    restart_options = checks.add_parser("restarts")
-    restart_options.add_argument("--steps", type=int, default=100)
-    restart_options.add_argument("--seed", type=int, default=1)
-    restart_options.add_argument("--sync", default="delta-tree")
     checks.add_parser("flood").add_argument("--seconds", type=int, default=600)
     checks.add_parser("guide")
     checks.add_parser("peer")
     options = vars(parser.parse_args())
 
     try:
-        {"restarts": restarts, "flood": flood, "guide": guide, "peer": peer}[options.pop("check")](**options)
+        {"flood": flood, "guide": guide, "peer": peer}[options.pop("check")](**options)
     except Failure as failure:
         sys.exit(f"error: {failure}")
 

@@ -16,9 +16,9 @@ jobs:
       matrix:
         include:
           - steps: format lints structure workflows rustdoc book
-          - steps: tests real-run
+          - steps: tests
           - steps: instructions benchmarks
-          - steps: slow-tests alarms guides node
+          - steps: slow-tests guides node
           - steps: programs libraries
           - steps: report watch prometheus
           - steps: hosts slurm

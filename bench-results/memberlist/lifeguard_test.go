@@ -1,4 +1,4 @@
-// Runs the Lifeguard paper's experiment on HashiCorp's memberlist in virtual time. See scripts/compare-memberlist.py.
+// Runs the Lifeguard paper's experiment on HashiCorp's memberlist in virtual time.
 package lifeguard
 
 import (

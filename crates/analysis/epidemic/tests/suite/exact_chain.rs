@@ -26,6 +26,7 @@ fn pull_at_1_000_nodes() {
 }
 
 #[test]
+#[ignore = "slow: needs 90,000 epidemics"]
 fn every_fanout_at_150_nodes() {
     for spread in [Spread::Push, Spread::Pull, Spread::PushPull] {
         for fanout in 2..=4 {

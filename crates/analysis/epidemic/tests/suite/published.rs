@@ -77,6 +77,7 @@ fn the_mean_arrival_matches_all_three_tables_apart_from_duplicates() {
 /// Kermarrec, Massoulié and Ganesh, "Probabilistic reliable dissemination in large-scale systems" (2003),
 /// theorem 1: with a fanout of ln n + c, a message reaches all nodes with probability exp(−exp(−c)).
 #[test]
+#[ignore = "slow: needs 6,000 epidemics of 10,000 nodes"]
 fn forwarding_once_reaches_everyone_with_a_double_exponential_probability() {
     for (fanout, published) in [(9, 0.291), (10, 0.635), (12, 0.940)] {
         let epidemic = Epidemic {

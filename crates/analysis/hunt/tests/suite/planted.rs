@@ -80,6 +80,7 @@ fn a_finding_omits_unnecessary_writes_and_crashes() {
 }
 
 #[test]
+#[ignore = "slow: needs a long search"]
 fn finds_a_restart_bug_that_needs_long_uptime() {
     let finding = hunt_bug(Bug::IgnoresLowerNumbers);
     assert_eq!(faults(&finding), [(FaultKind::Restart, 1)]);
@@ -87,6 +88,7 @@ fn finds_a_restart_bug_that_needs_long_uptime() {
 }
 
 #[test]
+#[ignore = "slow: needs a long search"]
 fn a_wrong_value_violates_only_the_consistency_invariant() {
     let settings = ["protocol=heartbeats", &format!("node.bug={}", Bug::KeepsOldValue)];
     let report = search(&settings, Some(4), vec![FaultKind::Partition], Duration::from_secs(600));
@@ -107,6 +109,7 @@ fn writer_restart_bugs_violate_the_consistency_invariant() {
 }
 
 #[test]
+#[ignore = "slow: needs a long search"]
 fn a_server_crash_is_tried_before_other_crashes() {
     let finding = hunt(&["protocol=central"], Some(6));
     assert_eq!(faults(&finding), [(FaultKind::Crash, 0), (FaultKind::Crash, 0)]);

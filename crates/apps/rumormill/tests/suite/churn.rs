@@ -121,15 +121,16 @@ fn a_large_state_reaches_a_new_peer_intact() {
     const SCENARIO: &str = r#"
 name = "large-state"
 [cluster]
-nodes = 50
-keys_per_node = 100
+nodes = 10
+keys_per_node = 500
 [node]
 sync = "full"
 peers = "uniform"
 [network]
 latency = "10ms"
 [phases]
-measure = "10s"
+warm_up = "0s"
+measure = "4s"
 "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");

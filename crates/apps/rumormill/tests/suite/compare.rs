@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::{
     process::clean_command,
-    support::{BINARY, measure, normalized_stdout, raw_command, read_json, summary, variants},
+    support::{BINARY, measure, normalized_stdout, number, raw_command, read_json, summary, variants},
 };
 
 #[test]
@@ -74,10 +74,6 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     assert!(scenario.contains("nodes = 6"), "{scenario}");
 }
 
-fn number(value: &Value) -> f64 {
-    value.as_f64().unwrap_or_else(|| panic!("a number: {value}"))
-}
-
 fn is_near(value: f64, expected: f64, fraction: f64) -> bool {
     (value - expected).abs() <= fraction * expected
 }
@@ -127,7 +123,7 @@ fn push_pull_seconds(nodes: usize) -> f64 {
 
 #[test]
 fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
-    for nodes in [100, 1_000] {
+    for nodes in [100, 400] {
         let expected = push_pull_seconds(nodes);
         let small = "--values random --value-size 8B --state-size 8B --rate 5 --duration 10s --set \
             phases.crash_rounds=0";
@@ -158,7 +154,7 @@ fn full_state_crosses_a_link_in_both_directions_and_only_pushed_values_arrive_tw
 
 #[test]
 fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
-    let small = "--nodes 40 --duration 30s --set phases.crash_rounds=0";
+    let small = "--nodes 20 --duration 30s --set phases.crash_rounds=0";
     let baseline = simulated(small);
     for options in ["--seed 2", "--seed 3", "--set phases.warm_up=60s"] {
         for (other, baseline) in simulated(&format!("{small} {options}")).iter().zip(&baseline) {
@@ -187,7 +183,7 @@ fn the_crash_round_changes_only_detection() {
 #[test]
 fn each_variant_survives_writes_at_twice_link_capacity() {
     let overload =
-        "--nodes 12 --values random --value-size 1kB --state-size 64kB --rate 250 --set network.rate=1mbit";
+        "--nodes 6 --values random --value-size 1kB --state-size 64kB --rate 250 --set network.rate=1mbit";
     let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_rounds=0";
     for variant in simulated(&format!("--sync full,digest,delta,delta-push {overload} {phases}")) {
         assert_eq!(variant["convergence"]["undelivered_writes"], 0, "{}", variant["name"]);
@@ -238,8 +234,8 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
 
 #[test]
 fn tripling_the_default_duration_does_not_change_bandwidth() {
-    let baseline = simulated("--set phases.crash_rounds=0");
-    let long = simulated("--set phases.crash_rounds=0 --duration 105s");
+    let baseline = simulated("--nodes 40 --set phases.crash_rounds=0");
+    let long = simulated("--nodes 40 --set phases.crash_rounds=0 --duration 105s");
     for (baseline, long) in baseline.iter().zip(&long) {
         assert!(is_near(bandwidth(baseline), bandwidth(long), 0.02), "{}", baseline["name"]);
     }

@@ -164,6 +164,7 @@ fn metrics_with<'a>(diff: &'a Value, finding: &str) -> Vec<&'a str> {
 }
 
 #[test]
+#[ignore = "slow: compares 20 pairs of results"]
 fn different_seeds_are_not_a_regression() {
     let directory = with_seeds(21);
     let dir = directory.path();

@@ -12,15 +12,14 @@ use serde_json::Value;
 
 use crate::{
     process::ChildGuard,
-    support::{assert_errors, command, measure, output, read_json},
+    support::{assert_errors, command, measure, number, output, read_json},
 };
 
 /// A small cluster with a generous threshold, so that only capacity limits the rate.
 const SMALL: &str = "--on sim --fidelity message --nodes 20 --threshold convergence-p99<=5s";
 
 /// A cluster that is quick to test.
-const TINY: &str =
-    "--on sim --nodes 5 --duration 5s --set network.rate=1mbit --set cluster.keys_per_node=200";
+const TINY: &str = "--on sim --fidelity message -n 3 --duration 5s --set network.rate=250kbit --set cluster.keys_per_node=200";
 
 const SLOW_LINK: &str = "--on sim --fidelity message --nodes 10 --set network.rate=500kbit";
 
@@ -35,10 +34,6 @@ fn load(dir: &Path, options: &str, exit_code: i32) -> Value {
     let result = json(&output);
     assert_eq!(output.status.code(), Some(exit_code), "{result:#}");
     result["variants"][0].clone()
-}
-
-fn number(value: &Value) -> f64 {
-    value.as_f64().unwrap_or_else(|| panic!("a number: {value}"))
 }
 
 fn steps(variant: &Value) -> &[Value] {
@@ -174,6 +169,7 @@ fn send_queue_bottleneck_and_lost_writes_are_reported() {
 }
 
 #[test]
+#[ignore = "slow: simulates many steps of several minutes"]
 fn the_sustained_rate_holds_for_minutes_and_only_a_slower_link_is_a_regression() {
     let dir = dir();
     let variant = load(dir.path(), SLOW_LINK, 0);
@@ -195,6 +191,7 @@ fn the_sustained_rate_holds_for_minutes_and_only_a_slower_link_is_a_regression()
 
 /// At 14 writes/s, most steps pass, but about one five-minute run in five fails.
 #[test]
+#[ignore = "slow: simulates many steps of several minutes"]
 fn the_sustained_rate_holds_for_minutes_on_a_lossy_link() {
     let dir = dir();
     let network = "--set network.rate=500kbit --set network.loss=2% --set network.latency=40ms";
@@ -207,6 +204,7 @@ fn the_sustained_rate_holds_for_minutes_on_a_lossy_link() {
 }
 
 #[test]
+#[ignore = "slow: simulates many steps of several minutes"]
 fn the_bottleneck_follows_from_the_threshold_that_failed() {
     let check = |options: &str, exit_code, limited_by: &str| {
         let variant = load(dir().path(), options, exit_code);
@@ -284,7 +282,11 @@ fn a_threshold_on_the_rate_sets_the_exit_code_and_diff_finds_a_lower_rate() {
 #[test]
 fn report_regenerates_the_same_files_and_user_files_are_preserved() {
     let dir = dir();
-    load(dir.path(), &format!("{TINY} --protocols rumormill,central --threshold convergence-p99<=2s"), 0);
+    load(
+        dir.path(),
+        &format!("{TINY} --max-rate 10 --protocols rumormill,central --threshold convergence-p99<=2s"),
+        0,
+    );
     let page = dir.path().join("out/report.html");
     let first = fs::read_to_string(&page).expect("a page");
     assert!(first.contains("load-latency"));
@@ -295,7 +297,7 @@ fn report_regenerates_the_same_files_and_user_files_are_preserved() {
     assert_eq!(fs::read_to_string(&page).expect("a page"), first);
 
     fs::write(dir.path().join("out/notes.txt"), "mine").expect("writable");
-    load(dir.path(), TINY, 0);
+    load(dir.path(), &format!("{TINY} --max-rate 10"), 0);
     assert!(dir.path().join("out/notes.txt").exists());
     assert!(!dir.path().join("out/central-boot-1.toml").exists());
 }

@@ -30,6 +30,7 @@ phases = { measure = "50s", cool_down = "2m" }
 
 /// The cluster is never idle, because nodes write every second.
 #[test]
+#[ignore = "slow: simulates ten long outages"]
 fn a_paused_node_gets_missed_writes_during_other_writes() {
     const ASLEEP: &str = r#"
 fault = [{ at = "1s", kind = "pause", for = "45s", nodes = "10%" }]

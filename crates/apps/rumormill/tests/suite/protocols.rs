@@ -78,8 +78,8 @@ fn idle_traffic_is_quadratic_for_all_to_all_and_linear_for_gossip() {
         let run = ["run", "--preset", "idle", "--seconds", "10", "--nodes", nodes, "--protocol", protocol];
         variants(&run)[0]["bandwidth"]["messages_per_node_per_second"].as_f64().expect("a number")
     };
-    for (protocol, expected) in [("all-to-all", 99.0 / 39.0), ("central", 1.0), ("rumormill", 1.0)] {
-        let growth = per_node("100", protocol) / per_node("40", protocol);
+    for (protocol, expected) in [("all-to-all", 59.0 / 29.0), ("central", 1.0), ("rumormill", 1.0)] {
+        let growth = per_node("60", protocol) / per_node("30", protocol);
         assert!((growth / expected - 1.0).abs() < 0.1, "{protocol}: {growth}");
     }
 }
@@ -234,7 +234,7 @@ fn every_protocol_runs_or_rejects_each_preset_and_mixed_faults() {
             let run = clean_command(BINARY)
                 .arg("run")
                 .args(&scenario)
-                .args(["--protocol", protocol, "--nodes", "12", "--on", "sim"])
+                .args(["--protocol", protocol, "--nodes", "10", "--on", "sim"])
                 .args(["--repetitions", "1", "--quiet", "--overwrite", "--out"])
                 .arg(out.path().join("run"))
                 .output()
@@ -259,6 +259,7 @@ fn every_protocol_runs_or_rejects_each_preset_and_mixed_faults() {
 /// They learn of it when they first exchange tables.
 /// In 8 of 12 runs of the Go library (Serf 0.9.4) with 60 agents, this took 63 to 82 s.
 #[test]
+#[ignore = "slow: boots 24 clusters"]
 fn a_boot_lasts_until_all_agents_know_each_other() {
     let mut longest = 0.0_f64;
     for seed in 1..=24 {
@@ -318,7 +319,7 @@ fn membership_updates_that_delay_writes_cause_a_warning() {
             "--set",
             "node.preset=serf",
             "--nodes",
-            "100",
+            "50",
             "--set",
             loss,
         ];

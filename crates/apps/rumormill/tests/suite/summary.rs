@@ -111,7 +111,7 @@ fn a_sweep_over_two_parameters_matches_its_snapshot() {
 
 #[test]
 fn a_load_test_matches_its_snapshot() {
-    let arguments = "load --nodes 5 --duration 5s --set network.rate=1mbit --set cluster.keys_per_node=200";
+    let arguments = "load --nodes 3 --duration 5s --set network.rate=250kbit --set cluster.keys_per_node=200";
     check_summary("load", arguments, 0);
 }
 

@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::process::clean_command;
 
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
+pub(crate) const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 
 /// Reports that this machine cannot run the current test, or a part of it. `.ci/run` lists these lines at its
 /// end.
@@ -157,6 +158,21 @@ pub(crate) fn variant(out: &Path) -> Value {
 /// The variant of each saved run.
 pub(crate) fn variants(out: &Path) -> Vec<Value> {
     run_directories(out).iter().map(|run| read_json(&run.join("result.json"))["variants"][0].take()).collect()
+}
+
+#[track_caller]
+pub(crate) fn number(value: &Value) -> f64 {
+    value.as_f64().expect("a number")
+}
+
+#[track_caller]
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().expect("a string")
+}
+
+#[track_caller]
+pub(crate) fn items(list: &Value) -> &[Value] {
+    list.as_array().expect("a list")
 }
 
 pub(crate) fn count(value: &Value) -> u64 {

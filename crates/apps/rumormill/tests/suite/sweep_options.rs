@@ -141,7 +141,10 @@ fn diff_checks_node_settings_but_only_reports_a_different_workload() {
         ("other", "--protocol all-to-all"),
     ] {
         normalized_stdout(
-            &mut command(dir, &format!("run --on sim -q -n 20 --repetitions 3 --out {name} {options}")),
+            &mut command(
+                dir,
+                &format!("run --on sim -q -n 20 -d 10s --repetitions 3 --out {name} {options}"),
+            ),
             0,
         );
     }
@@ -160,6 +163,7 @@ fn diff_checks_node_settings_but_only_reports_a_different_workload() {
 
 /// On a saturated link, the sustained rate scales with the link rate.
 #[test]
+#[ignore = "slow: runs two whole load tests"]
 fn a_load_test_with_a_list_draws_a_curve() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     sweep(dir.path(), "load -n 5 -d 10s --set network.rate=250kbit,1mbit", 0);

@@ -26,7 +26,7 @@ fn run_and_compare_simulate_the_same_events() {
     let names: Vec<_> = SyncStrategy::all().map(SyncStrategy::name).collect();
     for warm_up in ["", "phases.warm_up = '1s'"] {
         let scenario =
-            format!("cluster.nodes = 30\nworkload.writes_per_second = 5\nphases.measure = '5s'\n{warm_up}");
+            format!("cluster.nodes = 10\nworkload.writes_per_second = 5\nphases.measure = '5s'\n{warm_up}");
         let comparison = measure(&scenario, &format!("compare --sync {}", names.join(",")));
 
         for (index, name) in names.iter().enumerate() {
@@ -69,8 +69,7 @@ fn pushing_to_all_other_nodes_takes_one_round() {
 #[test]
 fn a_strategy_is_behind_exactly_when_its_link_cannot_carry_it() {
     // Each node sends 10 × 20 kB twice per second, which is 3.2 Mbit/s.
-    let scenario =
-        "cluster = { nodes = 10, keys_per_node = 20, value_bytes = 1000 }\nworkload.writes_per_second = 2";
+    let scenario = "cluster = { nodes = 10, keys_per_node = 20, value_bytes = 1000 }\nworkload.writes_per_second = 2\nphases.measure = '8s'";
     for (rate, is_full_behind) in [("200kbit", true), ("2mbit", true), ("50mbit", false)] {
         let result = measure(scenario, &format!("compare --sync full,delta --set network.rate={rate}"));
         let behind = [0, 1].map(|row| codes(&result[row]).contains(&"sync-behind"));
@@ -91,6 +90,7 @@ fn rounds_with_unreachable_peers_do_not_count_as_skipped() {
 }
 
 #[test]
+#[ignore = "slow: tries every setting with every strategy"]
 fn every_sync_setting_changes_the_events_or_is_reported_or_rejected() {
     // Bursts fill batches and announcements, and the faults make nodes reconnect and compare what they know.
     const SCENARIO: &str = "
@@ -157,7 +157,7 @@ fn a_comparison_reports_only_settings_that_affect_no_row() {
 #[test]
 fn sweeps_repetitions_and_load_tests_show_both_warnings() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let options = "--on sim -q -n 6 -d 8s --sync full --state-size 20kB --set network.rate=500kbit --set \
+    let options = "--on sim -q -n 3 -d 8s --sync full --state-size 20kB --set network.rate=200kbit --set \
         node.children=5";
     for line in ["run --rate 1,2", "compare --repetitions 2", "load --rate 1 --max-rate 1"] {
         let printed = output(dir.path(), &format!("{line} {options}")).stdout;

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use rand::RngExt;
 use serde_json::Value;
 
-use crate::support::{self, codes, measure, output, run, run_directory};
+use crate::support::{self, codes, measure, number, output, run, run_directory};
 
 /// Writes `count` distinct lines to a file and returns its contents.
 fn write_lines(dir: &Path, name: &str, count: u64) -> String {
@@ -26,10 +26,6 @@ fn result(dir: &Path, arguments: &str) -> Value {
 
 fn rejection(dir: &Path, arguments: &str) -> String {
     support::error_message(&output(dir, arguments))
-}
-
-fn number(value: &Value) -> f64 {
-    value.as_f64().unwrap_or_else(|| panic!("a number: {value}"))
 }
 
 fn bandwidth(variant: &Value) -> f64 {

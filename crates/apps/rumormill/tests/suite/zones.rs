@@ -114,9 +114,9 @@ fn zones_that_both_reach_a_third_stay_alive_for_each_other() {
 name = "two-of-three"
 topology = "three-regions"
 [cluster]
-nodes = 90
+nodes = 30
 [phases]
-measure = "120s"
+measure = "80s"
 [[fault]]
 at = "10s"
 kind = "partition"

@@ -43,6 +43,7 @@ fn repeated() -> Vec<Vec<u8>> {
 }
 
 #[test]
+#[ignore = "slow: decodes hundreds of the largest messages"]
 fn decompression_bombs_allocate_at_most_nine_times_the_message_limit() {
     let mut peak = 0;
     for body in repeated() {

@@ -1,0 +1,117 @@
+//! The results in `bench-results/` still describe the program. If one doesn't, run
+//! `scripts/regenerate-results.sh NAME`.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use serde_json::Value;
+
+use crate::support::{REPOSITORY, count, items, number, raw_command, read_json, summary, text};
+
+const NODES_MAX: u64 = 1_000;
+
+#[test]
+#[ignore = "slow: simulates up to 1,000 nodes"]
+fn the_smallest_cluster_of_each_simulated_variant_repeats() {
+    for directory in directories_with(&["summary.json", "scenario.toml"]) {
+        let saved = summary(&directory);
+        let file = fs::read_to_string(directory.join("scenario.toml")).expect("readable");
+        let mut scenario: toml::Table = file.parse().expect("TOML");
+        let has_strategies = scenario.remove("matrix").is_some_and(|axes| axes.get("node.sync").is_some());
+
+        for row in smallest_rows(&saved) {
+            let is_in_row = |run: &&Value| run["variant"] == row["variant"] && run["point"] == row["point"];
+            let run = items(&saved["runs"]).iter().find(is_in_row).expect("a run");
+
+            let fidelity = text(&row["conditions"]["fidelity"]);
+            let mut options = vec![format!("--seed={}", run["seed"]), format!("--fidelity={fidelity}")];
+            for (key, value) in run["point"].as_object().expect("an object") {
+                options.push(format!("--set={key}={}", value.as_str().unwrap_or(&value.to_string())));
+            }
+            if has_strategies {
+                options.push(format!("--sync={}", text(&row["variant"])));
+            }
+            assert_repeats(&directory, &scenario.to_string(), &options, run);
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow: simulates up to 1,000 nodes"]
+fn single_simulations_repeat() {
+    for directory in directories_with(&["result.json"]) {
+        let saved = read_json(&directory.join("result.json"));
+        let run = &saved["variants"][0];
+        if is_small_simulation(run) && run["protocol"] != "library" {
+            let bandwidth = &run["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
+            let run =
+                serde_json::json!({"event_hash": run["event_hash"], "metrics": {"bandwidth": bandwidth}});
+            assert_repeats(&directory, text(&saved["scenario_toml"]), &[], &run);
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow: runs the default comparison on real nodes"]
+fn the_comparison_in_the_readme_repeats() {
+    // Stepped runs usually repeat exactly, but real sockets don't guarantee it.
+    const TOLERANCE: f64 = 0.005;
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let saved = summary(&Path::new(REPOSITORY).join("bench-results/compare"));
+    let measured = measure(dir.path(), "compare", &[]);
+    assert_eq!(measured["status"], "OK");
+
+    for (index, old) in items(&saved["rows"]).iter().enumerate() {
+        for metric in ["bandwidth", "convergence", "convergence-p99", "detection"] {
+            let ratio = number(&measured["rows"][index]["metrics"][metric]) / number(&old["metrics"][metric]);
+            assert!((ratio - 1.0).abs() <= TOLERANCE, "{metric} of {} changed by {ratio}", old["variant"]);
+        }
+    }
+}
+
+fn directories_with(files: &[&str]) -> Vec<PathBuf> {
+    let mut pending = vec![Path::new(REPOSITORY).join("bench-results")];
+    let mut found = Vec::new();
+    while let Some(directory) = pending.pop() {
+        pending.extend(fs::read_dir(&directory).into_iter().flatten().flatten().map(|entry| entry.path()));
+        if files.iter().all(|file| directory.join(file).exists()) {
+            found.push(directory);
+        }
+    }
+    assert!(!found.is_empty(), "no saved result has {files:?}");
+    found
+}
+
+fn is_small_simulation(conditions: &Value) -> bool {
+    conditions["backend"] == "sim" && count(&conditions["nodes"]) <= NODES_MAX
+}
+
+fn smallest_rows(summary: &Value) -> Vec<&Value> {
+    let mut rows: Vec<_> = items(&summary["rows"]).iter().collect();
+    rows.sort_by_key(|row| count(&row["conditions"]["nodes"]));
+
+    let mut variants = BTreeSet::new();
+    rows.retain(|row| is_small_simulation(&row["conditions"]) && variants.insert(text(&row["variant"])));
+    rows
+}
+
+fn assert_repeats(directory: &Path, scenario: &str, options: &[String], saved: &Value) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("scenario.toml"), scenario).expect("writable");
+    let run = &measure(dir.path(), "run scenario.toml --on sim --repetitions 1", options)["runs"][0];
+
+    assert_eq!(run["event_hash"], saved["event_hash"], "{} {options:?}", directory.display());
+    let ratio = number(&run["metrics"]["bandwidth"]) / number(&saved["metrics"]["bandwidth"]);
+    assert!((ratio - 1.0).abs() < 1e-9, "{} {options:?}: bandwidth changed by {ratio}", directory.display());
+}
+
+fn measure(dir: &Path, arguments: &str, options: &[String]) -> Value {
+    let output =
+        raw_command(dir, arguments).args(options).args(["-q", "--out=out"]).output().expect("it runs");
+    assert!(matches!(output.status.code(), Some(0 | 1)), "{options:?}: {output:?}");
+    summary(&dir.join("out"))
+}
