@@ -169,14 +169,15 @@ def rumormill(program, file_name, *arguments):
 
 def load(program, nodes, seed):
     floor = (nodes - 1) / floor_seconds(f"write to {nodes} nodes")
-    [variant] = rumormill(program, "load.json", "load", "--nodes", nodes, "--seed", seed)["variants"]
-    rate = variant["sustained_writes_per_second"]
+    summary = rumormill(program, "summary.json", "load", "--nodes", nodes, "--seed", seed)
+    [variant] = summary["load"]
+    rate = variant["sustained"]
     if rate == 0:
         sys.exit(f"machine-limit: {nodes} nodes sustain no rate (bottleneck: {variant['limited_by']})")
-    step = [step for step in variant["steps"] if step["offered_per_second"] == rate][-1]
+    step = summary["rows"][variant["row"]]
     return {
         "writes_per_second": rate,
-        "deliveries_per_cpu_second": step["deliveries_per_cpu_second"],
+        "deliveries_per_cpu_second": step["metrics"]["deliveries-per-cpu"],
         "floor": floor,
     }
 
@@ -190,14 +191,14 @@ def idle(program, nodes, seed=1):
     )
     options = ["--nodes", nodes, "--set", "phases.measure=15s", "--seed", seed, "--force", *processes]
     result = rumormill(program, "result.json", "run", "--clock", "real", "--preset", "idle", *options)
-    [variant] = result["variants"]
+    machine, usage, metrics = result["origin"]["machine"], result["details"]["usage"], result["metrics"]
     return {
-        "machine": f"{result['environment']['cpu_model']}, {result['environment']['cores']} cores",
-        "verdict": variant["verdict"]["status"],
-        "cores": variant["cpu_seconds"] / variant["wall_seconds"],
-        "boot_seconds": variant["boot"]["seconds"],
-        "lag_p99_us": variant["scheduler_lag_us"]["p99"],
-        "peak_rss_bytes": variant["peak_rss_bytes"],
+        "machine": f"{machine['cpu_model']}, {machine['cores']} cores",
+        "verdict": result["verdict"],
+        "cores": usage["cpu_seconds"] / usage["wall_seconds"],
+        "boot_seconds": metrics["boot"],
+        "lag_p99_us": round(metrics["lag-p99"] * 1e6),
+        "peak_rss_bytes": metrics["harness-memory"],
     }
 
 

@@ -125,12 +125,12 @@ def run_harness(sync, *settings):
         ]  # fmt: skip
         subprocess.run(map(str, command), cwd=home, stdout=subprocess.DEVNULL, check=True)
         [result] = pathlib.Path(home).glob("out/*/result.json")
-        [variant] = json.loads(result.read_text())["variants"]
+        metrics = json.loads(result.read_text())["metrics"]
     return {
-        "bandwidth": variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"],
-        "detection": variant["detection"]["detection_latency_us"]["p50"] / 1e6,
-        "cpu_us": variant["cpu_us_per_node_per_second"],
-        "rss_mb": variant["peak_rss_bytes"] / 1e6 / len(IDS),
+        "bandwidth": metrics["bandwidth"],
+        "detection": metrics["detection-per-observer"],
+        "cpu_us": metrics["cpu-per-node"] * 1e6,
+        "rss_mb": metrics["harness-memory"] / 1e6 / len(IDS),
     }
 
 

@@ -223,7 +223,7 @@ cassandra_with() {
 
 real_load() {
     run load --nodes 100 ${quick:+--max-rate 10}
-    save load.json scenario.toml
+    save summary.json scenario.toml
 }
 
 machine_limit() {

@@ -21,10 +21,9 @@ def read_csv(name):
 
 
 def read_valid(result):
-    """A result's summary.json or load.json. Failed, invalid and unfinished results must not be quoted."""
-    name = "load.json" if (SAVED / result / "load.json").exists() else "summary.json"
-    summary = read_json(f"{result}/{name}")
-    if summary["status"] not in ("OK", "PASS") or not summary.get("finished", True):
+    """A result's summary.json. Failed, invalid and unfinished results must not be quoted."""
+    summary = read_json(f"{result}/summary.json")
+    if summary["status"] not in ("OK", "PASS"):
         raise ValueError(f"bench-results/{result} is not a complete, valid result")
     return summary
 
@@ -287,11 +286,10 @@ def cassandra():
     rows = []
     for nodes in (6, 12):
         runs = [
-            read_json(f"cassandra/{side}-{nodes}/result.json")["variants"][0]
-            for side in ("real", "simulated")
+            read_json(f"cassandra/{side}-{nodes}/result.json")["metrics"] for side in ("real", "simulated")
         ]
-        idle = [run["bandwidth"]["fault_free_wire_bytes_per_node_per_second"] for run in runs]
-        seconds = [run["detection"]["all_dead_us"]["mean"] / 1e6 for run in runs]
+        idle = [run["bandwidth-fault-free"] for run in runs]
+        seconds = [run["detection-mean"] for run in runs]
         rows.append(versus(f"Idle bandwidth per node, {nodes} nodes", bandwidth, *idle))
         rows.append(versus(f"Mean detection latency, {nodes} nodes", duration, *seconds))
     return table(VERSUS_HEAD, rows)
@@ -311,19 +309,19 @@ def lifeguard():
 
 def load():
     result = read_valid("real-load")
-    [variant] = result["variants"]
-    rate = variant["sustained_writes_per_second"]
+    [variant] = result["load"]
+    rate, highest = variant["sustained"], variant["highest-passing"]
     if not variant["confirmed"]:
         raise ValueError("bench-results/real-load has no confirmed rate")
 
-    *_, step = (step for step in variant["steps"] if step["offered_per_second"] == rate)
+    step = result["rows"][variant["row"]]
+    nodes = step["conditions"]["nodes"]
     bound = "≥ " if variant["limited_by"] in ("machine", "coordinator", "generator", "none") else ""
-    highest = max(step["offered_per_second"] for step in variant["steps"] if step["passed"])
     cells = [
-        f"{bound}{rate:,.0f} writes/s ({rate_per_node(rate, result['nodes'])})",
-        f"{highest:,.0f} writes/s ({rate_per_node(highest, result['nodes'])})",
-        f"{round(step['delivered_per_second'] * (result['nodes'] - 1), -3):,.0f}/s",
-        duration(step["convergence_p99"]["us"] / 1e6),
+        f"{bound}{rate:,.0f} writes/s ({rate_per_node(rate, nodes)})",
+        f"{highest:,.0f} writes/s ({rate_per_node(highest, nodes)})",
+        f"{round(step['metrics']['delivered'] * (nodes - 1), -3):,.0f}/s",
+        duration(step["metrics"]["convergence-p99"]),
         variant["limited_by"],
     ]
     head = ["Sustained rate", "Highest passing step", "Sustained deliveries", "p99 convergence", "Bottleneck"]

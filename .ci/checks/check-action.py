@@ -51,10 +51,8 @@ class Outcome:
 
     def bandwidth(self, version):
         """The mean over the repetitions of a version, in B/s."""
-        variants = results.variants(pathlib.Path(self.outputs["out"], version))
-        return statistics.mean(
-            variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"] for variant in variants
-        )
+        variants = results.runs(pathlib.Path(self.outputs["out"], version))
+        return statistics.mean(variant["metrics"]["bandwidth"] for variant in variants)
 
 
 def main(names):

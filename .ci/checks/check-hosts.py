@@ -14,7 +14,6 @@ import argparse
 import concurrent.futures
 import csv
 import hashlib
-import json
 import math
 import os
 import pathlib
@@ -185,10 +184,10 @@ def slurm(args):
     ]
     for prefix, cores in [([], all_cores), ([*salloc, "--exclusive"], all_cores), (salloc, 1)]:
         variant = Run(args, idle, prefix=prefix).measured()
-        given = {agent["environment"]["cores"] for agent in variant["fleet"]["agents"]}
+        given = {agent["environment"]["cores"] for agent in variant["details"]["fleet"]["agents"]}
         expect(given == {cores}, f"{prefix} gave the agents {given} cores instead of {cores}")
-        has_warning = "shared-host" in json.dumps(variant["verdict"])
-        expect(has_warning == (cores < os.cpu_count()), f"wrong verdict for {prefix}: {variant['verdict']}")
+        has_warning = any(warning["code"] == "shared-host" for warning in variant["warnings"])
+        expect(has_warning == (cores < os.cpu_count()), f"wrong verdict for {prefix}: {variant['warnings']}")
 
 
 def demo(args, engine):
@@ -205,7 +204,7 @@ def demo(args, engine):
     after = udp_bytes()
 
     variant = run.measured()
-    for agent in variant["fleet"]["agents"]:
+    for agent in variant["details"]["fleet"]["agents"]:
         host = agent["address"]
         reported, counted = agent["submitted_wire_bytes"], after[host] - before[host]
         print(
@@ -213,12 +212,12 @@ def demo(args, engine):
         )
         expect(abs(counted / reported - 1) < BYTES_DIFFERENCE_MAX, f"the byte counts of {host} differ")
 
-    detection, convergence = variant["detection"], variant["convergence"]
-    expect(detection["failures"] == 4, f"4 nodes should fail: {detection}")
-    expect(convergence["writes"] > 0, "there were no writes")
+    metrics = variant["metrics"]
+    expect(metrics["failures"] == 4, f"4 nodes should fail: {metrics}")
+    expect(metrics["writes"] > 0, "there were no writes")
     if is_valid(variant):
-        expect(detection["undetected"] == 0, f"not all failures were detected: {detection}")
-        expect(convergence["undelivered_writes"] == 0, f"some writes did not reach all nodes: {convergence}")
+        expect(metrics["undetected"] == 0, f"not all failures were detected: {metrics}")
+        expect(metrics["undelivered"] == 0, f"some writes did not reach all nodes: {metrics}")
     wait_for_agents_to_exit(args)
 
 
@@ -273,19 +272,19 @@ def partition(args):
     subprocess.run(["nft", "-f", "-"], input=rules, text=True, check=True, timeout=10)
 
     code, variant = run.wait()
-    reasons = variant["verdict"]["reasons"]
+    reasons = results.reasons(variant)
     expect(
         code == 3 and any(reason["code"] == "network-loss" for reason in reasons),
         f"exit code {code}, {reasons}",
     )
 
-    detection, membership = variant["detection"], variant["membership"]
+    metrics, membership = variant["metrics"], variant["details"]["membership"]
     side = HOSTS // 2 * NODES_PER_HOST
-    print(f"{detection['false_positives']} of {2 * side} nodes were declared dead; at the end {membership}")
+    print(f"{metrics['false-positives']} of {2 * side} nodes were declared dead; at the end {membership}")
     expect(membership["observers"] == 2 * side, f"some nodes are gone: {membership}")
     # Without further reasons, the machine was fast enough.
     if len(reasons) == 1:
-        expect(detection["false_positives"] >= 2 * side, f"not every node was declared dead: {detection}")
+        expect(metrics["false-positives"] >= 2 * side, f"not every node was declared dead: {metrics}")
         expect(
             membership["false_positive_entries"] == 2 * side * side,
             f"some nodes do not consider the other side dead: {membership}",
@@ -300,7 +299,7 @@ def partition(args):
         f"only one side declared the other one dead: {membership}",
     )
     expect(
-        not any(agent["lost"] for agent in variant["fleet"]["agents"]),
+        not any(agent["lost"] for agent in variant["details"]["fleet"]["agents"]),
         "an agent was lost, although it could reach the coordinator",
     )
     wait_for_agents_to_exit(args)
@@ -324,12 +323,12 @@ def link_down(args):
     print(f"the agent on host 2 exited after {time.monotonic() - down:.1f} s")
 
     code, variant = run.wait()
-    expect(code == 3 and variant["verdict"]["status"] == "invalid", f"exit code {code}, {variant['verdict']}")
-    lost = [agent["address"] for agent in variant["fleet"]["agents"] if agent["lost"]]
+    expect(code == 3 and variant["verdict"] == "invalid", f"exit code {code}, {variant['warnings']}")
+    lost = [agent["address"] for agent in variant["details"]["fleet"]["agents"] if agent["lost"]]
     expect(lost == [addresses()[1]], f"the lost agents are {lost}")
-    reasons = variant["verdict"]["reasons"]
+    reasons = results.reasons(variant)
     expect(any(reason["code"] == "lost-host" for reason in reasons), f"the reasons are {reasons}")
-    expect(variant["measured_seconds"] < 20, "the result covers a time after the loss")
+    expect(variant["conditions"]["measured_seconds"] < 20, "the result covers a time after the loss")
     wait_for_agents_to_exit(args)
 
 
@@ -346,8 +345,8 @@ def agent_killed(args):
     code, variant = run.wait()
     print(f"the run ended {time.monotonic() - killed:.1f} s after the agent was killed")
     expect(code == 3, f"exit code {code}")
-    reason = variant["verdict"]["reasons"][0]
-    expect(reason["code"] == "lost-host", f"the verdict is {variant['verdict']}")
+    reason = results.reasons(variant)[0]
+    expect(reason["code"] == "lost-host", f"the verdict is {variant['warnings']}")
     expect(names_host(reason["text"], 3), f"the reason doesn't name host 3: {reason}")
     expect(time.monotonic() < killed + 15, "the run took too long to end")
     wait_for_agents_to_exit(args)
@@ -384,7 +383,7 @@ def clock(args):
             boot_times_us.append(boot_time_us())
             time.sleep(1)
     variant = run.result()
-    fleet = variant["fleet"]
+    fleet = variant["details"]["fleet"]
 
     # Each process reads the wall clock once, at launch. Some virtual machines step it every second.
     launch_seconds = math.ceil(fleet["agents"][0]["clock"][0]["at_us"] / 1e6) + 1
@@ -400,15 +399,14 @@ def clock(args):
     uncertainty_us = fleet["time_uncertainty_us"]
     expect(uncertainty_us < CLOCK_AHEAD_US // 4, f"times are only accurate to {uncertainty_us} us")
 
-    reached = variant["convergence"]["by_zone"].items()
-    fastest_us = {
-        f"{start} to {end}": times["min"]
-        for end, zone in reached
-        for start, times in zone["by_writer_zone"].items()
+    medians_us = {
+        f"{start} to {end}": round(seconds * 1e6)
+        for end, zone in variant["details"]["zones"].items()
+        for start, seconds in zone["delivery_seconds"].items()
     }
-    print(f"times are accurate to {uncertainty_us} us; the fastest writes between hosts in us: {fastest_us}")
-    expect(len(fastest_us) == HOSTS**2, "some hosts did not get writes from all others")
-    expect(max(fastest_us.values()) < CLOCK_AHEAD_US // 2, "the clock offset is not corrected")
+    print(f"times are accurate to {uncertainty_us} us; median latencies between hosts in us: {medians_us}")
+    expect(len(medians_us) == HOSTS**2, "some hosts did not get writes from all others")
+    expect(max(medians_us.values()) < CLOCK_AHEAD_US // 2, "the clock offset is not corrected")
 
 
 def boot_time_us():
@@ -452,7 +450,7 @@ def unprepared(args):
             *small,
         ],
     )  # fmt: skip
-    expect(run.measured()["convergence"]["writes"] > 0, "there were no writes")
+    expect(run.measured()["metrics"]["writes"] > 0, "there were no writes")
     uploads = sum("uploading rumormill" in line for line in run.stderr_lines)
     expect(uploads == 1, f"{uploads} variants uploaded the program")
     copies = list(pathlib.Path().glob("cache-*/rumormill-agent/*/*"))
@@ -468,8 +466,8 @@ def unprepared(args):
     )  # fmt: skip
     code, _ = run.wait()
     expect(code in (0, 1), f"exit code {code}: {run.stderr_lines[-3:]}")
-    steps = json.loads(pathlib.Path("load/load.json").read_text(encoding="utf-8"))["variants"][0]["steps"]
-    expect(any(step["delivered_per_second"] > 0 for step in steps), f"the steps are {steps}")
+    steps = results.summary("load")["rows"]
+    expect(any(step["metrics"]["delivered"] > 0 for step in steps), f"the steps are {steps}")
     wait_for_agents_to_exit(args)
 
 
@@ -511,7 +509,7 @@ def firewall(args):
             timeout=10,
         )
     variant = Run(args, [*options, "--ports", "40000-50000", "--interface", "10.78.0.0/16"]).measured()
-    used = [agent["address"] for agent in variant["fleet"]["agents"]]
+    used = [agent["address"] for agent in variant["details"]["fleet"]["agents"]]
     expect(used == [f"10.78.0.{host}" for host in range(1, HOSTS + 1)], f"the nodes used {used}")
 
 
@@ -524,8 +522,10 @@ def loss(args):
     drop_input(2, "iif eth0 ip protocol udp numgen random mod 5 0")
 
     code, variant = run.wait()
-    fractions = [round(agent["loss"]["incoming"]["fraction"], 3) for agent in variant["fleet"]["agents"]]
-    reasons = variant["verdict"]["reasons"]
+    fractions = [
+        round(agent["loss"]["incoming"]["fraction"], 3) for agent in variant["details"]["fleet"]["agents"]
+    ]
+    reasons = results.reasons(variant)
     print(f"the hosts lost {fractions} of their incoming packets")
     expect(code == 3, f"exit code {code}")
     expect(
@@ -553,9 +553,9 @@ def shallow_queue(args):
 def expect_loss(run, where):
     code, variant = run.wait()
     expect(code == 3, f"exit code {code}: {run.stderr_lines[-3:]}")
-    texts = [reason["text"] for reason in variant["verdict"]["reasons"] if reason["code"] == "network-loss"]
+    texts = [reason["text"] for reason in results.reasons(variant) if reason["code"] == "network-loss"]
     print(*texts)
-    expect(any(where in text for text in texts), f"the verdict is {variant['verdict']}")
+    expect(any(where in text for text in texts), f"the verdict is {variant['warnings']}")
 
 
 def no_loss(args):
@@ -563,7 +563,7 @@ def no_loss(args):
     pathlib.Path("faults.toml").write_text(FAULTS)
     seed = random.randrange(1 << 32)
     run = Run(args, ["run", "faults.toml", "--seed", str(seed), *BURSTS, *ssh_options(args.program)])
-    packets = run.measured()["fleet"]["loss"]
+    packets = run.measured()["details"]["fleet"]["loss"]
     print(f"seed {seed}: {packets}")
     expect(packets["sent"] > 0 and packets["lost"] == 0, "the packet counts are wrong")
 
@@ -602,14 +602,14 @@ def distance(args):
         args, f'{sys.executable} {HERE / "far.py"} {ROUND_TRIP_MS} {args.program} "$@"'
     )
     variant = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "6", *ssh_options(program)]).measured()
-    fleet = variant["fleet"]
+    fleet = variant["details"]["fleet"]
     expect(
         fleet["agents"][1]["clock"][0]["round_trip_us"] >= ROUND_TRIP_MS * 1_000, "the host is not far away"
     )
 
     times_us = {
-        "delivery": variant["convergence"]["delivery_latency_us"]["p90"],
-        "boot": variant["boot"]["seconds"] * 1e6,
+        "delivery": variant["metrics"]["delivery-p90"] * 1e6,
+        "boot": variant["metrics"]["boot"] * 1e6,
         "action delay": fleet["agents"][1]["action_delay_us"]["p90"],
         "clock uncertainty": fleet["time_uncertainty_us"],
     }
@@ -642,12 +642,12 @@ def outage(args):
         nft(2, "delete table ip lossy")
 
     variant = run.measured()
-    stall_us = max(agent["stall_us_max"] for agent in variant["fleet"]["agents"])
-    late_us = variant["fleet"]["action_delay_us_max"]
+    stall_us = max(agent["stall_us_max"] for agent in variant["details"]["fleet"]["agents"])
+    late_us = variant["details"]["fleet"]["action_delay_us_max"]
     expect(late_us < stall_us + OUTAGE_SECONDS * 1e6 / 2, f"an action was {late_us} us late")
     expect(
-        abs(variant["convergence"]["writes"] - 400) <= 1,
-        f"there were {variant['convergence']['writes']} writes",
+        abs(variant["metrics"]["writes"] - 400) <= 1,
+        f"there were {variant['metrics']['writes']} writes",
     )
     wait_for_agents_to_exit(args)
 
@@ -676,7 +676,9 @@ def jump_host(args):
 
     hosts = ",".join(f"root@{addresses()[1 + number % (HOSTS - 1)]}:22" for number in range(20))
     options = ["--seconds", "5", "--hosts", hosts, "--ssh-config", config, "--agent-program", program]
-    agents = Run(args, ["run", *SMALL, *options], prefix=["ssh-agent"]).measured()["fleet"]["agents"]
+    agents = Run(args, ["run", *SMALL, *options], prefix=["ssh-agent"]).measured()["details"]["fleet"][
+        "agents"
+    ]
     programs_and_kernels = {
         (agent["environment"]["program_sha256"], agent["environment"]["kernel"]) for agent in agents
     }
@@ -704,14 +706,14 @@ def slow_host(args):
 
     code, variant = run.wait()
     expect(variant is not None, f"exit code {code}: {run.stderr_lines[-3:]}")
-    reasons = variant["verdict"]["reasons"]
+    reasons = results.reasons(variant)
     expect(code == 3, f"exit code {code}")
     expect(
         any(reason["code"] == "stall" and names_host(reason["text"], 2) for reason in reasons),
         f"the reasons are {reasons}",
     )
 
-    late_us = [agent["action_delay_us"]["max"] for agent in variant["fleet"]["agents"]]
+    late_us = [agent["action_delay_us"]["max"] for agent in variant["details"]["fleet"]["agents"]]
     print(f"maximum action delay per host in us: {late_us}")
     expect(max(late_us[0], *late_us[2:]) < late_us[1] / 3, "the other hosts were late too")
 
@@ -773,13 +775,11 @@ class Run:
         expect(first is not None, f"exit code {code}: {self.stderr_lines[-3:]}")
         for variant in variants():
             verdict = variant["verdict"]
-            hosts = len(variant["fleet"]["agents"])
+            hosts = len(variant["details"]["fleet"]["agents"])
             print(
-                f"{variant['nodes']} nodes on {hosts} hosts: {verdict['status']} {verdict['reasons'] or ''}"
+                f"{hosts} hosts: {verdict} {results.reasons(variant) or ''}"
             )
-            expect(
-                verdict["status"] in ("valid", "saturated"), f"{variant['name']} has the verdict {verdict}"
-            )
+            expect(verdict in ("valid", "saturated"), f"invalid run: {variant['warnings']}")
         expect(
             code == (0 if all(map(is_valid, variants())) else 3),
             f"exit code {code} does not match the verdicts",
@@ -789,12 +789,12 @@ class Run:
 
 def variants():
     """The variants of the last result. There are none if the run has left no result."""
-    return results.variants("result") if pathlib.Path("result/summary.json").exists() else []
+    return results.runs("result") if pathlib.Path("result/summary.json").exists() else []
 
 
 def is_valid(variant):
     """Whether the result is valid, so the machine was fast enough."""
-    return variant["verdict"]["status"] == "valid"
+    return variant["verdict"] == "valid"
 
 
 def ssh_options(program=None):

@@ -77,25 +77,25 @@ def cluster(fleet):
         "--nodes", "20", "--duration", "5s", "--rate", "10", "--set", "phases.cool_down=1m",
         "--set", 'fault=[{at="1s",kind="crash",nodes=3}]',
     )  # fmt: skip
-    agents, verdict = variant["fleet"]["agents"], variant["verdict"]
-    expect(verdict["status"] in ("valid", "saturated"), f"the verdict is {verdict}")
+    agents, verdict = variant["details"]["fleet"]["agents"], variant["verdict"]
+    expect(verdict in ("valid", "saturated"), f"the verdict is {verdict}")
     expect(len({agent["address"] for agent in agents}) == 2, f"the pods share an address: {agents}")
     expect(
         all(agent["cpu_quota"]["cores"] == 0.7 and agent["loss"]["incoming"]["sent"] > 0 for agent in agents),
         f"the agents are {agents}",
     )
 
-    convergence, detection = variant["convergence"], variant["detection"]
+    metrics = variant["metrics"]
     expect(
-        convergence["writes"] > 0 and detection["failures"] > 0,
-        f"there were no writes or crashes: {convergence}, {detection}",
+        metrics["writes"] > 0 and metrics["failures"] > 0,
+        f"there were no writes or crashes: {metrics}",
     )
-    if verdict["status"] == "valid":
+    if verdict == "valid":
         expect(
-            convergence["undelivered_writes"] == 0 and detection["undetected"] == 0,
-            f"events are missing: {convergence}, {detection}",
+            metrics["undelivered"] == 0 and metrics["undetected"] == 0,
+            f"events are missing: {metrics}",
         )
-    return f"{verdict['status']} {verdict['reasons'] or ''}"
+    return f"{verdict} {results.reasons(variant) or ''}"
 
 
 def throttled(fleet):
@@ -105,7 +105,7 @@ def throttled(fleet):
         "--set", "phases.warm_up=1s", "--set", "phases.cool_down=1s",
     ]  # fmt: skip
     variant = fleet.measure("--agents", "1", "--pod-cpu", "100m", "--force", *options)
-    quota, reasons = variant["cpu_quota"], variant["verdict"]["reasons"]
+    quota, reasons = variant["details"]["usage"]["cpu_quota"], results.reasons(variant)
     expect(quota["cores"] == 0.1, f"the quota is {quota}")
     # On a busy machine, the pod may not even get its quota.
     is_named = any(
@@ -177,7 +177,7 @@ class Fleet:
         """Returns the variant of the result."""
         done = self.run(*options)
         expect(done.returncode in (0, 3), f"{self.name}: exit code {done.returncode}: {done.stderr}")
-        return results.variants(self.home / "result")[0]
+        return results.runs(self.home / "result")[0]
 
     def fail(self, code, reason, *options):
         """Expects this exit code and an error message that contains `reason`. Returns the message."""

@@ -25,14 +25,13 @@ fi
 
 # check OPTION...: simulates a run, and checks its metrics.
 check() {
-    local file
     "$program" "$@" --on sim --nodes 20 --quiet --overwrite --out result >/dev/null
-    for file in result/*/metrics.prom; do
-        promtool check metrics <"$file"
-    done
+    promtool check metrics <result/metrics.prom
 }
 
 check compare --duration 10s
+check run --duration 5s --set network.loss=0,1%
+check load --max-rate 10 --duration 5s
 check run --preset churn --protocol memberlist
 "$checks/scrape-live.py" "$program"
 

@@ -34,7 +34,7 @@ main() {
     "$rumormill" diff "$home/seeds" --across variant=full,delta --out "$home/diff" >/dev/null
     # A result without histograms and time series.
     mkdir "$home/bare"
-    cp "$home/compare/delta-r1/result.json" "$home/bare"
+    cp "$home/compare/summary.json" "$home/bare"
     "$rumormill" report "$home/bare" >/dev/null
 
     local runs=("$home"/{compare,faults}/*-r1) python=$home/python/bin/python
@@ -46,7 +46,7 @@ for result in results:
     jsonschema.Draft202012Validator(schema).validate(result)
 print(f"{len(results)} results match the schema")
 PYTHON
-    "$python" .ci/checks/read-histograms.py "${runs[@]}"
+    "$python" .ci/checks/read-histograms.py "$home"/{compare,faults}
     # The example script from the guide.
     sed -n '/^```python$/,/^```$/{/^```/!p}' docs/reference/results.md | "$python" - "$home/compare/histograms/delta.hlog"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \

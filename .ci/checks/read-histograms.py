@@ -1,18 +1,17 @@
 #!/usr/bin/env python3
 """Reads histograms with an independent HdrHistogram implementation, and compares them with result.json.
 
-usage: read-histograms.py RUN_DIRECTORY...
+usage: read-histograms.py RESULT_DIRECTORY...
 
-Each summary in result.json must have a histogram in the log of its variant (*.hlog), with the same count,
-percentiles, minimum and maximum. Each line of a percentile distribution (*.hgrm) must agree with the same
-histogram. The samples of bandwidth must add up to the bytes of the run within 1%.
+The results must have one run per variant. Each histogram in a run's log must have the same count, mean and
+percentiles as its metric in result.json. Each line of a percentile distribution (*.hgrm) must agree
+with the same histogram. The samples of bandwidth must add up to the bytes of the run within 1%.
 
 rumormill's percentile is the smallest value that at least this fraction of all samples does not exceed. The
 independent implementation uses the nearest rank instead, so its percentiles are compared only if both ranks
 are equal. The script needs the Python package hdrhistogram.
 """
 
-import json
 import math
 import pathlib
 import sys
@@ -20,17 +19,15 @@ import sys
 from hdrh.histogram import HdrHistogram
 from hdrh.log import HistogramLogReader
 
-BANDWIDTH = "bandwidth.sent_bytes_per_second"
-METRICS = [BANDWIDTH, "convergence.delivery_latency_us"]
-METRICS += [f"convergence.reach_{key}_us" for key in (99, "all")]
-METRICS += [f"detection.{key}_us" for key in ("first_suspect", "first_dead", "all_dead", "detection_latency")]
-METRICS += ["scheduler_lag_us"]
+import results
+
+# The metric behind each percentile file.
 PLOTTED = {
-    "bandwidth": BANDWIDTH,
-    "convergence": "convergence.reach_all_us",
-    "delivery": "convergence.delivery_latency_us",
-    "detection": "detection.detection_latency_us",
-    "lag": "scheduler_lag_us",
+    "bandwidth": "bandwidth",
+    "convergence": "convergence",
+    "delivery": "delivery",
+    "detection": "detection-per-observer",
+    "lag": "lag",
 }
 PERCENTILES = {"p50": 50, "p90": 90, "p99": 99, "p999": 99.9, "max": 100}
 # The percentiles in thousandths, so that ranks are computed with integers.
@@ -46,10 +43,14 @@ def read_log(path: pathlib.Path) -> dict[str, HdrHistogram]:
     return histograms
 
 
-def summary_of(variant: dict, metric: str) -> dict:
-    for key in metric.split("."):
-        variant = variant[key]
-    return variant
+def summary_of(run: dict, name: str) -> dict:
+    """A distribution's statistics in the unit of its histogram, which is bytes or microseconds."""
+    scale = 1 if name == "bandwidth" else 1e6
+    metrics = run["metrics"]
+    summary = {
+        key: round(metrics.get(f"{name}-{key}", metrics[name]) * scale) for key in [*PERCENTILES, "mean"]
+    }
+    return summary | {"count": run["samples"][name]["observed"]}
 
 
 def steps_of(histogram: HdrHistogram) -> list[tuple[int, int]]:
@@ -68,7 +69,7 @@ def value_at_rank(steps: list[tuple[int, int]], rank: int) -> int:
 def summary_errors(summary: dict, histogram: HdrHistogram) -> list[str]:
     """Returns the differences between a summary and its histogram."""
     total, steps = histogram.get_total_count(), steps_of(histogram)
-    found = {"count": total, "min": histogram.get_min_value()}
+    found = {"count": total}
     errors = []
     for key, thousandths in THOUSANDTHS.items():
         rank = max(-(-thousandths * total // 1000), 1)
@@ -83,8 +84,11 @@ def summary_errors(summary: dict, histogram: HdrHistogram) -> list[str]:
         for key, value in found.items()
         if value != summary[key]
     ]
-    # A histogram's mean is accurate to 3 significant digits.
-    if abs(histogram.get_mean_value() - summary["mean"]) > 1 + 0.001 * summary["mean"]:
+    # A histogram's mean is accurate to 3 significant digits, but `bandwidth` isn't computed from its samples.
+    if (
+        abs(histogram.get_mean_value() - summary["mean"])
+        > 1 + (0.01 if histogram.get_tag() == "bandwidth" else 0.001) * summary["mean"]
+    ):
         mean = histogram.get_mean_value()
         errors.append(f"mean is {mean} in the histogram, but {summary['mean']} in result.json")
     return errors
@@ -115,23 +119,21 @@ def distribution_errors(text: str, histogram: HdrHistogram, scale: int) -> list[
 
 def check(directory: pathlib.Path) -> tuple[int, list[str]]:
     """Returns the number of histograms, and all errors in them."""
-    result = json.loads((directory / "result.json").read_text(encoding="utf-8"))
     read, problems = 0, []
-    for variant in result["variants"]:
-        name = variant["name"]
-        log = read_log(directory / f"histograms/{name}.hlog")
-        for metric in METRICS:
-            summary = summary_of(variant, metric)
-            if (summary["count"] > 0) != (metric in log):
-                problems.append(f"{name}: only one of the log and result.json has {metric}")
-            elif metric in log:
-                read += 1
-                problems += [f"{name}: {metric}: {errors}" for errors in summary_errors(summary, log[metric])]
+    for run_directory, run in zip(results.run_directories(directory), results.runs(directory), strict=True):
+        name = run["labels"]["variant"]
+        log = read_log(run_directory / "histograms.hlog")
+        if not run["samples"].keys() & PLOTTED.values() <= log.keys() <= run["samples"].keys():
+            problems.append(f"{name}: the log has {list(log)}, but result.json has {list(run['samples'])}")
+            continue
+        for metric, histogram in log.items():
+            read += 1
+            problems += [
+                f"{name}: {metric}: {error}" for error in summary_errors(summary_of(run, metric), histogram)
+            ]
 
-        sampled_bytes = log[BANDWIDTH].get_mean_value() * log[BANDWIDTH].get_total_count()
-        if not math.isclose(
-            sampled_bytes, sent_bytes := variant["bandwidth"]["reported_wire_bytes"], rel_tol=0.01
-        ):
+        sampled_bytes = log["bandwidth"].get_mean_value() * log["bandwidth"].get_total_count()
+        if not math.isclose(sampled_bytes, sent_bytes := run["metrics"]["bandwidth-total"], rel_tol=0.01):
             problems.append(
                 f"{name}: the bandwidth samples add up to {sampled_bytes} B, but the run sent {sent_bytes} B"
             )
@@ -143,7 +145,7 @@ def check(directory: pathlib.Path) -> tuple[int, list[str]]:
             elif path.exists():
                 read += 1
                 errors = distribution_errors(
-                    path.read_text(encoding="utf-8"), log[metric], 1 if metric == BANDWIDTH else 1000
+                    path.read_text(encoding="utf-8"), log[metric], 1 if metric == "bandwidth" else 1000
                 )
                 problems += [f"{path.name}: {line}" for line in errors]
     return read, problems

@@ -100,13 +100,9 @@ INSPECTION = r"""
 
 def data_errors(page: dict, directory: pathlib.Path) -> list[str]:
     """Returns the differences between a report and the JSON file next to it."""
-    if (directory / "load.json").exists():
-        expected = read_json(directory / "load.json")
-    else:
-        expected = json.loads(page["summary"])
-        # A single run's directory has no summary file.
-        if not (directory / "result.json").exists() and expected != read_json(directory / "summary.json"):
-            return ["the embedded summary differs from summary.json"]
+    expected = read_json(directory / "summary.json")
+    if json.loads(page["summary"]) != expected:
+        return ["the embedded summary differs from summary.json"]
     return (
         []
         if page["status"] == expected["status"]

@@ -17,12 +17,11 @@ def run_directories(directory):
     return [pathlib.Path(directory, run["directory"]) for run in summary(directory)["runs"] if run["verdict"]]
 
 
-def variant(run_directory):
-    """The measurements in one run's result.json."""
-    (only,) = read_json(run_directory / "result.json")["variants"]
-    return only
+def runs(directory):
+    """The result.json of every run that has one."""
+    return [read_json(run / "result.json") for run in run_directories(directory)]
 
 
-def variants(directory):
-    """The measurements of every run that has a result."""
-    return [variant(run) for run in run_directories(directory)]
+def reasons(run):
+    """The warnings that make a run invalid."""
+    return [warning for warning in run["warnings"] if warning["invalidates"]]

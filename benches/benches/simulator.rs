@@ -60,9 +60,8 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 
         for preset in PRESETS {
             let experiment = experiment(&registry, settings, preset);
-            let (_, raw_data) =
-                experiment.measure(0, &registry, &mut NoProgress).expect("the scenario is valid");
-            let seconds = raw_data.time_series.last().map_or(0.0, |last| last.run_seconds);
+            let run = experiment.measure(0, &registry, &mut NoProgress).expect("the scenario is valid");
+            let seconds = run.recording.series.last().map_or(0.0, |last| last.run_seconds);
             let nodes = experiment.scenario.cluster.nodes as f64;
 
             group.throughput(Throughput::Elements((nodes * seconds) as u64));
@@ -77,7 +76,10 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 fn experiment(registry: &Registry, settings: &[&str], preset: &str) -> Experiment {
     let scenario = scenario(preset, &[settings, &["cluster.nodes=500"]].concat());
     let experiment = rumormill_sim::build_experiment(scenario, registry).expect("the protocol can run it");
-    Experiment { variants: vec![experiment.variants[0].with_threads(1)], ..experiment }
+    Experiment {
+        variants: experiment.variants.iter().map(|variant| variant.with_threads(1)).collect(),
+        ..experiment
+    }
 }
 
 criterion_group! {

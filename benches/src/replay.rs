@@ -3,8 +3,8 @@
 use std::{ops::Range, time::Duration};
 
 use rumormill_fleet::{EventQueue, encode_report};
-use rumormill_metrics::{Capabilities, InitialState, Recorder, TimedEvent};
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, mix};
+use rumormill_recorder::{Capabilities, InitialState, Recorder, TimedEvent};
 use rumormill_scenario::{Clock, Scenario};
 
 use crate::messages::VALUE_BYTES;

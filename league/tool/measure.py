@@ -139,27 +139,22 @@ def to_saved_unit(name, value):
 
 
 def read_load_test(_point, directory):
-    result = json.loads((directory / "load.json").read_text())
-    [variant] = result["variants"]
-    rate = variant["sustained_writes_per_second"]
+    summary = json.loads((directory / "summary.json").read_text())
+    [test] = summary["load"]
 
-    steps = [
-        {
-            "sustained": step["offered_per_second"],
-            "convergence-p99": (step["convergence_p99"] or {"us": 0})["us"],
-            "bandwidth": round(step["bandwidth_bytes_per_second"], 4),
-            "superseded": round(step["superseded_fraction"] or 0, 4),
-        }
-        for step in variant["steps"]
-    ]
+    metrics = {"sustained": test["sustained"]}
+    if test["sustained"] > 0:
+        step = summary["rows"][test["row"]]["metrics"]
+        metrics |= {name: to_saved_unit(name, step[name]) for name in ("convergence-p99", "bandwidth")}
+        metrics["superseded"] = round(step.get("superseded", 0), 4)
 
     yield {
         "loss": 0.0,
-        "seed": result["seed"],
-        "commit": result["machine"]["commit"],
-        "event_hash": short_hash(steps),
-        "verdict": variant["limited_by"],
-        "warnings": [] if variant["confirmed"] else ["unconfirmed"],
-        "metrics": next((step for step in reversed(steps) if step["sustained"] == rate), {"sustained": rate}),
+        "seed": summary["seed"],
+        "commit": summary["machine"]["commit"],
+        "event_hash": short_hash([run["event_hash"] for run in summary["runs"]]),
+        "verdict": test["limited_by"],
+        "warnings": [] if test["confirmed"] else ["unconfirmed"],
+        "metrics": metrics,
         "bounds": [],
     }

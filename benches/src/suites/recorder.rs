@@ -2,8 +2,9 @@
 
 use std::{hint::black_box, time::Duration};
 
-use rumormill_metrics::{Histogram, InitialState, Recorder, TimedEvent};
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, mix};
+use rumormill_recorder::{InitialState, Recorder, TimedEvent};
+use rumormill_results::Histogram;
 use rumormill_scenario::Scenario;
 
 use crate::{Benchmark, Replay, Work, messages::VALUE_BYTES, scenario};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rumormill_harness::{Backend, NoProgress, Variant};
 use rumormill_local::Local;
 use rumormill_node::SyncStrategy;
+use rumormill_results::metric;
 use rumormill_scenario::Scenario;
 use rumormill_sim::Sim;
 
@@ -48,8 +49,8 @@ fn run(scenario: Scenario, backend: Arc<dyn Backend>) -> impl FnMut() {
     let factory = registry.named("protocol", &scenario.protocol).expect("the protocol exists");
     let variant = Variant::new(scenario, factory, backend).with_threads(1);
     move || {
-        let result = variant.measure(&mut NoProgress).expect("the scenario can run").variant;
-        assert!(result.convergence.delivery_latency_us.count > 0, "writes arrive");
-        assert_eq!(result.convergence.undelivered_writes, 0, "all nodes get all writes");
+        let result = variant.measure(&mut NoProgress).expect("the scenario can run");
+        assert!(result.samples(metric::DELIVERY).observed > 0, "writes arrive");
+        assert_eq!(result.metrics.count(metric::UNDELIVERED), 0, "all nodes get all writes");
     }
 }

@@ -201,14 +201,15 @@ impl SerdeMessage for Gossip {}
 
 #[cfg(test)]
 mod tests {
+    use rumormill::metric;
+
     use super::*;
 
     #[test]
     fn all_nodes_know_of_a_crash_within_10_s() {
         let settings = ["protocol=mine", "cluster.nodes=100", "fault.nodes=1"];
-        let result = rumormill::simulate(&registry(), "crash", &settings).expect("it runs");
-        let detection = &result.variants[0].detection;
-        assert_eq!((detection.failures, detection.undetected), (1, 0));
-        assert!(detection.all_dead_us.max <= 10_000_000, "{} µs", detection.all_dead_us.max);
+        let metrics = rumormill::simulate(&registry(), "crash", &settings).expect("it runs").metrics;
+        assert_eq!(metrics.number(metric::UNDETECTED), Some(0.0));
+        assert!(metrics.number(metric::DETECTION).is_some_and(|seconds| seconds <= 10.0), "{metrics:?}");
     }
 }

@@ -1,6 +1,7 @@
 //! `diff --across KEY=A,B`: compares two settings within one result.
 
 use anyhow::{bail, ensure};
+use rumormill_results::format::distinct;
 
 use crate::{ComparedPoint, Sides};
 
@@ -35,9 +36,8 @@ pub fn split_by_setting(
     // Variants can be named after the compared setting, so give both sides the same name.
     if let Some((old_name, new_name)) = only_variant(&old).zip(only_variant(&new)) {
         let name = if old_name == new_name { old_name } else { format!("{old_name},{new_name}") };
-        let runs = old.iter_mut().chain(&mut new).flat_map(|point| &mut point.runs);
-        for variant in runs.flat_map(|run| &mut run.variants) {
-            variant.name.clone_from(&name);
+        for run in old.iter_mut().chain(&mut new).flat_map(|point| &mut point.runs) {
+            run.labels.variant.clone_from(&name);
         }
     }
     Ok(Sides { old, new })
@@ -70,11 +70,7 @@ fn side(
 
 /// Copies the point, keeping only the named variant.
 fn variant(point: &ComparedPoint, name: &str) -> Option<ComparedPoint> {
-    let mut runs = point.runs.clone();
-    for run in &mut runs {
-        run.variants.retain(|variant| variant.name == name);
-    }
-    runs.retain(|run| !run.variants.is_empty());
+    let runs: Vec<_> = point.runs_of(name).into_iter().cloned().collect();
     (!runs.is_empty()).then(|| ComparedPoint { runs, ..point.clone() })
 }
 
@@ -89,18 +85,17 @@ fn without_key(point: &ComparedPoint, compared: &str, values: &str) -> ComparedP
     ComparedPoint { name: name.join(", "), point: parameters, ..point.clone() }
 }
 
-/// Returns the variant name if every run consists of the same single variant.
+/// Returns the variant name if all runs have the same one.
 fn only_variant(points: &[ComparedPoint]) -> Option<String> {
-    let mut runs = points.iter().flat_map(|point| &point.runs);
-    let first = runs.clone().next()?.variants.first()?;
-    runs.all(|run| matches!(&run.variants[..], [only] if only.name == first.name)).then(|| first.name.clone())
+    let [only] = distinct(points.iter().flat_map(ComparedPoint::variant_names))[..] else { return None };
+    Some(only.to_owned())
 }
 
 /// Lists all keys and values that `--across` accepts.
 fn choices(points: &[ComparedPoint]) -> String {
     let mut all = Vec::<(&str, Vec<String>)>::new();
-    let variants = points.iter().flat_map(|point| &point.runs).flat_map(|run| &run.variants);
-    let variants = variants.map(|variant| (VARIANT, variant.name.clone()));
+    let variants =
+        points.iter().flat_map(ComparedPoint::variant_names).map(|name| (VARIANT, name.to_owned()));
     for (key, value) in points.iter().flat_map(|point| point.point.pairs()).chain(variants) {
         match all.iter_mut().find(|(other, _)| *other == key) {
             Some((_, values)) if values.contains(&value) => {}

@@ -2,13 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{ReplicationResult, RunResult, VariantResult, Verdict};
-use rumormill_protocol::units;
 use rumormill_report::{
-    Layout, Status,
+    Layout,
     layout::{Block, Fact},
-    summary::is_secret,
 };
+use rumormill_results::{Conditions, Run, Status, is_secret};
 use rumormill_scenario::{KeyDifference, Protocols, differences};
 
 use crate::{ComparedPoint, Sides, sides::row_name};
@@ -69,14 +67,11 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols)
         differing.vanished_rows.extend(vanished.map(|name| row_name(&old.name, name)));
 
         for (point, names) in [(&mut *old, &variants.old), (&mut *new, &variants.new)] {
-            point
-                .runs
-                .iter_mut()
-                .for_each(|run| run.variants.retain_mut(|variant| rename(&mut variant.name, names)));
+            point.runs.retain_mut(|run| rename(&mut run.labels.variant, names));
         }
 
-        if let Some((old, new)) = old.runs.first().zip(new.runs.first()) {
-            differing.add(old, new, protocols);
+        for name in variants.old.values() {
+            differing.add(old.runs_of(name)[0], new.runs_of(name)[0], protocols);
         }
     }
 
@@ -131,42 +126,27 @@ fn rename(name: &mut String, pairs: &BTreeMap<String, String>) -> bool {
 
 impl SettingDifferences {
     /// Records how the settings of two runs differ.
-    fn add(&mut self, old: &RunResult, new: &RunResult, protocols: &Protocols) {
-        let scenarios = old.scenario_toml.as_ref().zip(new.scenario_toml.as_ref());
-        let mut all = scenarios
-            .map(|(old, new)| differences(old, new, false, ["in OLD", "in NEW"], protocols))
-            .unwrap_or_default();
-        let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
+    fn add(&mut self, old: &Run, new: &Run, protocols: &Protocols) {
+        let mut all = differences(
+            &old.origin.scenario_toml,
+            &new.origin.scenario_toml,
+            false,
+            ["in OLD", "in NEW"],
+            protocols,
+        );
         let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
+
+        // Each sync strategy chooses a warm-up that suits its settings.
+        let has_own_warm_up = has_other_protocol
+            || old.details.strategy.is_some() && all.iter().any(KeyDifference::is_node_setting);
+        all.retain(|difference| {
+            difference.path != "fidelity" && !(difference.path == "phases.warm_up" && has_own_warm_up)
+        });
+
         let count_before = self.experiment_settings.len();
-
-        // Only the fidelity that a run actually used matters, and real nodes use none.
-        all.retain(|difference| difference.path != "fidelity");
-
-        // A variant's own strategy and warm-up override those in the shared scenario.
-        let paired = paired_replication(old, new);
-        let has_same_strategies = paired.iter().all(|sides| sides.old.strategy == sides.new.strategy);
-        if !paired.is_empty() {
-            all.retain(|difference| {
-                difference.path != "phases.warm_up"
-                    && !(difference.path == "node.sync" && has_same_strategies)
-            });
-        }
-        if has_other_protocol {
-            all.retain(|difference| difference.path != "phases.warm_up");
-        }
-
-        // Different node settings can require a different warm-up, so report it only if they match.
-        if has_same_strategies
-            && !all.iter().any(KeyDifference::is_node_setting)
-            && let Some(sides) = paired.iter().find(|sides| sides.old.warm_up_us != sides.new.warm_up_us)
-        {
-            let [old, new] = [sides.old, sides.new].map(|side| units::duration_us(side.warm_up_us));
-            self.experiment_settings.push(format!("phases.warm_up is {old} in OLD and {new} in NEW"));
-        }
-
         for difference in all {
-            let is_default = changed.is_some_and(|(old, new)| difference.is_changed_default([old, new]));
+            let is_default =
+                difference.is_changed_default([&old.origin.changed_settings, &new.origin.changed_settings]);
             let lines = match is_default {
                 // Each protocol has its own keys.
                 true if has_other_protocol && difference.is_node_setting() => continue,
@@ -179,93 +159,45 @@ impl SettingDifferences {
 
         // Differences between the results usually follow from the scenarios, so don't list them twice.
         if self.experiment_settings.len() == count_before {
-            self.experiment_settings.extend(run_differences(old, new));
-        }
-        self.add_fidelities(old, new);
-    }
-
-    /// Records differences in fidelity. They are expected between protocols, because not all use QUIC.
-    fn add_fidelities(&mut self, old: &RunResult, new: &RunResult) {
-        for variant in &old.variants {
-            if let Some(other) = new.variants.iter().find(|other| other.name == variant.name)
-                && let (Some(old), Some(new)) = (&variant.fidelity, &other.fidelity)
-                && old != new
-            {
-                let lines = if variant.protocol == other.protocol {
-                    &mut self.experiment_settings
-                } else {
-                    &mut self.node_settings
-                };
-                lines.push(format!("fidelity is {old} in OLD and {new} in NEW"));
+            for ((what, old), (_, new)) in conditions(old).into_iter().zip(conditions(new)) {
+                self.experiment_settings.extend(Sides { old, new }.difference(what));
             }
         }
-    }
-}
 
-/// Pairs the replication results of the variants present in both runs.
-fn paired_replication<'a>(old: &'a RunResult, new: &'a RunResult) -> Vec<Sides<&'a ReplicationResult>> {
-    let pair = |variant: &'a VariantResult| {
-        let other = new.variants.iter().find(|other| other.name == variant.name)?;
-        Some(Sides { old: variant.replication.as_ref()?, new: other.replication.as_ref()? })
-    };
-    old.variants.iter().filter_map(pair).collect()
+        // Only simulations have a fidelity, and it can differ between protocols because not all use QUIC.
+        let lines = if old.labels.protocol == new.labels.protocol {
+            &mut self.experiment_settings
+        } else {
+            &mut self.node_settings
+        };
+        let fidelities = old.conditions.fidelity.as_ref().zip(new.conditions.fidelity.as_ref());
+        lines.extend(fidelities.and_then(|(old, new)| Sides { old, new }.difference("fidelity")));
+    }
 }
 
 /// Checks that all runs of both results are valid.
 pub(crate) fn check_verdicts(old: &[ComparedPoint], new: &[ComparedPoint]) -> Result<(), InvalidResults> {
     let mut lines = Vec::new();
     for (side, points) in [("OLD", old), ("NEW", new)] {
-        for point in points {
-            let seeds = point.runs.iter().enumerate();
-            let verdicts = seeds.flat_map(|(index, run)| {
-                run.variants.iter().map(move |variant| (index, variant.name.as_str(), &variant.verdict))
-            });
-
-            for (index, variant, Verdict { status, reasons, .. }) in verdicts {
-                if !status.is_valid() {
-                    let why: String =
-                        reasons.iter().map(|reason| format!(" {}: {}", reason.code, reason.text)).collect();
-                    lines.push(format!("{side} {variant}{} is {status}.{why}", run_name(point, index)));
-                }
-            }
+        for run in points.iter().flat_map(|point| &point.runs).filter(|run| !run.verdict.status.is_valid()) {
+            let name = run.labels.point.row_name(&run.labels.variant);
+            let why: String =
+                run.verdict.reasons().map(|reason| format!(" {}: {}", reason.code, reason.text)).collect();
+            lines.push(format!("{side} {name} with seed {} is {}.{why}", run.seed, run.verdict.status));
         }
     }
 
     if lines.is_empty() { Ok(()) } else { Err(InvalidResults(lines)) }
 }
 
-fn run_name(point: &ComparedPoint, index: usize) -> String {
-    let name = if point.name.is_empty() { String::new() } else { format!(" {}", point.name) };
-    if point.runs.len() > 1 { format!("{name} repetition {}", index + 1) } else { name }
-}
-
-fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
-    let mut facts = vec![
-        ("schema_version".to_owned(), Sides { old, new }.map(|run| run.schema_version.to_string())),
-        ("method_version".to_owned(), Sides { old, new }.map(|run| run.method_version.to_string())),
-        ("the backend".to_owned(), Sides { old, new }.map(|run| run.backend.to_string())),
-    ];
-    for variant in &old.variants {
-        let Some(other) = new.variants.iter().find(|other| other.name == variant.name) else { continue };
-        for ((what, old), (_, new)) in conditions(variant).into_iter().zip(conditions(other)) {
-            facts.push((format!("{what} of \"{}\"", variant.name), Sides { old, new }));
-        }
-    }
-
-    facts.retain(|(_, Sides { old, new })| old != new);
-    facts
-        .iter()
-        .map(|(what, Sides { old, new })| format!("{what} is {old} in OLD and {new} in NEW"))
-        .collect()
-}
-
 /// The experimental conditions that must match for metrics to be comparable.
-fn conditions(variant: &VariantResult) -> [(&'static str, String); 5] {
+fn conditions(run: &Run) -> [(&'static str, String); 5] {
+    let Conditions { nodes, backend, clock, measured_seconds, .. } = &run.conditions;
     [
-        ("the number of nodes", variant.nodes.to_string()),
-        ("the backend", variant.backend.map_or("none".into(), |backend| backend.to_string())),
-        ("the clock", variant.clock.map_or("none".into(), |clock| clock.to_string())),
-        ("the IP version", u8::from(variant.ip).to_string()),
-        ("the measured phase in seconds", format!("{:.0}", variant.measured_seconds)),
+        ("method_version", run.method_version.to_string()),
+        ("the number of nodes", nodes.to_string()),
+        ("the backend", backend.to_string()),
+        ("the clock", clock.map_or("none".into(), |clock| clock.to_string())),
+        ("the measured phase in seconds", format!("{measured_seconds:.0}")),
     ]
 }

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{Metric, Threshold};
-use rumormill_report::summary::{Report, Status, ThresholdResult};
+use rumormill_results::{Metric, Report, Status, Threshold, ThresholdResult};
 use rumormill_scenario::Protocols;
 use serde::Serialize;
 
@@ -132,10 +131,8 @@ impl Comparison {
         let mut settings = comparable::pair(&mut sides, protocols);
 
         let variants = sides.as_ref().map(|points| node_kinds(points));
-        if settings.node_settings.is_empty() && variants.old != variants.new {
-            settings
-                .node_settings
-                .push(format!("the variant is {} in OLD and {} in NEW", variants.old, variants.new));
+        if settings.node_settings.is_empty() {
+            settings.node_settings.extend(variants.difference("the variant"));
         }
 
         let diff = regression::evaluate(&sides, criteria);
@@ -168,12 +165,9 @@ impl Comparison {
 
 /// Lists the distinct sync strategies, using the protocol name for variants that have none.
 fn node_kinds(points: &[ComparedPoint]) -> String {
-    let variants = points.iter().flat_map(|point| &point.runs).flat_map(|run| &run.variants);
-    let kinds = variants.map(|variant| {
-        variant
-            .replication
-            .as_ref()
-            .map_or(variant.protocol.as_str(), |replication| replication.strategy.as_str())
+    let runs = points.iter().flat_map(|point| &point.runs);
+    let kinds = runs.map(|run| {
+        run.details.strategy.as_ref().map_or(run.labels.protocol.as_str(), |strategy| &strategy.name)
     });
     Vec::from_iter(kinds.collect::<BTreeSet<_>>()).join(", ")
 }

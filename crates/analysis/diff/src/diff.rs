@@ -1,8 +1,7 @@
 //! The differences between two results, metric by metric.
 
 use derive_more::Display;
-use rumormill_metrics::Metric;
-use rumormill_report::summary::Value;
+use rumormill_results::{Metric, Value};
 use serde::Serialize;
 
 use crate::Sides;
@@ -29,7 +28,7 @@ pub struct VanishedMetric {
     pub point: String,
     /// Name of the variant.
     pub variant: String,
-    /// The metric, serialized as its path within a variant of `result.json`.
+    /// The metric.
     pub metric: Metric,
 }
 
@@ -40,7 +39,7 @@ pub struct ComparedMetric {
     pub point: String,
     /// Name of the variant.
     pub variant: String,
-    /// The metric, serialized as its path within a variant of `result.json`.
+    /// The metric.
     pub metric: Metric,
     /// The mean of the old runs.
     pub old: f64,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fmt};
 
 use rumormill_protocol::{Unit, text::list};
-use rumormill_report::summary::{Check, ThresholdResult};
+use rumormill_results::{Check, ThresholdResult};
 
 /// The metrics, rows and thresholds that failed. `Display` names them in one line.
 #[derive(Clone, Debug, Default)]

@@ -4,11 +4,11 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use rumormill_protocol::{text::list, units};
 use rumormill_report::{
-    Detail, Layout, Summary, Table,
+    Detail, Layout, Table,
     export::markdown,
     layout::{Block, Fact, Tone, title, with_warning_markers},
-    summary::Row,
 };
+use rumormill_results::{Row, Summary};
 
 use crate::{
     ComparedMetric, ComparedPoint, Comparison, Conclusion, Diff, Failures, Finding, report::find_row,
@@ -79,7 +79,7 @@ impl Comparison {
         let has_other_window =
             self.settings.experiment_settings.iter().any(|line| line.starts_with("phases.measure "));
 
-        let worse: BTreeSet<_> = self.diff.regressions().map(|row| row.metric.name.clone()).collect();
+        let worse: BTreeSet<_> = self.diff.regressions().map(|row| row.metric.name()).collect();
         let result = self.conclusion.fact(&self.failures, &Vec::from_iter(worse));
 
         let (result, hint) = match self.conclusion {
@@ -133,7 +133,7 @@ impl Comparison {
                 if has_findings {
                     self.add_finding(&mut table, row);
                 } else {
-                    table.row(&row.metric.name, figures(row));
+                    table.row(&row.metric.name(), figures(row));
                 }
             }
         }
@@ -151,14 +151,14 @@ impl Comparison {
         };
 
         let cells = [finding].into_iter().chain(figures(row)).collect();
-        table.finding(&row.metric.name, self.tone(row), cells);
+        table.finding(&row.metric.name(), self.tone(row), cells);
     }
 
     /// Only a row that fails the comparison is bad. One that a threshold tolerates gets a warning.
     fn tone(&self, row: &ComparedMetric) -> Option<Tone> {
         match row.finding {
             _ if self.conclusion == Conclusion::NotComparable => None,
-            _ if self.failures.contains(&row.metric.name, &row_name(&row.point, &row.variant)) => {
+            _ if self.failures.contains(&row.metric.name(), &row_name(&row.point, &row.variant)) => {
                 Some(Tone::Bad)
             }
             Finding::Worse | Finding::NotSignificant | Finding::TooFewRuns

@@ -2,22 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_load::{Bottleneck, LimitCause, LoadResult, RateThreshold, VariantLoad, rate};
 use rumormill_protocol::{Unit, units};
 use rumormill_report::{
     Layout, Table,
-    format::NO_VALUE,
     layout::{Block, Fact, describe_clusters, title, with_warning_markers},
-    summary::{Check, Point, ThresholdResult, Value, Warning},
+};
+use rumormill_results::{
+    Check, LoadResult, Status, Summary, Threshold, ThresholdResult, Value, Warning,
+    format::{NO_VALUE, distinct, time, write_rate},
+    metric,
 };
 use serde::Serialize;
 
 use crate::{
     Conclusion, Failures, Finding, InvalidResults, Sides, comparable::NamePairs, failures::Outcomes,
+    regression::DATA_LOSSES, thresholds::change,
 };
 
-/// The name of the only metric that is compared.
-const SUSTAINED: &str = "sustained";
+/// By how much the default limit on latency may rise. A slower protocol must not earn a higher rate that way.
+const LIMIT_TOLERANCE: f64 = 0.25;
 
 /// The default tolerance in virtual time, where the search resolves the breaking point only to within 10%.
 const SIMULATED_TOLERANCE: f64 = 0.15;
@@ -70,7 +73,7 @@ pub struct RateChange {
 }
 
 /// The name of a row, and its result in both tests.
-type Pair<'a> = (String, Sides<&'a VariantLoad>);
+type Pair<'a> = (String, Sides<&'a LoadResult>);
 
 impl LoadComparison {
     /// Compares the sustained rates with a relative tolerance of `min_effect`. A threshold overrides the
@@ -79,23 +82,27 @@ impl LoadComparison {
     /// # Errors
     /// If a test ended early.
     pub fn new(
-        old: &LoadResult,
-        new: &LoadResult,
+        old: &Summary,
+        new: &Summary,
         min_effect: Option<f64>,
-        thresholds: &[RateThreshold],
+        thresholds: &[Threshold],
     ) -> Result<Self, InvalidResults> {
-        if !old.finished || !new.finished {
-            let side = if old.finished { "new" } else { "old" };
+        if let Some((side, _)) =
+            [("old", old), ("new", new)].iter().find(|(_, test)| test.status == Status::Invalid)
+        {
             return Err(InvalidResults(vec![format!("The {side} load test ended early.")]));
         }
 
         let tests = Sides { old, new };
         let pairs = pairs(tests);
         let reasons = incomparable(tests, &pairs);
+        let is_simulated = new.conditions().iter().all(|cluster| cluster.backend.has_virtual_time());
+        let min_effect =
+            min_effect.unwrap_or(if is_simulated { SIMULATED_TOLERANCE } else { REAL_TOLERANCE });
         let changes = pairs.iter().map(|(name, pair)| RateChange {
             name: name.clone(),
-            old: pair.old.sustained_writes_per_second,
-            new: pair.new.sustained_writes_per_second,
+            old: pair.old.sustained,
+            new: pair.new.sustained,
             finding: if reasons.is_empty() { finding(*pair, min_effect) } else { Finding::NotEvaluated },
         });
         let diff = LoadDiff {
@@ -117,62 +124,61 @@ impl LoadComparison {
         }
 
         let is_worse = diff.variants.iter().any(|change| change.finding == Finding::Worse);
-        let worse = Vec::from_iter(is_worse.then(|| SUSTAINED.to_owned()));
+        let worse = Vec::from_iter(is_worse.then(|| metric::SUSTAINED.name()));
         layout.status = conclusion.status(!thresholds.is_empty());
         layout.blocks.push(Block::Facts(vec![conclusion.fact(&failures, &worse)]));
         Ok(Self { conclusion, diff, failures, layout })
     }
 }
 
-fn pairs(tests: Sides<&LoadResult>) -> Vec<Pair<'_>> {
-    let names = tests.map(|test| test.variants.iter().map(VariantLoad::label).collect());
+fn pairs(tests: Sides<&Summary>) -> Vec<Pair<'_>> {
+    let names = tests.map(|test| test.load.iter().map(LoadResult::name).collect());
     let name_pairs = NamePairs::new(&names, "variant", &mut Vec::new());
 
     let mut pairs = Vec::new();
-    for new in &tests.new.variants {
-        let Some(name) = name_pairs.new.get(&new.label()) else { continue };
-        let old = tests.old.variants.iter().find(|old| name_pairs.old.get(&old.label()) == Some(name));
+    for new in &tests.new.load {
+        let Some(name) = name_pairs.new.get(&new.name()) else { continue };
+        let old = tests.old.load.iter().find(|old| name_pairs.old.get(&old.name()) == Some(name));
         pairs.extend(old.map(|old| (name.clone(), Sides { old, new })));
     }
     pairs
 }
 
 /// The rows of the old test that have no counterpart.
-fn vanished_rows(old: &LoadResult, pairs: &[Pair<'_>]) -> Vec<String> {
-    let labels = old.variants.iter().map(VariantLoad::label);
-    labels.filter(|label| pairs.iter().all(|(_, pair)| pair.old.label() != *label)).collect()
+fn vanished_rows(old: &Summary, pairs: &[Pair<'_>]) -> Vec<String> {
+    let labels = old.load.iter().map(LoadResult::name);
+    labels.filter(|label| pairs.iter().all(|(_, pair)| pair.old.name() != *label)).collect()
 }
 
 /// The differences that make a comparison meaningless.
-fn incomparable(tests: Sides<&LoadResult>, pairs: &[Pair<'_>]) -> Vec<String> {
-    let mut facts = vec![
-        ("cluster.nodes", tests.map(|test| test.nodes.to_string())),
-        ("workload.write_bytes", tests.map(|test| test.write_bytes.to_string())),
-        ("the step threshold", tests.map(|test| Vec::from_iter(test.step_thresholds.clone()).join(" and "))),
-    ];
+fn incomparable(tests: Sides<&Summary>, pairs: &[Pair<'_>]) -> Vec<String> {
+    let mut reasons = Vec::new();
+    for (_, pair) in pairs {
+        let thresholds = pair.map(|test| match test.step_thresholds.is_empty() {
+            true => "the default".to_owned(),
+            false => Vec::from_iter(test.step_thresholds.clone()).join(" and "),
+        });
+        reasons.extend(thresholds.difference("the step threshold"));
 
-    facts.extend(pairs.iter().map(|(_, pair)| ("the backend", pair.map(|row| row.backend.to_string()))));
-    // Fidelities may differ between variants, because not all protocols use QUIC.
-    for (_, pair) in pairs.iter().filter(|(_, pair)| pair.old.name == pair.new.name) {
-        let fidelities = pair.map(|row| row.conditions.as_ref()?.fidelity.clone());
-        if let Sides { old: Some(old), new: Some(new) } = fidelities {
-            facts.push(("fidelity", Sides { old, new }));
+        let rows = [tests.old.reported_step(pair.old), tests.new.reported_step(pair.new)];
+        let [Some(old), Some(new)] = rows.map(|row| row?.cluster()) else { continue };
+        reasons.extend(Sides { old: old.nodes, new: new.nodes }.difference("cluster.nodes"));
+        reasons.extend(Sides { old: old.backend, new: new.backend }.difference("the backend"));
+
+        // Fidelities may differ between variants, because not all protocols use QUIC.
+        if let (Some(old), Some(new)) = (&old.fidelity, &new.fidelity)
+            && pair.old.variant == pair.new.variant
+        {
+            reasons.extend(Sides { old, new }.difference("fidelity"));
         }
     }
-
-    facts.dedup();
-    facts.retain(|(_, sides)| sides.old != sides.new);
-    let mut reasons: Vec<_> = facts
-        .iter()
-        .map(|(what, Sides { old, new })| format!("{what} is {old} in OLD and {new} in NEW"))
-        .collect();
 
     for (side, test, other) in [("OLD", tests.old, tests.new), ("NEW", tests.new, tests.old)] {
         let settings = only_in(test, other).into_iter().filter(|setting| !is_node_setting(setting));
         let points = &cluster_points(test) - &cluster_points(other);
         reasons.extend(settings.chain(points).map(|setting| format!("only {side} has {setting}")));
     }
-    reasons
+    distinct(reasons)
 }
 
 fn is_node_setting(setting: &str) -> bool {
@@ -180,73 +186,82 @@ fn is_node_setting(setting: &str) -> bool {
 }
 
 /// The test's sweep points, ignoring `node.*` parameters.
-fn cluster_points(test: &LoadResult) -> BTreeSet<String> {
-    let points = test
-        .variants
-        .iter()
-        .map(|row| Point::from_iter(row.point.pairs().filter(|(key, _)| !key.starts_with("node."))));
+fn cluster_points(test: &Summary) -> BTreeSet<String> {
+    let points = test.load.iter().map(|row| row.point.without_node_settings());
     points.map(|point| point.to_string()).filter(|point| !point.is_empty()).collect()
 }
 
-fn finding(Sides { old, new }: Sides<&VariantLoad>, min_effect: Option<f64>) -> Finding {
-    let min_effect = min_effect.unwrap_or(if new.backend.has_virtual_time() {
-        SIMULATED_TOLERANCE
-    } else {
-        REAL_TOLERANCE
-    });
+fn finding(Sides { old, new }: Sides<&LoadResult>, min_effect: f64) -> Finding {
     let (lower, finding) = if fails_earlier(new, old, min_effect) {
         (new, Finding::Worse)
     } else if fails_earlier(old, new, min_effect) {
         (old, Finding::Better)
-    } else if old.sustained_writes_per_second == new.sustained_writes_per_second {
+    } else if old.sustained == new.sustained {
         return Finding::Same;
     } else {
         return Finding::Small;
     };
 
     // A test that found no bottleneck says nothing about higher rates.
-    let is_open_ended =
-        lower.limited_by == Bottleneck::None || matches!(lower.cause, Some(LimitCause::Invalidated { .. }));
-    if is_open_ended { Finding::NotEvaluated } else { finding }
+    if lower.is_open_ended() { Finding::NotEvaluated } else { finding }
 }
 
 /// Whether the breaking point of `one` is clearly below that of `other`. The geometric midpoints of the two
 /// ranges must differ by more than `min_effect`, and each must be outside the other range.
-fn fails_earlier(one: &VariantLoad, other: &VariantLoad, min_effect: f64) -> bool {
-    let [[low, high], [other_low, other_high]] = [one, other].map(|variant| match variant.breaking_point {
-        Some(range) if variant.confirmed => range,
-        _ => [variant.sustained_writes_per_second; 2],
+fn fails_earlier(one: &LoadResult, other: &LoadResult, min_effect: f64) -> bool {
+    let [[low, high], [other_low, other_high]] = [one, other].map(|variant| match variant.lowest_failing {
+        Some(high) if variant.confirmed => [variant.highest_passing, high],
+        _ => [variant.sustained; 2],
     });
     let middle = (low * high).sqrt();
     let other_middle = (other_low * other_high).sqrt();
     middle < other_middle * (1.0 - min_effect) && middle < other_low && high < other_middle
 }
 
-fn evaluate(thresholds: &[RateThreshold], pairs: &[Pair<'_>], changes: &[RateChange]) -> Outcomes {
-    let rows = pairs.iter().map(|(_, pair)| pair.new).zip(changes);
-    let selects =
-        |threshold: &RateThreshold, row: &VariantLoad| row.point.is_selected(&row.name, &threshold.selector);
-    let check = |change: &RateChange, passed| {
-        Check::new(change.name.clone(), passed, Some(Value::exact(change.new)), Unit::Count)
+fn evaluate(thresholds: &[Threshold], pairs: &[Pair<'_>], changes: &[RateChange]) -> Outcomes {
+    let selects = |threshold: &Threshold, (_, pair): &Pair<'_>| {
+        pair.new.point.is_selected(&pair.new.variant, threshold.selector())
     };
 
     let mut outcomes = Outcomes::default();
     for threshold in thresholds {
-        let selected = rows.clone().filter(|(row, _)| selects(threshold, row));
-        let checks = selected.map(|(_, change)| check(change, threshold.accepts(change.new, change.old)));
-        outcomes.add_threshold(SUSTAINED, ThresholdResult::new(threshold, checks.collect()));
+        let metric = threshold.metric();
+        let checks = pairs.iter().filter(|pair| selects(threshold, pair)).map(|(name, pair)| {
+            let Sides { old, new } = pair.map(|test| test.number(metric).map(Value::exact));
+            let (value, unit) = match threshold.is_change() {
+                true => (old.zip(new).map(|(old, new)| change(old, new)), Unit::Fraction),
+                false => (new, metric.unit),
+            };
+            Check::new(
+                name.clone(),
+                value.is_some_and(|value| threshold.accepts(value.number, false)),
+                value,
+                unit,
+            )
+        });
+        outcomes.add_threshold(&metric.name(), ThresholdResult::new(threshold, checks.collect()));
     }
 
-    let regressions = rows.filter(|(row, change)| {
-        change.finding == Finding::Worse && !thresholds.iter().any(|threshold| selects(threshold, row))
-    });
-    outcomes.add_regression(SUSTAINED, regressions.map(|(_, change)| check(change, false)).collect());
+    for metric in [metric::SUSTAINED, metric::CONVERGENCE_LIMIT].into_iter().chain(DATA_LOSSES) {
+        let mut checks = Vec::new();
+        for (pair, rate) in pairs.iter().zip(changes) {
+            let Sides { old, new } = pair.1.map(|test| test.number(metric).unwrap_or(0.0));
+            let is_worse = match metric {
+                metric::SUSTAINED => rate.finding == Finding::Worse,
+                metric::CONVERGENCE_LIMIT => new > old * (1.0 + LIMIT_TOLERANCE),
+                _ => old == 0.0 && new > 0.0,
+            };
+            if is_worse && !thresholds.iter().any(|one| one.tolerates(metric) && selects(one, pair)) {
+                checks.push(Check::new(rate.name.clone(), false, Some(Value::exact(new)), metric.unit));
+            }
+        }
+        outcomes.add_regression(&metric.name(), checks);
+    }
     outcomes
 }
 
-fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Layout {
-    let clusters: Vec<_> =
-        tests.iter().flat_map(|test| &test.variants).filter_map(|row| row.conditions.as_ref()).collect();
+fn layout(tests: Sides<&Summary>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Layout {
+    let clusters: Vec<_> = tests.iter().flat_map(|test| test.conditions()).collect();
     let mut conditions = describe_clusters(&clusters);
     conditions.extend(diff.reasons.iter().map(|reason| Fact::new("differs", reason)));
     for (side, settings) in [("OLD", &diff.old_settings), ("NEW", &diff.new_settings)] {
@@ -255,25 +270,30 @@ fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Lay
             .extend(node_settings.map(|setting| Fact::new("differs", format!("only {side} has {setting}"))));
     }
 
+    let limits = pairs.iter().filter_map(|(_, pair)| {
+        Sides { old: pair.old.convergence_limit?, new: pair.new.convergence_limit? }
+            .map(time)
+            .difference("convergence-limit")
+    });
+    conditions.extend(distinct(limits).iter().map(|line| Fact::new("differs", line)));
+
     let warnings = warnings(tests);
-    let mut table = Table::new("sustained writes/s", ["finding", "change", "old", "new", "fails between"]);
+    let mut table = Table::new("sustained writes/s", ["finding", "change", "old", "new", "highest passing"]);
     for ((name, pair), change) in pairs.iter().zip(&diff.variants) {
         let Sides { old, new } = pair;
-        let sides = [format!("old {}", old.label()), format!("new {}", new.label())];
-        let ranges =
-            pair.map(|row| row.breaking_point.map_or(NO_VALUE.to_owned(), |range| range.map(rate).join("–")));
+        let sides = [format!("old {}", old.name()), format!("new {}", new.name())];
 
         let cells = vec![
             change.finding.to_string(),
             if change.old > 0.0 { units::change(change.new / change.old - 1.0) } else { NO_VALUE.to_owned() },
-            old.sustained(),
-            new.sustained(),
-            format!("{} → {}", ranges.old, ranges.new),
+            old.show_sustained(),
+            new.show_sustained(),
+            format!("{} → {}", write_rate(old.highest_passing), write_rate(new.highest_passing)),
         ];
         table.finding(&with_warning_markers(name, &sides, &warnings), change.finding.tone(), cells);
     }
 
-    let names: Vec<_> = pairs.iter().map(|(_, pair)| pair.new.name.as_str()).collect();
+    let names: Vec<_> = pairs.iter().map(|(_, pair)| pair.new.variant.as_str()).collect();
     Layout {
         title: title("Change in the sustained rate of", &names, &clusters, &[], &tests.new.scenario),
         conditions,
@@ -285,7 +305,7 @@ fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Lay
 }
 
 /// The warnings of both tests, merged by code and severity.
-fn warnings(tests: Sides<&LoadResult>) -> Vec<Warning> {
+fn warnings(tests: Sides<&Summary>) -> Vec<Warning> {
     let mut merged: Vec<Warning> = Vec::new();
     for (side, test) in [("old", tests.old), ("new", tests.new)] {
         for warning in &test.warnings {
@@ -306,10 +326,9 @@ fn warnings(tests: Sides<&LoadResult>) -> Vec<Warning> {
 }
 
 /// The settings of `test` that `other` doesn't share.
-fn only_in(test: &LoadResult, other: &LoadResult) -> Vec<String> {
-    test.changed_settings
-        .iter()
-        .filter(|setting| !other.changed_settings.contains(setting))
-        .cloned()
-        .collect()
+fn only_in(test: &Summary, other: &Summary) -> Vec<String> {
+    let settings = |summary: &Summary| -> BTreeSet<_> {
+        summary.load.iter().flat_map(|test| test.changed_settings.clone()).collect()
+    };
+    Vec::from_iter(&settings(test) - &settings(other))
 }

@@ -4,39 +4,37 @@
 //! seeds match, gives p ≤ 0.05 after the Benjamini-Hochberg correction. A count of failures also regresses if
 //! it is zero in every old run and positive in every new one. For lost data, a single new run is enough.
 
-use rumormill_metrics::{
-    Better, Metric, MetricGroup, MetricSpec, Statistic, VariantResult, bandwidth, catch_up, consistency,
-    convergence, detection, sections,
+use rumormill_results::{
+    Better, Metric, MetricGroup, Run, Statistic, Threshold, Value, format::distinct, main_message_types,
+    metric,
 };
-use rumormill_report::summary::Value;
 
 use crate::{
     ComparedMetric, ComparedPoint, Criteria, Diff, Finding, Sides, VanishedMetric,
-    samples::{Samples, SeededRuns, paired_runs, seeded_runs},
+    samples::{MetricTest, paired_runs},
     statistics::benjamini_hochberg,
 };
 
 /// The cluster metrics evaluated by default. Latencies are judged by their means, because the medians jump in
 /// whole hops, and convergence also by its p99, because a slow tail barely moves the mean.
-const EVALUATED: [MetricSpec; 13] = [
-    bandwidth::WIRE,
-    convergence::TIME_TO_ALL_MEAN,
-    convergence::TIME_TO_ALL.at(Statistic::P99),
-    detection::ALL_DEAD_MEAN,
-    detection::NO_FALSE_POSITIVE,
-    catch_up::TIME.at(Statistic::P50),
-    catch_up::BYTES.at(Statistic::P50),
-    convergence::UNDELIVERED,
-    convergence::REJECTED,
-    detection::UNDETECTED,
-    detection::FALSE_POSITIVES,
-    consistency::DIVERGED,
-    consistency::LOST_KEYS,
+const EVALUATED: [Metric; 13] = [
+    metric::BANDWIDTH,
+    metric::CONVERGENCE.at(Statistic::Mean),
+    metric::CONVERGENCE.at(Statistic::P99),
+    metric::DETECTION.at(Statistic::Mean),
+    metric::RECOVERY,
+    metric::CATCH_UP,
+    metric::CATCH_UP_BYTES,
+    metric::UNDELIVERED,
+    metric::REJECTED_WRITES,
+    metric::UNDETECTED,
+    metric::FALSE_POSITIVES,
+    metric::DIVERGED,
+    metric::LOST_KEYS,
 ];
 
 /// The counts that stay zero in a healthy cluster whatever the seed, so they need no statistical test.
-const DATA_LOSSES: [MetricSpec; 3] =
-    [convergence::UNDELIVERED, consistency::DIVERGED, consistency::LOST_KEYS];
+pub(crate) const DATA_LOSSES: [Metric; 3] = [metric::UNDELIVERED, metric::DIVERGED, metric::LOST_KEYS];
 
 /// The default tolerance, relative to the old value.
 const TOLERANCE: f64 = 0.05;
@@ -62,7 +60,7 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
     }
 
     for row in &mut diff.rows {
-        let has_threshold = criteria.thresholds.iter().any(|threshold| *threshold.metric() == row.metric);
+        let has_threshold = criteria.thresholds.iter().any(|threshold| threshold.metric() == row.metric);
         row.is_judged = has_threshold || evaluated.contains(&row.metric);
     }
 
@@ -81,59 +79,38 @@ fn evaluated_metrics(criteria: &Criteria) -> Vec<Metric> {
     if !criteria.only.is_empty() {
         return criteria.only.clone();
     }
-    EVALUATED.map(MetricSpec::metric).into()
+    EVALUATED.into()
 }
 
 /// The evaluated metrics, followed by those with thresholds and by others that help to explain a change.
-fn listed_metrics(
-    evaluated: &[Metric],
-    criteria: &Criteria,
-    measured: impl Iterator<Item = Metric>,
-) -> Vec<Metric> {
-    let threshold_metrics = criteria.thresholds.iter().map(|threshold| threshold.metric().clone());
-    let others =
-        threshold_metrics.chain(measured.filter(|metric| metric.is_compared() && !metric.is_machine_cost()));
+fn listed_metrics(evaluated: &[Metric], criteria: &Criteria, runs: &[&Run]) -> Vec<Metric> {
+    let compared = Metric::all().filter(|metric| metric.is_compared()).chain(main_message_types(runs));
+    let mut others: Vec<_> = criteria.thresholds.iter().map(Threshold::metric).chain(compared).collect();
 
-    let mut listed = Vec::new();
-    for metric in evaluated.iter().cloned().chain(others.filter(|metric| !is_tail_percentile(metric))) {
-        if !listed.contains(&metric) {
-            listed.push(metric);
-        }
-    }
-    listed
-}
-
-/// Whether the metric is a percentile above the median, which comes from merged histograms rather than from a
-/// mean.
-pub(crate) fn is_tail_percentile(metric: &Metric) -> bool {
-    metric.statistic.and_then(Statistic::quantile).is_some_and(|quantile| quantile > 0.5)
+    // Tails come from merged histograms rather than from a mean.
+    others.retain(|metric| metric.tail_quantile().is_none());
+    distinct(evaluated.iter().copied().chain(others))
 }
 
 impl Diff {
     fn add_point(&mut self, points: Sides<&ComparedPoint>, evaluated: &[Metric], criteria: &Criteria) {
         for name in points.old.variant_names() {
-            let all_runs = points.map(|point| seeded_runs(point, name));
+            let all_runs = points.map(|point| point.runs_of(name));
             let runs = paired_runs(&all_runs);
             self.count_runs(runs.as_ref().map(Vec::len));
 
-            for metric in evaluated.iter().filter(|metric| has_vanished(metric, &all_runs)) {
+            for &metric in evaluated.iter().filter(|&&metric| has_vanished(metric, &all_runs)) {
                 let point = points.old.name.clone();
-                self.vanished.push(VanishedMetric {
-                    point,
-                    variant: name.to_owned(),
-                    metric: metric.clone(),
-                });
+                self.vanished.push(VanishedMetric { point, variant: name.to_owned(), metric });
             }
 
-            let variants: Vec<_> = runs.iter().flatten().map(|(_, run)| (*run).clone()).collect();
-            let measured = sections(&variants).into_iter().flat_map(|section| section.metrics);
-            for metric in listed_metrics(evaluated, criteria, measured) {
+            for metric in listed_metrics(evaluated, criteria, &[&runs.old[..], &runs.new].concat()) {
                 if evaluated.contains(&metric)
-                    && let Some(means) = new_data_loss(&metric, &all_runs)
+                    && let Some(means) = new_data_loss(metric, &all_runs)
                 {
                     let row = ComparedMetric::new(&points.old.name, name, metric, means);
                     self.rows.push(ComparedMetric { finding: Finding::Worse, ..row });
-                } else if let Some(samples) = Samples::from_cluster_runs(&metric, &runs) {
+                } else if let Some(samples) = MetricTest::new(metric, &runs) {
                     let row = ComparedMetric::new(&points.old.name, name, metric, samples.means);
                     self.add_row(row, &samples, evaluated);
                 }
@@ -147,7 +124,7 @@ impl Diff {
     }
 
     /// Adds a row with a provisional finding. Significance is decided later, once all p-values are known.
-    fn add_row(&mut self, mut row: ComparedMetric, samples: &Samples, evaluated: &[Metric]) {
+    fn add_row(&mut self, mut row: ComparedMetric, samples: &MetricTest, evaluated: &[Metric]) {
         row.finding = match samples.p_value {
             _ if !evaluated.contains(&row.metric) || row.is_marked() => Finding::NotEvaluated,
             _ if row.old == row.new => Finding::Same,
@@ -165,22 +142,22 @@ impl Diff {
 }
 
 /// The means of a count of lost data, if some new run lost data and no old run is known to have.
-fn new_data_loss(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> Option<Sides<Value>> {
-    if !DATA_LOSSES.into_iter().any(|spec| metric.is(spec)) {
+fn new_data_loss(metric: Metric, runs: &Sides<Vec<&Run>>) -> Option<Sides<Value>> {
+    if !DATA_LOSSES.contains(&metric) {
         return None;
     }
 
     let means = runs.as_ref().map(|side| {
-        let counts: Vec<_> = side.iter().map(|(_, run)| metric.value(run).unwrap_or(0.0)).collect();
-        let is_lower_bound = side.iter().any(|(_, run)| metric.value(run).is_none());
+        let counts: Vec<_> = side.iter().map(|run| run.metrics.or_zero(metric)).collect();
+        let is_lower_bound = side.iter().any(|run| !run.metrics.has(metric));
         Value { is_lower_bound, ..Value::mean(&counts) }
     });
     (means.old.number == 0.0 && means.new.number > 0.0).then_some(means)
 }
 
 /// Whether the old runs have a metric that the new ones lack.
-fn has_vanished(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> bool {
-    let is_measured = |(_, run): &(u64, &VariantResult)| metric.compared(run).is_some();
+fn has_vanished(metric: Metric, runs: &Sides<Vec<&Run>>) -> bool {
+    let is_measured = |run: &&Run| run.metrics.has(metric);
     let in_all = runs.as_ref().map(|side| side.iter().all(is_measured));
     let in_any = runs.as_ref().map(|side| side.iter().any(is_measured));
 
@@ -192,7 +169,10 @@ fn has_vanished(metric: &Metric, runs: &Sides<SeededRuns<'_>>) -> bool {
         MetricGroup::CatchUp => {
             in_all.old
                 && !in_any.new
-                && runs.new.iter().any(|(_, run)| metric.is_unreported(run) || run.convergence.writes == 0)
+                && runs
+                    .new
+                    .iter()
+                    .any(|run| run.details.is_catch_up_unreported || run.metrics.count(metric::WRITES) == 0)
         }
         _ => in_any.old && !in_any.new,
     }

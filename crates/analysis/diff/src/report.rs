@@ -1,7 +1,6 @@
 //! Merges both sides into one summary with `old` and `new` rows, for its conditions, warnings and charts.
 
-use rumormill_metrics::{Measurement, RunResult};
-use rumormill_report::{Collector, Report, Status, Summary, histograms_match_result, summary::Invocation};
+use rumormill_results::{Invocation, Report, Status, Summary, SummaryBuilder};
 
 use crate::{ComparedPoint, Comparison, Sides, sides::row_name};
 
@@ -11,21 +10,21 @@ pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>) -> Report {
     let mut runs = Vec::new();
     for (side, points) in [("old", &sides.old), ("new", &sides.new)] {
         for point in points {
-            for mut run in measurements(point) {
-                let name = side_name(side, point, run.variant());
-                run.result.variants[0].name.clone_from(&name);
-                plan.push((point.point.clone(), name, run.result.seed));
+            for mut run in point.runs.iter().cloned() {
+                let name = side_name(side, point, &run.labels.variant);
+                run.labels.variant.clone_from(&name);
+                plan.push((point.point.clone(), name, run.seed));
                 runs.push(run);
             }
         }
     }
 
-    let mut collector = Collector::new("diff", Invocation::default(), plan);
-    for (index, run) in runs.into_iter().enumerate() {
-        collector.add(index, run);
+    let mut builder = SummaryBuilder::new("diff", Invocation::default(), plan);
+    for (index, run) in runs.iter().enumerate() {
+        builder.add(index, run);
     }
 
-    let mut report = collector.report();
+    let mut report = builder.report();
     report.summary.is_diff = true;
     report
 }
@@ -66,22 +65,4 @@ impl Comparison {
 /// The name of a variant in the summary.
 fn side_name(side: &str, point: &ComparedPoint, variant: &str) -> String {
     if point.variant_names().count() > 1 { format!("{side} {variant}") } else { side.to_owned() }
-}
-
-/// Splits a point back into individual runs, reversing [`ComparedPoint::group`].
-fn measurements(point: &ComparedPoint) -> Vec<Measurement> {
-    let mut all = Vec::new();
-    for run in &point.runs {
-        for variant in &run.variants {
-            let raw_data =
-                point.raw_data.iter().find(|raw_data| histograms_match_result(&raw_data.histograms, variant));
-            let result = RunResult {
-                verdict: variant.verdict.clone(),
-                variants: vec![variant.clone()],
-                ..run.clone()
-            };
-            all.push(Measurement { result, raw_data: raw_data.cloned().unwrap_or_default() });
-        }
-    }
-    all
 }

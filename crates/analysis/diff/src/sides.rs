@@ -1,9 +1,6 @@
 //! The two sides of a comparison, and their runs.
-//!
-//! The two sides are the old and the new result.
 
-use rumormill_metrics::{Measurement, RawData, RunResult};
-use rumormill_report::summary::Point;
+use rumormill_results::{Point, Run, format::distinct};
 
 /// The runs at one sweep point, or all runs of a result without a sweep.
 #[derive(Clone, Debug, Default)]
@@ -12,10 +9,8 @@ pub struct ComparedPoint {
     pub name: String,
     /// The values of the swept parameters.
     pub point: Point,
-    /// One entry per seed, holding every variant that ran with that seed.
-    pub runs: Vec<RunResult>,
-    /// The runs' histograms, if they were loaded.
-    pub raw_data: Vec<RawData>,
+    /// The runs of all variants and seeds.
+    pub runs: Vec<Run>,
 }
 
 /// Formats a variant name, prefixed with its sweep point if it has one.
@@ -24,21 +19,14 @@ pub(crate) fn row_name(point: &str, variant: &str) -> String {
 }
 
 impl ComparedPoint {
-    /// Groups runs by their point and their seed.
-    pub fn group(runs: impl IntoIterator<Item = (Point, Measurement)>) -> Vec<Self> {
+    /// Groups runs by their point.
+    pub fn group(runs: impl IntoIterator<Item = Run>) -> Vec<Self> {
         let mut points: Vec<Self> = Vec::new();
-        for (point, run) in runs {
-            let position = points.iter().position(|group| group.point == point).unwrap_or_else(|| {
-                points.push(Self { name: point.to_string(), point, ..Self::default() });
-                points.len() - 1
-            });
-            let group = &mut points[position];
-
-            let Measurement { result: run, raw_data } = run;
-            group.raw_data.push(raw_data);
-            match group.runs.iter_mut().find(|other| other.seed == run.seed) {
-                Some(same_seed) => same_seed.variants.extend(run.variants),
-                None => group.runs.push(run),
+        for run in runs {
+            let point = run.labels.point.clone();
+            match points.iter_mut().find(|group| group.point == point) {
+                Some(group) => group.runs.push(run),
+                None => points.push(Self { name: point.to_string(), point, runs: vec![run] }),
             }
         }
         points
@@ -46,12 +34,19 @@ impl ComparedPoint {
 
     /// The names of the variants.
     pub fn variant_names(&self) -> impl Iterator<Item = &str> {
-        self.runs.iter().take(1).flat_map(|run| &run.variants).map(|variant| variant.name.as_str())
+        distinct(self.runs.iter().map(|run| run.labels.variant.as_str())).into_iter()
+    }
+
+    /// The runs of a variant, ordered by seed.
+    pub(crate) fn runs_of(&self, variant: &str) -> Vec<&Run> {
+        let mut runs: Vec<_> = self.runs.iter().filter(|run| run.labels.variant == variant).collect();
+        runs.sort_by_key(|run| run.seed);
+        runs
     }
 
     /// The scenario of the first run.
     pub(crate) fn scenario_toml(&self) -> &str {
-        self.runs.first().and_then(|run| run.scenario_toml.as_deref()).unwrap_or_default()
+        self.runs.first().map_or("", |run| &run.origin.scenario_toml)
     }
 }
 
@@ -76,5 +71,12 @@ impl<T> Sides<T> {
     /// The old value, then the new one.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         [&self.old, &self.new].into_iter()
+    }
+}
+
+impl<T: PartialEq + std::fmt::Display> Sides<T> {
+    /// Says how the sides differ in `what`, if they do.
+    pub(crate) fn difference(&self, what: &str) -> Option<String> {
+        (self.old != self.new).then(|| format!("{what} is {} in OLD and {} in NEW", self.old, self.new))
     }
 }

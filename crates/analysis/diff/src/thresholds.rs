@@ -1,12 +1,11 @@
 //! Applies `--threshold` to a comparison, and turns its findings into failed checks.
 
-use rumormill_metrics::{Metric, Statistic, Threshold};
 use rumormill_protocol::Unit;
-use rumormill_report::summary::{Check, Summary, ThresholdResult, Value};
+use rumormill_results::{Check, Metric, Statistic, Summary, Threshold, ThresholdResult, Value};
 
 use crate::{
-    ComparedMetric, ComparedPoint, Criteria, Diff, Sides, failures::Outcomes, regression::is_tail_percentile,
-    report::find_row, sides::row_name,
+    ComparedMetric, ComparedPoint, Criteria, Diff, Sides, failures::Outcomes, report::find_row,
+    sides::row_name,
 };
 
 /// Evaluates the user's thresholds, and appends a failed entry for each regression that they don't cover and
@@ -19,7 +18,7 @@ pub(crate) fn evaluate(
 ) -> Outcomes {
     let mut outcomes = Outcomes::default();
     for threshold in &criteria.thresholds {
-        outcomes.add_threshold(&threshold.metric().name, check(threshold, criteria, diff, sides, summary));
+        outcomes.add_threshold(&threshold.metric().name(), check(threshold, criteria, diff, sides, summary));
     }
 
     // A metric that the user asked for can't pass without having been evaluated.
@@ -28,38 +27,38 @@ pub(crate) fn evaluate(
         .filter(|row| !has_threshold(row, criteria, &outcomes.results))
         .chain(diff.rows.iter().filter(|row| row.is_marked() && criteria.only.contains(&row.metric)))
         .collect();
-    failed.sort_by_key(|row| &row.metric.name);
+    failed.sort_by_key(|row| row.metric.name());
     for rows in failed.chunk_by(|left, right| left.metric == right.metric) {
         let checks = rows.iter().map(|row| {
             let value = Value { is_invalid: row.is_marked(), ..row.means().new };
             Check::new(row_name(&row.point, &row.variant), false, Some(value), row.metric.unit)
         });
-        outcomes.add_regression(&rows[0].metric.name, checks.collect());
+        outcomes.add_regression(&rows[0].metric.name(), checks.collect());
     }
 
     let mut vanished: Vec<_> = diff.vanished.iter().collect();
-    vanished.sort_by_key(|row| &row.metric.name);
+    vanished.sort_by_key(|row| row.metric.name());
     for rows in vanished.chunk_by(|left, right| left.metric == right.metric) {
-        let checks = rows.iter().map(|row| not_measured(&row.point, &row.variant, &row.metric));
-        outcomes.add_vanished(&rows[0].metric.name, checks.collect());
+        let checks = rows.iter().map(|row| not_measured(&row.point, &row.variant, row.metric));
+        outcomes.add_vanished(&rows[0].metric.name(), checks.collect());
     }
 
-    for metric in &criteria.only {
-        let mut found = diff.rows.iter().map(|row| &row.metric).chain(vanished.iter().map(|row| &row.metric));
+    for &metric in &criteria.only {
+        let mut found = diff.rows.iter().map(|row| row.metric).chain(vanished.iter().map(|row| row.metric));
         if !found.any(|other| other == metric) {
             let checks = sides.new.iter().flat_map(|point| {
                 point.variant_names().map(|variant| not_measured(&point.name, variant, metric))
             });
             outcomes.add_threshold(
-                &metric.name,
-                ThresholdResult::new(&format!("--only {}", metric.name), checks.collect()),
+                &metric.name(),
+                ThresholdResult::new(&format!("--only {}", metric.name()), checks.collect()),
             );
         }
     }
     outcomes
 }
 
-fn not_measured(point: &str, variant: &str, metric: &Metric) -> Check {
+fn not_measured(point: &str, variant: &str, metric: Metric) -> Check {
     Check::new(row_name(point, variant), false, None, metric.unit)
 }
 
@@ -69,10 +68,8 @@ pub(crate) fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: 
     let name = row_name(&row.point, &row.variant);
     criteria.thresholds.iter().zip(results).any(|(threshold, result)| {
         let metric = threshold.metric();
-        let is_median = metric.field == row.metric.field
-            && metric.unit == Unit::Micros
-            && metric.statistic == Some(Statistic::P50);
-        let is_covered = *metric == row.metric || is_median && row.metric.statistic == Some(Statistic::Mean);
+        let is_median = metric == row.metric.base() && metric.is_latency();
+        let is_covered = metric == row.metric || is_median && row.metric.statistic == Some(Statistic::Mean);
         is_covered && threshold.tolerates(metric) && result.checks.iter().any(|check| check.row == name)
     })
 }
@@ -96,13 +93,15 @@ fn check(
             let row = diff
                 .rows
                 .iter()
-                .find(|row| row.point == point.name && row.variant == variant && row.metric == *metric);
-            let values = |side, point| Some(&summary.rows[find_row(summary, side, point, variant)?].values);
+                .find(|row| row.point == point.name && row.variant == variant && row.metric == metric);
+            let values = |side, point| Some(&summary.rows[find_row(summary, side, point, variant)?].metrics);
             let aggregate = |side, point| values(side, point)?.get(metric);
 
             let value = match row {
                 _ if !threshold.is_change() => aggregate("new", point),
-                Some(row) if !is_tail_percentile(metric) => Some(change(row.means().old, row.means().new)),
+                Some(row) if metric.tail_quantile().is_none() => {
+                    Some(change(row.means().old, row.means().new))
+                }
                 _ => before.and_then(|old| Some(change(aggregate("old", old)?, aggregate("new", point)?))),
             };
             let unit = if threshold.is_change() { Unit::Fraction } else { metric.unit };
@@ -125,7 +124,7 @@ fn check(
 }
 
 /// The relative change. Equal values haven't changed, even if they are 0 or lower bounds.
-fn change(old: Value, new: Value) -> Value {
+pub(crate) fn change(old: Value, new: Value) -> Value {
     let is_invalid = old.is_invalid || new.is_invalid;
     if old.number == new.number {
         Value { is_invalid, ..Value::exact(0.0) }

@@ -1,9 +1,8 @@
 //! Tests whether a case violates an invariant significantly more often than its baseline.
 
-use rumormill_metrics::statistics::fisher;
-
 use crate::{
     case::TestCase,
+    fisher::fisher,
     runner::{RunPurpose, StopReason, TrialRunner},
 };
 

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use rumormill_harness::Error;
-use rumormill_metrics::{Anomaly, VariantResult};
 use rumormill_protocol::{RuntimeFailureKind, units};
+use rumormill_results::{Anomaly, Run};
 use rumormill_scenario::Scenario;
 
 use crate::{
@@ -55,7 +55,7 @@ pub struct DurationRate {
 impl Finding {
     /// The anomaly that demonstrates the violation, given the result of running
     /// [`scenario`](Self::scenario). `None` if no single event does.
-    pub fn anomaly<'a>(&self, run: &'a VariantResult) -> Option<&'a Anomaly> {
+    pub fn anomaly<'a>(&self, run: &'a Run) -> Option<&'a Anomaly> {
         self.invariant.anomaly(run, self.required_writes)
     }
 }

@@ -4,8 +4,8 @@
 
 use std::{fmt, mem::discriminant};
 
-use rumormill_metrics::{Anomaly, AnomalyKind, Threshold, VariantResult};
-use rumormill_protocol::{LIBRARY, UnreportedData};
+use rumormill_protocol::LIBRARY;
+use rumormill_results::{Anomaly, AnomalyKind, Run, Threshold, metric};
 
 use crate::{
     RequiredWrites,
@@ -67,41 +67,45 @@ impl Invariant {
 
     /// Whether the invariant applies to the run's protocol. For example, nodes without a failure detector are
     /// allowed to be silent.
-    pub fn applies(&self, run: &VariantResult) -> bool {
+    pub fn applies(&self, run: &Run) -> bool {
         match self {
             Self::Messages | Self::Crashes | Self::Agreement | Self::NoFalsePositives => {
-                !run.lacks(UnreportedData::Deaths)
+                run.reports_failures()
             }
-            Self::Writes => !run.lacks(UnreportedData::Writes),
-            Self::Values => run.convergence.deliveries_lost_later.is_some(),
-            Self::Consistency => run.consistency.diverged.is_some(),
+            Self::Writes => run.reports_writes(),
+            Self::Values => run.metrics.has(metric::DISAPPEARED),
+            Self::Consistency => run.metrics.has(metric::DIVERGED),
             Self::Library | Self::Threshold(_) => true,
         }
     }
 
     /// Whether a run violates the invariant.
-    pub fn is_violated(&self, run: &VariantResult, required_writes: RequiredWrites) -> bool {
-        let members = &run.membership;
+    pub fn is_violated(&self, run: &Run, required_writes: RequiredWrites) -> bool {
+        let members = &run.details.membership;
         self.applies(run)
             && match self {
                 // The run produced a result, so the library under test didn't crash or hang.
                 Self::Library => false,
-                Self::Messages => run.anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::Silence),
-                Self::NoFalsePositives => run.detection.false_positives_of_healthy_at_healthy > 0,
-                Self::Values => run.convergence.deliveries_lost_later_between_healthy > Some(0),
+                Self::Messages => {
+                    run.details.anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::Silence)
+                }
+                Self::NoFalsePositives => run.metrics.count(metric::FALSE_POSITIVES_BOTH_HEALTHY) > 0,
+                Self::Values => run.details.disappeared_between_healthy > 0,
                 Self::Writes => {
                     // Protocols without repair lose writes during a fault, so ignore earlier buckets.
-                    let bucket_us = (run.measured_seconds * 1e6) as u64 / CONVERGENCE_BUCKETS;
+                    let bucket_us = (run.conditions.measured_seconds * 1e6) as u64 / CONVERGENCE_BUCKETS;
                     let later = |from_us| from_us + bucket_us > required_writes.first_at.as_micros() as u64;
-                    let mut buckets = run.convergence.over_time.iter();
+                    let mut buckets = run.recording.windows.iter();
 
                     // The scenario can have other writes, which a node may miss because it has just started.
-                    let is_late = required_writes.after_faults == Some(run.convergence.writes);
+                    let is_late = required_writes.after_faults == Some(run.metrics.count(metric::WRITES));
                     buckets.any(|bucket| later(bucket.from_us) && bucket.reliability < 1.0)
-                        || is_late && run.convergence.missed_by_new_nodes > Some(0)
+                        || is_late && run.metrics.count(metric::UNDELIVERED_NEW) > 0
                 }
-                Self::Consistency => run.consistency.has_divergence_or_loss(),
-                Self::Crashes => run.detection.undetected > 0,
+                Self::Consistency => {
+                    run.metrics.count(metric::DIVERGED) + run.metrics.count(metric::LOST_KEYS) > 0
+                }
+                Self::Crashes => run.metrics.count(metric::UNDETECTED) > 0,
                 Self::Agreement => {
                     members.false_positive_entries
                         + members.unknown_entries
@@ -115,11 +119,7 @@ impl Invariant {
 
     /// The anomaly that demonstrates a violation. `None` for invariants that no single event violates, such
     /// as consistency and thresholds.
-    pub(crate) fn anomaly<'a>(
-        &self,
-        run: &'a VariantResult,
-        required_writes: RequiredWrites,
-    ) -> Option<&'a Anomaly> {
+    pub(crate) fn anomaly<'a>(&self, run: &'a Run, required_writes: RequiredWrites) -> Option<&'a Anomaly> {
         let kinds: &[AnomalyKind] = match self {
             Self::Messages => &[AnomalyKind::Silence],
             Self::Crashes => &[AnomalyKind::UndetectedCrash],
@@ -133,7 +133,7 @@ impl Invariant {
 
         let from_us =
             if matches!(self, Self::Writes) { required_writes.first_at.as_micros() as i64 } else { i64::MIN };
-        run.anomalies.iter().find(|anomaly| kinds.contains(&anomaly.kind) && anomaly.at_us >= from_us)
+        run.details.anomalies.iter().find(|anomaly| kinds.contains(&anomaly.kind) && anomaly.at_us >= from_us)
     }
 
     /// The sets of checks that can expose a violation, simplest first. The search uses the first that works.
@@ -200,9 +200,6 @@ mod tests {
     #[test]
     fn a_missing_metric_does_not_violate_a_threshold() {
         let threshold = Threshold::parse("recovery <= 300s", false).expect("a threshold");
-        assert!(
-            !Invariant::Threshold(threshold)
-                .is_violated(&VariantResult::default(), RequiredWrites::default())
-        );
+        assert!(!Invariant::Threshold(threshold).is_violated(&Run::default(), RequiredWrites::default()));
     }
 }

@@ -16,6 +16,7 @@ mod describe;
 mod evidence;
 mod fault_space;
 mod finding;
+mod fisher;
 mod invariant;
 mod plan;
 mod report;

@@ -10,8 +10,9 @@ use std::{
     },
 };
 
-use rumormill_harness::{Error, Experiment, Interrupted, MeasuredVariant, Registry, SpecialNodes};
+use rumormill_harness::{Error, Experiment, Interrupted, Registry, SpecialNodes};
 use rumormill_protocol::{ProtocolCapabilities, RuntimeFailure, RuntimeFailureKind, Time};
+use rumormill_results::Run;
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::simulate_each;
 use tracing::{debug, info};
@@ -179,14 +180,13 @@ impl TrialRunner<'_> {
         outcome
     }
 
-    fn record(&mut self, id: RunId, run: Result<MeasuredVariant, Error>) -> Result<(), StopReason> {
+    fn record(&mut self, id: RunId, run: Result<Run, Error>) -> Result<(), StopReason> {
         let failure = match run {
-            Ok(MeasuredVariant { variant, .. }) => {
+            Ok(variant) => {
                 let required_writes = self.tested[id.case_index].case.required_writes(&self.capabilities);
                 let violated =
                     self.invariants.iter().map(|invariant| invariant.is_violated(&variant, required_writes));
-                let false_positive_us =
-                    variant.detection.false_positive_details.map_or(0, |details| details.longest_us);
+                let false_positive_us = (variant.details.longest_false_positive_seconds * 1e6) as u64;
                 let run = TestedRun { violated: violated.collect(), false_positive_us, failure: None };
                 self.tested[id.case_index].runs.insert(id, run);
                 return Ok(());

@@ -9,8 +9,8 @@ use std::{
 };
 
 use rumormill_harness::{Error, Interrupted, Registry};
-use rumormill_metrics::VariantResult;
 use rumormill_protocol::{NodeKind, RuntimeFailureKind};
+use rumormill_results::Run;
 use rumormill_scenario::{FaultKind, Fidelity, Scenario, ScenarioBuilder};
 use rumormill_sim::simulate_each;
 use tracing::info;
@@ -89,7 +89,7 @@ struct FirstRun {
     /// The cluster sizes that the protocol supports.
     sizes: Vec<usize>,
     /// `None` if time ran out.
-    outcome: Option<Result<VariantResult, Error>>,
+    outcome: Option<Result<Run, Error>>,
 }
 
 impl Hunt<'_> {
@@ -184,7 +184,7 @@ impl Hunt<'_> {
         };
 
         let mut outcome = None;
-        simulate_each(&experiment.variants, is_over, |_, run| outcome = Some(run.map(|run| run.variant)));
+        simulate_each(&experiment.variants, is_over, |_, run| outcome = Some(run));
         Ok(FirstRun { sizes, outcome })
     }
 

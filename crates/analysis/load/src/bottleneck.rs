@@ -2,19 +2,13 @@
 //!
 //! In virtual time, we rerun the step with one resource doubled (a [`Probe`]) and see whether that helps. In
 //! real time, a resource is blamed only if it was saturated.
-//!
-//! A step is one measurement of a load test, at a fixed write rate.
 
-use rumormill_metrics::{
-    AgentResult, BUSY_WARNING_FRACTION, Busiest, LAG_SATURATED_US, LAG_WARNING_US, VariantResult,
-    VerdictStatus,
-};
-use rumormill_scenario::{BackendKind, Scenario};
+use rumormill_recorder::{BUSY_WARNING_FRACTION, LAG_SATURATED_US, LAG_WARNING_US};
+use rumormill_results::{AgentResult, Busiest, LimitCause, Resource, Run, Statistic, VerdictStatus, metric};
+use rumormill_scenario::Scenario;
 
 use crate::{
-    cause::{LimitCause, Resource},
     evaluate::StepFailure,
-    result::{Probe, ScaledResource},
     search::{NextStep, rounded},
 };
 
@@ -39,11 +33,33 @@ const SECOND_PROBE_FACTOR: f64 = 1.4;
 /// A real-time step is invalid if other processes use more than this fraction of the CPU.
 const OTHER_CPU_FRACTION_MAX: f64 = 0.1;
 
+/// The generator has not kept up if more than this fraction of the offered writes is late.
+const LATE_FRACTION_MAX: f64 = 0.05;
+
+/// Fewer late writes than this can come from a single hiccup.
+const LATE_WRITES_MIN: u64 = 10;
+
+/// A rerun of the lowest failing step with one resource doubled.
+pub(crate) struct Probe {
+    pub(crate) scaled_resource: ScaledResource,
+    /// Whether the cluster kept up and met the latency thresholds.
+    pub(crate) passed: bool,
+    pub(crate) median_seconds: f64,
+}
+
+#[derive(Clone, Copy, derive_more::Display, PartialEq, Eq)]
+pub(crate) enum ScaledResource {
+    #[display("twice the link rate")]
+    Link,
+    #[display("half the CPU time")]
+    Cpu,
+}
+
 /// A failed step and its metrics.
 pub(crate) struct FailedStep {
     pub(crate) step: NextStep,
     pub(crate) scenario: Scenario,
-    pub(crate) result: VariantResult,
+    pub(crate) result: Run,
     pub(crate) failures: Vec<StepFailure>,
 }
 
@@ -81,7 +97,7 @@ impl FailedStep {
     }
 
     fn diagnose_with_probes(&self, probes: &[Probe]) -> Diagnosis {
-        let p50_us = self.result.convergence.reach_all_us.including_missing().p50 as f64;
+        let median_seconds = self.result.metrics.or_zero(metric::CONVERGENCE);
         let mut helpful = Vec::new();
         let mut is_marginal = false;
 
@@ -94,7 +110,7 @@ impl FailedStep {
                 .collect();
             let is_faster = probes.iter().any(|probe| {
                 probe.scaled_resource == scaled_resource
-                    && (probe.convergence_p50_us as f64) < FASTER_FRACTION * p50_us
+                    && probe.median_seconds < FASTER_FRACTION * median_seconds
             });
 
             match passed[..] {
@@ -130,16 +146,16 @@ impl FailedStep {
 
     /// The busiest of the resources that `scaled_resource` covers.
     fn resource(&self, scaled_resource: ScaledResource) -> (Resource, Option<Busiest>) {
-        let used = &self.result.utilization;
-        match scaled_resource {
-            ScaledResource::Cpu => (Resource::Cpu, used.cpu),
-            ScaledResource::Link
-                if used.downlink.map(|link| link.fraction) > used.uplink.map(|link| link.fraction) =>
-            {
-                (Resource::Downlink, used.downlink)
+        let Run { metrics, details, .. } = &self.result;
+        let (resource, metric) = match scaled_resource {
+            ScaledResource::Cpu => (Resource::Cpu, metric::NODE_CPU),
+            ScaledResource::Link if metrics.number(metric::DOWNLINK) > metrics.number(metric::UPLINK) => {
+                (Resource::Downlink, metric::DOWNLINK)
             }
-            ScaledResource::Link => (Resource::Uplink, used.uplink),
-        }
+            ScaledResource::Link => (Resource::Uplink, metric::UPLINK),
+        };
+        let node = details.busiest_nodes.get(&metric.name());
+        (resource, node.map(|&node| Busiest { node, fraction: metrics.or_zero(metric) }))
     }
 
     fn fraction(&self, scaled_resource: ScaledResource) -> f64 {
@@ -164,18 +180,18 @@ pub(crate) fn with_scaled_resource(scenario: &Scenario, scaled_resource: ScaledR
 
 /// Describes the harness or machine problem that invalidates a real-time step. Returns `None` if there is
 /// none, or if the offered load itself explains the verdict.
-pub(crate) fn invalidated_by(result: &VariantResult) -> Option<String> {
+pub(crate) fn invalidated_by(result: &Run) -> Option<String> {
     if !is_real(result) || coordinator_cause(result).is_some() {
         return None;
     }
 
     if let Some(fraction) =
-        result.load.other_cpu_fraction.filter(|fraction| *fraction > OTHER_CPU_FRACTION_MAX)
+        result.details.usage.other_cpu_fraction.filter(|fraction| *fraction > OTHER_CPU_FRACTION_MAX)
     {
         return Some(format!("Other processes used {:.0}% of the CPU.", fraction * 100.0));
     }
 
-    let mut usages = hosts(result).iter().map(|agent| &agent.load).chain([&result.load]);
+    let mut usages = hosts(result).iter().map(|agent| &agent.load).chain([&result.details.usage]);
     if usages
         .any(|usage| usage.machine_busy_fraction.is_some_and(|fraction| fraction > BUSY_WARNING_FRACTION))
     {
@@ -183,22 +199,23 @@ pub(crate) fn invalidated_by(result: &VariantResult) -> Option<String> {
     }
 
     if result.verdict.machine_delay_us.is_none()
-        && let Some(reason) = result.verdict.reasons.first()
+        && let Some(reason) = result.verdict.reasons().next()
     {
         return Some(reason.text.clone());
     }
     generator_cause(result).map(|_| "The load generator fell behind its schedule.".to_owned())
 }
 
-fn is_real(result: &VariantResult) -> bool {
-    result.backend.is_some_and(|backend| !backend.has_virtual_time())
+fn is_real(result: &Run) -> bool {
+    !result.conditions.backend.has_virtual_time()
 }
 
-fn machine_cause(result: &VariantResult) -> Option<LimitCause> {
+fn machine_cause(result: &Run) -> Option<LimitCause> {
     let host = hosts(result).iter().max_by(|left, right| machine_load(left).total_cmp(&machine_load(right)));
-    let (usage, lag_us) = host.map_or((&result.load, result.scheduler_lag_us.p99), |agent| {
-        (&agent.load, agent.scheduler_lag_us.p99)
-    });
+    let (usage, lag_us) = host
+        .map_or((&result.details.usage, result.metrics.micros(metric::LAG.at(Statistic::P99))), |agent| {
+            (&agent.load, agent.scheduler_lag_us.p99)
+        });
     let busy_fraction = usage.machine_busy_fraction.unwrap_or(0.0);
     let is_strained = busy_fraction > BUSY_WARNING_FRACTION || lag_us > LAG_WARNING_US;
 
@@ -217,9 +234,9 @@ fn machine_cause(result: &VariantResult) -> Option<LimitCause> {
 }
 
 /// The agents, if they have their own hosts.
-fn hosts(result: &VariantResult) -> &[AgentResult] {
-    match &result.fleet {
-        Some(fleet) if result.backend.is_some_and(BackendKind::has_hosts) => &fleet.agents,
+fn hosts(result: &Run) -> &[AgentResult] {
+    match &result.details.fleet {
+        Some(fleet) if result.conditions.backend.has_hosts() => &fleet.agents,
         _ => &[],
     }
 }
@@ -230,16 +247,19 @@ fn machine_load(agent: &AgentResult) -> f64 {
     busy + agent.scheduler_lag_us.p99 as f64 / LAG_WARNING_US as f64
 }
 
-fn coordinator_cause(result: &VariantResult) -> Option<LimitCause> {
-    let fleet = result.fleet.as_ref()?;
+fn coordinator_cause(result: &Run) -> Option<LimitCause> {
+    let fleet = result.details.fleet.as_ref()?;
     // Dropping writes leaves the coordinator less to record, so it may appear just short of saturation.
     let is_slow = fleet.has_slow_coordinator()
         || fleet.coordinator_busy_fraction >= SATURATED_FRACTION && generator_cause(result).is_some();
     is_slow.then_some(LimitCause::Coordinator { busy_fraction: fleet.coordinator_busy_fraction })
 }
 
-fn generator_cause(result: &VariantResult) -> Option<LimitCause> {
-    let throughput = result.throughput.unwrap_or_default();
-    (throughput.dropped_writes > 0 || throughput.has_many_late_writes(result.measured_seconds))
-        .then_some(LimitCause::Generator { late_writes: throughput.late_writes + throughput.dropped_writes })
+fn generator_cause(result: &Run) -> Option<LimitCause> {
+    let late = result.details.late_writes;
+    let dropped = result.metrics.count(metric::DROPPED_WRITES);
+    let offered = result.metrics.or_zero(metric::OFFERED) * result.conditions.measured_seconds;
+
+    let has_many_late = late >= LATE_WRITES_MIN && late as f64 > LATE_FRACTION_MAX * offered;
+    (dropped > 0 || has_many_late).then_some(LimitCause::Generator { late_writes: late + dropped })
 }

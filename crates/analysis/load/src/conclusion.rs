@@ -1,146 +1,148 @@
-//! Summarizes a variant's steps as one result row.
-//!
-//! A step is one measurement of a load test, at a fixed write rate.
+//! Turns a summary of steps into that of a load test.
 
-use rumormill_harness::Variant;
-use rumormill_metrics::{Problem, VariantResult, Verdict, VerdictStatus};
-use rumormill_protocol::Unit;
-use rumormill_report::summary::{Check, Cluster, Point, Samples, Status, Value, is_sync_behind};
+use std::collections::BTreeMap;
 
-use crate::{Bottleneck, ErrorCounts, LimitCause, LoadThresholds, VariantLoad, stepper::StepRunner};
+use rumormill_results::{
+    Bottleneck, Check, Diagnostic, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Status,
+    StepPurpose, Summary, Threshold, ThresholdResult, Value, Verdict, VerdictStatus, format::distinct,
+    is_sync_behind, merge_warnings,
+};
+
+use crate::variant_test::VariantTest;
 
 /// The threshold that every load test has implicitly. It appears only if no other one explains the failure.
 const SOME_RATE: &str = "sustained > 0";
 
-/// The outcome of load testing one variant.
-pub(crate) struct Conclusion {
-    pub(crate) row: VariantLoad,
-    /// The warnings at the reported rate, and the reason if the test ended early.
-    pub(crate) verdict: Verdict,
-    /// Each threshold with its outcome in this row.
-    pub(crate) checks: Vec<(String, Check)>,
+/// Adds the outcome of each test, which replaces the status and the warnings of the steps. `steps` has one
+/// entry per row.
+pub(crate) fn conclude(summary: &mut Summary, steps: &[LoadStep], tests: &[VariantTest<'_>]) {
+    for (row, step) in summary.rows.iter_mut().zip(steps) {
+        row.status = match step.purpose {
+            StepPurpose::Discarded => Status::Invalid,
+            _ => Status::from_passed(step.has_passed()),
+        };
+        row.step = Some(step.clone());
+    }
+
+    let mut verdicts = Vec::new();
+    for test in tests {
+        let mut verdict = test.verdict();
+        let mut result = outcome(test, steps, summary, &mut verdict);
+        if verdict.status.is_valid() {
+            judge(&mut result, test, summary);
+        }
+
+        // This is how the rates get into the CSV and Prometheus files.
+        if let Some(row) = result.row.filter(|_| result.is_conclusive()) {
+            for metric in Metric::all().filter(|metric| metric.group == MetricGroup::Load) {
+                summary.rows[row].metrics.set_optional(metric, result.number(metric));
+            }
+        }
+        verdicts.push(verdict);
+        summary.load.push(result);
+    }
+
+    summary.warnings =
+        merge_warnings(&Vec::from_iter(summary.load.iter().map(LoadResult::name).zip(&verdicts)));
+    summary.status = summary.load.iter().map(|result| result.status).max().unwrap_or(Status::Invalid);
 }
 
-/// Builds the row for a variant. `problems` concern the test as a whole rather than a single step.
-pub(crate) fn conclude(
-    variant: &Variant,
-    point: &Point,
-    changed_settings: &[String],
-    thresholds: &LoadThresholds,
-    stepper: &StepRunner,
-    problems: Vec<Problem>,
-) -> Conclusion {
-    let confirmed = stepper.search.sustained();
-    let sustained =
-        if stepper.is_finished() { confirmed } else { confirmed.or(stepper.search.best_so_far()) };
-    let cause = stepper.cause();
-    let has_breaking_point = !matches!(
+/// The next entry of `summary.load`. Adds the warnings at the reported rate to `verdict`.
+fn outcome(
+    test: &VariantTest<'_>,
+    steps: &[LoadStep],
+    summary: &Summary,
+    verdict: &mut Verdict,
+) -> LoadResult {
+    let search = &test.search;
+    let is_finished = verdict.status.is_valid();
+    let confirmed = search.sustained();
+    let sustained = if is_finished { confirmed } else { confirmed.or(search.best_so_far()) };
+
+    // If no rate passes, the lowest one is reported, because its warnings may explain why.
+    let rate = sustained.or(search.lowest_failed());
+    let is_reported = |step: &LoadStep| {
+        step.belongs_to_search(summary.load.len())
+            && Some(step.rate) == rate
+            && step.has_passed() == sustained.is_some()
+    };
+    let reported: Vec<_> = (0..steps.len()).filter(|&index| is_reported(&steps[index])).collect();
+
+    let mut errors = BTreeMap::new();
+    let mut is_intact = true;
+    for &index in reported.iter().rev() {
+        let (row, run) = (&summary.rows[index], &summary.runs[index]);
+        is_intact &= run.verdict != Some(VerdictStatus::Invalid)
+            && !row.metrics.has_lost_data()
+            && !row.warnings.iter().any(|code| is_sync_behind(code));
+        for metric in LoadResult::ERRORS {
+            *errors.entry(metric.name()).or_default() += row.metrics.count(metric);
+        }
+
+        // A load test saturates the machine on purpose, so a step doesn't invalidate it.
+        let warnings =
+            run.warnings.iter().map(|warning| Diagnostic { invalidates: false, ..warning.clone() });
+        verdict.merge(Verdict { warnings: warnings.collect(), ..Verdict::default() });
+    }
+    errors.retain(|_, count| *count > 0);
+
+    let cause = test.cause();
+    let has_limit = !matches!(
         cause,
         None | Some(LimitCause::Superseded | LimitCause::Coordinator { .. } | LimitCause::Invalidated { .. })
     );
-
-    // If no rate passes, the lowest one is reported, because its warnings may explain why.
-    let reported_rate = sustained.or(stepper.search.lowest_failed());
-    let steps = stepper.steps.iter().zip(&stepper.results);
-    let reported: Vec<&VariantResult> = steps
-        .filter(|(step, _)| {
-            Some(step.offered_per_second) == reported_rate && step.passed == sustained.is_some()
-        })
-        .map(|(_, result)| result)
-        .collect();
-
-    // A load test saturates the machine on purpose, so a step's verdict doesn't invalidate the test.
-    let mut verdict: Verdict = problems.into_iter().chain(stepper.interference_warning()).collect();
-    let mut step_verdict = Verdict::default();
-    for result in reported.iter().rev() {
-        step_verdict.merge(result.verdict.clone());
-    }
-    verdict.merge_as_warnings(step_verdict);
-
-    let mut codes = Vec::new();
-    for diagnostic in verdict.diagnostics() {
-        if !codes.contains(&diagnostic.code) {
-            codes.push(diagnostic.code.clone());
-        }
-    }
-
-    let mut row = VariantLoad {
-        name: variant.name.to_owned(),
-        point: point.clone(),
+    let breaking_point = search.breaking_point();
+    LoadResult {
+        variant: test.variant.name.to_owned(),
+        point: test.point.clone(),
         status: Status::Invalid,
-        warnings: codes,
-        conditions: reported
-            .last()
-            .map(|result| Cluster::new(&variant.scenario.to_toml(), changed_settings, result)),
-        backend: variant.backend.name(),
-        sustained_writes_per_second: sustained.unwrap_or(0.0),
-        breaking_point: if has_breaking_point { stepper.search.breaking_point() } else { None },
+        sustained: sustained.unwrap_or(0.0),
+        highest_passing: sustained.map_or(0.0, |rate| breaking_point.map_or(rate, |[low, _]| low.max(rate))),
+        convergence_limit: test.light_load.limit_seconds,
+        lowest_failing: breaking_point.filter(|_| has_limit).map(|[_, high]| high),
         confirmed: confirmed.is_some(),
-        is_comparable: stepper.is_finished()
-            && confirmed.is_some()
-            && reported.iter().all(|result| is_intact(result)),
-        errors: error_counts(&reported),
-        not_checked: reported.iter().find_map(|result| result.consistency.not_checked),
+        is_comparable: is_finished && confirmed.is_some() && is_intact,
         limited_by: cause.as_ref().map_or(Bottleneck::None, LimitCause::bottleneck),
         cause,
-        steps: stepper.steps.clone(),
-        diagnostic_runs: stepper.diagnostic_runs.clone(),
-    };
-    if !stepper.is_finished() {
-        return Conclusion { row, verdict, checks: Vec::new() };
-    }
-
-    let checks = checks(&row, reported.last().copied(), thresholds);
-    row.status = Status::from_passed(checks.iter().all(|(_, check)| check.passed));
-    Conclusion { row, verdict, checks }
-}
-
-fn is_intact(step: &VariantResult) -> bool {
-    step.verdict.status != VerdictStatus::Invalid
-        && step.convergence.undelivered_writes == 0
-        && !step.consistency.has_divergence_or_loss()
-        && !step.verdict.diagnostics().any(|diagnostic| is_sync_behind(&diagnostic.code))
-}
-
-fn error_counts(steps: &[&VariantResult]) -> ErrorCounts {
-    let sum = |count: fn(&VariantResult) -> u64| steps.iter().copied().map(count).sum();
-    ErrorCounts {
-        undelivered: sum(|step| step.convergence.undelivered_writes),
-        lost_keys: sum(|step| step.consistency.lost_keys.unwrap_or(0)),
-        diverged: sum(|step| step.consistency.diverged.unwrap_or(0)),
-        false_positives: sum(|step| step.detection.false_positives),
+        row: reported.last().copied(),
+        errors,
+        warnings: distinct(verdict.warnings.iter().map(|warning| warning.code.clone())),
+        step_thresholds: test.step_thresholds.iter().map(Threshold::to_string).collect(),
+        changed_settings: test.changed_settings.clone(),
     }
 }
 
-fn checks(
-    row: &VariantLoad,
-    step: Option<&VariantResult>,
-    thresholds: &LoadThresholds,
-) -> Vec<(String, Check)> {
-    let mut samples = Samples::default();
-    if let Some(step) = step {
-        samples.add(step);
-    }
-
-    let mut checks = Vec::new();
-    for threshold in &thresholds.step {
+/// Checks the thresholds of a finished test, and sets its status.
+fn judge(result: &mut LoadResult, test: &VariantTest<'_>, summary: &mut Summary) {
+    let row = summary.reported_step(result);
+    let check = |threshold: &Threshold| {
         let metric = threshold.metric();
-        let passed = step.and_then(|step| threshold.is_met_by(step)) == Some(true);
-        let value = step.and_then(|step| Value::read(metric, step));
-        let check = Check::new(row.label(), passed, value, metric.unit);
-        checks.push((
-            threshold.to_string(),
-            Check { insufficient_sample_count: samples.too_few_for(metric), ..check },
-        ));
-    }
+        let value = match metric.group {
+            MetricGroup::Load => result.number(metric).map(Value::exact),
+            _ => row.and_then(|row| row.metrics.get(metric)),
+        };
+        let passed = value.is_some_and(|value| threshold.accepts(value.number, value.is_lower_bound));
+        let check = Check {
+            insufficient_sample_count: row.and_then(|row| row.samples.too_few_for(metric)),
+            ..Check::new(result.name(), passed, value, metric.unit)
+        };
+        ThresholdResult::new(threshold, vec![check])
+    };
 
-    let rate = row.sustained_writes_per_second;
-    let rate_check = |passed| Check::new(row.label(), passed, Some(Value::exact(rate)), Unit::Count);
-    for threshold in &thresholds.sustained {
-        checks.push((threshold.to_string(), rate_check(threshold.accepts(rate, rate))));
+    let mut outcomes: Vec<_> =
+        test.all_step_thresholds().iter().chain(&test.rate_thresholds).map(check).collect();
+    if result.sustained == 0.0 && outcomes.iter().all(|outcome| outcome.passed) {
+        outcomes.push(check(&Threshold::parse(SOME_RATE, false).expect("the threshold is valid")));
     }
-    if rate == 0.0 && checks.iter().all(|(_, check)| check.passed) {
-        checks.push((SOME_RATE.to_owned(), rate_check(false)));
+    result.status = Status::from_passed(outcomes.iter().all(|outcome| outcome.passed));
+
+    for mut outcome in outcomes {
+        match summary.thresholds.iter_mut().find(|known| known.threshold == outcome.threshold) {
+            Some(known) => {
+                known.passed &= outcome.passed;
+                known.checks.append(&mut outcome.checks);
+            }
+            None => summary.thresholds.push(outcome),
+        }
     }
-    checks
 }

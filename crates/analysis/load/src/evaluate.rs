@@ -1,17 +1,13 @@
 //! Decides whether a step passes.
-//!
-//! A step is one measurement of a load test, at a fixed write rate.
 
 use std::fmt;
 
-use rumormill_metrics::{FleetResult, Summary, Threshold, Throughput, VariantResult};
 use rumormill_protocol::{NodeKind, Unit, units};
-use rumormill_report::summary::Value;
-
-use crate::{
-    result::{LatencyPercentile, LoadStep, writes_per_second},
-    search::NextStep,
+use rumormill_results::{
+    FleetResult, LoadStep, Run, StepPurpose, Threshold, Value, format::writes_per_second, metric,
 };
+
+use crate::search::NextStep;
 
 /// The fraction of deliveries that must arrive for a step to pass.
 const ARRIVED_MIN: f64 = 0.99;
@@ -20,7 +16,7 @@ const ARRIVED_MIN: f64 = 0.99;
 const DROPPED_MAX: f64 = 0.01;
 
 /// The maximum fraction of deliveries that may be superseded in a passing step.
-pub(crate) const SUPERSEDED_MAX: f64 = 0.05;
+const SUPERSEDED_MAX: f64 = 0.05;
 
 /// A reason why a step failed.
 #[derive(Clone, Debug)]
@@ -64,86 +60,60 @@ impl fmt::Display for StepFailure {
     }
 }
 
-/// Builds the result row for a finished step. `boot_number` counts cluster boots from 1.
-pub(crate) fn row(
-    step: NextStep,
-    boot_number: u32,
-    result: &VariantResult,
-    failures: &[StepFailure],
-) -> LoadStep {
-    let throughput = result.throughput.unwrap_or_default();
-    let utilization = &result.utilization;
-    let convergence = &result.convergence.reach_all_us;
-    let links = [utilization.uplink, utilization.downlink];
-    let is_real = result.backend.is_some_and(|backend| !backend.has_virtual_time());
-
+/// Describes a finished step of the test with this index.
+pub(crate) fn describe(test: usize, step: NextStep, run: &Run, failures: &[StepFailure]) -> LoadStep {
+    let links = [metric::UPLINK, metric::DOWNLINK].map(|link| run.metrics.number(link));
+    let is_simulated = run.conditions.backend.has_virtual_time();
     LoadStep {
-        offered_per_second: step.rate,
-        delivered_per_second: throughput.delivered_per_second,
-        passed: failures.is_empty(),
+        test,
+        rate: step.rate,
+        purpose: if step.is_long() { StepPurpose::Confirmation } else { StepPurpose::Search },
         problems: failures.iter().map(StepFailure::to_string).collect(),
-        writes: result.convergence.writes,
-        undelivered_writes: result.convergence.undelivered_writes,
-        is_confirmation: step.is_long(),
-        seconds: result.measured_seconds,
-        boot_number,
-        convergence_p50: percentile(convergence, |summary| summary.p50),
-        convergence_p99: percentile(convergence, |summary| summary.p99),
-        bandwidth_bytes_per_second: result.bandwidth.wire_bytes_per_node_per_second.mean,
-        arrived_fraction: throughput.arrived_fraction,
-        superseded_fraction: throughput.superseded_fraction,
-        link_utilization: links.iter().flatten().map(|link| link.fraction).reduce(f64::max),
-        cpu_utilization: if is_real {
-            result.load.machine_busy_fraction
+        link_utilization: links.into_iter().flatten().reduce(f64::max),
+        cpu_utilization: if is_simulated {
+            run.metrics.number(metric::NODE_CPU)
         } else {
-            utilization.cpu.map(|cpu| cpu.fraction)
+            run.details.usage.machine_busy_fraction
         },
-        deliveries_per_cpu_second: throughput.deliveries_per_cpu_second,
-        backlog_grows: throughput.backlog_grows,
-        recovery_us: throughput.recovery_us,
     }
 }
 
 /// Returns the reasons why a step failed, or nothing if it passed.
-pub(crate) fn failures(step: NextStep, result: &VariantResult, thresholds: &[Threshold]) -> Vec<StepFailure> {
-    let throughput = result.throughput.unwrap_or_default();
-    let Throughput { delivered_per_second, arrived_fraction, superseded_fraction, .. } = throughput;
+pub(crate) fn failures(step: NextStep, result: &Run, thresholds: &[Threshold]) -> Vec<StepFailure> {
+    let arrived_fraction = result.details.arrived_fraction;
+    let superseded_fraction = result.metrics.or_zero(metric::SUPERSEDED);
 
     let mut failures = Vec::new();
     for threshold in thresholds {
         // Only long steps include faults, so other steps may be missing metrics such as detection latency.
         if !threshold.is_met_by(result).unwrap_or(!step.is_long()) {
-            let value = Value::read(threshold.metric(), result);
-            let is_latency = threshold.metric().unit == Unit::Micros && value.is_some();
+            let value = result.metrics.get(threshold.metric());
+            let is_latency = threshold.metric().unit == Unit::Seconds && value.is_some();
             failures.push(StepFailure::Threshold { threshold: threshold.clone(), value, is_latency });
         }
     }
 
-    if throughput.backlog_grows {
-        failures.push(StepFailure::Backlog { delivered_per_second });
+    if result.metrics.count(metric::BACKLOG_GROWS) > 0 {
+        failures
+            .push(StepFailure::Backlog { delivered_per_second: result.metrics.or_zero(metric::DELIVERED) });
     }
     if arrived_fraction < ARRIVED_MIN {
         failures.push(StepFailure::Missing { arrived_fraction });
     }
-    let writes = throughput.dropped_writes + result.convergence.unissued_writes;
-    if writes as f64 > step.rate * result.measured_seconds * DROPPED_MAX {
+    let writes = result.metrics.count(metric::DROPPED_WRITES) + result.metrics.count(metric::UNISSUED_WRITES);
+    if writes as f64 > step.rate * result.conditions.measured_seconds * DROPPED_MAX {
         failures.push(StepFailure::GeneratorBehind { writes });
     }
     if superseded_fraction > SUPERSEDED_MAX {
         failures.push(StepFailure::Superseded { fraction: superseded_fraction });
     }
-    if NodeKind::from_name(&result.protocol) == NodeKind::Library && result.consistency.diverged > Some(0) {
+    if NodeKind::from_name(&result.labels.protocol) == NodeKind::Library
+        && result.metrics.count(metric::DIVERGED) > 0
+    {
         failures.push(StepFailure::Corrupted);
     }
-    if result.fleet.as_ref().is_some_and(FleetResult::has_slow_coordinator) {
+    if result.details.fleet.as_ref().is_some_and(FleetResult::has_slow_coordinator) {
         failures.push(StepFailure::Unrecorded);
     }
     failures
-}
-
-/// A latency percentile over all writes, including undelivered ones. `None` if there were no writes.
-pub(crate) fn percentile(summary: &Summary, pick: fn(&Summary) -> u64) -> Option<LatencyPercentile> {
-    let us = pick(&summary.including_missing());
-    (summary.count > 0 || summary.lower_bounds.is_some())
-        .then(|| LatencyPercentile { us, is_lower_bound: summary.is_lower_bound(us) })
 }

@@ -1,32 +1,21 @@
 //! Load testing: finds a cluster's maximum sustained write rate and its bottleneck.
 //!
-//! Start with [`LoadTest`], which measures a series of *steps*, each a complete run at one write rate.
+//! Start with [`measure_and_save`], which measures a series of *steps* for each variant of a [`LoadTest`]. A step is
+//! an ordinary run on a fresh cluster, at one write rate. `light_load` finds the latency that the variant needs,
 //! `search` chooses the rates, `plan` builds each step's scenario, and `evaluate` decides whether it passed.
-//! `bottleneck` then diagnoses the [`LimitCause`], and `conclusion` summarizes the steps as one row.
-//!
-//! [`LoadResult`] is saved as `load.json` and provides the tables, charts and HTML report. Printing is left
-//! to the caller.
+//! `bottleneck` then diagnoses the limit, and `conclusion` turns the steps into an entry of the summary.
 
 mod bottleneck;
-mod cause;
 mod conclusion;
 mod defaults;
 mod evaluate;
-pub mod files;
-mod live;
+mod light_load;
 mod load_test;
 mod plan;
-mod result;
+mod run;
 mod search;
-mod stepper;
-mod thresholds;
+mod variant_test;
 
-pub use cause::{Bottleneck, LimitCause, Resource};
 pub use defaults::add_defaults;
-pub use live::LiveSteps;
-pub use load_test::{LoadOutcome, LoadTest};
-pub use result::{
-    ErrorCounts, LatencyPercentile, LoadResult, LoadStep, Probe, ScaledResource, VariantLoad, rate,
-    writes_per_second,
-};
-pub use thresholds::{LoadThresholds, RateThreshold};
+pub use load_test::LoadTest;
+pub use run::measure_and_save;

@@ -1,11 +1,8 @@
-//! Builds the scenario of each step, and a scenario that replays all steps since the cluster was started.
-//!
-//! A step is one measurement of a load test, at a fixed write rate.
+//! Builds the scenario of each step.
 
 use std::time::Duration;
 
-use rumormill_protocol::mix;
-use rumormill_scenario::{FaultPlan, Scenario, WriteStage};
+use rumormill_scenario::{FaultPlan, Phases, Scenario, WriteStage};
 
 use crate::{
     defaults::{FIRST_RATE, REAL_TIME_LONG_STEP},
@@ -42,11 +39,11 @@ const MEDIUM_DIVISOR: u64 = 3;
 /// A short step aims at [`LONG_DELIVERIES`] divided by this number.
 const SHORT_DIVISOR: f64 = 30.0;
 
-/// The number of bits that a [`StepLength`] takes in the seed of a step.
-const LENGTH_BITS: u32 = 2;
-
 /// The recovery time after a real-time step, unless latency is high or the scenario has faults.
 const RECOVERY: Duration = Duration::from_secs(6);
+
+/// The seeds of a rate are interleaved by [`StepLength`], so that no two of its steps are alike.
+const STEP_LENGTHS: u64 = 3;
 
 /// Builds the step scenarios for one variant.
 pub(crate) struct StepPlan {
@@ -55,55 +52,37 @@ pub(crate) struct StepPlan {
     pub(crate) is_simulated: bool,
 }
 
-/// Builds a low-rate scenario to run before a step at `rate`. Tree protocols flood every link with their
-/// first writes, which would make a high-rate step fail.
-pub(crate) fn priming_scenario(cluster: &Scenario, rate: f64) -> Scenario {
-    let mut step = without_events(cluster);
-    step.workload.writes_per_second = rate.min(FIRST_RATE);
-    step.phases.measure = step.phases.warm_up.max(WARM_UP_MIN);
-    step.phases.warm_up = Duration::ZERO;
-    step
-}
-
 impl StepPlan {
-    /// The scenario that boots the cluster of a step. In virtual time, each repetition of a step has its own
-    /// seed.
-    pub(crate) fn cluster_scenario(&self, next_step: NextStep) -> Scenario {
-        let repetition = if self.is_simulated { next_step.repetition } else { 0 };
-        // With some seeds, more nodes would leave than exist. Keep the original seed in that case:
-        // `step_scenario` still gives each repetition different writes.
-        let mut cluster = self.scenario.repetition(repetition).unwrap_or_else(|_| self.scenario.clone());
-        if self.is_simulated {
-            cluster.workload.writes_per_second = next_step.rate;
+    /// Builds a step's scenario. `latency` is the convergence latency at a light load, once it is known.
+    pub(crate) fn step_scenario(&self, next_step: NextStep, latency: Option<Duration>) -> Scenario {
+        let whole_seconds = latency.unwrap_or_default().as_secs_f64().ceil();
+        let settling = Duration::from_secs_f64(whole_seconds).clamp(WARM_UP_MIN, WARM_UP_MAX);
+
+        let mut step =
+            if next_step.is_long() { self.scenario.clone() } else { without_events(&self.scenario) };
+        step.phases.crash_rounds = 0;
+        step.phases.warm_up = step.phases.warm_up.max(settling);
+        step.phases.measure = self.measured_time(next_step, settling);
+        if let Some(latency) = latency.filter(|_| !has_events(&step)) {
+            // Waiting for a backlog wouldn't make an overloaded step pass.
+            let recovery = if self.is_simulated { Phases::default().cool_down / 2 } else { RECOVERY };
+            step.phases.cool_down = recovery.max(latency * LATENCIES_MIN).min(step.phases.cool_down);
         }
-        cluster
-    }
 
-    /// Builds a step's scenario. `latency` is the convergence latency when the cluster isn't overloaded.
-    pub(crate) fn step_scenario(&self, next_step: NextStep, latency: Duration) -> Scenario {
-        let whole_seconds = latency.as_secs_f64().ceil();
-        let latency = Duration::from_secs_f64(whole_seconds).clamp(WARM_UP_MIN, WARM_UP_MAX);
-        let cluster = self.cluster_scenario(next_step);
-        let mut step = if next_step.is_long() { cluster } else { without_events(&cluster) };
-
-        // Give each step its own seed, so that no two steps issue the same writes.
-        let step_id = next_step.repetition << LENGTH_BITS | next_step.length as u64;
-        step.run.seed = mix(step.run.seed ^ next_step.rate.to_bits() ^ step_id);
-
+        // A tree floods every link with its first writes, which would overload them at the full rate. Slower
+        // protocols need that rate to reach their steady state.
+        let is_periodic = step.node.capabilities.sync.is_some_and(|sync| sync.interval.is_some());
         step.workload.writes_per_second = next_step.rate;
-        step.phases.warm_up = latency.max(step.phases.fault_lead_time);
-        step.phases.measure = self.measured_time(next_step, latency);
-        if !has_events(&step) && !self.is_simulated {
-            step.phases.cool_down = RECOVERY.max(latency * LATENCIES_MIN).min(step.phases.cool_down);
+        if next_step.rate > FIRST_RATE && settling == WARM_UP_MIN && !is_periodic {
+            step.workload.writes_per_second = FIRST_RATE;
+            step.stages = vec![WriteStage::constant(step.phases.measure, next_step.rate)];
         }
-        step
-    }
 
-    /// An upper bound on the duration of any step.
-    pub(crate) fn step_duration_max(&self) -> Duration {
-        let phases = &self.scenario.phases;
-        let cool_down = phases.cool_down + self.scenario.step_drain_duration_max();
-        WARM_UP_MAX.max(phases.fault_lead_time) + phases.measure.max(LONG_MAX) + cool_down
+        // With some seeds, more nodes would leave than exist.
+        let mut reseeded = step.clone();
+        reseeded.run.seed =
+            step.seed_of_repetition(next_step.repetition * STEP_LENGTHS + next_step.length as u64);
+        if reseeded.update_plan().is_ok() { reseeded } else { step }
     }
 
     fn measured_time(&self, next_step: NextStep, latency: Duration) -> Duration {
@@ -145,7 +124,7 @@ pub(crate) fn has_events(scenario: &Scenario) -> bool {
     changes_cluster(scenario) || !scenario.writes.is_empty()
 }
 
-/// Whether this scenario permanently changes the cluster, so that the next step needs a new boot.
+/// Whether this scenario has faults, joins, leaves or proposals.
 pub(crate) fn changes_cluster(scenario: &Scenario) -> bool {
     let FaultPlan { faults, joins, leaves, .. } = &scenario.plan;
     !faults.is_empty()
@@ -164,56 +143,6 @@ fn without_events(scenario: &Scenario) -> Scenario {
     quiet.workload.proposals_per_second = 0.0;
     quiet.phases.fault_lead_time = Duration::ZERO;
 
-    // Nodes that join during the long step still exist, but stay idle.
-    quiet.plan =
-        FaultPlan { nodes: scenario.plan.nodes, seeds: scenario.plan.seeds.clone(), ..FaultPlan::default() };
+    quiet.plan = FaultPlan::default();
     quiet
-}
-
-/// A staged scenario that replays all steps of one cluster boot.
-pub(crate) struct ReplayScenario {
-    scenario: Scenario,
-}
-
-impl ReplayScenario {
-    pub(crate) fn new(long_step: &Scenario) -> Self {
-        let mut scenario = without_events(long_step);
-        scenario.phases.warm_up = Duration::ZERO;
-        scenario.phases.measure = Duration::ZERO;
-        Self { scenario }
-    }
-
-    /// Appends a finished step and the pause in which the cluster drained its backlog. Events keep their
-    /// offsets from the start of the step.
-    pub(crate) fn add(&mut self, step: &Scenario, pause: Duration) {
-        let combined = &mut self.scenario;
-        let start = combined.phases.measure + step.phases.warm_up;
-
-        for mut fault in step.faults.iter().cloned() {
-            // Unlike other events, faults are timed from `fault_lead_time` before the measured phase.
-            fault.at += start - step.phases.fault_lead_time;
-            combined.faults.push(fault);
-        }
-        for mut write in step.writes.iter().cloned() {
-            write.at += start;
-            combined.writes.push(write);
-        }
-        for mut change in step.trace.iter().cloned() {
-            change.at += start;
-            combined.trace.push(change);
-        }
-
-        let duration = step.phases.warm_up + step.phases.measure;
-        combined.stages.push(WriteStage::constant(duration, step.workload.writes_per_second));
-        let pause = Duration::from_millis(pause.as_millis() as u64);
-        if !pause.is_zero() {
-            combined.stages.push(WriteStage::constant(pause, 0.0));
-        }
-        combined.phases.measure += duration + pause;
-    }
-
-    /// The scenario file. `None` if no step has finished.
-    pub(crate) fn to_toml(&self) -> Option<String> {
-        (!self.scenario.stages.is_empty()).then(|| self.scenario.to_toml())
-    }
 }

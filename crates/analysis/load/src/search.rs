@@ -8,7 +8,7 @@
 //! a lucky pass, and failures just below it are too rare for a few steps to catch. In virtual time, the
 //! search therefore first finds a rate that passes with several seeds, and applies the margin to that.
 
-use crate::result::LoadStep;
+use rumormill_results::LoadStep;
 
 /// Bisection stops once the lowest failing rate is within this factor of the highest passing one.
 const PRECISION: f64 = 1.1;
@@ -108,12 +108,12 @@ impl RateSearch {
         let peak_utilization =
             outcome.link_utilization.into_iter().chain(outcome.cpu_utilization).reduce(f64::max);
         if !self.is_simulated
-            && !outcome.passed
+            && !outcome.has_passed()
             && outcome.cpu_utilization.is_some_and(|fraction| fraction >= MARGINAL_UTILIZATION)
         {
             self.margin = CPU_BOUND_MARGIN;
         }
-        self.tried.push(FinishedStep { step, has_passed: outcome.passed, peak_utilization });
+        self.tried.push(FinishedStep { step, has_passed: outcome.has_passed(), peak_utilization });
     }
 
     /// Chooses the next step, or returns `None` once the search is complete.
@@ -285,6 +285,10 @@ fn to_two_digits(rate: f64, round: fn(f64) -> f64) -> f64 {
 mod tests {
     use super::*;
 
+    fn problems(has_passed: bool) -> Vec<String> {
+        if has_passed { Vec::new() } else { vec!["overloaded".to_owned()] }
+    }
+
     /// Runs a search against links that saturate at `capacity`. `passes` also receives the step's index.
     fn search(max_rate: f64, capacity: f64, passes: impl Fn(usize, NextStep) -> bool) -> RateSearch {
         let mut search = RateSearch::new(10.0, max_rate, true);
@@ -293,7 +297,7 @@ mod tests {
             search.record(
                 step,
                 &LoadStep {
-                    passed: passes(search.tried.len(), step),
+                    problems: problems(passes(search.tried.len(), step)),
                     link_utilization,
                     ..LoadStep::default()
                 },
@@ -344,7 +348,8 @@ mod tests {
             let mut search = RateSearch::new(10.0, 1e5, is_simulated);
             let mut long_rates = Vec::new();
             while let Some(step) = search.next() {
-                search.record(step, &LoadStep { passed: step.rate <= 80.0, ..LoadStep::default() });
+                search
+                    .record(step, &LoadStep { problems: problems(step.rate <= 80.0), ..LoadStep::default() });
                 if step.is_long() {
                     long_rates.push(step.rate);
                 }

@@ -2,8 +2,7 @@
 //! measure detection latency (the crash round).
 
 use rumormill_harness::Error;
-use rumormill_load::LoadThresholds;
-use rumormill_metrics::MetricGroup;
+use rumormill_results::MetricGroup;
 use rumormill_scenario::ScenarioBuilder;
 
 use crate::options::RunOptions;
@@ -31,7 +30,7 @@ pub(crate) fn add_crash_round(options: &RunOptions, builder: &mut ScenarioBuilde
     }
 
     let points = builder.clone().into_matrix()?.points;
-    let thresholds = LoadThresholds::parse(&builder.thresholds())?.step;
+    let thresholds = crate::options::thresholds(&builder.thresholds(), false)?;
     let is_swept = points[0].values.iter().any(|(key, _)| key == KEY);
     let is_needed = points.len() == 1
         || thresholds.iter().any(|threshold| threshold.metric().group == MetricGroup::Detection);

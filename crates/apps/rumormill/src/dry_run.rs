@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use rumormill_harness::{Error, Registry, ResourceNeeds, Variant};
-use rumormill_metrics::Problem;
 use rumormill_protocol::units;
 use rumormill_report::{
     layout::{Fact, describe_clusters},
-    summary::Cluster,
     terminal,
 };
+use rumormill_results::{Conditions, Problem};
 use rumormill_scenario::{Clock, changed_settings};
 
 use crate::{backends::fleet::FleetOptions, exit_code::SUCCESS, terminal::output};
@@ -51,10 +50,12 @@ impl DryRun {
         let mut names = Vec::new();
         for variant in &self.variants {
             let changed = changed_settings(&variant.scenario.to_toml(), registry.protocols());
-            clusters.push(Cluster {
+            let mut cluster = Conditions {
                 agents: variant.needs().agents as u64,
-                ..Cluster::planned(&variant.scenario, &changed)
-            });
+                ..Conditions::planned(&variant.scenario)
+            };
+            cluster.list_settings(&changed);
+            clusters.push(cluster);
             if !names.contains(&variant.name) {
                 names.push(variant.name);
             }

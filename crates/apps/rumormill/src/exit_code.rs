@@ -1,7 +1,7 @@
 //! The exit codes of all commands. `rumormill --help` lists them.
 
 use rumormill_harness::Error;
-use rumormill_report::Status;
+use rumormill_results::Status;
 
 /// Success.
 pub(crate) const SUCCESS: u8 = 0;

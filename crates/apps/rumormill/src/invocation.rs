@@ -3,8 +3,7 @@
 use std::{env, time::SystemTime};
 
 use rumormill_harness::environment;
-use rumormill_metrics::Environment;
-use rumormill_report::summary::{Invocation, command_line};
+use rumormill_results::{Environment, Invocation, command_line};
 
 pub(crate) fn current() -> Invocation {
     let arguments: Vec<_> = env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();

@@ -36,6 +36,7 @@ use terminal::output;
 
 pub use rumormill_harness::{Error, Registry};
 pub use rumormill_protocol as protocol;
+pub use rumormill_results::{Run, Statistic, metric};
 pub use rumormill_scenario::{RUMORMILL, Scenario};
 pub use rumormill_sim::simulate;
 

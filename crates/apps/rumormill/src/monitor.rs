@@ -7,6 +7,7 @@ use std::{
 };
 
 use rumormill_harness::{Error, Interrupted, LiveRun, LiveStatus, Phase, Progress, Variant};
+use rumormill_results::Summary;
 use rumormill_scenario::Scenario;
 use rumormill_sweep::SweepProgress;
 
@@ -66,6 +67,12 @@ impl SweepProgress for Monitor {
             self.live_run = live.dashboard().begin_run(variant, label);
         }
         self.live_run()
+    }
+
+    fn update_summary(&mut self, summary: &Summary) {
+        if let Some(live) = &self.live {
+            live.dashboard().update_summary(summary);
+        }
     }
 
     fn set_directory(&mut self, directory: &Path) {

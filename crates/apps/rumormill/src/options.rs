@@ -13,14 +13,15 @@ use std::path::PathBuf;
 
 use clap::Args;
 use rumormill_harness::{Error, Experiment, Registry, Variant};
-use rumormill_metrics::{Metric, Threshold};
 use rumormill_node::SyncStrategy;
+use rumormill_results::{Metric, Threshold};
 use rumormill_scenario::{Matrix, RUMORMILL, Scenario, ScenarioBuilder};
 use rumormill_sweep::files::OverwritePolicy;
+use values::count_up_to;
 
 use crate::{junit::JunitOption, watch::WatchOption};
+
 pub(crate) use scenario::{ScenarioOptions, Source, new_builder, set_if_given};
-use values::count_up_to;
 
 const SIM_HEADING: &str = "Simulator";
 

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use rumormill_harness::Error;
-use rumormill_metrics::Measurement;
 use rumormill_protocol::HINT_SEPARATOR;
-use rumormill_report::{Report, Summary, read_histograms, summary::Point};
+use rumormill_report::read_histograms;
+use rumormill_results::{Point, Report, Run, Summary};
 use rumormill_sweep::files::{
     confined, read_text_inside,
     result::{self, RESULT, SCENARIO},
@@ -54,8 +54,7 @@ pub(crate) struct SavedRuns {
 
 pub(crate) struct SavedRun {
     pub(crate) directory: PathBuf,
-    pub(crate) point: Point,
-    pub(crate) measurement: Measurement,
+    pub(crate) saved: Run,
 }
 
 /// Reads the runs of a whole result, or a single run. `path` is a directory or its main JSON file.
@@ -64,8 +63,9 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
     let summary =
         if path.is_dir() || path.ends_with(Summary::FILE) { read_summary(result_dir)? } else { None };
     let Some(summary) = summary else {
-        let measurement = read_run(&if path.is_dir() { path.join(RESULT) } else { path.to_owned() })?;
-        let run = SavedRun { directory: result_dir.to_owned(), point: Point::default(), measurement };
+        let mut saved = read_run(&if path.is_dir() { path.join(RESULT) } else { path.to_owned() })?;
+        saved.labels.point = Point::default();
+        let run = SavedRun { directory: result_dir.to_owned(), saved };
         return Ok(SavedRuns { runs: vec![run], is_complete: true });
     };
 
@@ -74,11 +74,10 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
     for run in summary.runs {
         let directory = result_dir.join(run.directory);
         if directory.join(RESULT).exists() {
-            runs.push(SavedRun {
-                measurement: read_run(&directory.join(RESULT))?,
-                directory,
-                point: run.point,
-            });
+            // A resumed sweep may have more parameters than when the run was saved.
+            let mut saved = read_run(&directory.join(RESULT))?;
+            saved.labels.point = run.point;
+            runs.push(SavedRun { directory, saved });
         }
     }
 
@@ -116,11 +115,11 @@ pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
     Ok(report)
 }
 
-fn read_summary(result_dir: &Path) -> Result<Option<Summary>, Error> {
+pub(crate) fn read_summary(result_dir: &Path) -> Result<Option<Summary>, Error> {
     summary::read(result_dir).map_err(|error| unreadable(result_dir, &error))
 }
 
-fn read_run(file: &Path) -> Result<Measurement, Error> {
+fn read_run(file: &Path) -> Result<Run, Error> {
     result::read(file).map_err(|problem| {
         let mut message = format!("{}: {problem}", file.display());
         if !message.contains(HINT_SEPARATOR) {
@@ -132,9 +131,9 @@ fn read_run(file: &Path) -> Result<Measurement, Error> {
     })
 }
 
-fn read_recorded_run(directory: &Path) -> Result<Measurement, Error> {
+fn read_recorded_run(directory: &Path) -> Result<Run, Error> {
     let mut run = read_run(&directory.join(RESULT))?;
-    result::load_raw_data(&mut run, directory).map_err(|error| unreadable(directory, &error))?;
+    result::load_recording(&mut run, directory).map_err(|error| unreadable(directory, &error))?;
     Ok(run)
 }
 

@@ -1,11 +1,10 @@
-//! Measures the runs of `run` and `compare`, and prints their summary.
+//! Measures the runs of `run` and `compare`, and prints the summary of any measurement.
 
 use std::path::Path;
 
 use rumormill_harness::{Error, Progress, Registry, Variant};
-use rumormill_load::LoadThresholds;
-use rumormill_metrics::Problem;
-use rumormill_report::{Detail, HTML, Layout, Summary, html, summary::RatioVariants};
+use rumormill_report::{Detail, HTML, Layout, export, html};
+use rumormill_results::{MetricGroup, Problem, RatioVariants, Summary, Threshold};
 use rumormill_sweep::{Destination, Outcome, Plan, counted};
 
 use crate::{
@@ -13,7 +12,7 @@ use crate::{
     dry_run::DryRun,
     exit_code, invocation,
     monitor::Monitor,
-    options::RunOptions,
+    options::{RunOptions, thresholds},
     terminal::output,
 };
 
@@ -28,9 +27,15 @@ pub(crate) fn measure_and_print(
     registry: &Registry,
 ) -> Result<u8, Error> {
     // A load test's saved scenario also works with `run`, which has no sustained rate to check.
-    crate::options::thresholds(&options.thresholds, false)?;
-    let thresholds = LoadThresholds::parse(&plan.scenario().thresholds)?;
-    plan.set_thresholds(thresholds.step)?;
+    let is_for_load = |threshold: &Threshold| threshold.metric().group == MetricGroup::Load;
+    if let Some(threshold) = thresholds(&options.thresholds, false)?.into_iter().find(is_for_load) {
+        return Err(Error::BadInput(format!(
+            "threshold `{threshold}` only applies to `load`\nhint: remove it, or use `rumormill load`"
+        )));
+    }
+    let (ignored, own): (Vec<_>, _) =
+        thresholds(&plan.scenario().thresholds, false)?.into_iter().partition(is_for_load);
+    plan.set_thresholds(own)?;
     plan.invocation = invocation::current();
     plan.reference = Some(REFERENCE);
     plan.is_simulated_by_default = options.backend.is_simulated_by_default;
@@ -39,7 +44,7 @@ pub(crate) fn measure_and_print(
     options.junit.check()?;
     if options.dry_run {
         if let Some(out) = options.output.out.as_deref().filter(|out| out.exists()) {
-            Destination::claim(&plan, Some(out), options.existing_policy())?;
+            plan.claim(Some(out), options.existing_policy())?;
         }
         let warnings =
             plan.experiments().filter_map(|experiment| experiment.unused_settings_warning(registry, &[]));
@@ -57,23 +62,33 @@ pub(crate) fn measure_and_print(
         return Ok(code);
     }
     tracing::debug!(jobs = ?plan.jobs, "the input is valid");
-    for threshold in &thresholds.sustained {
+    for threshold in ignored {
         output::print_warning(&format!("ignoring threshold `{threshold}`, which only applies to `load`"));
     }
 
     let mut monitor = Monitor::open(options.output.quiet)?;
     monitor.estimate_time_left();
-    let destination = Destination::claim(&plan, options.output.out.as_deref(), options.existing_policy())?;
+    let destination = plan.claim(options.output.out.as_deref(), options.existing_policy())?;
     if let Some(port) = options.watch.watch {
         monitor.watch(port, plan.scenario(), &plan.variants().collect::<Vec<_>>())?;
     }
-    let Outcome { report, directory, failure } =
-        rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)?;
+    let outcome = rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)?;
+    print(outcome, &destination, options, monitor)
+}
+
+/// Prints a result, even if it couldn't be saved, and returns the exit code.
+pub(crate) fn print(
+    outcome: Outcome,
+    destination: &Destination,
+    options: &RunOptions,
+    mut monitor: Monitor,
+) -> Result<u8, Error> {
+    let Outcome { report, directory, failure } = outcome;
 
     let layout = Layout::new(&report, Detail::new(options.all_metrics));
     let location = location(directory.as_deref());
     if options.output.json {
-        output::print(&report.summary.json())?;
+        output::print(&export::json(&report.summary))?;
         if let Some(hint) = directory.and_then(|directory| resume_hint(&report.summary, &directory)) {
             monitor.notify(&format!("hint: {hint}"));
         }
@@ -112,7 +127,7 @@ pub(crate) fn hints(summary: &Summary, directory: &Path, requested: &Path) -> Ve
 /// `--resume`.
 fn resume_hint(summary: &Summary, directory: &Path) -> Option<String> {
     let is_interrupted = summary.warnings.iter().any(|warning| warning.code == Problem::Interrupted.code());
-    (is_interrupted && !summary.is_diff).then(|| {
+    (is_interrupted && !summary.is_diff && summary.load.is_empty()).then(|| {
         format!("to skip finished runs, repeat run or compare with --resume --out {}", directory.display())
     })
 }

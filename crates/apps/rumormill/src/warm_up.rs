@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use rumormill_harness::Variant;
-use rumormill_metrics::Problem;
 use rumormill_node::{Config, NodeSettings};
+use rumormill_results::Problem;
 use rumormill_scenario::Scenario;
 
 /// The longest warm-up, unless the scenario asks for more.

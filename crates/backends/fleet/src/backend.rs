@@ -5,11 +5,12 @@
 use std::{env, fmt, rc::Rc, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, DeliveryBatch, Error, MeasuredVariant, Progress, ResourceNeeds, Resources, Variant, cores,
+    Backend, DeliveryBatch, Error, Progress, ResourceNeeds, Resources, Variant, cores,
     raise_descriptor_limit, usable_cores,
 };
 use rumormill_local::{Capacity, HostCapacityCheck, PortRange, SpareSockets, check_processes, threads};
 use rumormill_protocol::units;
+use rumormill_results::Run;
 use rumormill_scenario::{BackendKind, Scenario};
 use serde::{Deserialize, Serialize};
 
@@ -152,7 +153,7 @@ impl Fleet {
         run: u32,
         pods: Option<Rc<PodGuard>>,
         progress: &mut dyn Progress,
-    ) -> Result<MeasuredVariant, Error> {
+    ) -> Result<Run, Error> {
         let nodes = variant.scenario.total_nodes();
         let spec = FleetSpec {
             version: self.version.to_owned(),
@@ -181,9 +182,6 @@ impl Fleet {
         }
 
         let notify = &mut |message: &str| progress.notify(&format!("{}: {message}", variant.name));
-        if variant.steps.is_some() && !self.is_local() {
-            notify(&recording_limit(&variant.scenario));
-        }
 
         let cluster = FleetCluster::launch(agents, &spec, notify)?;
         variant.drive(Box::new(cluster), progress)
@@ -225,6 +223,10 @@ impl Backend for Fleet {
         true
     }
 
+    fn recordable_writes_per_second(&self, scenario: &Scenario) -> Option<f64> {
+        (!self.is_local()).then(|| recordable_writes_per_second(scenario))
+    }
+
     fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
         HostCapacityCheck { agents: self.launcher.agents(), force: self.host.force }.needs(variant)
     }
@@ -249,7 +251,7 @@ impl Backend for Fleet {
         }
     }
 
-    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<Run, Error> {
         raise_descriptor_limit();
         let run = random_number() as u32;
         let Launcher::Kubernetes(pods) = &self.launcher else {
@@ -263,7 +265,7 @@ impl Backend for Fleet {
                 Some(explanation) => join_errors(&[why, explanation]),
                 None => why,
             })),
-            Ok(measured) if measured.variant.has_lost_host() => {
+            Ok(measured) if measured.has_lost_host() => {
                 if let Some(explanation) = pods.explanation() {
                     (self.log)(&explanation);
                 }
@@ -326,7 +328,7 @@ impl Backend for Processes {
         Ok(ResourceNeeds { agents: self.capacity.processes, ..self.capacity.needs(variant)? })
     }
 
-    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<Run, Error> {
         self.fleet.run(variant, progress)
     }
 }

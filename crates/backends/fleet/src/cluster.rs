@@ -1,27 +1,5 @@
 //! The coordinator, which presents all agents to the harness as a single [`Cluster`].
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    net::SocketAddr,
-    sync::{Mutex, MutexGuard, PoisonError},
-    thread,
-    time::{Duration, Instant},
-};
-
-use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted, OUTAGE_MAX,
-    ProgressSample, RemoteCluster, StateQuery, StateReport, TimedEvent,
-};
-use rumormill_metrics::{ClockOffset, FleetResult, MachineUsage};
-use rumormill_protocol::{IpVersion, NodeId, Time};
-use tracing::{debug, info};
-
-use crate::{
-    HostOptions,
-    location::ProcessLocation,
-    message::{Query, QueryId, QueryResponse},
-};
-
 mod agent_failure;
 mod connection;
 mod launch;
@@ -32,9 +10,29 @@ mod reachability;
 mod round;
 mod start;
 
+use std::{
+    collections::{BTreeMap, VecDeque},
+    net::SocketAddr,
+    sync::{Mutex, MutexGuard, PoisonError},
+    thread,
+    time::{Duration, Instant},
+};
+
 use link::AgentHandle;
-use merge::merge;
 use queries::{QueryPurpose, SampleTimes};
+use rumormill_harness::{
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted, OUTAGE_MAX,
+    ProgressSample, RemoteCluster, StateQuery, StateReport, TimedEvent,
+};
+use rumormill_protocol::{IpVersion, NodeId, Time};
+use rumormill_results::{ClockOffset, FleetResult, MachineUsage};
+use tracing::{debug, info};
+
+use crate::{
+    HostOptions,
+    location::ProcessLocation,
+    message::{Query, QueryId, QueryResponse},
+};
 
 /// Idle timeout after an interrupt. It can be short because even a busy agent answers pings.
 const SILENCE_MAX_INTERRUPTED: Duration = Duration::from_secs(1);
@@ -253,7 +251,7 @@ impl Cluster for FleetCluster {
         }
 
         self.exclude_own_usage(&reports);
-        merge(&reports)
+        merge::merge(&reports)
     }
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {

@@ -5,9 +5,9 @@
 use std::net::SocketAddr;
 
 use rumormill_harness::{Capabilities, StateQuery, StateReport};
-use rumormill_metrics::{HostEnvironment, MachineUsage};
 use rumormill_net::tls::real::ClusterKey;
 use rumormill_protocol::{IpVersion, NodeId, Time, Value};
+use rumormill_results::{HostEnvironment, MachineUsage};
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -2,7 +2,8 @@
 
 use std::{fmt, sync::Arc};
 
-use rumormill_harness::{Backend, Error, MeasuredVariant, Progress, ResourceNeeds, Variant, cores};
+use rumormill_harness::{Backend, Error, Progress, ResourceNeeds, Variant, cores};
+use rumormill_results::Run;
 use rumormill_scenario::{BackendKind, Clock};
 
 use crate::{Capacity, LocalCluster, LocalSpec, spec::stepped_threads};
@@ -50,7 +51,7 @@ impl Backend for Local {
         Some(Arc::new(Self { threads: Some(threads), ..*self }))
     }
 
-    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<Run, Error> {
         let scenario = &variant.scenario;
         let mut spec =
             LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.total_nodes())?;

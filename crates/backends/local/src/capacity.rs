@@ -3,8 +3,8 @@
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
 use rumormill_harness::{Error, ResourceNeeds, Resources, Variant, describe_size, usable_cores};
-use rumormill_metrics::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
 use rumormill_protocol::{Footprint, IpVersion, units};
+use rumormill_recorder::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
 use rumormill_scenario::Scenario;
 
 use crate::{estimate, packet_cost::PacketCost, socket::addresses};

@@ -15,13 +15,13 @@ use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter, NodeProgress,
     PacketCounts, ProgressSample, TimedEvent,
 };
-use rumormill_metrics::{Histogram, MachineUsage, Optimization};
 use rumormill_net::{
     Credentials, PacketLog, QuicTemplate, StateQuery, StateReport, TrafficCounters,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
     transport,
 };
 use rumormill_protocol::{IpVersion, NodeId, Time};
+use rumormill_results::{Histogram, MachineUsage, Optimization};
 use rumormill_scenario::Clock;
 
 use crate::{

@@ -1,8 +1,8 @@
 //! Checks whether one host of a fleet can run its assigned nodes.
 
 use rumormill_harness::{Error, ResourceNeeds, Resources, Variant, usable_cores};
-use rumormill_metrics::BUSY_SATURATED_FRACTION;
 use rumormill_protocol::{Footprint, units};
+use rumormill_recorder::BUSY_SATURATED_FRACTION;
 use rumormill_scenario::Scenario;
 
 use crate::{Capacity, SpareSockets, estimate, packet_cost::PacketCost};

@@ -5,7 +5,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_harness::{StallMonitor, TimedEvent};
-use rumormill_metrics::Histogram;
+use rumormill_results::Histogram;
 
 use crate::{
     BootGoal,

@@ -8,9 +8,9 @@ use std::{
 };
 
 use rumormill_harness::{Action, ClusterError, Stall, TimedEvent};
-use rumormill_metrics::Histogram;
 use rumormill_net::{Egress, NetworkConfig, PacketLog, QuicTemplate};
 use rumormill_protocol::{NodeId, RandomStream, Time, derive_seed};
+use rumormill_results::Histogram;
 
 use crate::{
     BootGoal,

@@ -5,11 +5,11 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Error, IN_PROGRESS_LOGS_DIR, MeasuredVariant, Progress, ResourceNeeds, Resources, Variant,
-    network, raise_descriptor_limit,
+    Backend, Error, IN_PROGRESS_LOGS_DIR, Progress, ResourceNeeds, Resources, Variant, network,
+    raise_descriptor_limit,
 };
-use rumormill_metrics::{MetricGroup, Problem, UnsupportedMetric, VariantResult};
-use rumormill_protocol::{IpVersion, UnreportedData};
+use rumormill_protocol::IpVersion;
+use rumormill_results::{Metric, MetricGroup, Problem, Run, metric};
 use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario, Values};
 use tracing::info;
 
@@ -68,7 +68,7 @@ impl Backend for ProgramsBackend {
     }
 
     /// Node logs go to a directory named after the variant.
-    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<Run, Error> {
         raise_descriptor_limit();
         let Variant { scenario, name, .. } = variant;
         let congestion_control = scenario.network.congestion_control.name();
@@ -86,17 +86,16 @@ impl Backend for ProgramsBackend {
             interrupted: progress.interruption(),
         })?;
 
-        let mut measured = variant.drive(cluster, progress)?;
-        let result = &mut measured.variant;
-        self.annotate(result);
-        result.program_version = version;
-        result.congestion_control = Some(congestion_control.to_owned());
+        let mut run = variant.drive(cluster, progress)?;
+        self.annotate(&mut run);
+        run.conditions.program = version.map(|version| format!("{} {version}", variant.protocol));
+        run.details.congestion_control = Some(congestion_control.to_owned());
 
         // An unexpected exit invalidates the run, even if a fault restarted the node later.
         for problem in unexpected_exits.problems() {
-            result.verdict.add(problem);
+            run.verdict.add(problem);
         }
-        Ok(measured)
+        Ok(run)
     }
 }
 
@@ -130,26 +129,26 @@ impl UnsupportedSetting {
         }
     }
 
-    /// The metrics that can't be reported without this feature.
-    fn gaps(self) -> Vec<UnsupportedMetric> {
+    /// Whether a row of the metric table is meaningless without this feature.
+    fn is_needed_for(self, row: Metric) -> bool {
         match self {
-            Self::Writes => UnsupportedMetric::for_unreported(UnreportedData::Writes),
-            Self::SharedKeys => vec![UnsupportedMetric::Group(MetricGroup::Conflicts)],
-            Self::Consensus => vec![UnsupportedMetric::Group(MetricGroup::Consensus)],
-            Self::Joins | Self::Leaves => vec![UnsupportedMetric::Group(MetricGroup::Churn)],
-            Self::Clocks | Self::Blocks => Vec::new(),
-            Self::Suspicions => UnsupportedMetric::for_unreported(UnreportedData::Suspicions),
-            Self::FailureDetection => vec![UnsupportedMetric::Group(MetricGroup::Detection)],
+            Self::Writes => row.group == MetricGroup::Convergence,
+            Self::SharedKeys => row.group == MetricGroup::Conflicts,
+            Self::Consensus => row.group == MetricGroup::Consensus,
+            Self::Joins | Self::Leaves => row.group == MetricGroup::Churn,
+            Self::Clocks | Self::Blocks => false,
+            Self::Suspicions => [metric::FIRST_SUSPECT, metric::FALSE_SUSPICIONS].contains(&row),
+            Self::FailureDetection => row.group == MetricGroup::Detection,
         }
     }
 }
 
 impl ProgramsBackend {
     /// Adds the unsupported metrics and recipe warnings to a result.
-    fn annotate(&self, measured: &mut VariantResult) {
-        measured.unsupported.extend(self.unsupported.iter().flat_map(|what| what.gaps()));
+    fn annotate(&self, measured: &mut Run) {
+        measured.discard(|row| self.unsupported.iter().any(|feature| feature.is_needed_for(row)));
         // Programs do not report their messages, and the switch sees only UDP and TCP packets.
-        measured.unsupported.extend(UnsupportedMetric::for_opaque_packets());
+        measured.discard(|row| [metric::MESSAGES, metric::PAYLOAD, metric::DROPPED].contains(&row));
 
         let features: Vec<_> = self.unsupported.iter().map(|what| what.name()).collect();
         if !features.is_empty() {

@@ -3,6 +3,8 @@
 //!
 //! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
+mod startup;
+
 use std::{
     collections::{BTreeMap, VecDeque},
     io,
@@ -19,8 +21,8 @@ use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter, NodeSnapshot,
     Stall, StallMonitor, TimedEvent,
 };
-use rumormill_metrics::{Histogram, MachineUsage, Problem};
 use rumormill_protocol::{Command, Dot, Event, MessageCategory, NodeId, RejectReason, Status, Time};
+use rumormill_results::{Histogram, MachineUsage, Problem};
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
 
@@ -36,8 +38,6 @@ use crate::{
     watchdog::Watchdog,
     write_template::{self, WriteTemplate},
 };
-
-mod startup;
 
 /// Suspicions this soon after a restart are ignored, because they may stem from a probe sent before it.
 /// memberlist probes once per second.

@@ -15,8 +15,7 @@ use nix::{
     unistd::sethostname,
 };
 use procfs_core::{FromRead, net::InterfaceDeviceStatus};
-use rumormill_harness::Interrupted;
-use rumormill_metrics::host_name;
+use rumormill_harness::{Interrupted, host_name};
 use tun_rs::{DeviceBuilder, SyncDevice};
 
 use crate::{

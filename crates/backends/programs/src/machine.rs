@@ -8,7 +8,7 @@ use procfs_core::{
     FromRead,
     process::{SmapsRollup, Stat},
 };
-use rumormill_metrics::MachineUsage;
+use rumormill_results::MachineUsage;
 
 /// Clock ticks per second in `/proc/PID/stat`. Linux has 100 on all machines (`USER_HZ`).
 const TICKS_PER_SECOND: f64 = 100.0;

@@ -9,8 +9,7 @@ use std::{
 
 use anyhow::{Context, anyhow, bail};
 use regex_lite::Regex;
-use rumormill_harness::Error;
-use rumormill_metrics::stem;
+use rumormill_harness::{Error, stem};
 use rumormill_protocol::{NodeKind, RECIPE_SUFFIX};
 use serde::Deserialize;
 use tracing::debug;

@@ -9,8 +9,8 @@ use std::{
 };
 
 use rumormill_harness::Interrupted;
-use rumormill_metrics::Problem;
 use rumormill_net::NetworkConfig;
+use rumormill_results::Problem;
 
 use crate::recipe::Recipe;
 

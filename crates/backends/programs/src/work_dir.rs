@@ -8,8 +8,7 @@ use std::{
 };
 
 use nix::unistd::geteuid;
-use rumormill_harness::Lock;
-use rumormill_metrics::is_host_name;
+use rumormill_harness::{Lock, is_host_name};
 use tempfile::TempDir;
 
 const PREFIX: &str = "rumormill-nodes-";

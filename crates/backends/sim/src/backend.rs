@@ -8,12 +8,11 @@ use std::{
 };
 
 use rumormill_harness::{
-    Backend, Cluster, Error, MeasuredVariant, Progress, ResourceNeeds, Resources, SPARE_DESCRIPTORS, Variant,
-    cores, network,
+    Backend, Cluster, Error, Progress, ResourceNeeds, Resources, SPARE_DESCRIPTORS, Variant, cores, network,
 };
-use rumormill_metrics::Problem;
 use rumormill_net::{QuicTemplate, tls::null, transport};
 use rumormill_protocol::{IpVersion, MakeNode, NodeId, PoolConfig, Transport};
+use rumormill_results::{Problem, Run};
 use rumormill_scenario::{BackendKind, Fidelity, RunSettings, Scenario};
 
 use crate::{Template, Threads, address, cluster, quic_cluster};
@@ -89,7 +88,7 @@ impl Backend for Sim {
         })
     }
 
-    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<Run, Error> {
         let factory = variant.require_factory()?;
         let scenario = &variant.scenario;
 
@@ -101,7 +100,7 @@ impl Backend for Sim {
             && scenario.fidelity() == Fidelity::Message
             && scenario.needs_quic_fidelity()
         {
-            measured.variant.verdict.add(Problem::NoCongestionControl);
+            measured.verdict.add(Problem::NoCongestionControl);
         }
         Ok(measured)
     }

@@ -10,11 +10,11 @@ use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, ContentionDetector, CounterSnapshot, Inspection,
     ProgressSample, TimedEvent,
 };
-use rumormill_metrics::MachineUsage;
 use rumormill_net::{
     NetworkConfig, PacketLog, QuicNode, QuicTemplate, StateQuery, StateReader, StateReport, TrafficCounters,
 };
 use rumormill_protocol::{ExternalRuntime, IpVersion, NodeId, Time, Transport};
+use rumormill_results::MachineUsage;
 
 use crate::{
     fingerprint::EventHasher,

@@ -9,8 +9,8 @@
 //!     let registry = Registry::new([rumormill_node::all()]);
 //!     // One of 20 nodes crashes.
 //!     let result = rumormill_sim::simulate(&registry, "crash", &["cluster.nodes=20", "fault.nodes=1"])?;
-//!     let detection = &result.variants[0].detection;
-//!     println!("the last node learned of the crash after {} µs", detection.all_dead_us.max);
+//!     let seconds = result.metrics.or_zero(rumormill_results::metric::DETECTION);
+//!     println!("the last node learned of the crash after {seconds} s");
 //!     Ok(())
 //! }
 //! ```

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use rumormill_harness::{
-    Error, Experiment, Interrupted, MeasuredVariant, NoProgress, Progress, Registry, Variant,
-    max_parallel_runs, pool,
+    Error, Experiment, Interrupted, NoProgress, Progress, Registry, Variant, max_parallel_runs, pool,
 };
-use rumormill_metrics::RunResult;
+use rumormill_results::Run;
 use rumormill_scenario::Scenario;
 
 use crate::Sim;
@@ -25,14 +24,14 @@ pub fn build_experiment(scenario: Scenario, registry: &Registry) -> Result<Exper
 ///
 /// # Errors
 /// Fails if the preset or a setting is invalid, or if the protocol rejects the scenario.
-pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<RunResult, Error> {
+pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<Run, Error> {
     let mut builder = registry.builder();
     builder.apply_preset(preset)?;
     for setting in settings {
         builder.set(setting)?;
     }
     let experiment = build_experiment(builder.finish()?, registry)?;
-    Ok(experiment.measure(0, registry, &mut NoProgress)?.0)
+    experiment.measure(0, registry, &mut NoProgress)
 }
 
 /// Simulates variants in parallel, one thread each.
@@ -42,20 +41,20 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
 pub fn simulate_each(
     variants: &[Variant],
     interrupted: &Interrupted,
-    mut finish: impl FnMut(usize, Result<MeasuredVariant, Error>),
+    mut finish: impl FnMut(usize, Result<Run, Error>),
 ) {
     let mut memory_bytes = 1.0f64;
     for variant in variants {
         memory_bytes = memory_bytes.max(variant.needs().memory_bytes.unwrap_or_default());
     }
 
-    let simulate = |index: usize, report: &dyn Fn((usize, Result<MeasuredVariant, Error>))| {
+    let simulate = |index: usize, report: &dyn Fn((usize, Result<Run, Error>))| {
         if !interrupted() {
             report((index, variants[index].with_threads(1).measure(&mut InterruptOnly(interrupted))));
         }
     };
     pool(max_parallel_runs(memory_bytes), variants.len(), simulate, |update| match update {
-        Some((_, Ok(measured))) if measured.variant.verdict.unfinished => {}
+        Some((_, Ok(measured))) if measured.verdict.unfinished => {}
         Some((index, outcome)) => finish(index, outcome),
         None => {}
     });

@@ -2,9 +2,10 @@
 
 use std::{fmt, sync::Arc};
 
-use rumormill_scenario::{BackendKind, Fidelity};
+use rumormill_results::Run;
+use rumormill_scenario::{BackendKind, Fidelity, Scenario};
 
-use crate::{Error, MeasuredVariant, Progress, Variant};
+use crate::{Error, Progress, Variant};
 
 /// An environment that runs nodes, such as the simulator, local sockets or remote hosts.
 ///
@@ -19,7 +20,7 @@ pub trait Backend: fmt::Display + Send + Sync {
     ///
     /// # Errors
     /// If the cluster cannot start or continue.
-    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error>;
+    fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<Run, Error>;
 
     /// Estimates what a run needs, without starting anything.
     ///
@@ -43,6 +44,11 @@ pub trait Backend: fmt::Display + Send + Sync {
 
     /// The requested fidelity, which [`Variant::new`] resolves, or `None` for real nodes.
     fn fidelity(&self) -> Option<Fidelity> {
+        None
+    }
+
+    /// Roughly the highest write rate that the harness can record, if that may limit a load test.
+    fn recordable_writes_per_second(&self, _scenario: &Scenario) -> Option<f64> {
         None
     }
 

@@ -2,19 +2,20 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_metrics::{BootResult as BootReport, INITIAL_WRITE, bytes_by_category, is_member};
 use rumormill_protocol::{
     Command, Contact, Entry, IpVersion, NodeId, ProtocolCapabilities, RandomStream, RngExt, Time, WarmBoot,
     derive_seed, seeded_rng,
 };
+use rumormill_recorder::{BootResult, INITIAL_WRITE, is_member};
+use rumormill_results::Phase;
+use rumormill_scenario::{Boot, Scenario};
 
 use crate::{
-    Action, Cluster, Phase, ProgressSample, TimedEvent,
+    Action, Cluster, ProgressSample, TimedEvent,
     progress::Ticker,
     stop::Abort,
     workload::{entries, warm_entries},
 };
-use rumormill_scenario::{Boot, Scenario};
 
 /// Minimum interval between polls of a booting cluster.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(200);
@@ -37,7 +38,7 @@ pub(crate) fn boot(
     scenario: &Scenario,
     cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
-    report: &mut BootReport,
+    report: &mut BootResult,
     record: &mut dyn FnMut(TimedEvent),
 ) -> Result<(), Abort> {
     if !ticker.is_remote {
@@ -48,11 +49,8 @@ pub(crate) fn boot(
     // The remaining nodes join later.
     contacts.truncate(scenario.cluster.nodes);
 
-    let (mode, warm) = match scenario.cluster.boot {
-        Boot::Warm => ("warm", contacts.len()),
-        Boot::Join => ("join", scenario.cluster.seeds),
-    };
-    mode.clone_into(&mut report.mode);
+    report.has_joined = scenario.cluster.boot == Boot::Join;
+    let warm = if report.has_joined { scenario.cluster.seeds } else { contacts.len() };
     let (seeds, others) = contacts.split_at(warm.min(contacts.len()));
     let warm_state = Arc::new(warm_boot(scenario, &contacts));
     let mut progress = BootProgress::new(cluster.now(), contacts.len(), scenario, report);
@@ -157,7 +155,7 @@ pub(crate) fn random_members(
 
 struct BootProgress<'a> {
     began_at: Time,
-    report: &'a mut BootReport,
+    report: &'a mut BootResult,
     /// Whether each node has ever been seen with complete membership and all pinned connections up.
     was_linked: Vec<bool>,
     capabilities: ProtocolCapabilities,
@@ -165,7 +163,7 @@ struct BootProgress<'a> {
 }
 
 impl<'a> BootProgress<'a> {
-    fn new(began: Time, nodes: usize, scenario: &Scenario, report: &'a mut BootReport) -> Self {
+    fn new(began: Time, nodes: usize, scenario: &Scenario, report: &'a mut BootResult) -> Self {
         let was_linked = vec![false; nodes];
         let capabilities = scenario.node.capabilities;
         let ip = scenario.network.ip;
@@ -218,10 +216,7 @@ impl<'a> BootProgress<'a> {
         let wire_bytes = sample.sent.wire_bytes(self.ip);
         let report = &mut *self.report;
         report.nodes_up = nodes_up;
-        report.live_member_entries = sample.nodes[..nodes].iter().map(|node| node.alive as u64).sum();
         report.seconds = (now - self.began_at).as_secs_f64();
-        report.wire_bytes = wire_bytes;
-        report.by_category_bytes = bytes_by_category(&sample.sent, self.ip);
         report.wire_bytes_per_node = if nodes > 0 { wire_bytes as f64 / nodes as f64 } else { 0.0 };
     }
 

@@ -2,11 +2,10 @@
 
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use rumormill_metrics::{
-    Capabilities, CounterSnapshot, FleetResult, Histogram, MachineUsage, ProgressSample, TimedEvent,
-};
 use rumormill_net::PacketLog;
 use rumormill_protocol::{Contact, IpVersion, NodeId, RuntimeFailure, Time};
+use rumormill_recorder::{Capabilities, CounterSnapshot, ProgressSample, TimedEvent};
+use rumormill_results::{FleetResult, Histogram, MachineUsage};
 use thiserror::Error;
 
 use crate::{Action, DeliveryBatch, Inspection, PacketCounts, RemoteCluster, StateQuery, StateReport};

@@ -6,8 +6,8 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_metrics::Recorder;
 use rumormill_protocol::{Command, Contact, Key, NodeId, NodeSet, Time};
+use rumormill_recorder::Recorder;
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{

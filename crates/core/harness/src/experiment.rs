@@ -74,16 +74,15 @@ impl Experiment {
 
     /// Whether all variants use the same protocol.
     pub fn has_one_protocol(&self) -> bool {
-        let first = &self.variants[0];
         // An external program may have the same name as a built-in protocol.
-        self.variants.iter().all(|variant| {
-            variant.protocol == first.protocol && variant.has_programs() == first.has_programs()
+        self.variants.windows(2).all(|pair| {
+            pair[0].protocol == pair[1].protocol && pair[0].has_programs() == pair[1].has_programs()
         })
     }
 
     /// Whether the variants run on different backends.
     pub fn has_multiple_backends(&self) -> bool {
-        self.variants.iter().any(|variant| !variant.shares_backend(&self.variants[0]))
+        self.variants.windows(2).any(|pair| !pair[0].shares_backend(&pair[1]))
     }
 
     /// Keys that the user set but that affect no variant.
@@ -112,7 +111,7 @@ impl Experiment {
             header += "# The values come from a file. Pass it with --values to reproduce the run.\n";
         }
 
-        let first = &self.variants[0];
+        let first = self.variants.first().expect("an experiment has a variant");
         if self.has_multiple_backends() {
             for variant in &self.variants {
                 header += &format!("# \"{}\" was measured with {}.\n", variant.name, variant.backend);

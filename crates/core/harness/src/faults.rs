@@ -5,11 +5,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_metrics::INITIAL_WRITE;
 use rumormill_protocol::{Command, Contact, NodeId, NodeSet};
+use rumormill_recorder::INITIAL_WRITE;
+use rumormill_scenario::{Direction, FaultKind, HostState, PlannedFault, Scenario};
 
 use crate::{Action, ClockRate, Impairment, address_after_changes, boot::random_members, workload::entries};
-use rumormill_scenario::{Direction, FaultKind, HostState, PlannedFault, Scenario};
 
 /// Translates a scenario's faults and joins into actions on individual nodes.
 pub(crate) struct FaultInjector<'a> {

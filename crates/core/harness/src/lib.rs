@@ -16,6 +16,7 @@ mod factory;
 mod failure;
 mod faults;
 mod live_run;
+mod log;
 mod machine;
 mod network;
 mod pool;
@@ -26,7 +27,6 @@ mod runner;
 mod schedule;
 mod stable_cluster;
 mod steady;
-mod steps;
 mod stop;
 #[cfg(test)]
 mod testing;
@@ -40,6 +40,7 @@ pub use experiment::Experiment;
 pub use factory::{NodeFactory, describe_size};
 pub use failure::Error;
 pub use live_run::LiveRun;
+pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use machine::{
     ContentionDetector, Lock, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter, UsageSampler,
     busy_fraction, cores, environment, ignores_hangups, machine_cores, max_parallel_runs,
@@ -53,13 +54,13 @@ pub use progress::{
 pub use registry::{Registry, SpecialNodes};
 pub use remote::{MeasurementSchedule, OUTAGE_MAX, PacketCounts, RemoteCluster, SocketCounts};
 pub use runner::BootedCluster;
-pub use steps::Steps;
-pub use variant::{MeasuredVariant, Variant};
+pub use variant::Variant;
 
-pub use rumormill_metrics::{
-    Capabilities, CounterSnapshot, DeliveryBatch, InterfaceCounter, Phase, ProgressSample, Stall, TimedEvent,
-};
 pub use rumormill_net::{
     Action, ClockRate, Impairment, Inspection, NodeProgress, NodeSnapshot, StateQuery, StateReport,
     address_after_changes,
 };
+pub use rumormill_recorder::{
+    Capabilities, CounterSnapshot, DeliveryBatch, InterfaceCounter, ProgressSample, Stall, TimedEvent,
+};
+pub use rumormill_results::Phase;

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_metrics::{FaultReport, Histogram, TimeSeries};
+use rumormill_results::{FaultReport, Histogram, TimeSeries};
 use rumormill_scenario::Scenario;
 
 use crate::LiveStatus;

@@ -6,19 +6,20 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_metrics::{
-    BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, Histogram, LAG_SATURATED_US, LAG_WARNING_US,
-    MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION, MachineUsage, Phase, RecentWriteStats,
-    Recorder, SeriesInterval, TimeSeries, wire_bytes_by_category,
-};
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
+use rumormill_recorder::{
+    BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, LAG_SATURATED_US, LAG_WARNING_US,
+    MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION, RecentWriteStats, Recorder,
+    wire_bytes_by_category,
+};
+use rumormill_results::{Histogram, MachineUsage, Phase, SeriesInterval, TimeSeries};
+use rumormill_scenario::{Phases, Scenario};
 
 use crate::{
     Cluster, ClusterError, Interrupted, LiveRun, NodeProgress, ProgressSample, machine::UsageSampler,
     stop::Abort,
 };
-use rumormill_scenario::{Phases, Scenario};
 
 /// The interval between progress reports.
 const TICK: Duration = Duration::from_secs(1);

@@ -3,8 +3,8 @@
 
 use std::{ops::Range, time::Duration};
 
-use rumormill_metrics::DeliveryBatch;
 use rumormill_protocol::{IpVersion, Time};
+use rumormill_recorder::DeliveryBatch;
 
 /// The longest tolerated control connection outage, and hence how far ahead actions are sent.
 ///

@@ -6,16 +6,15 @@ mod send_ahead;
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_metrics::{
-    InitialState, LAG_WARNING_US, MachineUsage, Recorder, Recording, RunOutcome, SNAPSHOT_INTERVALS,
-    TimedSnapshot, VariantResult,
-};
 use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
+use rumormill_recorder::{
+    InitialState, LAG_WARNING_US, Recorder, RunOutcome, SNAPSHOT_INTERVALS, TimedSnapshot,
+};
+use rumormill_results::{MachineUsage, Phase, Run};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Phase, Progress, StateReport,
-    UsageMeter,
+    Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Progress, StateReport, UsageMeter,
     dispatch::{Dispatch, Dispatcher, RecorderNote, Request, Transition},
     progress::Ticker,
     stable_cluster::StableCluster,
@@ -42,7 +41,7 @@ const CATCH_UP_INTERVAL: Duration = Duration::from_secs(1);
 /// The catch-up timeout, as a multiple of the warm-up.
 const CATCH_UP_FACTOR: u32 = 6;
 
-/// A booted cluster, ready for one or more measurements.
+/// A booted cluster, ready to be measured.
 pub struct BootedCluster<'a> {
     cluster: &'a mut dyn Cluster,
     ticker: Ticker<'a>,
@@ -55,8 +54,6 @@ pub struct BootedCluster<'a> {
     is_warm: bool,
     /// When the latest warm-up started.
     warm_up_at: Time,
-    /// How long a measurement may wait for writes in flight, beyond its cool-down.
-    pub(crate) drain_max: Duration,
 }
 
 impl<'a> BootedCluster<'a> {
@@ -96,24 +93,15 @@ impl<'a> BootedCluster<'a> {
             is_interrupted,
             is_warm: false,
             warm_up_at: Time::ZERO,
-            drain_max: scenario.drain_duration_max(),
         })
     }
 
-    /// Runs the warm-up, measured phase and cool-down, returning the result and the raw data behind it. An
+    /// Runs the warm-up, measured phase and cool-down of the scenario that the cluster was booted with. An
     /// interrupted run returns what it has measured so far.
-    ///
-    /// `scenario` may differ from the boot scenario in its workload, faults and phases. No further
-    /// measurement may follow one with faults.
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    pub fn measure(
-        &mut self,
-        scenario: &Scenario,
-        name: &str,
-        protocol: &str,
-    ) -> Result<(VariantResult, Recording), ClusterError> {
+    pub fn measure(&mut self, scenario: &Scenario) -> Result<Run, ClusterError> {
         // Querying a remote cluster takes time, so do it before fixing the schedule.
         let surviving_writes = self.surviving_initial_writes(scenario)?;
         self.cluster.await_connections();
@@ -137,7 +125,7 @@ impl<'a> BootedCluster<'a> {
             let warm_up = run.warm_up(is_first);
             if matches!(warm_up, Ok(WarmUp::Overloaded)) {
                 self.state = run.recorder.continued_state(run.cluster.now());
-                return self.measure(scenario, name, protocol);
+                return self.measure(scenario);
             }
 
             let is_measured = warm_up.is_ok();
@@ -147,20 +135,20 @@ impl<'a> BootedCluster<'a> {
             }
         }
 
-        let outcome =
-            RunOutcome { name: name.to_owned(), protocol: protocol.to_owned(), ..run.end(is_interrupted)? };
+        let outcome = run.end(is_interrupted)?;
         let state = run.recorder.continued_state(run.cluster.now());
-        let (mut variant, recording) = run.recorder.finish(&outcome, run.ticker.series());
+        let mut result = run.recorder.finish(&outcome);
+        result.recording.series = run.ticker.series().intervals();
 
         self.state = state;
-        self.is_interrupted = is_interrupted || variant.has_lost_host();
-        self.values.report(scenario, &mut variant, &recording);
-        Ok((variant, recording))
+        self.is_interrupted = is_interrupted || result.has_lost_host();
+        self.values.report(scenario, &mut result);
+        Ok(result)
     }
 
     /// Begins a measurement whose warm-up starts at `self.state.at`.
-    fn run<'run>(&'run mut self, scenario: &'run Scenario, recorder: Recorder<'run>) -> Run<'run, 'a> {
-        Run {
+    fn run<'run>(&'run mut self, scenario: &'run Scenario, recorder: Recorder<'run>) -> Runner<'run, 'a> {
+        Runner {
             scenario,
             dispatcher: Dispatcher::new(scenario, self.cluster.contacts(), self.state.at, &recorder),
             measurement_schedule: measurement_schedule(scenario, self.state.at),
@@ -168,7 +156,6 @@ impl<'a> BootedCluster<'a> {
             ticker: &mut self.ticker,
             values: &mut self.values,
             formed: &self.formed,
-            drain_max: self.drain_max,
             recorder,
             usage_meter: None,
             machine_usage: MachineUsage::default(),
@@ -203,10 +190,6 @@ impl<'a> BootedCluster<'a> {
 
         Ok(writes)
     }
-
-    pub(crate) fn progress(&mut self) -> &mut dyn Progress {
-        self.ticker.progress()
-    }
 }
 
 /// Lays out a measurement whose warm-up begins at `start`.
@@ -229,7 +212,7 @@ fn was_interrupted(ended: Result<(), Abort>) -> Result<bool, ClusterError> {
 }
 
 /// The state of one measurement, starting with its warm-up.
-struct Run<'run, 'a> {
+struct Runner<'run, 'a> {
     scenario: &'run Scenario,
     cluster: &'run mut dyn Cluster,
     ticker: &'run mut Ticker<'a>,
@@ -237,7 +220,6 @@ struct Run<'run, 'a> {
     formed: &'run StableCluster,
     dispatcher: Dispatcher<'run>,
     measurement_schedule: MeasurementSchedule,
-    drain_max: Duration,
     recorder: Recorder<'run>,
     /// Active during the measured phase.
     usage_meter: Option<UsageMeter>,
@@ -256,7 +238,7 @@ enum WarmUp {
     Overloaded,
 }
 
-impl Run<'_, '_> {
+impl Runner<'_, '_> {
     /// Runs the warm-up.
     ///
     /// A cluster's first write can cost 15 times as much as later ones because it builds the broadcast tree.
@@ -506,20 +488,18 @@ impl Run<'_, '_> {
         Ok(TimedSnapshot { at: self.cluster.now(), snapshot: self.cluster.snapshot()? })
     }
 
-    /// Takes the final readings. The caller fills in the variant and protocol names.
+    /// Takes the final readings.
     fn end(&mut self, is_interrupted: bool) -> Result<RunOutcome, ClusterError> {
         self.record_events();
         self.end_usage();
         Ok(RunOutcome {
             boot: self.formed.boot.clone(),
-            is_steady: self.formed.is_steady,
             is_interrupted,
             snapshot: self.take_snapshot()?,
             fleet: self.cluster.fleet(),
             capabilities: self.cluster.capabilities(),
             usage: self.machine_usage,
             timeline: self.ticker.take_timeline(),
-            ..RunOutcome::default()
         })
     }
 

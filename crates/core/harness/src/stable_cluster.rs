@@ -2,27 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_metrics::BootResult;
 use rumormill_protocol::{Event, NodeId};
+use rumormill_recorder::BootResult;
+use rumormill_results::Phase;
 use rumormill_scenario::Scenario;
 
-use crate::{
-    Cluster, Phase, TimedEvent, boot::boot, progress::Ticker, steady::wait_until_steady, stop::Abort,
-};
+use crate::{Cluster, TimedEvent, boot::boot, progress::Ticker, steady::wait_until_steady, stop::Abort};
 
 /// What we learned while the cluster formed.
+#[derive(Default)]
 pub(crate) struct StableCluster {
     pub(crate) boot: BootResult,
-    /// Whether traffic was steady at the end.
-    pub(crate) is_steady: bool,
     /// Each node's latest leadership event, and the last of the writes that preloaded its keys.
     pub(crate) events: Vec<TimedEvent>,
-}
-
-impl Default for StableCluster {
-    fn default() -> Self {
-        Self { boot: BootResult::default(), is_steady: true, events: Vec::new() }
-    }
 }
 
 impl StableCluster {
@@ -48,7 +40,7 @@ impl StableCluster {
 
         boot(scenario, cluster, ticker, &mut self.boot, &mut record)?;
         ticker.begin(Phase::Settle, cluster.now(), None);
-        self.is_steady = wait_until_steady(scenario, cluster, ticker, &mut self.boot, &mut record)?;
+        self.boot.unsteady_change = wait_until_steady(scenario, cluster, ticker, &mut record)?;
         self.events = leaders.into_values().chain(initial.into_values()).collect();
         Ok(())
     }

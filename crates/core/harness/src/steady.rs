@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_metrics::BootResult;
+use rumormill_scenario::Scenario;
 
 use crate::{Cluster, TimedEvent, progress::Ticker, stop::Abort};
-use rumormill_scenario::Scenario;
 
 /// The shortest window for comparing traffic.
 const WINDOW_MIN: Duration = Duration::from_secs(1);
@@ -22,20 +21,19 @@ const TINY_BYTES_PER_NODE: usize = 60;
 /// Interval at which interruption is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Waits until two consecutive windows have about the same total traffic, returning `false` on timeout.
-///
-/// Windows span two protocol periods so that each contains the same number of probes.
+/// Waits for steady traffic. If it never gets there, returns the relative change between the last two windows.
 pub(crate) fn wait_until_steady(
     scenario: &Scenario,
     cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
-    report: &mut BootResult,
+
     record: &mut dyn FnMut(TimedEvent),
-) -> Result<bool, Abort> {
+) -> Result<Option<f64>, Abort> {
     let window = WINDOW_MIN.max(2 * scenario.node.capabilities.period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
     let mut sent = cluster.sample_progress()?.sent.wire_bytes(scenario.network.ip);
     let mut last = None;
+    let mut change = 0.0;
 
     for _ in 0..WINDOWS_MAX {
         let elapsed = run_idle(cluster, ticker, window, record)?;
@@ -44,15 +42,15 @@ pub(crate) fn wait_until_steady(
         sent = total;
 
         if let Some(before) = last.replace(window_bytes) {
-            let change = relative_change(before, window_bytes);
-            report.final_traffic_change_fraction = Some(change);
+            change = relative_change(before, window_bytes);
+
             if change <= CHANGE_MAX || before.max(window_bytes) < tiny {
-                return Ok(true);
+                return Ok(None);
             }
         }
     }
 
-    Ok(false)
+    Ok(Some(change))
 }
 
 /// Runs the cluster without actions until its sample time has advanced by at least `time`, and returns the

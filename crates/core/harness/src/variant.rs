@@ -1,17 +1,14 @@
 //! Variants, the things that an experiment compares.
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
-use rumormill_metrics::{Problem, RawData, ReplicationResult, VariantResult};
 use rumormill_protocol::NodeKind;
-use rumormill_scenario::{Scenario, unused_keys};
+use rumormill_results::{Environment, Labels, Point, Problem, Run};
+use rumormill_scenario::{Scenario, changed_settings, unused_keys};
 
 use crate::{
-    Backend, BootedCluster, Capabilities, Cluster, Error, NodeFactory, Progress, Registry, ResourceNeeds,
-    Steps,
+    Backend, BootedCluster, Cluster, Error, Experiment, NodeFactory, Progress, Registry, ResourceNeeds,
+    machine::environment,
 };
 
 /// One configuration to measure: a protocol, its settings and the backend that runs it.
@@ -29,8 +26,6 @@ pub struct Variant {
     pub backend: Arc<dyn Backend>,
     /// Problems known in advance, which are added to the verdict.
     pub warnings: Vec<Problem>,
-    /// A sequence of measurements to run after boot, instead of the scenario's own phases.
-    pub steps: Option<Arc<Mutex<dyn Steps>>>,
 }
 
 impl Variant {
@@ -51,7 +46,7 @@ impl Variant {
 
     /// Creates a variant whose backend supplies its own nodes, such as external programs.
     pub fn without_factory(scenario: Scenario, protocol: &'static str, backend: Arc<dyn Backend>) -> Self {
-        Self { name: protocol, protocol, factory: None, scenario, backend, warnings: Vec::new(), steps: None }
+        Self { name: protocol, protocol, factory: None, scenario, backend, warnings: Vec::new() }
     }
 
     /// Whether another variant runs on the same kind of backend.
@@ -108,103 +103,80 @@ impl Variant {
     ///
     /// # Errors
     /// If its cluster cannot start or continue.
-    pub fn measure(&self, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
+    pub fn measure(&self, progress: &mut dyn Progress) -> Result<Run, Error> {
         for problem in &self.warnings {
             progress.notify(&format!("{}: {problem}", self.name));
         }
-        self.backend.run(self, progress)
+        let mut run = self.backend.run(self, progress)?;
+        run.mark_invalid_metrics();
+        Ok(run)
+    }
+
+    /// Like [`measure`](Self::measure), but also records the scenario and the machine, for a run that is saved.
+    ///
+    /// # Errors
+    /// If its cluster cannot start or continue.
+    pub fn measure_with_origin(
+        &self,
+        registry: &Registry,
+        progress: &mut dyn Progress,
+    ) -> Result<Run, Error> {
+        let mut run = self.measure(progress)?;
+
+        // Thresholds apply to the aggregate of all runs, so they stay out of a single run's scenario.
+        let scenario = Scenario { thresholds: Vec::new(), ..self.scenario.clone() };
+        let origin = &mut run.origin;
+        origin.scenario_toml = Experiment { scenario, variants: vec![self.clone()] }.scenario_toml();
+        origin.changed_settings = changed_settings(&origin.scenario_toml, registry.protocols());
+        origin.machine = Environment {
+            socket_receive_buffer_bytes: origin.machine.socket_receive_buffer_bytes,
+            socket_send_buffer_bytes: origin.machine.socket_send_buffer_bytes,
+            crypto_provider: origin.machine.crypto_provider.take(),
+            ..environment()
+        };
+        run.conditions.list_settings(&origin.changed_settings);
+        Ok(run)
     }
 
     /// An upper bound on the time from the end of boot to shutdown.
     pub fn duration_max(&self) -> Duration {
         let phases = &self.scenario.phases;
-        match self.lock_steps() {
-            Some(steps) => steps.duration_max(),
-            None => {
-                let cool_down = phases.cool_down + self.scenario.drain_duration_max();
-                phases.warm_up + phases.measure + cool_down + self.scenario.crash_round_duration_max()
-            }
-        }
+
+        let cool_down = phases.cool_down + self.scenario.drain_duration_max();
+        phases.warm_up + phases.measure + cool_down + self.scenario.crash_round_duration_max()
     }
 
     /// Boots and measures a cluster that a backend has started, then shuts it down, even on error.
     ///
-    /// With [`steps`](Self::steps), this returns the last step's result.
-    ///
     /// # Errors
     /// If the cluster cannot continue.
-    pub fn drive(
-        &self,
-        mut cluster: Box<dyn Cluster>,
-        progress: &mut dyn Progress,
-    ) -> Result<MeasuredVariant, Error> {
+    pub fn drive(&self, mut cluster: Box<dyn Cluster>, progress: &mut dyn Progress) -> Result<Run, Error> {
         let measured = self.boot_and_measure(cluster.as_mut(), progress);
         cluster.shut_down();
         measured
     }
 
-    fn boot_and_measure(
-        &self,
-        cluster: &mut dyn Cluster,
-        progress: &mut dyn Progress,
-    ) -> Result<MeasuredVariant, Error> {
+    fn boot_and_measure(&self, cluster: &mut dyn Cluster, progress: &mut dyn Progress) -> Result<Run, Error> {
         let capabilities = cluster.capabilities();
         let mut booted = BootedCluster::boot(&self.scenario, cluster, progress)?;
-
-        let Some(mut steps) = self.lock_steps() else {
-            let mut measured = self.measure_scenario(&self.scenario, &mut booted, &capabilities)?;
-            booted.measure_crashes(&self.scenario, &mut measured.variant, &mut measured.raw_data)?;
-            return Ok(measured);
-        };
-
-        booted.drain_max = self.scenario.step_drain_duration_max();
-        let mut scenario = steps.first(booted.progress());
-        loop {
-            let measured = self.measure_scenario(&scenario, &mut booted, &capabilities)?;
-            match steps.next(&measured.variant, booted.progress()) {
-                Some(next) => scenario = next,
-                None => return Ok(measured),
-            }
-        }
-    }
-
-    fn lock_steps(&self) -> Option<MutexGuard<'_, dyn Steps + 'static>> {
-        Some(self.steps.as_ref()?.lock().expect("no thread panics with this lock"))
-    }
-
-    /// Measures one scenario and adds this variant's metadata to the result.
-    fn measure_scenario(
-        &self,
-        scenario: &Scenario,
-        cluster: &mut BootedCluster<'_>,
-        capabilities: &Capabilities,
-    ) -> Result<MeasuredVariant, Error> {
-        let (mut variant, recording) = cluster.measure(scenario, self.name, self.protocol)?;
-
-        variant.backend = Some(self.backend.name());
-        variant.model_of = self.command().map(str::to_owned).or(variant.model_of.take());
-        variant.fidelity = self.backend.fidelity().map(|_| self.scenario.run.fidelity.name().to_owned());
-        variant.replication = ReplicationResult::new(scenario, &variant);
+        let mut run = booted.measure(&self.scenario)?;
         for problem in self.warnings.iter().cloned() {
-            variant.verdict.add(problem);
+            run.verdict.add(problem);
         }
+        booted.measure_crashes(&self.scenario, &mut run)?;
 
-        let raw_data = RawData {
-            histograms: recording.histograms,
-            time_series: recording.series.intervals(),
-            status_changes: Some(recording.status_changes),
-            nodes: recording.nodes,
+        run.labels = Labels {
+            scenario: self.scenario.name.clone(),
+            variant: self.name.to_owned(),
+            protocol: self.protocol.to_owned(),
+            point: Point::default(),
         };
-        Ok(MeasuredVariant { variant, raw_data, capabilities: capabilities.clone() })
+        run.conditions.backend = self.backend.name();
+        run.conditions.fidelity =
+            self.backend.fidelity().map(|_| self.scenario.run.fidelity.name().to_owned());
+        run.origin.machine.socket_receive_buffer_bytes = capabilities.socket_receive_buffer_bytes;
+        run.origin.machine.socket_send_buffer_bytes = capabilities.socket_send_buffer_bytes;
+        run.origin.machine.crypto_provider = capabilities.crypto_provider;
+        Ok(run)
     }
-}
-
-/// The outcome of measuring a [`Variant`].
-pub struct MeasuredVariant {
-    /// The computed metrics.
-    pub variant: VariantResult,
-    /// The raw data behind them, such as histograms and time series.
-    pub raw_data: RawData,
-    /// The backend properties that the cluster reported.
-    pub capabilities: Capabilities,
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ParseNumberError, parse, units};
 
-/// The unit of a number in `result.json`.
+/// The unit of a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Unit {
@@ -12,7 +12,7 @@ pub enum Unit {
     Bytes,
     /// Bytes per second.
     Rate,
-    /// Microseconds.
+    /// Microseconds, as in the samples of a histogram.
     Micros,
     /// Seconds.
     Seconds,
@@ -33,7 +33,7 @@ impl Unit {
             Self::Bytes => units::bytes(value),
             Self::Rate => units::bytes_per_second(value),
             Self::Micros => units::duration_us(value.round() as u64),
-            Self::Seconds => units::seconds(value),
+            Self::Seconds => Self::Micros.show(value * 1e6),
             Self::Count if value.fract() == 0.0 => units::count(value as u64),
             Self::Fraction => units::percent(value),
             Self::Count | Self::Plain => units::significant(value),

@@ -8,6 +8,7 @@ mod colors;
 mod distribution;
 mod frame;
 mod lines;
+pub mod load;
 mod pareto;
 mod percentiles;
 mod plain;

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use rumormill_metrics::{DistributionSpec, Histogram, bandwidth, convergence, detection};
 use rumormill_protocol::Unit;
+use rumormill_results::{Histogram, Metric, metric};
 
 use crate::scale::Scale;
 
@@ -53,11 +53,11 @@ impl Distribution {
         }
     }
 
-    pub(crate) const fn metric(self) -> DistributionSpec {
+    pub(crate) const fn metric(self) -> Metric {
         match self {
-            Self::Bandwidth => bandwidth::SENT_PER_SECOND,
-            Self::Convergence => convergence::TIME_TO_ALL,
-            Self::Detection => detection::PER_OBSERVER,
+            Self::Bandwidth => metric::BANDWIDTH,
+            Self::Convergence => metric::CONVERGENCE,
+            Self::Detection => metric::DETECTION_PER_OBSERVER,
         }
     }
 

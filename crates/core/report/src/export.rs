@@ -1,7 +1,6 @@
 //! Export formats: CSV, HdrHistogram logs, Prometheus, Markdown and JUnit.
 
 pub mod csv;
-pub(crate) mod curve;
 mod error;
 pub(crate) mod events;
 pub(crate) mod hgrm;
@@ -12,8 +11,13 @@ pub(crate) mod nodes;
 pub(crate) mod over_time;
 pub(crate) mod prometheus;
 pub(crate) mod series;
-pub mod tables;
+pub(crate) mod tables;
 
 pub(crate) use error::FileProblem;
 pub use error::SavedFileError;
 pub use prometheus::Exposition;
+
+/// The content of `result.json` or `summary.json`.
+pub fn json(value: &impl serde::Serialize) -> String {
+    serde_json::to_string_pretty(value).expect("all keys are strings") + "\n"
+}

@@ -2,45 +2,43 @@
 
 use std::io;
 
-use rumormill_metrics::{
-    DistributionSpec, Histogram, Histograms, Measurement, RawData, RunResult, StageResult, VariantResult,
-    bandwidth, convergence, detection, usage,
-};
+use rumormill_results::{Histograms, Metric, Recording, Report, Row, Run, Summary, metric};
 
 use crate::{
     export::{
-        FileProblem, SavedFileError, curve, events, hgrm, hlog, markdown, nodes, over_time, prometheus,
-        series, tables,
+        FileProblem, SavedFileError, events, hgrm, hlog, markdown, nodes, over_time, prometheus, series,
+        tables,
     },
     html,
     layout::Layout,
-    summary::{Report, Row, Summary, stem},
 };
 
 /// The HTML report.
 pub const HTML: &str = "report.html";
-/// The summary as Markdown.
-pub const MARKDOWN: &str = "summary.md";
-/// The summary as CSV.
-pub const SUMMARY_CSV: &str = "summary.csv";
+const MARKDOWN: &str = "summary.md";
+const SUMMARY_CSV: &str = "summary.csv";
 /// The subdirectory for histograms.
 const HISTOGRAMS: &str = "histograms";
 
 const RUNS_CSV: &str = "runs.csv";
 const SERIES: &str = "series.csv";
-const CURVE: &str = "convergence.csv";
 const WRITES: &str = "writes.csv";
 const EVENTS: &str = "events.csv";
 const NODES: &str = "nodes.csv";
 const GAUGES: &str = "metrics.prom";
 
+const RUN_LOG: &str = "histograms.hlog";
+
+/// The files that may accompany a run's `result.json` and `scenario.toml`.
+pub const RUN_FILES: [&str; 5] = [RUN_LOG, SERIES, WRITES, EVENTS, NODES];
+
 /// The distributions that get a percentile file. The log has all of them.
-const PLOTTED: [(DistributionSpec, &str); 5] = [
-    (bandwidth::SENT_PER_SECOND, "bandwidth"),
-    (convergence::TIME_TO_ALL, "convergence"),
-    (convergence::DELIVERY, "delivery"),
-    (detection::PER_OBSERVER, "detection"),
-    (usage::SCHEDULER_LAG, "lag"),
+const PLOTTED: [(Metric, &str); 5] = [
+    (metric::BANDWIDTH, "bandwidth"),
+    (metric::CONVERGENCE, "convergence"),
+    (metric::DELIVERY, "delivery"),
+    (metric::DETECTION_PER_OBSERVER, "detection"),
+    (metric::LAG, "lag"),
 ];
 
 /// A rendered output file.
@@ -63,15 +61,16 @@ impl Export {
 pub fn summary_files(report: &Report, layout: &Layout) -> Vec<Export> {
     // Charts use the series as it is saved, so that `report DIR` reproduces the HTML byte for byte.
     let mut report = report.clone();
-    for Measurement { result, raw_data } in &mut report.first_runs {
-        if let Some(text) = series::write(&result.variants[0], raw_data) {
-            raw_data.time_series = series::read(&text).unwrap_or_default();
+    for run in &mut report.first_runs {
+        if let Some(text) = series::write(run) {
+            run.recording.series = series::read(&text).unwrap_or_default();
         }
     }
 
     vec![
         Export::new(SUMMARY_CSV, tables::rows(&report.summary)),
         Export::new(RUNS_CSV, tables::runs(&report.summary)),
+        Export::new(GAUGES, prometheus::write(&report.summary)),
         Export::new(MARKDOWN, markdown::render(layout)),
         Export::new(HTML, html::report(&report, layout)),
     ]
@@ -79,41 +78,27 @@ pub fn summary_files(report: &Report, layout: &Layout) -> Vec<Export> {
 
 /// The names of `summary.json`, the files rendered from it, and the merged histograms that its rows may have.
 pub fn summary_file_names(summary: &Summary) -> Vec<String> {
-    let mut names = Vec::from([Summary::FILE, SUMMARY_CSV, RUNS_CSV, MARKDOWN, HTML].map(str::to_owned));
+    let mut names =
+        Vec::from([Summary::FILE, SUMMARY_CSV, RUNS_CSV, GAUGES, MARKDOWN, HTML].map(str::to_owned));
     names.extend(summary.file_stems().iter().flat_map(|stem| histogram_names(stem)));
     names
 }
 
 /// Renders the files that accompany a run's `result.json`, omitting those without data.
-pub fn run_files(run: &Measurement) -> Vec<Export> {
-    let Measurement { result, raw_data } = run;
-    let variant = &result.variants[0];
+pub fn run_files(run: &Run) -> Vec<Export> {
+    let stages = run.details.stages.iter().zip(&run.recording.stage_histograms);
+    let log = hlog::write(run.conditions.measured_seconds, &run.recording.histograms, stages);
 
-    let mut files = histograms_with_stages(
-        &stem(&variant.name),
-        variant.measured_seconds,
-        &variant.stages,
-        &raw_data.histograms,
-    );
-
+    let mut files = Vec::from_iter(log.map(|log| Export::new(RUN_LOG, log)));
     for (name, text) in [
-        (SERIES, series::write(variant, raw_data)),
-        (CURVE, curve::write(variant, raw_data)),
-        (WRITES, over_time::write(variant)),
-        (EVENTS, events::write(variant, raw_data)),
-        (NODES, nodes::write(variant, raw_data)),
-        (GAUGES, Some(prometheus::write(result))),
+        (SERIES, series::write(run)),
+        (WRITES, over_time::write(run)),
+        (EVENTS, Some(events::write(run))),
+        (NODES, nodes::write(run)),
     ] {
         files.extend(text.map(|text| Export::new(name, text)));
     }
     files
-}
-
-/// The names of all files that may accompany this variant's `result.json`.
-pub fn run_file_names(variant: &str) -> Vec<String> {
-    let mut names = Vec::from([SERIES, CURVE, WRITES, EVENTS, NODES, GAUGES, HTML].map(str::to_owned));
-    names.extend(histogram_names(&stem(variant)));
-    names
 }
 
 /// The log and the percentile files of each row's merged histograms.
@@ -125,21 +110,12 @@ pub fn histogram_files(
         |row: &Row| row.cluster().map_or(0.0, |cluster| cluster.measured_seconds * row.samples.runs as f64);
     let rows = summary.rows.iter().zip(summary.file_stems()).zip(histograms);
     rows.flat_map(move |((row, stem), histograms)| {
-        histograms_with_stages(&stem, seconds(row), &[], &histograms)
+        let log = hlog::write(seconds(row), &histograms, []);
+        let plots =
+            PLOTTED.map(|(metric, _)| Some(hgrm::write(histograms.get(metric)?, metric).into_bytes()));
+        let files = histogram_names(&stem).into_iter().zip([log].into_iter().chain(plots));
+        files.filter_map(|(name, content)| Some(Export::new(name, content?)))
     })
-}
-
-fn histograms_with_stages(
-    stem: &str,
-    seconds: f64,
-    stages: &[StageResult],
-    histograms: &Histograms,
-) -> Vec<Export> {
-    let log = hlog::write(stem, seconds, stages, histograms);
-    let plots = PLOTTED.map(|(metric, _)| Some(hgrm::write(histograms.get(metric)?, metric).into_bytes()));
-
-    let files = histogram_names(stem).into_iter().zip([log].into_iter().chain(plots));
-    files.filter_map(|(name, content)| Some(Export::new(name, content?))).collect()
 }
 
 /// The name of the log, followed by those of the percentile files.
@@ -182,27 +158,27 @@ pub fn read_histograms(stem: &str, read: ReadFile<'_>) -> Result<Histograms, Sav
 ///
 /// # Errors
 /// If a file is unreadable or corrupt, or the histograms belong to another run.
-pub fn read_raw_data(result: &RunResult, read: ReadFile<'_>) -> Result<RawData, SavedFileError> {
-    let variant = &result.variants[0];
-    let histograms = parse(&log_name(&stem(&variant.name)), read, |log| {
+pub fn read_recording(run: &Run, read: ReadFile<'_>) -> Result<Recording, SavedFileError> {
+    let histograms = parse(RUN_LOG, read, |log| {
         let histograms = hlog::read(log)?;
-        if histograms_match_result(&histograms, variant) {
-            Ok(histograms)
-        } else {
-            Err(FileProblem::OtherRun)
-        }
+        if belong_to(&histograms, run) { Ok(histograms) } else { Err(FileProblem::OtherRun) }
     })?;
-    let time_series = parse(SERIES, read, |table| series::read(&String::from_utf8_lossy(table)))?;
-    Ok(RawData { histograms, time_series, ..RawData::default() })
+    let series = parse(SERIES, read, |table| series::read(&String::from_utf8_lossy(table)))?;
+    Ok(Recording { histograms, series, ..Recording::default() })
 }
 
-/// Whether these histograms have exactly the percentiles that a run reports.
-pub fn histograms_match_result(histograms: &Histograms, run: &VariantResult) -> bool {
-    // Histograms don't contain events that were still outstanding when the run ended.
-    let observed = |summary| rumormill_metrics::Summary { lower_bounds: None, ..summary };
-    Histograms::rows().all(|metric| {
-        observed(histograms.get(metric).map(Histogram::summary).unwrap_or_default())
-            == observed(metric.summary(run))
+/// Whether the histograms have the run's sample counts, and its percentiles where no sample is missing.
+fn belong_to(histograms: &Histograms, run: &Run) -> bool {
+    Histograms::metrics().all(|row| {
+        let samples = run.samples(row);
+        let Some(histogram) = histograms.get(row) else { return samples.observed == 0 };
+
+        let mut quantiles =
+            row.parts().into_iter().filter_map(|metric| Some((metric, metric.statistic?.quantile()?)));
+        let have_same_quantiles = quantiles.all(|(metric, quantile)| {
+            run.metrics.number(metric) == Some(histogram.quantile(quantile) as f64 / row.histogram_scale())
+        });
+        histogram.count() == samples.observed && (samples.missing > 0 || have_same_quantiles)
     })
 }
 

@@ -11,13 +11,14 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use ring::digest::{SHA256, digest};
 use rumormill_protocol::is_hidden;
+use rumormill_results::Status;
 
-pub use self::{charts::chart_grid, live::live_page, report::report};
 use crate::{
     chart::{CHARTS, COLORS},
     layout::{Block, Fact, Layout, Table, Tone, machine, threshold_line},
-    summary::Status,
 };
+
+pub use self::{charts::chart_grid, live::live_page, report::report};
 
 const STYLE: &str = include_str!("html/style.css");
 const SCRIPT: &str = include_str!("html/page.js");

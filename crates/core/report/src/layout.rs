@@ -4,6 +4,7 @@ mod all_metrics;
 mod conditions;
 mod differences;
 mod extras;
+pub(crate) mod load;
 mod rows;
 mod single;
 mod stages;
@@ -11,18 +12,19 @@ mod table;
 mod title;
 pub(crate) mod zones;
 
-use rumormill_metrics::Histogram;
 use rumormill_protocol::units;
+use rumormill_results::{
+    Check, Headline, Histogram, Invocation, RatioMetric, Report, Status, Summary, ThresholdResult, Warning,
+    metric,
+};
+
+use crate::distribution::Distribution;
 
 pub(crate) use self::all_metrics::{all_metrics, machine};
 pub use self::{
     conditions::describe_clusters,
     table::{Table, Tone},
     title::title,
-};
-use crate::{
-    distribution::Distribution,
-    summary::{Check, Headline, Invocation, RatioMetric, Report, Status, Summary, ThresholdResult, Warning},
 };
 
 /// A threshold's line names at most this many failed rows. The table shows the status of all of them.
@@ -116,11 +118,15 @@ impl Detail {
 }
 
 impl Layout {
-    /// Arranges the result of `run` or `compare`.
+    /// Arranges the result of `run`, `compare` or `load`.
     pub fn new(report: &Report, detail: Detail) -> Self {
         let summary = &report.summary;
         let mut cards = Vec::new();
         let mut blocks = match &summary.rows[..] {
+            _ if !summary.load.is_empty() => {
+                cards = load::cards(summary).unwrap_or_default();
+                load::blocks(summary, detail)
+            }
             [row] if row.cluster().is_some() => {
                 cards = single::cards(summary, row);
                 single::blocks(summary, row, report.histograms.first())
@@ -129,11 +135,11 @@ impl Layout {
         };
 
         // In a catch-up, stages only serve to stop the writes.
-        if summary.ratio_metric == RatioMetric::Bandwidth {
+        if summary.ratio_metric == RatioMetric::Bandwidth && summary.load.is_empty() {
             blocks.extend(stages::table(summary).map(Block::Table));
         }
         blocks.extend(differences::table(summary, detail).map(Block::Table));
-        if detail == Detail::AllMetrics {
+        if detail == Detail::AllMetrics && summary.load.is_empty() {
             blocks.extend(all_metrics(report));
             blocks.push(Block::Facts(vec![Fact::new("machine", machine(&summary.invocation.machine))]));
         }
@@ -150,7 +156,7 @@ impl Layout {
             conditions: conditions::describe(summary),
             cards: Vec::new(),
             blocks: Vec::new(),
-            headlines: Vec::from_iter(headline(summary)),
+            headlines: headline(summary).into_iter().chain(load::headlines(summary)).collect(),
             conclusion: conclusion(summary),
             leads_with_findings: false,
             thresholds: summary.thresholds.clone(),
@@ -208,7 +214,7 @@ fn conclusion(summary: &Summary) -> Option<String> {
     let Some(row) = summary.rows.iter().find(|row| Some(&row.name()) == name) else {
         return Some("no valid row passes its thresholds without losing data or missing a crash".to_owned());
     };
-    let bandwidth = units::bytes_per_second(row.values.exact("bandwidth")?);
+    let bandwidth = units::bytes_per_second(row.metrics.exact(metric::BANDWIDTH)?);
     let name = with_warning_markers(&row.name(), &[row.name()], &summary.warnings);
     Some(format!("lowest bandwidth that passes: {name} ({bandwidth})"))
 }

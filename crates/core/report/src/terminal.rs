@@ -9,12 +9,11 @@ use rumormill_protocol::{
     printable,
     text::{paragraph, width},
 };
+use rumormill_results::Status;
+
+use crate::layout::{Block, Fact, Layout, threshold_line};
 
 pub use self::table::table;
-use crate::{
-    layout::{Block, Fact, Layout, threshold_line},
-    summary::Status,
-};
 
 /// The line width, in columns, if the output is not a terminal.
 pub const WIDTH: usize = 80;

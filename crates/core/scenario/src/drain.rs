@@ -10,9 +10,6 @@ const ROUND_MIN: Duration = Duration::from_secs(1);
 const DRAIN_ROUNDS_MAX: u32 = 300;
 const DRAIN_MAX: Duration = Duration::from_secs(60 * 60);
 
-/// How many protocol intervals a load test gives the last writes of a step.
-const STEP_INTERVALS: u32 = 20;
-
 /// At this loss rate, most round trips fail.
 const HEAVY_LOSS: f64 = 0.3;
 
@@ -24,13 +21,6 @@ impl Scenario {
             return Duration::ZERO;
         }
         (self.round_duration() * DRAIN_ROUNDS_MAX).min(DRAIN_MAX)
-    }
-
-    /// Like [`drain_duration_max`](Self::drain_duration_max), for a step of a load test. It allows for slow
-    /// intervals but not for a backlog, because draining wouldn't make an overloaded step pass.
-    pub fn step_drain_duration_max(&self) -> Duration {
-        let needed = self.longest_interval() * STEP_INTERVALS;
-        needed.saturating_sub(self.phases.cool_down).min(self.drain_duration_max())
     }
 
     /// A generous estimate of one gossip round: the longest protocol interval of any node, a round trip, and

@@ -1,25 +1,25 @@
-//! Claims the output directory of a sweep.
+//! Claims the output directory of a command, and saves its result there.
 
 use std::path::{Path, PathBuf};
 
 use blake3::Hash;
-use rumormill_harness::Error;
+use rumormill_harness::{Error, Variant};
 use rumormill_protocol::split_hints;
-use rumormill_report::{run_file_names, summary_file_names};
+use rumormill_report::{Detail, Layout, export, histogram_files, summary_file_names, summary_files};
+use rumormill_results::{Histograms, Report, Run, RunEntry, Summary};
 
 use crate::{
     files::{
         OverwritePolicy, RunDirectory, inventory, logs,
         result::{RESULT, SCENARIO},
-        summary,
+        save, summary,
     },
-    plan::Plan,
     resume,
 };
 
-/// A sweep's output directory, locked until this value is dropped.
+/// An output directory, locked until this value is dropped.
 pub struct Destination {
-    pub(crate) out_dir: RunDirectory,
+    out_dir: RunDirectory,
     pub(crate) existing: OverwritePolicy,
 }
 
@@ -27,13 +27,9 @@ impl Destination {
     /// Locks the requested directory, or a new one under `runs/`.
     ///
     /// # Errors
-    /// If the directory is unusable, or if the plan would overwrite a file that isn't part of a saved result.
-    pub fn claim(
-        plan: &Plan<'_>,
-        requested: Option<&Path>,
-        existing: OverwritePolicy,
-    ) -> Result<Self, Error> {
-        let out_dir = RunDirectory::claim(requested, existing, &plan.scenario().name)?;
+    /// If the directory is unusable, or holds something that can't be replaced or resumed.
+    pub fn claim(scenario: &str, requested: Option<&Path>, existing: OverwritePolicy) -> Result<Self, Error> {
+        let out_dir = RunDirectory::claim(requested, existing, scenario)?;
 
         // Without a readable summary, we can't tell which files are ours.
         let earlier = summary::read(out_dir.path()).map_err(|error| {
@@ -46,33 +42,55 @@ impl Destination {
             ))
         })?;
 
-        let is_other_kind =
-            earlier.map_or_else(|| out_dir.path().join(RESULT).exists(), |summary| summary.is_diff);
-        if existing == OverwritePolicy::Resume && is_other_kind {
+        let path = out_dir.path().display();
+        if earlier.is_none() && out_dir.path().join(RESULT).exists() {
             return Err(Error::BadInput(format!(
-                "cannot resume `{}`, which contains a single run or a diff\n\
-                 hint: `--resume` needs the top-level output directory of `run` or `compare`",
-                out_dir.path().display()
+                "cannot write to `{path}`, which contains a single run\nhint: `--out` needs a top-level output directory"
             )));
         }
-
-        inventory::reject_foreign_files(&out_dir, &output_paths(plan, out_dir.path()))?;
+        if existing == OverwritePolicy::Resume
+            && earlier.is_some_and(|summary| summary.is_diff || !summary.load.is_empty())
+        {
+            return Err(Error::BadInput(format!(
+                "cannot resume `{path}`, which contains a diff or a load test\n\
+                 hint: `--resume` needs the output directory of `run` or `compare`"
+            )));
+        }
         Ok(Self { out_dir, existing })
     }
 
-    /// Where the runs go. With `--overwrite`, that is a subdirectory until all of them have finished.
-    pub(crate) fn working_directory(
+    /// Checks that a summary and these of its runs can be saved.
+    ///
+    /// # Errors
+    /// If that would overwrite a file that isn't part of a saved result.
+    pub fn reserve<'a>(
         &self,
-        plan: &Plan<'_>,
-        fingerprints: &[Hash],
-    ) -> Result<RunDirectory, Error> {
-        match self.existing {
-            OverwritePolicy::Resume => Ok(resume::latest_directory(&self.out_dir, &plan.file, fingerprints)),
-            OverwritePolicy::Overwrite if !inventory::files(&self.out_dir).is_empty() => {
-                self.out_dir.create_unfinished()
-            }
-            OverwritePolicy::Reject | OverwritePolicy::Overwrite => Ok(RunDirectory::existing(self.path())),
+        outline: &Summary,
+        runs: impl IntoIterator<Item = (&'a RunEntry, &'a Variant)>,
+    ) -> Result<(), Error> {
+        let mut paths = vec![self.path().join(SCENARIO)];
+        paths.extend(summary_file_names(outline).iter().map(|name| self.path().join(name)));
+        for (run, variant) in runs {
+            let names = inventory::run_file_names().chain(logs::possible_paths(variant));
+            paths.extend(names.map(|name| self.path().join(&run.directory).join(name)));
         }
+        inventory::reject_foreign_files(&self.out_dir, &paths)
+    }
+
+    /// Begins the result of a scenario. `fingerprints` identify the runs that `--resume` may reuse.
+    ///
+    /// # Errors
+    /// If its directory cannot be created.
+    pub fn begin<'a>(&'a self, scenario_toml: &'a str, fingerprints: &[Hash]) -> Result<Draft<'a>, Error> {
+        let out_dir = &self.out_dir;
+        let directory = match self.existing {
+            OverwritePolicy::Resume => resume::latest_directory(out_dir, scenario_toml, fingerprints),
+            OverwritePolicy::Overwrite if !inventory::files(out_dir).is_empty() => {
+                out_dir.create_unfinished()?
+            }
+            OverwritePolicy::Reject | OverwritePolicy::Overwrite => RunDirectory::existing(self.path()),
+        };
+        Ok(Draft { out_dir, directory, scenario_toml })
     }
 
     /// The path of the directory.
@@ -81,17 +99,78 @@ impl Destination {
     }
 }
 
-/// The paths of all files that the runs may write.
-fn output_paths(plan: &Plan<'_>, out_dir: &Path) -> Vec<PathBuf> {
-    let collector = plan.collector();
-    let mut paths = vec![out_dir.join(SCENARIO)];
-    paths.extend(summary_file_names(collector.outline()).iter().map(|name| out_dir.join(name)));
+/// A result that is being written. With `--overwrite`, it stays in a subdirectory until it is complete.
+pub struct Draft<'a> {
+    out_dir: &'a RunDirectory,
+    pub(crate) directory: RunDirectory,
+    scenario_toml: &'a str,
+}
 
-    for (run, planned) in plan.runs().iter().zip(&collector.outline().runs) {
-        let mut names = run_file_names(&planned.variant);
-        names.extend([RESULT, SCENARIO].map(str::to_owned));
-        names.extend(logs::possible_paths(run.variant()));
-        paths.extend(names.iter().map(|name| out_dir.join(&planned.directory).join(name)));
+impl Draft<'_> {
+    /// Returns the directory of a run that is about to start, without the logs of an earlier attempt.
+    ///
+    /// # Errors
+    /// If those cannot be removed.
+    pub fn prepare(&self, entry: &RunEntry) -> Result<PathBuf, Error> {
+        let directory = self.directory.path().join(&entry.directory);
+        logs::discard_new(&directory)?;
+        Ok(directory)
     }
-    paths
+
+    /// Writes what `--resume` and `report` need. The summary proves that a run's files are ours, so it must list
+    /// the run before they are saved.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn checkpoint(&self, summary: &Summary) -> Result<(), Error> {
+        self.directory.write(Summary::FILE, export::json(summary).as_bytes())?;
+        self.directory.write(SCENARIO, self.scenario_toml.as_bytes())
+    }
+
+    /// Saves the run that has this index in `outline`.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn save_run(&self, outline: &Summary, index: usize, mut run: Run) -> Result<(), Error> {
+        let entry = &outline.runs[index];
+        run.labels.point = entry.point.clone();
+        run.origin.machine.commit.clone_from(&outline.invocation.machine.commit);
+        save::save_run(&self.directory, &entry.directory, &run)
+    }
+
+    /// Writes the final files. Only a complete result replaces an earlier one.
+    pub fn finish(
+        &self,
+        mut report: Report,
+        histograms: impl Iterator<Item = Histograms>,
+        is_complete: bool,
+        failure: Option<Error>,
+    ) -> Outcome {
+        report.scenario_toml = Some(self.scenario_toml.to_owned());
+        let save = || {
+            self.checkpoint(&report.summary)?;
+            self.directory.write_all(summary_files(&report, &Layout::new(&report, Detail::Summary)))?;
+            self.directory.write_all(histogram_files(&report.summary, histograms))?;
+            if is_complete && failure.is_none() && self.directory.path() != self.out_dir.path() {
+                return save::replace_results(self.out_dir, &self.directory).map(|()| self.out_dir.path());
+            }
+            Ok(self.directory.path())
+        };
+
+        match save() {
+            Ok(directory) => Outcome { report, directory: Some(directory.to_owned()), failure },
+            Err(error) => Outcome { report, directory: None, failure: failure.or(Some(error)) },
+        }
+    }
+}
+
+/// The result of a command, even if it ended early.
+pub struct Outcome {
+    /// The summary of all runs.
+    pub report: Report,
+    /// Where the result was saved, or `None` if saving failed. An incomplete `--overwrite` goes to a
+    /// subdirectory.
+    pub directory: Option<PathBuf>,
+    /// The error that ended the command.
+    pub failure: Option<Error>,
 }

@@ -1,6 +1,5 @@
 //! Reads and writes result directories without touching unrelated files.
 
-pub(crate) mod checksum;
 pub mod confined;
 mod directory;
 mod failure;
@@ -11,6 +10,7 @@ pub mod save;
 mod staged_directory;
 pub mod summary;
 mod text;
+mod version;
 
 pub use directory::{OverwritePolicy, RunDirectory, write};
 pub use failure::{failed, user_path_error};

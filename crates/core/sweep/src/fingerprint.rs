@@ -15,7 +15,7 @@ use rumormill_scenario::Scenario;
 
 use crate::{
     files::failed,
-    plan::{Plan, Run},
+    plan::{Plan, PlannedRun},
 };
 
 /// The fingerprint of each run: a hash of its resolved scenario, seed, backend and executable.
@@ -40,7 +40,7 @@ pub(crate) fn for_plan(plan: &Plan<'_>) -> Result<Vec<Hash>, Error> {
 }
 
 /// The inputs of a run as text. Neither thresholds nor the scenario's name affect its measurements.
-fn describe(run: Run<'_>) -> String {
+fn describe(run: PlannedRun<'_>) -> String {
     let variant = run.variant();
     let mut scenario = variant.scenario.clone();
     scenario.run.seed = scenario.seed_of_repetition(run.repetition);
@@ -51,7 +51,7 @@ fn describe(run: Run<'_>) -> String {
 
 /// The files that define an external node: its recipe, or the files named in the `--library` command. Their
 /// own dependencies are not tracked.
-fn code_files(run: Run<'_>) -> Vec<PathBuf> {
+fn code_files(run: PlannedRun<'_>) -> Vec<PathBuf> {
     let variant = run.variant();
     let mut words = variant.command().and_then(shlex::split).unwrap_or_default();
     words.extend(variant.has_programs().then(|| variant.scenario.protocol.clone()));

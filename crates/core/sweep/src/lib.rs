@@ -12,7 +12,7 @@ mod resume;
 mod run;
 mod schedule;
 
-pub use destination::Destination;
+pub use destination::{Destination, Draft, Outcome};
 pub use plan::Plan;
 pub use progress::{SweepProgress, counted};
-pub use run::{Outcome, measure_and_save};
+pub use run::measure_and_save;

@@ -1,12 +1,14 @@
 //! The list of all runs of a scenario: one per variant, sweep point and seed.
 
+use std::path::Path;
+
 use rumormill_harness::{Error, Experiment, Registry, Variant};
-use rumormill_metrics::Threshold;
-use rumormill_report::{
-    Collector,
-    summary::{Invocation, Point, RatioMetric, RatioVariants, check_selector},
+use rumormill_results::{
+    Invocation, Point, RatioMetric, RatioVariants, SummaryBuilder, Threshold, check_selector,
 };
 use rumormill_scenario::{Matrix, Scenario};
+
+use crate::{Destination, files::OverwritePolicy};
 
 /// All runs of a command. The public fields are optional.
 pub struct Plan<'a> {
@@ -35,7 +37,7 @@ pub(crate) struct PlannedPoint {
 
 /// One run of a plan.
 #[derive(Clone, Copy)]
-pub(crate) struct Run<'a> {
+pub(crate) struct PlannedRun<'a> {
     /// Its position in the plan and in the summary.
     pub(crate) index: usize,
     pub(crate) planned_point: &'a PlannedPoint,
@@ -115,20 +117,32 @@ impl<'a> Plan<'a> {
     }
 
     /// Lists the runs seed by seed, so that drift in machine performance affects all points alike.
-    pub(crate) fn runs(&self) -> Vec<Run<'_>> {
+    pub(crate) fn runs(&self) -> Vec<PlannedRun<'_>> {
         let mut runs = Vec::new();
         for repetition in 0..self.points.iter().map(|point| point.repetitions).max().unwrap_or(0) {
             for planned_point in self.points.iter().filter(|point| repetition < point.repetitions) {
                 for variant_index in 0..planned_point.experiment.variants.len() {
-                    runs.push(Run { index: runs.len(), planned_point, variant_index, repetition });
+                    runs.push(PlannedRun { index: runs.len(), planned_point, variant_index, repetition });
                 }
             }
         }
         runs
     }
 
-    /// A collector that expects the runs of this plan.
-    pub(crate) fn collector(&self) -> Collector {
+    /// Locks the output directory.
+    ///
+    /// # Errors
+    /// If it is unusable, or the runs would overwrite a file that isn't part of a saved result.
+    pub fn claim(&self, requested: Option<&Path>, existing: OverwritePolicy) -> Result<Destination, Error> {
+        let destination = Destination::claim(&self.scenario().name, requested, existing)?;
+        let builder = self.builder();
+        let variants = self.runs().into_iter().map(|run| run.variant());
+        destination.reserve(builder.outline(), builder.outline().runs.iter().zip(variants))?;
+        Ok(destination)
+    }
+
+    /// A builder that expects the runs of this plan.
+    pub(crate) fn builder(&self) -> SummaryBuilder {
         let runs = self.runs().into_iter().map(|run| {
             (
                 run.planned_point.point.clone(),
@@ -137,14 +151,14 @@ impl<'a> Plan<'a> {
             )
         });
 
-        let mut collector = Collector::new(&self.scenario().name, self.invocation.clone(), runs);
-        collector.thresholds.clone_from(&self.thresholds);
-        collector.reference = self.reference;
-        collector.is_simulated_by_default = self.is_simulated_by_default;
+        let mut builder = SummaryBuilder::new(&self.scenario().name, self.invocation.clone(), runs);
+        builder.thresholds.clone_from(&self.thresholds);
+        builder.reference = self.reference;
+        builder.is_simulated_by_default = self.is_simulated_by_default;
         if self.points.iter().all(|point| point.experiment.scenario.is_single_catch_up()) {
-            collector.ratio_metric = RatioMetric::CatchUpBytes;
+            builder.ratio_metric = RatioMetric::CatchUpBytes;
         }
-        collector
+        builder
     }
 }
 
@@ -158,7 +172,7 @@ fn default_repetitions(experiment: &Experiment) -> u64 {
     per_variant.min().unwrap_or(1)
 }
 
-impl<'a> Run<'a> {
+impl<'a> PlannedRun<'a> {
     /// The variant with the first seed.
     pub(crate) fn variant(&self) -> &'a Variant {
         &self.planned_point.experiment.variants[self.variant_index]

@@ -7,6 +7,7 @@ use std::{
 
 use rumormill_harness::{Error, LiveRun, Progress};
 use rumormill_protocol::units;
+use rumormill_results::Summary;
 
 /// Extends the per-run [`Progress`] callbacks with events about the whole sweep.
 pub trait SweepProgress: Progress {
@@ -22,6 +23,9 @@ pub trait SweepProgress: Progress {
     /// Reports overall progress, from 0 to 1, during parallel runs. The per-run callbacks then follow just
     /// one of them.
     fn batch_progress(&mut self, _done: f64) {}
+
+    /// Reports the steps that a load test has finished so far.
+    fn update_summary(&mut self, _summary: &Summary) {}
 
     /// Clears the progress display so that other output can be printed.
     fn clear(&mut self) {}

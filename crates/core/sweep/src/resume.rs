@@ -12,12 +12,12 @@ use std::{
 
 use blake3::Hash;
 use rumormill_harness::Error;
-use rumormill_metrics::Measurement;
-use rumormill_report::{Summary, summary_file_names};
+use rumormill_report::summary_file_names;
+use rumormill_results::{Recording, Run, Summary};
 
 use crate::{
     files::{
-        RunDirectory, checksum,
+        RunDirectory,
         inventory::{self, UNUSED_RUNS_DIR},
         read_text_inside,
         result::{self, RESULT, SCENARIO},
@@ -36,7 +36,7 @@ pub(crate) fn latest_directory(
     let has_reusable_run = |path: &Path| {
         let runs = summary::read(path).ok().flatten().unwrap_or_default().runs;
         runs.iter()
-            .filter_map(|run| checksum::verify(&path.join(&run.directory), &run.variant))
+            .filter_map(|run| saved_fingerprint(&path.join(&run.directory)))
             .any(|found| fingerprints.contains(&found))
     };
     let is_continued = |unfinished: &RunDirectory| {
@@ -61,9 +61,7 @@ pub(crate) fn clear(
     let planned: HashMap<_, _> = tasks.iter().map(|task| &task.directory).zip(fingerprints).collect();
     for run in &earlier.runs {
         let directory = out_dir.path().join(&run.directory);
-        if checksum::verify(&directory, &run.variant)
-            .is_some_and(|found| planned.get(&directory) == Some(&&found))
-        {
+        if saved_fingerprint(&directory).is_some_and(|found| planned.get(&directory) == Some(&&found)) {
             continue;
         }
 
@@ -72,7 +70,7 @@ pub(crate) fn clear(
             RunDirectory::existing(&directory)
                 .move_into(&RunDirectory::existing(&free_path(unused.path(), &directory)))?;
         } else {
-            inventory::remove(&inventory::run_files(&directory, &run.variant), out_dir.path())?;
+            inventory::remove(&inventory::run_files(&directory), out_dir.path())?;
         }
     }
 
@@ -85,7 +83,7 @@ pub(crate) fn clear(
 fn may_be_finished(directory: &Path) -> bool {
     let file = directory.join(RESULT);
     match result::read(&file) {
-        Ok(run) => !run.result.verdict.unfinished,
+        Ok(run) => !run.verdict.unfinished,
         Err(_) => file.symlink_metadata().is_ok_and(|found| found.is_file()),
     }
 }
@@ -103,9 +101,8 @@ pub(crate) fn restore(
         .filter(|(_, directory)| !directory.join(RESULT).exists())
         .collect();
 
-    for (directory, variant) in inventory::unused_runs(out_dir.path()) {
-        if let Some(target) = checksum::verify(&directory, &variant).and_then(|found| missing.remove(&found))
-        {
+    for directory in inventory::unused_runs(out_dir.path()) {
+        if let Some(target) = saved_fingerprint(&directory).and_then(|found| missing.remove(&found)) {
             RunDirectory::existing(&directory).move_into(&RunDirectory::existing(target))?;
         }
     }
@@ -119,15 +116,18 @@ pub(crate) fn restore(
     Ok(remaining)
 }
 
-/// The result of a task, if its directory has an intact run with this fingerprint.
-pub(crate) fn finished_run(task: &Task<'_>, fingerprint: Hash) -> Option<Measurement> {
-    if checksum::verify(&task.directory, task.run.variant_name()) != Some(fingerprint) {
-        return None;
-    }
+/// The run in a directory, if it has finished and everything that a summary needs of it is intact.
+pub(crate) fn finished_run(directory: &Path) -> Option<Run> {
+    let mut run = result::read(&directory.join(RESULT)).ok()?;
+    result::load_recording(&mut run, directory).ok()?;
 
-    let mut result = result::read(&task.directory.join(RESULT)).ok()?;
-    result::load_raw_data(&mut result, &task.directory).ok()?;
-    Some(result)
+    let Recording { histograms, series, .. } = &run.recording;
+    let has_files = !series.is_empty() && histograms.iter().next().is_some();
+    (has_files && !run.verdict.unfinished).then_some(run)
+}
+
+fn saved_fingerprint(directory: &Path) -> Option<Hash> {
+    Hash::from_hex(finished_run(directory)?.origin.fingerprint?).ok()
 }
 
 /// A path in `parent` that doesn't exist yet and is named after `run`.

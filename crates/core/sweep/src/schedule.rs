@@ -15,7 +15,7 @@ use std::{
 };
 
 use rumormill_harness::{ClusterError, Error, LiveRun, Progress};
-use rumormill_metrics::Measurement;
+use rumormill_results::Run;
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
 
@@ -26,12 +26,12 @@ use self::{
 };
 use crate::{
     SweepProgress, counted,
-    plan::{Plan, Run},
+    plan::{Plan, PlannedRun},
 };
 
 /// A run with its directory.
 pub(crate) struct Task<'a> {
-    pub(crate) run: Run<'a>,
+    pub(crate) run: PlannedRun<'a>,
     pub(crate) directory: PathBuf,
 }
 
@@ -59,7 +59,7 @@ impl Task<'_> {
 }
 
 /// Receives the result or the error of each run. If it returns an error itself, no further run starts.
-pub(crate) type OnEnd<'a> = dyn FnMut(&Task<'_>, Result<Measurement, Error>) -> Result<(), Error> + 'a;
+pub(crate) type OnEnd<'a> = dyn FnMut(&Task<'_>, Result<Run, Error>) -> Result<(), Error> + 'a;
 
 /// Measures these runs until all have ended or the user interrupts.
 pub(crate) fn execute(
@@ -146,7 +146,7 @@ impl Batch<'_> {
 
         // The next run would probably wait for the same host or program.
         self.is_stopped |= match &result {
-            Ok(run) => run.result.variants[0].has_lost_host(),
+            Ok(run) => run.has_lost_host(),
             Err(_) => task.demand().is_none(),
         };
         self.end(position, result);
@@ -225,7 +225,7 @@ impl Batch<'_> {
         );
     }
 
-    fn end(&mut self, position: usize, result: Result<Measurement, Error>) {
+    fn end(&mut self, position: usize, result: Result<Run, Error>) {
         let task = &self.tasks[position];
         let took = self.tracker.end(position);
 
@@ -235,7 +235,7 @@ impl Batch<'_> {
                 "[{}/{}] {name}: {} after {:.1} s",
                 self.tracker.ended(),
                 self.tasks.len(),
-                measurement.result.verdict.status,
+                measurement.verdict.status,
                 took.as_secs_f64()
             ));
         } else {
@@ -253,7 +253,7 @@ impl Batch<'_> {
 fn spawn<'scope>(
     scope: &'scope thread::Scope<'scope, '_>,
     plan: &'scope Plan<'_>,
-    run: Run<'scope>,
+    run: PlannedRun<'scope>,
     threads: usize,
     worker: &Worker,
 ) {
@@ -271,10 +271,10 @@ fn spawn<'scope>(
 /// Measures one run, limited to `threads` if it shares the machine.
 fn measure(
     plan: &Plan<'_>,
-    run: Run<'_>,
+    run: PlannedRun<'_>,
     threads: Option<usize>,
     progress: &mut dyn Progress,
-) -> Result<Measurement, Error> {
+) -> Result<Run, Error> {
     debug!(run = run.index + 1, variant = run.variant_name(), "starting run");
     let mut experiment = run.planned_point.experiment.repetition(run.repetition)?;
     if let Some(threads) = threads {
@@ -282,7 +282,5 @@ fn measure(
         *variant = variant.with_threads(threads);
     }
 
-    let (mut result, raw_data) = experiment.measure(run.variant_index, plan.registry, progress)?;
-    result.environment.commit.clone_from(&plan.invocation.machine.commit);
-    Ok(Measurement { result, raw_data })
+    experiment.measure(run.variant_index, plan.registry, progress)
 }

@@ -1,46 +1,34 @@
 //! Tests of the regression rule on synthetic runs.
 
+use std::time::Duration;
+
 use rand::RngExt;
-use rumormill_metrics::{
-    Environment, FaultReport, METHOD_VERSION, RunResult, SCHEMA_VERSION, Threshold, VariantResult, Verdict,
-    VerdictStatus, bandwidth::WIRE,
-};
 use rumormill_protocol::seeded_rng;
-use rumormill_scenario::{BackendKind, Protocols};
+use rumormill_results::{Run, Threshold, VerdictStatus};
+use rumormill_scenario::Protocols;
 
 use super::*;
 use crate::{Comparison, Conclusion, InvalidResults};
 
 /// A run of 10 nodes with this bandwidth.
-fn run(seed: u64, bandwidth: f64) -> RunResult {
-    let mut variant =
-        VariantResult { name: "delta".into(), nodes: 10, measured_seconds: 60.0, ..VariantResult::default() };
-    variant.bandwidth.wire_bytes_per_node_per_second.mean = bandwidth;
-    RunResult {
-        schema_version: SCHEMA_VERSION,
-        method_version: METHOD_VERSION,
-        tool: "rumormill".into(),
-        seed,
-        backend: BackendKind::Sim,
-        scenario: "writes".into(),
-        scenario_toml: None,
-        changed_settings: None,
-        environment: Environment::default(),
-        verdict: Verdict::default(),
-        variants: vec![variant],
-    }
+fn run(seed: u64, bandwidth: f64) -> Run {
+    let mut run = Run { seed, ..Run::default() };
+    run.labels.variant = "delta".into();
+    run.conditions.nodes = 10;
+    run.metrics.set(metric::BANDWIDTH, bandwidth);
+    run
 }
 
 /// Runs with consecutive seeds.
-fn runs(first_seed: u64, bandwidths: &[f64]) -> Vec<RunResult> {
+fn runs(first_seed: u64, bandwidths: &[f64]) -> Vec<Run> {
     (first_seed..).zip(bandwidths).map(|(seed, bandwidth)| run(seed, *bandwidth)).collect()
 }
 
-fn bandwidth_finding(old: Vec<RunResult>, new: Vec<RunResult>) -> Finding {
-    find(&evaluate(&Sides { old, new }.map(single_point), &Criteria::default()), &WIRE.path()).finding
+fn bandwidth_finding(old: Vec<Run>, new: Vec<Run>) -> Finding {
+    find(&evaluate(&Sides { old, new }.map(single_point), &Criteria::default()), "bandwidth").finding
 }
 
-fn single_point(runs: Vec<RunResult>) -> Vec<ComparedPoint> {
+fn single_point(runs: Vec<Run>) -> Vec<ComparedPoint> {
     vec![ComparedPoint { runs, ..ComparedPoint::default() }]
 }
 
@@ -54,14 +42,14 @@ fn compare(
         .map(|comparison| comparison.diff)
 }
 
-fn diff_runs(old: Vec<RunResult>, new: Vec<RunResult>, min_effect: Option<f64>) -> Diff {
+fn diff_runs(old: Vec<Run>, new: Vec<Run>, min_effect: Option<f64>) -> Diff {
     compare(single_point(old), single_point(new), min_effect).expect("the results are comparable")
 }
 
 fn find<'a>(diff: &'a Diff, metric: &str) -> &'a ComparedMetric {
     diff.rows
         .iter()
-        .find(|row| row.metric.path == metric)
+        .find(|row| row.metric.name() == metric)
         .unwrap_or_else(|| panic!("{metric} in {:#?}", diff.rows))
 }
 
@@ -70,7 +58,7 @@ fn different_experiments_and_invalid_results_are_not_evaluated() {
     let old = run(1, 600.0);
     let mut new = run(2, 600.0);
     new.method_version += 1;
-    new.variants[0].nodes = 20;
+    new.conditions.nodes = 20;
     let reasons = |old, new| {
         let compared =
             Comparison::of_results(&Sides { old, new }, &Criteria::default(), &Protocols::default())
@@ -95,7 +83,7 @@ fn different_experiments_and_invalid_results_are_not_evaluated() {
         assert!(lines[0].contains(name), "{name} in {lines:?}");
     }
 
-    new.variants[0].verdict.status = VerdictStatus::Saturated;
+    new.verdict.status = VerdictStatus::Saturated;
     let compared = compare(single_point(vec![old]), single_point(vec![new]), None);
     let InvalidResults(lines) = compared.expect_err("the new run is saturated");
     for name in ["NEW", "delta", "saturated"] {
@@ -107,11 +95,12 @@ fn different_experiments_and_invalid_results_are_not_evaluated() {
 fn a_marked_latency_is_not_judged() {
     let side = |latency_us, machine_delay_us| {
         let mut runs = runs(1, &[600.0; 3]);
-        for variant in runs.iter_mut().flat_map(|run| &mut run.variants) {
-            variant.convergence.writes = 60;
-            variant.convergence.reach_all_us.count = 60;
-            variant.convergence.reach_all_us.mean = latency_us;
+        for variant in &mut runs {
+            variant.metrics.set(metric::WRITES, 60);
+
+            variant.metrics.set(metric::CONVERGENCE.at(Statistic::Mean), Duration::from_micros(latency_us));
             variant.verdict.machine_delay_us = machine_delay_us;
+            variant.mark_invalid_metrics();
         }
         single_point(runs)
     };
@@ -123,30 +112,28 @@ fn a_marked_latency_is_not_judged() {
     assert_eq!(conclusion(None, &Criteria::default()), Conclusion::Regression);
     assert_eq!(conclusion(Some(70_000), &Criteria::default()), Conclusion::NoRegression);
 
-    let only = Criteria { only: vec![convergence::TIME_TO_ALL_MEAN.metric()], ..Criteria::default() };
+    let only = Criteria { only: vec![metric::CONVERGENCE.at(Statistic::Mean)], ..Criteria::default() };
     assert_eq!(conclusion(Some(70_000), &only), Conclusion::Marked);
 }
 
 #[test]
 fn a_fault_that_does_not_heal_is_a_regression() {
-    let measured_run = |seed, healed_us| {
+    let measured_run = |seed, healed_seconds: Option<f64>| {
         let mut result = run(seed, 600.0);
-        let faults = [FaultReport { until_us: Some(10_000_000), healed_us, ..FaultReport::default() }];
-        let detection = &mut result.variants[0].detection;
-        detection.false_positives_cleared_us = healed_us;
-        detection.lower_bounds = FaultReport::recovery_lower_bound(&faults, 70_000_000);
+        let unhealed = Value { is_lower_bound: true, ..Value::exact(60.0) };
+        result.metrics.set(metric::RECOVERY, healed_seconds.map_or(unhealed, Value::exact));
         result
     };
-    let side = |from: u64, healed_us| (from..from + 8).map(|seed| measured_run(seed, healed_us)).collect();
+    let side = |from: u64, healed| (from..from + 8).map(|seed| measured_run(seed, healed)).collect();
 
-    let diff = diff_runs(side(0, Some(5_000_000)), side(10, None), None);
-    let row = find(&diff, "detection.false_positives_cleared_us");
-    assert_eq!((row.finding, row.new, row.new_is_bound), (Finding::Worse, 60e6, true));
+    let diff = diff_runs(side(0, Some(5.0)), side(10, None), None);
+    let row = find(&diff, "recovery");
+    assert_eq!((row.finding, row.new, row.new_is_bound), (Finding::Worse, 60.0, true));
     assert!(!row.old_is_bound);
 
     // "More than 60 s" is no improvement over 90 s.
-    let diff = diff_runs(side(0, Some(90_000_000)), side(10, None), None);
-    assert_eq!(find(&diff, "detection.false_positives_cleared_us").finding, Finding::NotEvaluated);
+    let diff = diff_runs(side(0, Some(90.0)), side(10, None), None);
+    assert_eq!(find(&diff, "recovery").finding, Finding::NotEvaluated);
 }
 
 #[test]
@@ -185,12 +172,11 @@ fn failures_in_every_run_are_a_regression_however_much_they_vary() {
     let side = |counts: [u64; 3]| {
         let mut side = runs(1, &[600.0; 3]);
         for (run, count) in side.iter_mut().zip(counts) {
-            run.variants[0].detection.false_positives = count;
+            run.metrics.set(metric::FALSE_POSITIVES, count);
         }
         side
     };
-    let finding =
-        |old, new| find(&diff_runs(side(old), side(new), None), "detection.false_positives").finding;
+    let finding = |old, new| find(&diff_runs(side(old), side(new), None), "false-positives").finding;
 
     assert_eq!(finding([0; 3], [1, 3, 900]), Finding::Worse);
     assert_eq!(finding([1, 3, 900], [0; 3]), Finding::Better);
@@ -219,12 +205,13 @@ fn a_selected_metric_missing_from_the_new_side_fails() {
         let sides = Sides { old: 10, new: converged_writes }.map(|count| {
             let mut side = runs(1, &[600.0; 3]);
             for run in &mut side {
-                run.variants[0].convergence.writes = 10;
-                run.variants[0].convergence.reach_all_us.count = count;
+                run.metrics.set(metric::WRITES, 10);
+                run.metrics.set_optional(metric::CONVERGENCE.at(Statistic::Mean), (count > 0).then_some(0.1));
             }
             single_point(side)
         });
-        let criteria = Criteria { only: vec![convergence::TIME_TO_ALL_MEAN.metric()], ..Criteria::default() };
+        let criteria =
+            Criteria { only: vec![metric::CONVERGENCE.at(Statistic::Mean)], ..Criteria::default() };
         Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion
     };
 

@@ -1,6 +1,8 @@
 //! Two-sided t-tests for a difference between two means.
 
-use rumormill_metrics::{mean, statistics::student_tail};
+use rumormill_results::mean;
+
+use super::student::student_tail;
 
 /// The mean of at least two values.
 #[derive(Clone, Copy, Debug)]

@@ -8,15 +8,15 @@ use rumormill_diff::{
     SettingDifferences, Sides, split_by_setting,
 };
 use rumormill_harness::{Error, Registry};
-use rumormill_load::{LoadResult, RateThreshold, files};
-use rumormill_metrics::{Better, Metric};
 use rumormill_protocol::{parse_fraction, split_hints};
 use rumormill_report::{
-    Detail, Export, Layout, Report, Status, Summary, export::markdown, histogram_files,
-    summary::check_selector, summary_files,
+    Detail, Export, Layout,
+    export::{self, markdown},
+    histogram_files, summary_files,
 };
+use rumormill_results::{Better, LoadResult, Metric, MetricGroup, Report, Status, Summary, check_selector};
 use rumormill_sweep::files::{
-    OverwritePolicy, RunDirectory, result::load_raw_data, save::save_summary, summary,
+    OverwritePolicy, RunDirectory, result::load_recording, save::save_summary, summary,
 };
 use serde::Serialize;
 use serde_json::json;
@@ -52,8 +52,8 @@ a single new run is enough.
 The test needs three runs per side. With fewer, `diff` passes identical results and checks
 --threshold, and otherwise exits with code 4.
 
-Load tests are compared by their sustained rates. A drop of more than 15% (25% with real nodes) is
-a regression.
+Load tests are compared by their sustained rates. A drop of more than 15% (25% with real nodes) is a regression, and so is new data loss or a rise of more
+than 25% in the default limit on convergence.
 
 Exit codes:
   0  No regression
@@ -108,7 +108,7 @@ pub(crate) struct DiffArgs {
 pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
     let min_effect = args.min_effect.as_deref().map(parse_min_effect).transpose()?;
     let mut paths = [Some(&args.old), args.new.as_ref()].into_iter().flatten();
-    if paths.any(|path| files::find(path).is_some()) {
+    if paths.any(|path| read_load_test(path).is_ok()) {
         compare_load_tests(args, min_effect)
     } else {
         compare_runs(args, min_effect, registry)
@@ -186,17 +186,18 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
 fn points(saved: &SavedRuns, criteria: &Criteria) -> Vec<ComparedPoint> {
     // The histograms of a sweep can take gigabytes, and its charts don't use them.
     let needs_histograms =
-        saved.runs.iter().all(|run| run.point == saved.runs[0].point) || !criteria.thresholds.is_empty();
+        saved.runs.iter().all(|run| run.saved.labels.point == saved.runs[0].saved.labels.point)
+            || !criteria.thresholds.is_empty();
 
     ComparedPoint::group(saved.runs.iter().map(|run| {
-        let mut measurement = run.measurement.clone();
-        if needs_histograms && let Err(error) = load_raw_data(&mut measurement, &run.directory) {
+        let mut measurement = run.saved.clone();
+        if needs_histograms && let Err(error) = load_recording(&mut measurement, &run.directory) {
             output::print_warning(&format!(
                 "ignoring the histograms in {}: {error}",
                 run.directory.display()
             ));
         }
-        (run.point.clone(), measurement)
+        measurement
     }))
 }
 
@@ -211,7 +212,7 @@ fn save(args: &DiffArgs, report: &Report, layout: &Layout) -> Result<String, Err
         )));
     }
 
-    let mut files = vec![Export::new(Summary::FILE, report.summary.json())];
+    let mut files = vec![Export::new(Summary::FILE, export::json(&report.summary))];
     files.extend(summary_files(report, layout));
     files.extend(histogram_files(&report.summary, report.histograms.iter().cloned()));
     save_summary(&out_dir, files)?;
@@ -242,13 +243,19 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
         }
     };
 
-    let thresholds =
-        args.threshold.iter().map(|text| RateThreshold::parse(text, true)).collect::<Result<Vec<_>, _>>()?;
+    let thresholds = thresholds(&args.threshold, true)?;
     let old = read_load_test(&args.old)?;
     let new = read_load_test(new_path)?;
     for threshold in &thresholds {
-        let rows = new.variants.iter().map(|row| (&row.point, row.name.as_str()));
-        check_selector(threshold, &threshold.selector, rows).map_err(Error::bad_input)?;
+        if threshold.metric().group != MetricGroup::Load && !LoadResult::ERRORS.contains(&threshold.metric())
+        {
+            return Err(Error::BadInput(format!(
+                "threshold `{threshold}` doesn't apply to load tests\n\
+                 hint: try 'sustained >= -10%' or 'convergence-limit <= +50%'"
+            )));
+        }
+        let rows = new.load.iter().map(|test| (&test.point, test.variant.as_str()));
+        check_selector(threshold, threshold.selector(), rows).map_err(Error::bad_input)?;
     }
 
     let comparison = match LoadComparison::new(&old, &new, min_effect, &thresholds) {
@@ -322,7 +329,7 @@ fn parse_min_effect(text: &str) -> Result<f64, Error> {
 
 fn parse_only(names: &[String]) -> Result<Vec<Metric>, Error> {
     let only = metrics("--only", names)?;
-    if let Some(Metric { name, .. }) = only.iter().find(|metric| metric.better == Better::Neither) {
+    if let Some(name) = only.iter().find(|metric| metric.better == Better::Neither) {
         return Err(Error::BadInput(format!(
             "`{name}` can't be passed to `--only`, because neither direction is better\n\
              hint: bound its change instead, as in `--threshold '{name} <= +10%'`"
@@ -336,14 +343,12 @@ fn read_runs(side: &str, path: &Path) -> Result<SavedRuns, Error> {
     results::read_runs(path).map_err(|problem| Error::BadInput(format!("failed to load {side}: {problem}")))
 }
 
-fn read_load_test(path: &Path) -> Result<LoadResult, Error> {
-    let file = files::find(path).ok_or_else(|| {
+fn read_load_test(path: &Path) -> Result<Summary, Error> {
+    let summary = results::read_summary(results::directory(path)?)?;
+    summary.filter(|summary| !summary.load.is_empty()).ok_or_else(|| {
         Error::BadInput(format!(
-            "`{}` is not a load test (no {} found)\n\
-             hint: a load test can only be compared with another load test",
-            path.display(),
-            LoadResult::NAME
+            "`{}` is not a load test\nhint: a load test can only be compared with another load test",
+            path.display()
         ))
-    })?;
-    files::read(&file)
+    })
 }

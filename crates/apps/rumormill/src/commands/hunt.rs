@@ -5,9 +5,9 @@ use std::{path::Path, time::Duration};
 use clap::Args;
 use rumormill_harness::{Error, Progress, Registry};
 use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SearchEvent, fault_kinds};
-use rumormill_metrics::{ConsistencyResult, Measurement, VariantResult};
 use rumormill_protocol::LIBRARY;
-use rumormill_report::{Detail, HTML, Layout, Report, html};
+use rumormill_report::{Detail, HTML, Layout, html};
+use rumormill_results::{Report, Run, metric};
 use rumormill_scenario::{FaultKind, ScenarioBuilder};
 use rumormill_sweep::{
     SweepProgress,
@@ -174,7 +174,7 @@ fn file_name(index: usize) -> String {
 
 /// Summarizes the run saved at `path`, with the command to rerun it. `result` is `None` if the
 /// replay was interrupted or the library fails.
-fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&VariantResult>, path: &Path) -> String {
+fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&Run>, path: &Path) -> String {
     let path = path.display();
     let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
     let repeat = format!("\nRerun: rumormill run {path}.toml{library}\n");
@@ -185,12 +185,12 @@ fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&VariantResult
     let Some(result) = result else { return repeat };
     if matches!(smallest.invariant, Invariant::Consistency) {
         // No anomaly describes a wrong value.
-        let ConsistencyResult { diverged, lost_keys, .. } = result.consistency;
-        let [diverged, lost_keys] = [diverged, lost_keys].map(Option::unwrap_or_default);
+        let [diverged, lost_keys] =
+            [metric::DIVERGED, metric::LOST_KEYS].map(|metric| result.metrics.count(metric));
         return format!("In the saved run: diverged nodes {diverged}, lost keys {lost_keys}.\n{repeat}");
     }
 
-    let anomaly = smallest.anomaly(result).or(result.anomalies.first());
+    let anomaly = smallest.anomaly(result).or(result.details.anomalies.first());
     let text = anomaly
         .map(|anomaly| output::paragraph("", &format!("In the saved run: {anomaly}.")))
         .unwrap_or_default();
@@ -243,7 +243,7 @@ fn save_finding(
     directory: &StagedDirectory,
     registry: &Registry,
     monitor: &mut Monitor,
-) -> Result<Option<VariantResult>, Error> {
+) -> Result<Option<Run>, Error> {
     if interruption::is_requested() || finding.failure.is_some() {
         return Ok(None);
     }
@@ -255,15 +255,13 @@ fn save_finding(
         return Ok(None);
     }
 
-    let (result, record) = outcome?;
-    let variant = result.variants[0].clone();
-    let run = Measurement { result, raw_data: record };
+    let run = outcome?;
 
     let out_dir = directory.staging.create_subdir(name)?;
     save::write_run_files(&out_dir, &run)?;
-    let report = Report::from(run);
+    let report = Report::from(run.clone());
     out_dir.write(HTML, html::report(&report, &Layout::new(&report, Detail::Summary)).as_bytes())?;
-    Ok(Some(variant))
+    Ok(Some(run))
 }
 
 /// The selected invariants (all by default), plus one for each threshold.

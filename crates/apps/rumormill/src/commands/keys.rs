@@ -4,7 +4,7 @@ mod metrics;
 
 use clap::Args;
 use rumormill_harness::Error;
-use rumormill_metrics::RESULT_SCHEMA;
+use rumormill_results::RESULT_SCHEMA;
 use rumormill_scenario::{Protocols, ScenarioKey, keys, search};
 
 use crate::terminal::output::{line_width, paragraph};
@@ -211,7 +211,7 @@ mod tests {
     #[test]
     fn no_built_in_key_is_redacted_as_a_secret() {
         for key in keys(crate::standard_registry().protocols()) {
-            assert!(!rumormill_report::summary::is_secret(&key.path), "{}", key.path);
+            assert!(!rumormill_results::is_secret(&key.path), "{}", key.path);
         }
     }
 

@@ -1,19 +1,19 @@
 //! `rumormill load`: finds the highest write rate that a cluster sustains.
 
 use clap::{Arg, Args};
-use rumormill_harness::{Error, Progress, Registry, Variant};
-use rumormill_load::{LoadOutcome, LoadTest, LoadThresholds, add_defaults, files::LoadDirectory};
+use rumormill_harness::{Error, Registry, Variant};
+use rumormill_load::{LoadTest, add_defaults};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{ParseNumberError, parse_number};
-use rumormill_report::summary::Point;
+use rumormill_results::{Point, Summary, check_selector};
 use rumormill_scenario::{MatrixPoint, Scenario, ScenarioBuilder};
-use rumormill_sweep::{SweepProgress, counted};
+use rumormill_sweep::{Destination, counted};
 
 use crate::{
     backends::{Backends, fleet::FleetOptions, programs, reject_fleet_options},
     clock::ClockPolicy,
     dry_run::DryRun,
-    exit_code::{self, SUCCESS},
+    exit_code::SUCCESS,
     invocation,
     monitor::Monitor,
     options::RunOptions,
@@ -33,7 +33,7 @@ More examples:
   rumormill load --on sim --set cluster.cpu_per_packet=100us --value-size 256B
   rumormill load --on sim --values mine.jsonl --writers 1
   rumormill load --on sim --protocols rumormill,memberlist --threshold 'convergence-p99 <= 5s'
-  rumormill load --on sim --sync digest,delta-tree --threshold 'convergence-p99 <= 10s'
+  rumormill load --on sim --sync digest,delta-tree
   rumormill load --on sim --nodes 10,30,100  Plot throughput vs. cluster size
   rumormill load --hosts a,b,c               Run real nodes on three hosts
   rumormill load --preset crash --on sim     Inject faults during the confirmation step
@@ -48,7 +48,7 @@ By default, 100 real nodes run rumormill's own protocol with 1 kB random values.
 network.rate=10mbit and cluster.cpu_per_packet=25us unless you set a link or CPU limit yourself.
 
 Where possible, the result identifies the bottleneck: a link, a CPU, the protocol, your threshold or
-the harness. Charts are saved in report.html and load.svg, and the steps in load.json and steps.csv.
+the harness. Each step runs on a fresh cluster, and is a row of summary.json.
 
 For a ramp, spike or soak test, use `run` with [[stage]] tables (see `rumormill keys stage`).
 
@@ -75,8 +75,9 @@ Exit codes:
     mut_arg(
         "thresholds",
         describe(
-            "Pass criterion for each step [default: 'convergence-p99 <= 1s']",
-            "Use 'sustained >= 200' to require a minimum rate. May be repeated.",
+            "Pass criterion for each step [default: a limit on convergence-p99]",
+            "The default limit is 1 s, or twice the p99 at a light load if that is more. Use \
+             'sustained >= 200' to require a minimum rate. May be repeated.",
         )
     ),
     mut_args(hide_unsupported)
@@ -108,7 +109,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     if !args.options.source.is_given() {
         builder.set("name=load")?;
     }
-    let thresholds = LoadThresholds::parse(&builder.thresholds())?;
+    let thresholds = crate::options::thresholds(&builder.thresholds(), false)?;
 
     let mut matrix = builder.clone().into_matrix()?;
     args.options.save_sync_list(&mut matrix);
@@ -151,11 +152,14 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     let rows = tests
         .iter()
         .flat_map(|test| test.experiment.variants.iter().map(|variant| (&test.point, variant.name)));
-    thresholds.check_selectors(&rows.collect::<Vec<_>>())?;
+    for threshold in &thresholds {
+        check_selector(threshold, threshold.selector(), rows.clone()).map_err(Error::bad_input)?;
+    }
 
     if args.options.dry_run {
         if let Some(out) = args.options.output.out.as_deref().filter(|out| out.exists()) {
-            LoadDirectory::claim(Some(out), args.options.existing_policy())?;
+            Destination::claim("load", Some(out), args.options.existing_policy())?
+                .reserve(&Summary::default(), [])?;
         }
         return dry_run(&tests, registry).print(&args.fleet, registry);
     }
@@ -182,24 +186,6 @@ fn dry_run(tests: &[LoadTest], registry: &Registry) -> DryRun {
     DryRun { variants, runs, warnings }
 }
 
-/// Runs the load test for each sweep point. `tests` must not be empty.
-fn measure(tests: &[LoadTest], registry: &Registry, monitor: &mut Monitor) -> LoadOutcome {
-    let first = &tests[0];
-    let mut outcome = LoadOutcome::new(first, invocation::current(), registry);
-    let count = counted(tests.len() * first.experiment.variants.len(), "load test");
-    monitor.notify(&format!("{}: {count}", outcome.result.scenario));
-
-    let live_steps = monitor.live.as_ref().map(|live| live.dashboard().steps.clone()).unwrap_or_default();
-    for (number, test) in (1..).zip(tests) {
-        monitor.set_next_run_end(f64::from(number) / tests.len() as f64);
-        if tests.len() > 1 && !monitor.interrupted() {
-            monitor.notify(&test.point.to_string());
-        }
-        test.run(&mut outcome, &live_steps, registry, monitor);
-    }
-    outcome
-}
-
 fn measure_and_print(
     tests: &[LoadTest],
     scenario_toml: &str,
@@ -207,38 +193,22 @@ fn measure_and_print(
     registry: &Registry,
 ) -> Result<u8, Error> {
     let mut monitor = Monitor::open(options.output.quiet)?;
-    let directory = LoadDirectory::claim(options.output.out.as_deref(), options.existing_policy())?;
-    monitor.set_directory(directory.path());
+    let destination = Destination::claim("load", options.output.out.as_deref(), options.existing_policy())?;
+
     if let Some(port) = options.watch.watch {
         let variants: Vec<_> = tests.iter().flat_map(|test| &test.experiment.variants).collect();
         monitor.watch(port, &tests[0].experiment.scenario, &variants)?;
     }
 
-    let outcome = measure(tests, registry, &mut monitor);
-    monitor.clear();
-    if outcome.result.variants.iter().all(|variant| variant.steps.is_empty()) {
-        return Err(outcome.failure.unwrap_or(Error::Interrupted));
-    }
-
-    // Print the result even if saving fails, and report the error afterward.
-    let saved = directory.save(scenario_toml, &outcome);
-    let LoadOutcome { result, failure, .. } = outcome;
-
-    let layout = result.layout();
-    let location = sweep::location(saved.as_deref().ok());
-    if options.output.json {
-        output::print(&result.json())?;
-        monitor.notify(&format!("{}  {location}", layout.status));
-    } else {
-        output::print_summary(&layout, Vec::new(), location)?;
-    }
-
-    if let Some(live) = monitor.live {
-        live.finish(result.html());
-    }
-    options.junit.write(&layout)?;
-    saved?;
-    failure.map_or(Ok(exit_code::for_status(layout.status)), Err)
+    let outcome = rumormill_load::measure_and_save(
+        tests,
+        scenario_toml,
+        invocation::current(),
+        &destination,
+        registry,
+        &mut monitor,
+    )?;
+    sweep::print(outcome, &destination, options, monitor)
 }
 
 impl LoadArgs {

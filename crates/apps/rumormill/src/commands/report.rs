@@ -7,9 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::Args;
 use rumormill_harness::Error;
-use rumormill_report::{
-    Detail, Distribution, Export, HTML, Layout, Report, Summary, chart::Plot, html, is_export, summary_files,
-};
+use rumormill_report::{Detail, Distribution, Export, HTML, Layout, chart::Plot, is_export, summary_files};
+use rumormill_results::{Report, Summary};
 use rumormill_sweep::files::{RunDirectory, confined};
 
 use crate::{exit_code::SUCCESS, options::metrics, plot::save_chart, results, sweep, terminal::output};
@@ -27,7 +26,7 @@ Examples:
 
 pub(crate) const DETAILS: &str = "\
 Without --plot, `report` prints the summary and regenerates report.html, summary.md and the CSV
-files. DIR can also be a single run's subdirectory, which then gets its own report.html.
+files. DIR can also be a single run's subdirectory, which is only read.
 
 A plot is a 16:9 slide with the headline and conditions. Sweeps are drawn as lines, comparisons as
 bars, and a single run as its timeline.
@@ -87,9 +86,6 @@ fn distribution(name: &str) -> anyhow::Result<Distribution> {
 /// Prints or plots a result. The exit code doesn't depend on the result's status.
 pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
     let Some(path) = &args.directory else { return output::print(&list::text()).map(|()| SUCCESS) };
-    if let Some(file) = rumormill_load::files::find(path) {
-        return report_load_test(&file, args).map(|()| SUCCESS);
-    }
 
     let directory = results::directory(path)?;
     let report = results::read_report(directory)?;
@@ -101,15 +97,18 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
 }
 
 fn print(report: &Report, directory: &Path, detail: Detail) -> Result<(), Error> {
+    if !directory.join(Summary::FILE).exists() {
+        // The directory of a finished run never changes.
+        return output::print_summary(
+            &Layout::new(report, detail),
+            Vec::new(),
+            directory.display().to_string(),
+        );
+    }
+
+    // Only `diff` can compute its table of changes.
     let layout = Layout::new(report, Detail::Summary);
-    let mut files = if report.summary.is_diff {
-        // A saved diff can't be regenerated here, because only `diff` can compute its table of changes.
-        Vec::new()
-    } else if directory.join(Summary::FILE).exists() {
-        summary_files(report, &layout)
-    } else {
-        vec![Export::new(HTML, html::report(report, &layout))]
-    };
+    let mut files = if report.summary.is_diff { Vec::new() } else { summary_files(report, &layout) };
 
     // Don't replace an existing report with one that has fewer charts.
     if !report.has_all_chart_data() && directory.join(HTML).exists() {
@@ -148,6 +147,14 @@ fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
 }
 
 fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
+    if !report.summary.load.is_empty()
+        && (args.chart.is_some() || !args.metric.is_empty() || args.x.is_some())
+    {
+        let problem = "the charts of a load test can't be customized\n\
+                       hint: remove `--chart`, `--metric`, `--x` and `--y`";
+        return Err(Error::BadInput(problem.to_owned()));
+    }
+
     let plot = Plot {
         title: args.title.clone(),
         histogram: args.chart,
@@ -160,11 +167,11 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
 
     let axes = ["--x", "--y"].into_iter().zip(plot.axes.iter().flatten());
     let mut chosen = plot.metrics.iter().map(|metric| ("--metric", metric)).chain(axes);
-    if let Some((option, missing)) = chosen.find(|(_, metric)| !report.summary.has(metric)) {
+    if let Some((option, missing)) = chosen.find(|(_, metric)| !report.summary.has(**metric)) {
         return Err(Error::BadInput(format!(
             "no run measured `{}`, which was passed to `{option}`\n\
              hint: choose a metric that has a value in summary.csv",
-            missing.name
+            missing.name()
         )));
     }
 
@@ -182,29 +189,6 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
         None => "the result has neither histograms nor two valid rows with a positive value",
     };
     save(file, plot.draw(report), why)
-}
-
-fn report_load_test(file: &Path, args: &ReportArgs) -> Result<(), Error> {
-    if args.chart.is_some() || !args.metric.is_empty() || args.x.is_some() {
-        let problem = "the charts of a load test can't be customized\n\
-            hint: remove `--chart`, `--metric`, `--x` and `--y`";
-        return Err(Error::BadInput(problem.to_owned()));
-    }
-
-    let result = rumormill_load::files::read(file)?;
-    if let Some(plot) = &args.plot {
-        return save(
-            plot,
-            result.chart(args.title.as_deref()),
-            "the load test has fewer than two completed steps",
-        );
-    }
-
-    let directory = file.parent().unwrap_or(file);
-    restore(directory, result.exports())?;
-
-    let layout = if args.all_metrics { result.layout_with_all_steps() } else { result.layout() };
-    output::print_summary(&layout, Vec::new(), sweep::location(Some(directory)))
 }
 
 /// Saves the chart and prints its path, or fails with `why` if there is no chart.

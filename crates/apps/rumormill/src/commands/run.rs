@@ -138,16 +138,14 @@ impl RunArgs {
 /// Whether the scenario was saved by a real-time load test that sustained its write rate. If so, that
 /// measurement overrides the CPU estimate.
 fn was_sustained(options: &RunOptions, scenario: &Scenario) -> bool {
-    let file = options.source.file.as_deref().and_then(|file| rumormill_load::files::find(file.parent()?));
-    let Some(Ok(test)) = file.as_deref().map(rumormill_load::files::read) else { return false };
+    let directory = options.source.file.as_deref().and_then(|file| file.parent());
+    let Some(Ok(Some(summary))) = directory.map(crate::results::read_summary) else { return false };
 
     let rate = scenario.peak_writes_per_second();
     scenario.clock() == Some(Clock::Real)
         && options.scenario.nodes.is_none()
-        && test
-            .variants
-            .iter()
-            .any(|variant| variant.backend == scenario.run.on && rate <= variant.sustained_writes_per_second)
+        && summary.conditions().iter().all(|cluster| cluster.backend == scenario.run.on)
+        && summary.load.iter().any(|test| rate <= test.sustained)
 }
 
 #[cfg(test)]

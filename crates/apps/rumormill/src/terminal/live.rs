@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use rumormill_harness::{LiveStatus, LiveWrites, LoadLevel, MachineLoad};
-use rumormill_load::rate;
 use rumormill_protocol::units;
+use rumormill_results::format::rate;
 
 /// Samples in the bandwidth sparkline, at about one per second.
 const SPARKLINE_LENGTH: usize = 30;

@@ -4,16 +4,14 @@ use std::sync::{Arc, Mutex, Weak};
 
 use indicatif::ProgressBar;
 use rumormill_harness::{LiveRun, Variant};
-use rumormill_load::{LiveSteps, LoadThresholds};
-use rumormill_metrics::{Threshold, VariantResult};
 use rumormill_report::{
     Layout,
-    chart::{Timeline, Track},
+    chart::{Timeline, Track, load::step_charts},
     export::Exposition,
     html::live_page,
     layout::{Fact, describe_clusters, title},
-    summary::Cluster,
 };
+use rumormill_results::{Conditions, Summary, Threshold};
 use rumormill_scenario::{Boot, Scenario};
 
 use super::{
@@ -34,7 +32,7 @@ pub(crate) struct Dashboard {
     /// The terminal's progress bar, which advances even when it is hidden.
     progress: ProgressBar,
     /// The finished steps of a load test.
-    pub(crate) steps: LiveSteps,
+    summary: Mutex<Summary>,
 }
 
 struct WatchedRun {
@@ -86,12 +84,12 @@ impl Dashboard {
                 conditions,
                 ..Layout::default()
             },
-            thresholds: LoadThresholds::parse(&scenario.thresholds).map(|all| all.step).unwrap_or_default(),
+            thresholds: crate::options::thresholds(&scenario.thresholds, false).unwrap_or_default(),
             has_joined: scenario.cluster.boot == Boot::Join,
             variants: names,
             runs: Mutex::default(),
             progress,
-            steps: LiveSteps::default(),
+            summary: Mutex::default(),
         }
     }
 
@@ -121,8 +119,13 @@ impl Dashboard {
 
         // A search doesn't know how many steps it has left.
         let done = self.progress.position() as f64 / self.progress.length().unwrap_or(1) as f64;
-        let done = (!self.steps.has_begun()).then_some(done);
-        live_page(&header, done, &self.steps.charts(), &timeline)
+        let summary = lock(&self.summary).clone();
+        let done = summary.load.is_empty().then_some(done);
+        live_page(&header, done, &step_charts(&summary), &timeline)
+    }
+
+    pub(crate) fn update_summary(&self, summary: &Summary) {
+        lock(&self.summary).clone_from(summary);
     }
 
     /// The history of the variant's oldest run in progress, or else of a finished one.
@@ -164,14 +167,13 @@ impl Dashboard {
 }
 
 /// The conditions that are known before a variant runs.
-fn planned_cluster(variant: &Variant) -> Cluster {
+fn planned_cluster(variant: &Variant) -> Conditions {
     let scenario = &variant.scenario;
-    Cluster {
-        nodes: scenario.cluster.nodes as u64,
+    Conditions {
         backend: variant.backend.name(),
-        clock: scenario.clock(),
+
         fidelity: variant.backend.fidelity().map(|_| scenario.run.fidelity.name().to_owned()),
         program: variant.has_programs().then(|| variant.protocol.to_owned()),
-        ..Cluster::new(&scenario.to_toml(), &[], &VariantResult::default())
+        ..Conditions::planned(scenario)
     }
 }

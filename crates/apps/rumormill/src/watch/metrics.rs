@@ -1,8 +1,8 @@
 //! Live metrics for Prometheus.
 
 use rumormill_harness::{LiveStatus, Phase};
-use rumormill_metrics::Histogram;
 use rumormill_report::export::Exposition;
+use rumormill_results::Histogram;
 
 /// The media type of Prometheus's text format.
 pub(super) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";

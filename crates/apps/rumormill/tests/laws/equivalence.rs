@@ -82,7 +82,10 @@ fn another_build_gives_the_same_results() {
     let law = |scenario: &Scenario| {
         let expected = run_in(tempfile::tempdir()?, &baseline, scenario, &["run"])?.fingerprint();
         let outcome = run(scenario).map_err(|error| TestCaseError::fail(error.to_string()))?;
-        matches(&expected, &outcome, "from the baseline")
+        // New metrics are fine.
+        let missing = &expected - &outcome.fingerprint();
+        prop_assert!(missing.is_empty(), "the result differs from the baseline: {missing:?}");
+        Ok(())
     };
 
     let presets = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scenarios");

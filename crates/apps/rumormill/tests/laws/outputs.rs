@@ -54,7 +54,7 @@ pub(crate) fn csv_matches(outcome: &Outcome, name: &str, entries: &[Value]) -> T
 }
 
 pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Value) -> TestCaseResult {
-    let lines = read_csv(outcome, "summary.csv");
+    let lines = main_rows(outcome, summary);
     let terminal = &outcome.stdout;
     let html = unescape(&outcome.file("report.html"));
     let markdown = unescape(&outcome.file("summary.md")).replace('\\', "");
@@ -98,6 +98,21 @@ pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Value) -> TestCaseResul
     Ok(())
 }
 
+/// The CSV lines behind the main table. A load test has the status and warnings of all its steps.
+fn main_rows(outcome: &Outcome, summary: &Value) -> Vec<Row> {
+    let lines = read_csv(outcome, "summary.csv");
+    let tests = items(&summary["load"]).iter().map(|test| {
+        let step = &lines[test["row"].as_u64().expect("an index") as usize];
+        let cells = [
+            ("sustained", step["sustained"].clone()),
+            ("status", text(&test["status"]).to_owned()),
+            ("warnings", Vec::from_iter(warnings(test)).join(" ")),
+        ];
+        Row::from(cells.map(|(heading, cell)| (heading.to_owned(), cell)))
+    });
+    if tests.len() > 0 { tests.collect() } else { lines }
+}
+
 fn row_matches(row: &Row, line: &Row, footnotes: &[&str]) -> TestCaseResult {
     let markers = find_all(r"(\d+)", &row["variant"]).into_iter();
     let marked: BTreeSet<_> =
@@ -106,8 +121,8 @@ fn row_matches(row: &Row, line: &Row, footnotes: &[&str]) -> TestCaseResult {
 
     for (name, heading) in HEADINGS {
         let Some(Ok(value)) = line.get(name).map(|cell| cell.parse()) else { continue };
-        let may_be_omitted = value == 0.0 || name == "convergence" && line.contains_key("sustained");
-        let is_right = row.get(heading).map_or(may_be_omitted, |cell| shows(cell, value));
+
+        let is_right = row.get(heading).map_or(value == 0.0, |cell| shows(cell, value));
         prop_assert!(is_right, "{name} is {value}, but the table has {row:?}");
     }
     Ok(())
@@ -169,7 +184,12 @@ fn tables(markdown: &str) -> Vec<Vec<Vec<&str>>> {
 fn read_csv(outcome: &Outcome, name: &str) -> Vec<Row> {
     csv::Reader::from_reader(outcome.file(name).as_bytes())
         .deserialize()
-        .map(|row| row.expect("CSV"))
+        .map(|row| {
+            let mut row: Row = row.expect("CSV");
+            // Columns that are empty in every row are omitted.
+            row.entry("warnings".to_owned()).or_default();
+            row
+        })
         .collect()
 }
 

@@ -11,7 +11,7 @@ use crate::scenario::Scenario;
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
 
 /// The metrics that depend on the machine.
-const MACHINE_METRICS: [&str; 2] = ["cpu", "memory"];
+const MACHINE_METRICS: [&str; 2] = ["harness-cpu", "harness-memory"];
 
 /// The description of every scenario key.
 pub(crate) static KEYS: LazyLock<Vec<Value>> = LazyLock::new(|| {
@@ -89,8 +89,8 @@ impl Outcome {
     }
 
     /// What a run's own `result.json` says, for the few facts that the summary omits or might have dropped.
-    pub(crate) fn details(&self, run: &Value) -> Value {
-        self.json(&format!("{}/result.json", text(&run["directory"])))["variants"][0].take()
+    pub(crate) fn result(&self, run: &Value) -> Value {
+        self.json(&format!("{}/result.json", text(&run["directory"])))
     }
 
     /// The event hashes, warnings and machine-independent metrics of the last row, one per element.

@@ -119,7 +119,7 @@ fn recovers(scenario: &Scenario) -> TestCaseResult {
         prop_assert_eq!(count(name), 0.0, "{}", name);
     }
 
-    let details = outcome.details(&outcome.summary()["runs"][0]);
+    let details = outcome.result(&outcome.summary()["runs"][0])["details"].take();
     for name in ["unknown_entries", "undetected_dead_entries", "stale_generation_entries"] {
         prop_assert_eq!(&details["membership"][name], 0, "{}", name);
     }

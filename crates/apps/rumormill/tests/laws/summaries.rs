@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::{
     generator::{ANY, scenarios},
     outputs::{csv_matches, outputs_agree},
-    program::{Outcome, items, metric, names, run, run_command, runs_of, text, warnings},
+    program::{Outcome, items, metric, metrics, names, run, run_command, runs_of, warnings},
     runner::{check, is_close},
     scenario::Scenario,
 };
@@ -77,7 +77,7 @@ fn all_outputs_of_a_load_test_agree() {
     ];
     check("load", 4, scenarios("cluster.nodes = 3; cluster.keys_per_node = 32", &[&menu]), |scenario| {
         let outcome = run_command(scenario, &["load", "--rate=4", "--max-rate=8", "--duration=3s"])?;
-        let load = outcome.json("load.json");
+        let load = outcome.summary();
 
         // These warnings don't depend on the write rate.
         let plain = run(&scenario.with("workload.writes_per_second = 4; phases.measure = '3s'"))?.summary();
@@ -87,6 +87,7 @@ fn all_outputs_of_a_load_test_agree() {
                 "{code} is missing"
             );
         }
+        csv_matches(&outcome, "summary.csv", items(&load["rows"]))?;
         outputs_agree(&outcome, &load)
     });
 }
@@ -117,10 +118,9 @@ fn agrees_with_its_runs(scenario: &Scenario) -> TestCaseResult {
 
 fn keeps_warnings(outcome: &Outcome, row: &Value, runs: &[&Value]) -> TestCaseResult {
     for run in runs {
-        let verdict = &outcome.details(run)["verdict"];
-        let mut saved = warnings(verdict);
-        saved.extend(items(&verdict["reasons"]).iter().map(|reason| text(&reason["code"])));
-        prop_assert_eq!(warnings(run), saved);
+        let saved = outcome.result(run);
+        prop_assert_eq!(warnings(run), warnings(&saved));
+        prop_assert!(metrics(run).all(|(name, value)| metric(&saved, name) == Some(value)));
     }
     prop_assert_eq!(warnings(row), runs.iter().flat_map(|run| warnings(run)).collect::<BTreeSet<_>>());
     Ok(())

@@ -6,11 +6,13 @@ use serde_json::Value;
 
 use crate::{
     process::clean_command,
-    support::{BINARY, codes, command, measure, messages, run_directory, variant},
+    support::{BINARY, codes, command, measure, messages, result, run_directory, text},
 };
 
 /// A row of `nodes.csv`.
+#[derive(serde::Deserialize)]
 struct Node {
+    #[serde(default)]
     zone: String,
     sent_bytes: f64,
     received_bytes: f64,
@@ -24,16 +26,18 @@ fn run(dir: &Path, options: &str) -> (String, Value, Vec<Node>) {
     assert!(output.status.success(), "{options}: {}", String::from_utf8_lossy(&output.stderr));
 
     let out = dir.join("out");
-    let table = fs::read_to_string(run_directory(&out).join("nodes.csv")).expect("the run wrote this file");
-    assert!(table.starts_with("variant,node,zone,up_s,sent_bytes,received_bytes\n"));
+    let table =
+        csv::Reader::from_path(run_directory(&out).join("nodes.csv")).expect("the run wrote this file");
+    let nodes = table.into_deserialize().map(|node| node.expect("CSV")).collect();
+    (String::from_utf8(output.stdout).expect("text"), result(&out), nodes)
+}
 
-    let mut nodes = Vec::new();
-    for line in table.lines().skip(1) {
-        let fields: Vec<_> = line.split(',').collect();
-        let bytes = |column: usize| fields[column].parse().expect("a number");
-        nodes.push(Node { zone: fields[2].to_owned(), sent_bytes: bytes(4), received_bytes: bytes(5) });
-    }
-    (String::from_utf8(output.stdout).expect("text"), variant(&out), nodes)
+/// The mean of the bandwidth histogram.
+fn sampled_bandwidth(out: &Path) -> f64 {
+    let file = out.join(format!("histograms/{}.bandwidth.hgrm", text(&result(out)["labels"]["variant"])));
+    let percentiles = fs::read_to_string(file).expect("readable");
+    let (_, footer) = percentiles.split_once("#[Mean").expect("a footer");
+    footer.split(['=', ',']).nth(1).and_then(|mean| mean.trim().parse().ok()).expect("a number")
 }
 
 #[test]
@@ -42,10 +46,9 @@ fn bandwidth_samples_and_per_node_bytes_match_the_total() {
     for options in ["", "--fidelity quic", "--protocol memberlist", "--protocol cassandra"] {
         let load = "--preset writes --set workload.write_bytes=200";
         let (_, variant, nodes) = run(dir.path(), &format!("{load} --seconds 20.5 {options}"));
-        let bytes = variant["bandwidth"]["reported_wire_bytes"].as_f64().expect("a number");
-        let samples = &variant["bandwidth"]["sent_bytes_per_second"];
-        assert_eq!(samples["count"], 12 * 21, "{options}");
-        let sampled_bytes = 12.0 * 21.0 * samples["mean"].as_f64().expect("a number");
+        let bytes = variant["metrics"]["bandwidth-total"].as_f64().expect("a number");
+        assert_eq!(variant["samples"]["bandwidth"]["observed"], 12 * 21, "{options}");
+        let sampled_bytes = 12.0 * 21.0 * sampled_bandwidth(&dir.path().join("out"));
         assert!((sampled_bytes / bytes - 1.0).abs() < 0.01, "{options}: {sampled_bytes} and {bytes}");
 
         assert_eq!(nodes.iter().map(|node| node.sent_bytes).sum::<f64>(), bytes, "{options}");
@@ -68,7 +71,7 @@ fn a_run_has_the_name_of_its_strategy_or_protocol_and_shows_three_histograms() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for (protocol, name) in [("rumormill", "delta-tree"), ("memberlist", "memberlist")] {
         let (text, variant, _) = run(dir.path(), &format!("--preset crash --rate 10 --protocol {protocol}"));
-        assert_eq!(variant["name"], name);
+        assert_eq!(variant["labels"]["variant"], name);
 
         for (title, file) in
             [("Bandwidth", "bandwidth"), ("Convergence", "convergence"), ("Detection", "detection")]
@@ -90,7 +93,7 @@ fn unwrapped(text: &str) -> String {
 fn a_cassandra_result_states_the_model_limitations_once() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, variant, _) = run(dir.path(), "--preset idle --protocol cassandra");
-    let limitations = variant["limitations"].as_str().expect("a string");
+    let limitations = variant["conditions"]["limitations"].as_str().expect("a string");
     assert!(limitations.contains("5.0"), "{text}");
     assert!(unwrapped(&text).contains(limitations), "{text}");
     let page = fs::read_to_string(dir.path().join("out/report.html")).expect("the report exists");
@@ -114,7 +117,7 @@ fn a_cassandra_result_states_the_model_limitations_once() {
     assert_eq!(unwrapped(&String::from_utf8_lossy(&output.stdout)).matches(limitations).count(), 1);
 
     let (text, variant, _) = run(dir.path(), "--preset idle --protocol memberlist");
-    assert!(variant["limitations"].is_null(), "{text}");
+    assert!(variant["conditions"]["limitations"].is_null(), "{text}");
     assert!(!unwrapped(&text).contains(limitations), "{text}");
 }
 

@@ -10,7 +10,7 @@
 
 use std::{env, fs};
 
-use crate::support::measure;
+use crate::support::{bandwidth_by_type, measure};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bytes.txt");
 
@@ -66,25 +66,15 @@ fn measured(arguments: &str) -> String {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let mut lines = String::new();
     for variant in measure(dir.path(), &format!("{arguments} --on sim --fidelity message --seed 1")) {
-        let name = variant["name"].as_str().expect("a name");
+        let name = variant["labels"]["variant"].as_str().expect("a name");
         lines += &format!("{arguments}: {name}\n");
 
-        let bandwidth = &variant["bandwidth"];
-        for (heading, table) in [
-            ("layer", &bandwidth["layers_bytes_per_node_per_second"]),
-            ("category", &bandwidth["by_category_bytes_per_node_per_second"]),
-        ] {
-            for (key, bytes) in table.as_object().expect("a table") {
-                let bytes = bytes.as_f64().expect("a metric");
-                // Skip categories that the protocol does not use.
-                if bytes != 0.0 {
-                    lines += &format!("    {heading} {key} {bytes:.4}\n");
-                }
+        let totals = ["bandwidth", "payload", "boot-bytes"]
+            .map(|name| (name, variant["metrics"][name].as_f64().unwrap_or(0.0)));
+        for (name, bytes) in totals.into_iter().chain(bandwidth_by_type(&variant)) {
+            if bytes != 0.0 {
+                lines += &format!("    {name} {bytes:.4}\n");
             }
-        }
-
-        if let Some(bytes) = variant["boot"]["wire_bytes"].as_u64() {
-            lines += &format!("    boot {bytes}\n");
         }
     }
     lines

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{codes, count, measure, output, variant};
+use crate::support::{codes, count, measure, micros, number, output, result};
 
 /// Two nodes hold 600 kB of incompressible state, and a third one joins without keys of its own.
 const JOIN: &str = r#"
@@ -16,7 +16,7 @@ const STATE_BYTES: u64 = 600_000;
 fn catch_up(scenario: &str, options: &str) -> Value {
     let dir = tempfile::tempdir().expect("a temporary directory");
     std::fs::write(dir.path().join("case.toml"), scenario).expect("writable");
-    measure(dir.path(), &format!("run case.toml {options}")).remove(0)["catch_up"].take()
+    measure(dir.path(), &format!("run case.toml {options}")).remove(0)
 }
 
 #[test]
@@ -28,8 +28,8 @@ fn a_join_transfers_the_state_at_the_link_rate() {
         {
             let options = format!("{backend} {variant} --set network.rate={mbit}mbit");
             let result = catch_up(JOIN, &options);
-            let bytes = count(&result["wire_bytes_per_node"]["p50"]);
-            let time_us = count(&result["time_us"]["p50"]);
+            let bytes = count(&result["metrics"]["catch-up-bytes"]);
+            let time_us = micros(&result["metrics"]["catch-up"]);
             let transfer_us = STATE_BYTES * 8 / mbit;
 
             // Headers, acknowledgments and handshakes come on top of the state.
@@ -42,7 +42,7 @@ fn a_join_transfers_the_state_at_the_link_rate() {
 #[test]
 fn the_state_counts_on_a_network_without_latency() {
     let result = catch_up(JOIN, "--on sim --fidelity message --set network.latency=0s");
-    assert!(count(&result["wire_bytes_per_node"]["p50"]) >= STATE_BYTES, "{result}");
+    assert!(count(&result["metrics"]["catch-up-bytes"]) >= STATE_BYTES, "{result}");
 }
 
 #[test]
@@ -59,9 +59,11 @@ fault = [
 ]
 "#;
     let [one, three] = [1, 3].map(|threads| catch_up(SCENARIO, &format!("--on sim --threads {threads}")));
-    assert_eq!(one, three);
-    assert_eq!(count(&one["wire_bytes_per_node"]["count"]), 10 + 3, "{one}");
-    assert_eq!(count(&one["nodes_still_behind"]), 0, "{one}");
+    for name in ["catch-up-mean", "catch-up-bytes-mean"] {
+        assert_eq!(number(&one["metrics"][name]), number(&three["metrics"][name]));
+    }
+    assert_eq!(count(&one["samples"]["catch-up-bytes"]["observed"]), 10 + 3, "{one}");
+    assert_eq!(count(&one["details"]["nodes_still_behind"]), 0, "{one}");
 }
 
 #[test]
@@ -79,7 +81,7 @@ fault = [
     std::fs::write(dir.path().join("case.toml"), SCENARIO).expect("writable");
     assert_eq!(output(dir.path(), "run case.toml --on sim --quiet --out out").status.code(), Some(1));
 
-    let result = variant(&dir.path().join("out"));
-    assert_eq!(count(&result["catch_up"]["nodes_still_behind"]), 1);
+    let result = result(&dir.path().join("out"));
+    assert_eq!(count(&result["details"]["nodes_still_behind"]), 1);
     assert!(codes(&result).contains(&"not-converged"));
 }

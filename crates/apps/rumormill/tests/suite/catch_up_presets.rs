@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::support::{command, measure, normalized_stdout, summary};
+use crate::support::{command, measure, micros, normalized_stdout, summary};
 
 const COMPARE: &str = "compare --on sim --sync full,delta --repetitions 1";
 
@@ -77,7 +77,7 @@ fn small_clusters_form_within_a_second() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let line = "run --preset join --on sim --nodes 3,10 --duration 2s --repetitions 5";
     for variant in measure(dir.path(), line) {
-        assert!(variant["boot"]["seconds"].as_f64().expect("a time") <= 1.0, "{}", variant["boot"]);
+        assert!(variant["metrics"]["boot"].as_f64().expect("a time") <= 1.0, "{}", variant["metrics"]);
     }
 }
 
@@ -88,7 +88,7 @@ fn a_node_joins_the_tree_within_twice_the_transfer_time() {
     let line = "run --preset new-node --on sim --nodes 20 --state-size 20kB --values random \
         --set network.rate=1mbit --repetitions 3";
     for variant in measure(dir.path(), line) {
-        let time_us = variant["catch_up"]["time_us"]["max"].as_u64().expect("a time");
+        let time_us = micros(&variant["metrics"]["catch-up-max"]);
         assert!(time_us < 6_400_000, "{time_us}");
     }
 }

@@ -1,6 +1,6 @@
 //! Simulated joins, leaves, restarts and clock errors on the command line.
 
-use crate::support::{codes, count, run};
+use crate::support::{codes, count, micros, number, run};
 
 /// All kinds of changes together, on a network with packet loss.
 const SCENARIO: &str = r#"
@@ -82,7 +82,7 @@ nodes = 8
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in ["1", "2", "3"] {
-        let membership = run(dir.path(), SCENARIO, &["--seed", seed])["membership"].clone();
+        let membership = run(dir.path(), SCENARIO, &["--seed", seed])["details"]["membership"].clone();
         assert_eq!(count(&membership["alive_entries"]), 69 * 69, "{membership}");
     }
 }
@@ -108,8 +108,8 @@ nodes = 20
     let dir = tempfile::tempdir().expect("a temporary directory");
     for strategy in ["rumor", "delta-tree"] {
         let variant = run(dir.path(), SCENARIO, &["--sync", strategy]);
-        let suspected = &variant["detection"]["false_suspicions"];
-        let dropped = &variant["transport"]["messages_dropped"];
+        let suspected = &variant["metrics"]["false-suspicions"];
+        let dropped = &variant["metrics"]["dropped"];
         assert_eq!((count(suspected), count(dropped)), (0, 0), "{strategy}");
     }
 }
@@ -134,7 +134,7 @@ measure = "4s"
 "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
-    assert_eq!(count(&run(dir.path(), SCENARIO, &[])["transport"]["messages_dropped"]), 0);
+    assert_eq!(count(&run(dir.path(), SCENARIO, &[])["metrics"]["dropped"]), 0);
 }
 
 /// Two regressions. In one, the end of a handshake was lost, and the new node waited on a connection that its
@@ -167,9 +167,15 @@ nodes = 1
     for (fidelity, seeds) in [("quic", &["98", "147", "271", "293"][..]), ("message", &["35", "57", "170"])] {
         for seed in seeds {
             let variant = run(dir.path(), SCENARIO, &["--fidelity", fidelity, "--seed", seed]);
-            let known = &variant["churn"]["join_propagation_us"];
-            assert_eq!(count(&known["count"]), 1, "{fidelity}, {seed}: the join never propagated");
-            assert!(count(&known["max"]) < 30_000_000, "{fidelity}, {seed}: {known}");
+            assert_eq!(
+                count(&variant["samples"]["join-propagation"]["observed"]),
+                1,
+                "{fidelity}, {seed}: the join never propagated"
+            );
+            assert!(
+                micros(&variant["metrics"]["join-propagation-max"]) < 30_000_000,
+                "{fidelity}, {seed}: {variant}"
+            );
         }
     }
 }
@@ -201,7 +207,7 @@ nodes = 3
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in ["1", "2", "3"] {
-        let membership = run(dir.path(), SCENARIO, &["--seed", seed])["membership"].clone();
+        let membership = run(dir.path(), SCENARIO, &["--seed", seed])["details"]["membership"].clone();
         assert_eq!(count(&membership["alive_entries"]), 37 * 37, "{membership}");
         assert_eq!(
             count(&membership["stale_generation_entries"]) + count(&membership["undetected_dead_entries"]),
@@ -219,10 +225,9 @@ fn results_do_not_depend_on_threads() {
             let variant = run(dir.path(), SCENARIO, &["--fidelity", fidelity, "--threads", threads]);
             hashes.push(variant["event_hash"].clone());
 
-            let churn = &variant["churn"];
-            let membership = &variant["membership"];
-            assert!(count(&churn["joined"]) > 15, "{churn}");
-            assert!(count(&churn["left"]) > 3, "{churn}");
+            let membership = &variant["details"]["membership"];
+            assert!(count(&variant["details"]["joined_nodes"]) > 15, "{variant}");
+            assert!(count(&variant["details"]["departed_nodes"]) > 3, "{variant}");
             assert_eq!(
                 count(&membership["unknown_entries"]) + count(&membership["undetected_dead_entries"]),
                 0
@@ -232,8 +237,8 @@ fn results_do_not_depend_on_threads() {
                 count(&membership["observers"]).pow(2),
                 "{membership}"
             );
-            assert_eq!(count(&variant["convergence"]["undelivered_writes"]), 0);
-            assert_eq!(count(&variant["detection"]["undetected"]), 0);
+            assert_eq!(count(&variant["metrics"]["undelivered"]), 0);
+            assert_eq!(count(&variant["metrics"]["undetected"]), 0);
         }
 
         assert!(
@@ -253,16 +258,21 @@ fn a_join_storm_heals_with_both_fidelities() {
 
     let healed = ["message", "quic"].map(|fidelity| {
         let variant = run(dir.path(), storm, &["--fidelity", fidelity]);
-        let churn = &variant["churn"];
         assert_eq!(
-            (count(&churn["join_propagation_us"]["count"]), count(&churn["join_discovery_us"]["count"])),
+            (
+                count(&variant["samples"]["join-propagation"]["observed"]),
+                count(&variant["samples"]["join-discovery"]["observed"])
+            ),
             (30, 30)
         );
-        assert_eq!(count(&variant["membership"]["alive_entries"]), 3_600);
+        assert_eq!(count(&variant["details"]["membership"]["alive_entries"]), 3_600);
 
-        let healed = count(&variant["faults"][0]["healed_us"]);
+        let healed = count(&variant["details"]["faults"][0]["healed_us"]);
         // Old and new nodes must know each other.
-        assert!(healed >= count(&churn["join_propagation_us"]["max"]).saturating_sub(1_000), "{churn}");
+        assert!(
+            healed >= micros(&variant["metrics"]["join-propagation-max"]).saturating_sub(1_000),
+            "{variant}"
+        );
         healed
     });
     assert!(healed.iter().all(|&us| us < 15_000_000), "{healed:?}");
@@ -291,9 +301,8 @@ nodes = [5]
 "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let missed = run(dir.path(), SCENARIO, &[])["churn"]["leave_propagation_us"].clone();
-    let last = count(&missed["max"]);
-    assert!((500_000..1_000_000).contains(&last), "{missed}");
+    let last_us = micros(&run(dir.path(), SCENARIO, &[])["metrics"]["leave-propagation-max"]);
+    assert!((500_000..1_000_000).contains(&last_us), "{last_us}");
 }
 
 /// Node 7 restarts while it is partitioned and the others consider it dead.
@@ -321,10 +330,10 @@ nodes = [7]
     let dir = tempfile::tempdir().expect("a temporary directory");
     let variant = run(dir.path(), SCENARIO, &[]);
     // The node can join only after the partition, which ends 40 s after the restart.
-    let partition = count(&variant["faults"][0]["healed_us"]);
-    let restart = count(&variant["faults"][1]["healed_us"]);
-    assert!(partition > 0, "{}", variant["faults"]);
-    assert_eq!(restart, partition + 40_000_000, "{}", variant["faults"]);
+    let partition = count(&variant["details"]["faults"][0]["healed_us"]);
+    let restart = count(&variant["details"]["faults"][1]["healed_us"]);
+    assert!(partition > 0, "{}", variant["details"]["faults"]);
+    assert_eq!(restart, partition + 40_000_000, "{}", variant["details"]["faults"]);
 }
 
 /// Nodes are down for 2 minutes, and each protocol needs some time to declare them dead.
@@ -346,22 +355,17 @@ nodes = 4
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for protocol in ["memberlist", "rumormill", "foca", "cassandra", "all-to-all"] {
-        let churn = run(dir.path(), SCENARIO, &["--protocol", protocol])["churn"].clone();
-        let count_at = |path: &str| count(churn.pointer(path).expect("a metric"));
-        assert_eq!(
-            (count_at("/restarts"), count_at("/perceived_downtime_us/count")),
-            (4, 4),
-            "{protocol}: {churn}"
-        );
+        let churn = run(dir.path(), SCENARIO, &["--protocol", protocol]);
+        assert_eq!(churn["samples"]["restart-missing"]["observed"], 4, "{protocol}: {churn}");
 
         // Detection takes less than half of the 2-minute downtime, and rejoining a few seconds.
-        assert!(count_at("/perceived_downtime_us/min") > 60_000_000, "{protocol}: {churn}");
-        assert!(count_at("/perceived_downtime_us/max") < 129_500_000, "{protocol}: {churn}");
+        assert!(number(&churn["metrics"]["restart-missing"]) > 60.0, "{protocol}: {churn}");
+        assert!(number(&churn["metrics"]["restart-missing-max"]) < 129.5, "{protocol}: {churn}");
     }
 
     let leave = ["--protocol", "memberlist", "--set", "node.preset=consul", "--set", "fault.kind=leave"];
-    let churn = run(dir.path(), SCENARIO, &leave)["churn"].clone();
-    let missing = ["min", "max"].map(|key| count(&churn["perceived_downtime_us"][key]));
+    let churn = run(dir.path(), SCENARIO, &leave);
+    let missing = ["restart-missing-mean", "restart-missing-max"].map(|name| micros(&churn["metrics"][name]));
     assert!(missing.iter().all(|us| us.abs_diff(120_000_000) < 2_000_000), "{churn}");
 }
 
@@ -389,7 +393,10 @@ nodes = [0, 1, 2]
     let dir = tempfile::tempdir().expect("a temporary directory");
     let views = |options: &[&str]| {
         let variant = run(dir.path(), SCENARIO, options);
-        (count(&variant["membership"]["alive_entries"]), codes(&variant).contains(&"replaced-seeds"))
+        (
+            count(&variant["details"]["membership"]["alive_entries"]),
+            codes(&variant).contains(&"replaced-seeds"),
+        )
     };
     assert_eq!(views(&[]), (18, false), "each node knows its own three");
     assert_eq!(views(&["--set", "cluster.seeds=3"]), (36, true), "others have replaced the seed nodes");
@@ -415,10 +422,10 @@ nodes = [0, 1, 2, 3]
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in 1..=10 {
-        let election = run(dir.path(), SCENARIO, &["--seed", &seed.to_string()])["election"].clone();
+        let election = run(dir.path(), SCENARIO, &["--seed", &seed.to_string()])["metrics"].take();
         assert_eq!(count(&election["elections"]), 1, "seed {seed}: {election}");
-        let without = count(&election["without_leader_us"]);
-        let until_all = count(&election["agreement_us"]["max"]);
+        let without = micros(&election["leaderless"]);
+        let until_all = micros(&election["election-latency-max"]);
         // The new leader asks the others again after a quarter of its lease of 4 s.
         assert!(until_all < without + 1_200_000, "seed {seed}: {election}");
     }
@@ -447,9 +454,9 @@ direction = "in"
 "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let convergence = run(dir.path(), SCENARIO, &["--seed", "1"])["convergence"].clone();
-    assert_eq!(convergence["expected_deliveries"], convergence["delivery_latency_us"]["count"]);
-    assert_eq!(count(&convergence["undelivered_writes"]), 0, "{convergence}");
+    let result = run(dir.path(), SCENARIO, &["--seed", "1"]);
+    assert_eq!(result["samples"]["delivery"]["missing"], 0);
+    assert_eq!(result["metrics"]["undelivered"], 0.0);
 }
 
 /// Two nodes hold 1 MB of state. One restarts and has to fetch it all over a 1 Mbit/s link.
@@ -474,11 +481,11 @@ nodes = [1]
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [["--fidelity", "message"], ["--fidelity", "quic"], ["--protocol", "all-to-all"]] {
-        let data = run(dir.path(), SCENARIO, &options)["catch_up"]["time_us"].clone();
-        assert!((8_000_000..13_000_000).contains(&count(&data["max"])), "{options:?}: {data}");
+        let data = run(dir.path(), SCENARIO, &options)["metrics"]["catch-up-max"].take();
+        assert!((8_000_000..13_000_000).contains(&micros(&data)), "{options:?}: {data}");
     }
 
-    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["catch_up"].clone();
+    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["metrics"]["catch-up"].take();
     assert!(data.is_null(), "foca keeps no state: {data}");
 }
 
@@ -492,7 +499,7 @@ fn a_partition_between_two_nodes_causes_no_suspicion() {
              [phases]\nmeasure = \"250s\"\n[[fault]]\nat = \"5s\"\n\
              kind = \"partition\"\nfor = \"4m\"\nbetween = [[1], [2]]\n"
         );
-        let detection = run(dir.path(), &scenario, &[])["detection"].clone();
-        assert_eq!(count(&detection["false_suspicions"]), 0, "{nodes} nodes: {detection}");
+        let detection = run(dir.path(), &scenario, &[])["metrics"].take();
+        assert_eq!(count(&detection["false-suspicions"]), 0, "{nodes} nodes: {detection}");
     }
 }

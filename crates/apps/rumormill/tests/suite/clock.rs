@@ -7,17 +7,17 @@ use serde_json::Value;
 use crate::{
     process::clean_command,
     support::{
-        BINARY, codes, command, count, measure, normalized_stdout, output, report_skipped, variant, variants,
+        BINARY, codes, command, count, measure, normalized_stdout, output, report_skipped, result, results,
     },
 };
 
-const BANDWIDTH: &str = "/bandwidth/wire_bytes_per_node_per_second/mean";
-const CONVERGENCE: &str = "/convergence/reach_all_us/p50";
+const BANDWIDTH: &str = "/metrics/bandwidth";
+const CONVERGENCE: &str = "/metrics/convergence";
 
-/// The relative difference of a metric between two variants.
-fn difference(variants: &[Value], path: &str) -> f64 {
+/// The relative difference of a metric between two runs.
+fn difference(runs: &[Value], path: &str) -> f64 {
     let number = |variant: &Value| variant.pointer(path).and_then(Value::as_f64).expect("a number");
-    (number(&variants[0]) / number(&variants[1]) - 1.0).abs()
+    (number(&runs[0]) / number(&runs[1]) - 1.0).abs()
 }
 
 #[test]
@@ -29,8 +29,11 @@ fn stepped_nodes_agree_with_simulated_packets() {
             dir.path(),
             &format!("compare --backends sim-quic,local --nodes 20 --set phases.warm_up=1s {network}"),
         );
-        assert_eq!((&both[0]["clock"], &both[1]["clock"]), (&Value::Null, &"stepped".into()));
-        for metric in [BANDWIDTH, CONVERGENCE, "/detection/all_dead_us/p50"] {
+        assert_eq!(
+            (&both[0]["conditions"]["clock"], &both[1]["conditions"]["clock"]),
+            (&Value::Null, &"stepped".into())
+        );
+        for metric in [BANDWIDTH, CONVERGENCE, "/metrics/detection"] {
             assert!(difference(&both, metric) < 0.02, "{network}: {metric}");
         }
     }
@@ -125,7 +128,7 @@ fn on_loopback(setup: &str) -> Option<Value> {
     );
     let ended =
         clean_command("unshare").current_dir(dir.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
-    ended.stdout.starts_with(b"ready").then(|| variant(&dir.path().join("out")))
+    ended.stdout.starts_with(b"ready").then(|| result(&dir.path().join("out")))
 }
 
 #[test]
@@ -134,12 +137,12 @@ fn stepped_clock_tolerates_loopback_delay_and_detects_loss() {
     let Some(baseline) = on_loopback("true") else {
         return report_skipped("network namespaces are unavailable");
     };
-    assert_eq!(count(&baseline["transport"]["kernel_drops"]), 0);
+    assert_eq!(count(&baseline["details"]["transport"]["kernel_drops"]), 0);
 
     match on_loopback("tc qdisc add dev lo root tbf rate 20mbit burst 2kb limit 1mb") {
         Some(slow) => assert_eq!(
-            (&slow["convergence"], &slow["transport"]),
-            (&baseline["convergence"], &baseline["transport"])
+            (&slow["metrics"]["convergence-mean"], &slow["details"]["transport"]),
+            (&baseline["metrics"]["convergence-mean"], &baseline["details"]["transport"])
         ),
         None => report_skipped("this kernel cannot delay packets"),
     }
@@ -147,7 +150,7 @@ fn stepped_clock_tolerates_loopback_delay_and_detects_loss() {
     let firewall = "nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; \
                     add rule ip t c numgen inc mod 50 0 drop'";
     match on_loopback(firewall) {
-        Some(lossy) => assert_eq!(lossy["verdict"]["reasons"][0]["code"], "kernel-drops"),
+        Some(lossy) => assert_eq!(lossy["warnings"][0]["code"], "kernel-drops"),
         None => report_skipped("this kernel has no firewall"),
     }
 }
@@ -165,9 +168,9 @@ fn parallel_runs_match_kernel_counters() {
         return report_skipped("network namespaces are unavailable");
     }
 
-    let runs = variants(&dir.path().join("out"));
+    let runs = results(&dir.path().join("out"));
     assert_eq!(runs.len(), 12);
     for run in runs {
-        assert_eq!(run["bandwidth"]["kernel_wire_bytes"], run["bandwidth"]["submitted_wire_bytes"]);
+        assert_eq!(run["metrics"]["kernel-total"], run["details"]["transport"]["submitted_wire_bytes"]);
     }
 }

@@ -11,7 +11,10 @@ use serde_json::Value;
 
 use crate::{
     process::clean_command,
-    support::{BINARY, measure, normalized_stdout, number, raw_command, read_json, summary, variants},
+    support::{
+        BINARY, bandwidth_by_type, measure, normalized_stdout, number, raw_command, read_json, results,
+        summary,
+    },
 };
 
 #[test]
@@ -30,40 +33,24 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let out = dir.path().join("result");
     let result = read_json(&out.join("delta-r1/result.json"));
     assert_eq!(
-        (&result["schema_version"], &result["backend"], &result["seed"]),
-        (&5.into(), &"local".into(), &1.into())
+        (&result["schema_version"], &result["conditions"]["backend"], &result["seed"]),
+        (&6.into(), &"local".into(), &1.into())
     );
 
-    let variants = variants(&out);
-    let names: Vec<_> = variants.iter().map(|variant| variant["name"].as_str().expect("a name")).collect();
+    let variants = results(&out);
+    let names: Vec<_> =
+        variants.iter().map(|variant| variant["labels"]["variant"].as_str().expect("a name")).collect();
     assert_eq!(names, ["full", "digest", "delta", "delta-tree"]);
     for variant in &variants {
-        assert_eq!(variant["nodes"], 6);
-        assert_eq!(variant["clock"], "stepped");
-        assert_eq!(variant["detection"]["failures"], 1);
-        assert_eq!(variant["convergence"]["writes"], 30);
+        assert_eq!(variant["conditions"]["nodes"], 6);
+        assert_eq!(variant["conditions"]["clock"], "stepped");
+        assert_eq!(variant["metrics"]["failures"], 1.0);
+        assert_eq!(variant["metrics"]["writes"], 30.0);
 
-        let samples = &variant["bandwidth"]["sent_bytes_per_second"];
-        let sampled_bytes = number(&samples["count"]) * number(&samples["mean"]);
-        assert!(
-            is_near(sampled_bytes, number(&variant["bandwidth"]["reported_wire_bytes"]), 0.01),
-            "{samples}"
-        );
-
-        let layers = &variant["bandwidth"]["layers_bytes_per_node_per_second"];
-        let layer = |name: &str| layers[name].as_f64().expect("a number");
-        assert!(0.0 < layer("payload"));
-        assert!(layer("payload") < layer("quic"));
-        assert!(layer("quic") < layer("wire"));
-
-        let categories =
-            variant["bandwidth"]["by_category_bytes_per_node_per_second"].as_object().expect("a table");
-        let sum: f64 = categories.values().map(|bytes| bytes.as_f64().expect("a number")).sum();
-        assert!(
-            (sum - layer("wire")).abs() < 1e-6 * sum,
-            "causes add up to {sum}, the wire carried {}",
-            layer("wire")
-        );
+        let [payload, wire] = ["payload", "bandwidth"].map(|name| number(&variant["metrics"][name]));
+        assert!(0.0 < payload && payload < wire);
+        let sum: f64 = bandwidth_by_type(variant).iter().map(|(_, rate)| rate).sum();
+        assert!(is_near(sum, wire, 1e-6), "message types add up to {sum}, but the wire carried {wire}");
     }
 
     let saved = fs::read(out.join("summary.json")).expect("the result is saved");
@@ -85,7 +72,7 @@ fn simulated(options: &str) -> Vec<Value> {
 }
 
 fn bandwidth(variant: &Value) -> f64 {
-    number(&variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"])
+    number(&variant["metrics"]["bandwidth"])
 }
 
 /// Models push-pull gossip over four random rings, where each node syncs with one neighbor per second.
@@ -128,11 +115,11 @@ fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
         let small = "--values random --value-size 8B --state-size 8B --rate 5 --duration 10s --set \
             phases.crash_rounds=0";
         for variant in simulated(&format!("--sync full,digest,delta --nodes {nodes} {small}")) {
-            let seconds = number(&variant["convergence"]["reach_all_us"]["p50"]) / 1e6;
+            let seconds = number(&variant["metrics"]["convergence"]);
             assert!(
                 is_near(seconds, expected, 0.075),
                 "{nodes} nodes, {}: {seconds} for {expected}",
-                variant["name"]
+                variant["labels"]["variant"]
             );
         }
     }
@@ -145,7 +132,7 @@ fn full_state_crosses_a_link_in_both_directions_and_only_pushed_values_arrive_tw
     // 100 nodes have 8 values of 128 B each.
     assert!(is_near(bandwidth(full), 2.0 * 102_400.0, 0.15), "{}", bandwidth(full));
 
-    let copies = |variant: &Value| 1.0 + number(&variant["bandwidth"]["duplicates_per_write"]);
+    let copies = |variant: &Value| 1.0 + number(&variant["metrics"]["duplicates"]);
     assert!(copies(delta) < 1.01, "{}", copies(delta));
     // A pushed value crosses each of the 4 links per node about once, unless a later write supersedes it
     // first.
@@ -161,7 +148,7 @@ fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
             assert!(
                 is_near(bandwidth(other), bandwidth(baseline), 0.1),
                 "{options}, {}: {}",
-                baseline["name"],
+                baseline["labels"]["variant"],
                 bandwidth(other)
             );
         }
@@ -176,8 +163,8 @@ fn the_crash_round_changes_only_detection() {
     for block in ["bandwidth", "convergence", "churn", "consistency"] {
         assert_eq!(with_rounds[block], without[block], "{block}");
     }
-    assert_eq!(with_rounds["convergence"]["writes"], 350);
-    assert_eq!(with_rounds["detection"]["all_dead_us"]["count"], 10);
+    assert_eq!(with_rounds["metrics"]["writes"], 350.0);
+    assert_eq!(with_rounds["samples"]["detection"]["observed"], 10);
 }
 
 #[test]
@@ -186,8 +173,8 @@ fn each_variant_survives_writes_at_twice_link_capacity() {
         "--nodes 6 --values random --value-size 1kB --state-size 64kB --rate 250 --set network.rate=1mbit";
     let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_rounds=0";
     for variant in simulated(&format!("--sync full,digest,delta,delta-push {overload} {phases}")) {
-        assert_eq!(variant["convergence"]["undelivered_writes"], 0, "{}", variant["name"]);
-        assert_eq!(variant["detection"]["false_positives"], 0, "{}", variant["name"]);
+        assert_eq!(variant["metrics"]["undelivered"], 0.0, "{}", variant["labels"]["variant"]);
+        assert_eq!(variant["metrics"]["false-positives"], 0.0, "{}", variant["labels"]["variant"]);
     }
 }
 
@@ -208,8 +195,7 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
         let read =
             |name: &str| fs::read_to_string(dir.path().join("all").join(name)).expect("the file exists");
         let out = dir.path().join("all");
-        let ratios: f64 =
-            variants(&out).chunks(2).map(|pair| bandwidth(&pair[0]) / bandwidth(&pair[1])).sum();
+        let ratios: f64 = results(&out).chunks(2).map(|pair| bandwidth(&pair[0]) / bandwidth(&pair[1])).sum();
         assert!(is_near(number(&summary(&out)["headline"]["ratio"]), ratios / 3.0, 1e-9), "{command}");
         assert!(read("histograms/delta.convergence.hgrm").ends_with(" 300]\n"), "{command}");
     }
@@ -225,11 +211,11 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     };
 
     // A node takes part in two exchanges per second.
-    let bytes = number(&digest["bandwidth"]["by_category_bytes_per_node_per_second"]["digest"]) / 2.0;
+    let bytes = number(&digest["metrics"]["bandwidth-for-digest"]) / 2.0;
     // Each version has a Poisson distribution with the mean 3.6, and so an entropy of 2.9 bits.
     // Without compression it takes a byte.
     assert!((1_000.0 * 2.9 / 8.0..500.0).contains(&bytes), "{bytes}");
-    assert!(number(&digest["bandwidth"]["zstd_saved_fraction"]) > 0.4);
+    assert!(number(&digest["metrics"]["zstd-saved"]) > 0.4);
 }
 
 #[test]
@@ -237,7 +223,7 @@ fn tripling_the_default_duration_does_not_change_bandwidth() {
     let baseline = simulated("--nodes 40 --set phases.crash_rounds=0");
     let long = simulated("--nodes 40 --set phases.crash_rounds=0 --duration 105s");
     for (baseline, long) in baseline.iter().zip(&long) {
-        assert!(is_near(bandwidth(baseline), bandwidth(long), 0.02), "{}", baseline["name"]);
+        assert!(is_near(bandwidth(baseline), bandwidth(long), 0.02), "{}", baseline["labels"]["variant"]);
     }
 }
 

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{command, normalized_stdout, output, run, simulate, summary, variant};
+use crate::support::{command, count, normalized_stdout, output, result, run, simulate, summary};
 
 /// Node 4 misses a write, and the writer crashes. Nodes of `all-to-all` do not forward writes.
 const MISSED_WRITE: &str = r#"
@@ -16,8 +16,8 @@ write = [{at = "2s", node = 5}]
 fault = [{at = "1s", kind = "partition", for = "5s", nodes = [4]}, {at = "4s", kind = "crash", nodes = [5]}]
 "#;
 
-fn intact() -> Value {
-    json!({"diverged": 0, "lost_keys": 0})
+fn is_intact(result: &Value) -> bool {
+    result["metrics"]["diverged"] == 0.0 && result["metrics"]["lost-keys"] == 0.0
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn only_checked_and_equal_state_passes_a_threshold() {
 fn deleted_keys_are_not_lost() {
     let dir = TempDir::new().expect("a directory");
     let scenario = "cluster.nodes = 5\nworkload = {writes_per_second = 20, delete_fraction = 0.5}";
-    assert_eq!(run(dir.path(), scenario, &[])["consistency"], intact());
+    assert!(is_intact(&run(dir.path(), scenario, &[])));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn restarted_nodes_end_with_the_same_state_in_each_protocol() {
         let scenario = format!("cluster.nodes = 6\nworkload.writes_per_second = 3\nfault = [{faults}]");
         for protocol in ["rumormill", "all-to-all", "central", "cassandra"] {
             let variant = run(dir.path(), &scenario, &["--protocol", protocol]);
-            assert_eq!(variant["consistency"], intact(), "{protocol}: {faults}");
+            assert!(is_intact(&variant), "{protocol}: {faults}");
         }
     }
 }
@@ -75,8 +75,9 @@ fn writes_in_flight_are_not_reported_as_divergence() {
     let dir = TempDir::new().expect("a directory");
     let scenario = "cluster.nodes = 5\nworkload.writes_per_second = 50\nnetwork.latency = \
         '200ms'\nphases.cool_down = '0s'";
-    let expected = json!({"diverged": null, "lost_keys": null, "not_checked": "writes-missing"});
-    assert_eq!(run(dir.path(), scenario, &[])["consistency"], expected);
+    let result = run(dir.path(), scenario, &[]);
+    assert_eq!(result["details"]["not_checked"], "writes-missing");
+    assert!(result["metrics"]["diverged"].is_null() && result["metrics"]["lost-keys"].is_null());
 }
 
 #[test]
@@ -93,8 +94,8 @@ fn slow_clusters_drain_until_they_converge() {
 
     for scenario in scenarios {
         let variant = run(dir.path(), &format!("cluster.nodes = 6\n{scenario}"), &[]);
-        assert_eq!(variant["consistency"], intact(), "{scenario}");
-        assert_eq!(variant["convergence"]["undelivered_writes"], 0, "{scenario}");
+        assert!(is_intact(&variant), "{scenario}");
+        assert_eq!(variant["metrics"]["undelivered"], 0.0, "{scenario}");
     }
 }
 
@@ -104,8 +105,8 @@ fn writes_that_outlast_the_drain_are_undelivered_but_not_diverged() {
     let scenario = "cluster.nodes = 3\nworkload.writes_per_second = 1\nphases.warm_up = '1s'\n\
         node = {sync = 'delta', sync_interval = '1day'}";
     let variant = run(dir.path(), scenario, &[]);
-    assert_eq!(variant["consistency"]["not_checked"], "writes-missing");
-    assert!(variant["convergence"]["undelivered_writes"].as_u64() > Some(0));
+    assert_eq!(variant["details"]["not_checked"], "writes-missing");
+    assert!(count(&variant["metrics"]["undelivered"]) > 0);
 }
 
 #[test]
@@ -114,7 +115,7 @@ fn congestion_collapse_is_not_divergence() {
     for (out, cause) in [("slow", "network.rate=20kbit --fidelity message"), ("lossy", "network.loss=80%")] {
         let options = format!("--nodes 6 --sync delta-push --set {cause} --repetitions 1");
         output(dir.path(), &format!("run --on sim {options} --out {out}"));
-        assert_eq!(variant(&dir.path().join(out))["consistency"]["not_checked"], "writes-missing", "{cause}");
+        assert_eq!(result(&dir.path().join(out))["details"]["not_checked"], "writes-missing", "{cause}");
     }
 }
 
@@ -134,7 +135,7 @@ fn consistency_check_works_in_single_and_multi_process_runs() {
             --set phases.crash_rounds=0";
         let ended = output(dir.path(), &format!("run {backend} {options} --overwrite --out out"));
         assert!(matches!(ended.status.code(), Some(0 | 3)), "{ended:?}");
-        assert_eq!(variant(&dir.path().join("out"))["consistency"], intact(), "{backend}");
+        assert!(is_intact(&result(&dir.path().join("out"))), "{backend}");
         fs::remove_dir_all(dir.path().join("out")).expect("removable");
     }
 }

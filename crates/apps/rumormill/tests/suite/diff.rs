@@ -10,13 +10,12 @@ use rumormill::{
     },
 };
 use rumormill_harness::NoProgress;
-use rumormill_metrics::{Measurement, RunResult};
 use rumormill_node::{Config, Message, Node, NodeSettings};
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::support::{
-    assert_setting_differs, error_message, output, raw_command, read_json, run_directories, summary,
+    assert_setting_differs, error_message, number, output, raw_command, read_json, run_directories, summary,
 };
 
 /// Our own node with deltas that are 20% larger.
@@ -98,7 +97,7 @@ impl Protocol for HeavierNode {
     }
 }
 
-const BANDWIDTH: &str = "bandwidth.wire_bytes_per_node_per_second.mean";
+const BANDWIDTH: &str = "bandwidth";
 
 const WRITES: &str =
     "run --preset writes --nodes 40 --seconds 15 --set workload.write_bytes=256 --on sim --quiet --overwrite";
@@ -117,15 +116,16 @@ fn run_heavier(dir: &Path, options: &str, out: &str) {
 
     for directory in run_directories(&dir.join(out)) {
         let file = directory.join("result.json");
-        let plain: RunResult = serde_json::from_slice(&fs::read(&file).expect("readable")).expect("a result");
+        let plain: rumormill_results::Run =
+            serde_json::from_slice(&fs::read(&file).expect("readable")).expect("a result");
         let mut builder = registry.builder();
-        builder.overlay(plain.scenario_toml.as_deref().expect("it has its scenario")).expect("valid");
+        builder.overlay(&plain.origin.scenario_toml).expect("valid");
         let experiment =
             rumormill_sim::build_experiment(builder.finish().expect("valid"), &registry).expect("it can run");
 
-        let (heavier, record) = experiment.measure(0, &registry, &mut NoProgress).expect("it runs");
+        let heavier = experiment.measure(0, &registry, &mut NoProgress).expect("it runs");
         fs::write(file, serde_json::to_vec(&heavier).expect("plain data")).expect("writable");
-        for export in rumormill_report::run_files(&Measurement { result: heavier, raw_data: record }) {
+        for export in rumormill_report::run_files(&heavier) {
             fs::write(directory.join(export.name), export.content).expect("writable");
         }
     }
@@ -181,8 +181,9 @@ fn thresholds_apply_to_measured_values() {
     let dir = directory.path();
     for seed in [2, 3, 4] {
         let summary = summary(&dir.join(format!("seed-{seed}")));
-        let wire = &summary["rows"][0]["metrics"]["bandwidth"];
-        let thresholds = format!("--threshold bandwidth<={wire}B/s --threshold bandwidth>={wire}B/s");
+        let bandwidth = number(&summary["rows"][0]["metrics"][BANDWIDTH]);
+        let thresholds =
+            format!("--threshold bandwidth<={bandwidth}B/s --threshold bandwidth>={bandwidth}B/s");
         let (code, text) = diff(dir, &format!("seed-1 seed-{seed} {thresholds}"));
         assert_eq!(code, 0, "{text}");
     }
@@ -196,7 +197,10 @@ fn a_threshold_applies_to_each_variant() {
     run(dir, "--sync delta-tree,delta --repetitions 1", "two");
     let file = dir.join("two/delta-r1/result.json");
     let mut result = read_json(&file);
-    result["variants"][0]["unsupported"] = vec!["convergence"].into();
+    for key in ["metrics", "samples"] {
+        result[key].as_object_mut().expect("an object").retain(|name, _| !name.starts_with("convergence"));
+    }
+    fs::remove_file(file.with_file_name("histograms.hlog")).expect("it is saved");
     fs::write(file, result.to_string()).expect("writable");
 
     let found = diff_json(dir, "two two --threshold convergence<=60s", 1);
@@ -250,10 +254,9 @@ fn the_same_seeds_show_the_exact_change() {
     assert_eq!((code, &found["verdict"]), (1, &"regression".into()));
     let rows = found["diff"]["rows"].as_array().expect("a list");
     let worse = metrics_with(&found, "worse");
-    assert!(worse.iter().all(|metric| metric.starts_with("bandwidth.")), "{worse:?}");
+    assert!(worse.iter().all(|metric| metric.starts_with("bandwidth")), "{worse:?}");
 
-    let delta =
-        rows.iter().find(|row| row["metric"].as_str().is_some_and(|metric| metric.ends_with(".delta")));
+    let delta = rows.iter().find(|row| row["metric"] == "bandwidth-for-delta");
     let change = delta.expect("deltas are sent")["change"].as_f64().expect("a fraction");
     assert!((change - 0.2).abs() < 0.01, "{change}");
 }
@@ -288,10 +291,10 @@ fn exit_code_reflects_the_diff_outcome() {
     assert_setting_differs(&found, "node.gossip_fanout", "3", "5");
 
     let mut result: Value = serde_json::from_str(&result).expect("JSON");
-    result["verdict"]["status"] = "saturated".into();
-    result["verdict"]["reasons"] =
-        serde_json::json!([{"code": "cpu-overload", "text": "the machine was busy"}]);
-    result["variants"][0]["verdict"] = result["verdict"].clone();
+    result["verdict"] = "saturated".into();
+    result["warnings"] =
+        serde_json::json!([{"code": "cpu-overload", "text": "the machine was busy", "invalidates": true}]);
+
     fs::write(dir.join("saturated.json"), result.to_string()).expect("writable");
     let (code, text) = diff(dir, "saturated.json seed-1");
     assert_eq!(code, 3, "{text}");

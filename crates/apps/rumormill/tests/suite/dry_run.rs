@@ -65,7 +65,7 @@ fn the_memory_estimate_matches_the_saved_runs_of_10_000_nodes() {
     let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../bench-results");
     for (result, rate) in [("real-10000", "10"), ("real-10000-per-node", "1/min/node")] {
         let peak_bytes =
-            summary(&saved.join(result))["rows"][0]["metrics"]["memory"].as_f64().expect("a size");
+            summary(&saved.join(result))["rows"][0]["metrics"]["harness-memory"].as_f64().expect("a size");
 
         // The needs are printed whether or not this machine can meet them.
         let (_, text) = dry_run(&format!("run --nodes 10k --sync delta --rate {rate}"));

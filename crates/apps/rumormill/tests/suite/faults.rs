@@ -49,7 +49,7 @@ fn later_partition_does_not_undo_restart_propagation() {
     "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let views = &run(dir.path(), scenario, &[])["membership"];
+    let views = &run(dir.path(), scenario, &[])["details"]["membership"];
     assert!(count(&views["false_positive_entries"]) > 0);
     assert_eq!(views["stale_generation_entries"], 0);
 

@@ -4,12 +4,12 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::support::{assert_setting_differs, codes, command, measure, normalized_stdout, output, variants};
+use crate::support::{assert_setting_differs, codes, command, measure, normalized_stdout, output, results};
 
 const SMALL: &str = "run --on sim --preset writes --nodes 5 --duration 3s --repetitions 1";
 
 fn fidelities(variants: &[Value]) -> Vec<&str> {
-    variants.iter().map(|variant| variant["fidelity"].as_str().expect("a fidelity")).collect()
+    variants.iter().map(|variant| variant["conditions"]["fidelity"].as_str().expect("a fidelity")).collect()
 }
 
 #[test]
@@ -22,11 +22,9 @@ fn the_default_agrees_with_stepped_nodes_on_difficult_networks() {
     ] {
         let compare = "compare --backends sim,local --nodes 10 --repetitions 1 --set phases.crash_rounds=0";
         let both = measure(dir.path(), &format!("{compare} {options}"));
-        assert_eq!(both[0]["fidelity"], "quic", "{options}");
+        assert_eq!(both[0]["conditions"]["fidelity"], "quic", "{options}");
 
-        for (path, tolerance) in
-            [("/bandwidth/wire_bytes_per_node_per_second/mean", 0.1), ("/convergence/reach_all_us/p50", 0.2)]
-        {
+        for (path, tolerance) in [("/metrics/bandwidth", 0.1), ("/metrics/convergence", 0.2)] {
             let [simulated, real] =
                 [0, 1].map(|index| both[index].pointer(path).and_then(Value::as_f64).expect("a number"));
             assert!((simulated / real - 1.0).abs() < tolerance, "{options}: {path}: {simulated} vs. {real}");
@@ -40,7 +38,7 @@ fn each_sweep_point_chooses_shows_and_saves_its_fidelity() {
     let dir = dir.path();
     let sweep = format!("{SMALL} --set network.latency=1ms,40ms --quiet --out out");
     let text = normalized_stdout(&mut command(dir, &sweep), 0);
-    assert_eq!(fidelities(&variants(&dir.join("out"))), ["message", "quic"]);
+    assert_eq!(fidelities(&results(&dir.join("out"))), ["message", "quic"]);
     assert_eq!(fidelities(&measure(dir, "run out/scenario.toml")), ["message", "quic"]);
 
     let entries = fs::read_dir(dir.join("out")).expect("readable").flatten();

@@ -20,7 +20,7 @@ use tempfile::TempDir;
 
 use crate::{
     process::{ChildGuard, clean_command, is_running, parse_pid},
-    support::{self, BINARY, assert_errors, codes, error_message, report_skipped},
+    support::{self, BINARY, assert_errors, codes, count, error_message, report_skipped},
 };
 
 /// Timeout for the next line of output, generous because the machine may be busy.
@@ -63,9 +63,9 @@ fn result(dir: &Path) -> Value {
 
 /// Checks the exit code. The result can be valid or saturated, because the machine may be busy.
 fn assert_measured(output: &Output, result: &Value) {
-    let code = if result["verdict"]["status"] == "valid" { 0 } else { 3 };
+    let code = if result["verdict"] == "valid" { 0 } else { 3 };
     assert_eq!(output.status.code(), Some(code), "{}", String::from_utf8_lossy(&output.stderr));
-    assert_ne!(result["verdict"]["status"], "invalid", "{}", result["verdict"]);
+    assert_ne!(result["verdict"], "invalid", "{}", result["verdict"]);
 }
 
 #[test]
@@ -85,24 +85,24 @@ fn two_processes_run_one_cluster_with_faults() {
     let result = result(dir.path());
     assert_measured(&output, &result);
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
-    assert_eq!(result["backend"], "local");
+    assert_eq!(result["conditions"]["backend"], "local");
 
-    let variant = &result["variants"][0];
-    assert_eq!((&variant["nodes"], &variant["detection"]["failures"]), (&6.into(), &1.into()));
-    assert_eq!(variant["detection"]["undetected"], 0);
+    let variant = &result;
+    assert_eq!((&variant["conditions"]["nodes"], &variant["metrics"]["failures"]), (&6.into(), &1.0.into()));
+    assert_eq!(variant["metrics"]["undetected"], 0.0);
     assert_eq!(
-        variant["detection"]["detection_latency_us"]["count"], 4,
+        variant["samples"]["detection-per-observer"]["observed"], 4,
         "every node that stayed up detects the crash"
     );
-    assert!(variant["convergence"]["writes"].as_u64().is_some_and(|writes| writes > 10));
-    assert_eq!(variant["convergence"]["undelivered_writes"], 0);
+    assert!(count(&variant["metrics"]["writes"]) > 10);
+    assert_eq!(variant["metrics"]["undelivered"], 0.0);
     let kinds: Vec<_> =
-        variant["faults"].as_array().expect("a list").iter().map(|fault| &fault["kind"]).collect();
+        variant["details"]["faults"].as_array().expect("a list").iter().map(|fault| &fault["kind"]).collect();
     assert_eq!(kinds, ["restart", "crash", "partition"]);
 
-    let agents = variant["fleet"]["agents"].as_array().expect("a list");
+    let agents = variant["details"]["fleet"]["agents"].as_array().expect("a list");
     let sum: u64 = agents.iter().map(|agent| agent["wire_bytes"].as_u64().expect("a number")).sum();
-    assert_eq!(variant["bandwidth"]["reported_wire_bytes"], sum);
+    assert_eq!(count(&variant["metrics"]["bandwidth-total"]), sum);
     assert!(agents.iter().all(|agent| agent["nodes"] == 3 && agent["lost"] == false));
 
     let scenario = fs::read_to_string(dir.path().join("result/scenario.toml")).expect("it is saved");
@@ -183,10 +183,10 @@ fn agents_work_over_ipv6() {
     assert!(printed.contains("a: Welcome to a"), "host output is relayed: {printed}");
 
     let result = result(coordinator.dir.path());
-    assert_ne!(result["verdict"]["status"], "invalid", "{}", result["verdict"]);
-    let variant = &result["variants"][0];
-    assert_eq!((&variant["ip"], &variant["boot"]["nodes_up"]), (&6.into(), &6.into()));
-    let agents = variant["fleet"]["agents"].as_array().expect("a list");
+    assert_ne!(result["verdict"], "invalid", "{}", result["verdict"]);
+    let variant = &result;
+    assert_eq!(variant["details"]["booted_nodes"], 6);
+    let agents = variant["details"]["fleet"]["agents"].as_array().expect("a list");
     assert!(agents.iter().all(|agent| agent["address"] == "::1" && agent["nodes"] == 3));
 }
 
@@ -224,7 +224,7 @@ fn a_killed_agent_leaves_a_result_that_names_its_host() {
 
         let result = result(coordinator.dir.path());
         assert!(codes(&result).contains(&"lost-host"), "{}", result["verdict"]);
-        let agents = &result["variants"][0]["fleet"]["agents"];
+        let agents = &result["details"]["fleet"]["agents"];
         assert_eq!(agents[0]["lost"], false, "{agents}");
         assert!(agents[1]["lost_at_us"].is_u64(), "{agents}");
     };

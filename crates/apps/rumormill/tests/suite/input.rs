@@ -6,7 +6,7 @@ use rand::RngExt;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{command, error_message, normalized_stdout, output, simulate, summary, warning_codes};
+use crate::support::{codes, command, error_message, normalized_stdout, output, simulate, summary};
 
 fn dir() -> TempDir {
     tempfile::tempdir().expect("a temporary directory")
@@ -116,7 +116,7 @@ fn real_nodes_report_the_keys_that_only_the_simulator_reads() {
         assert!(warnings.contains(key), "{key} in {warnings}");
     }
     let simulated = measure(dir.path(), "run keys.toml --on sim");
-    assert!(!warning_codes(&simulated).contains(&"settings-without-effect"));
+    assert!(!codes(&simulated).contains(&"settings-without-effect"));
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn exports_never_overwrite_the_files_of_a_result() {
         format!("{run} --out new --junit new/summary.json"),
         format!("{run} --junit out/summary.json"),
         format!("{run} --junit link.xml"),
-        "load --on sim --out new --junit new/load.json".to_owned(),
+        "load --on sim --out new --junit new/summary.json".to_owned(),
         "report out --plot link.svg".to_owned(),
     ] {
         error_message(&output(dir.path(), &line));
@@ -178,7 +178,7 @@ fn only_existing_keys_are_deleted() {
     }
 
     let summary = measure(dir.path(), "run --on sim --nodes 10 --set workload.delete_fraction=0.9");
-    assert!(warning_codes(&summary).contains(&"too-few-keys"), "{}", summary["warnings"]);
+    assert!(codes(&summary).contains(&"too-few-keys"), "{}", summary["warnings"]);
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn a_ratio_is_withheld_if_repeated_values_halve_it() {
     let true_ratio = compare(lines.len())["headline"]["ratio"].as_f64().expect("a ratio");
     for (count, has_ratio) in [(12, false), (200, true)] {
         let summary = compare(count);
-        assert!(warning_codes(&summary).contains(&"repeated-values"), "{count} values");
+        assert!(codes(&summary).contains(&"repeated-values"), "{count} values");
         assert_eq!(summary["headline"].is_object(), has_ratio, "{count} values");
 
         let [full, delta] = [0, 1].map(|row| summary["rows"][row]["metrics"]["bandwidth"].as_f64());

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::{
     process::{ChildGuard, clean_command, is_running, parse_pid},
-    support::{BINARY, result, summary},
+    support::{BINARY, codes, result, summary},
 };
 
 /// A run that only ends when it is interrupted.
@@ -67,29 +67,27 @@ fn interrupt_in(phase: &str, signals: &[Signal]) -> (Option<i32>, Value) {
     (code, result(&out))
 }
 
-fn assert_interrupted(verdict: &Value) {
-    assert_eq!(verdict["status"], "invalid");
-    let reasons = verdict["reasons"].as_array().expect("a list");
-    assert!(reasons.iter().any(|reason| reason["code"] == "interrupted"), "{reasons:?}");
+fn assert_interrupted(result: &Value) {
+    assert_eq!(result["verdict"], "invalid");
+    assert!(codes(result).contains(&"interrupted"), "{result}");
 }
 
 #[test]
 fn finished_measurements_are_saved_and_other_variants_skipped() {
     let (code, result) = interrupt_in("phase=measure", &[Signal::INT]);
     assert_eq!(code, Some(3));
-    assert_interrupted(&result["verdict"]);
-    let variants = result["variants"].as_array().expect("a list");
-    assert_eq!(variants.len(), 1);
-    assert_eq!(variants[0]["name"], "delta-tree");
-    assert_interrupted(&variants[0]["verdict"]);
-    assert!(variants[0]["measured_seconds"].as_f64().is_some_and(|seconds| seconds < 3_600.0));
+    assert_interrupted(&result);
+
+    assert_eq!(result["labels"]["variant"], "delta-tree");
+
+    assert!(result["conditions"]["measured_seconds"].as_f64().is_some_and(|seconds| seconds < 3_600.0));
 }
 
 #[test]
 fn a_run_can_be_interrupted_during_the_boot() {
     let (code, result) = interrupt_in("phase=boot", &[Signal::TERM]);
     assert_eq!(code, Some(3));
-    assert_interrupted(&result["verdict"]);
+    assert_interrupted(&result);
 }
 
 /// `timeout` sends SIGTERM to the process and to its group.
@@ -98,7 +96,7 @@ fn two_signals_at_the_same_time_are_one_request() {
     // Different signals, because the kernel merges equal ones.
     let (code, result) = interrupt_in("phase=measure", &[Signal::TERM, Signal::INT, Signal::TERM]);
     assert_eq!(code, Some(3));
-    assert_interrupted(&result["verdict"]);
+    assert_interrupted(&result);
 }
 
 #[test]
@@ -140,7 +138,7 @@ fn an_unresponsive_library_is_killed_with_all_its_processes() {
     kill_process_group(Pid::from_child(&run), Signal::INT).expect("the group exists");
     lines.for_each(drop);
     assert_eq!(run.wait().expect("the process was spawned").code(), Some(3));
-    assert_interrupted(&result(&dir.path().join("result"))["verdict"]);
+    assert_interrupted(&result(&dir.path().join("result")));
 
     assert!(!is_running(child), "a process of the library still runs");
 }
@@ -167,7 +165,7 @@ fn a_run_under_nohup_ignores_sighup() {
     run.signal(Signal::INT);
     lines.for_each(drop);
     assert_eq!(run.wait().expect("the process was spawned").code(), Some(3));
-    assert_interrupted(&result(&dir.path().join("result"))["verdict"]);
+    assert_interrupted(&result(&dir.path().join("result")));
 }
 
 #[test]

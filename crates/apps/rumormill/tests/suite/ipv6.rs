@@ -9,14 +9,14 @@ use serde_json::Value;
 
 use crate::{
     process::clean_command,
-    support::{self, BINARY, report_skipped, variant},
+    support::{self, BINARY, report_skipped, result},
 };
 
 /// Runs a simulation and returns its measurements.
 fn simulated(dir: &Path, name: &str, options: &str) -> Value {
     let output = support::output(dir, &format!("run --on sim --quiet --out {name} {options}"));
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    variant(&dir.join(name))
+    result(&dir.join(name))
 }
 
 fn number(value: &Value, pointer: &str) -> f64 {
@@ -24,8 +24,8 @@ fn number(value: &Value, pointer: &str) -> f64 {
 }
 
 const NODE_SECONDS: f64 = 20.0 * 10.0;
-const WIRE: &str = "/bandwidth/reported_wire_bytes";
-const PACKETS: &str = "/bandwidth/packets_per_node_per_second";
+const WIRE: &str = "/metrics/bandwidth-total";
+const PACKETS: &str = "/metrics/packets";
 
 #[test]
 fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
@@ -38,18 +38,17 @@ fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
         let four = run_with_ip(4);
         let six = run_with_ip(6);
 
-        assert_eq!([&four["ip"], &six["ip"]], [4, 6]);
         let packets = number(&four, PACKETS) * NODE_SECONDS;
         assert!(packets > 1_000.0, "{packets}");
         assert_eq!(number(&six, WIRE) - number(&four, WIRE), 20.0 * packets.round(), "{fidelity}");
 
         // QUIC uses packets of 1,200 bytes with both versions.
-        for same in ["convergence", "transport", "event_hash", "packet_hash"] {
-            assert_eq!(four[same], six[same], "{fidelity}: {same}");
-        }
-        for layer in ["payload", "quic"] {
-            let layer = format!("/bandwidth/layers_bytes_per_node_per_second/{layer}");
-            assert_eq!(number(&four, &layer), number(&six, &layer), "{fidelity}");
+        for same in ["/metrics/convergence-mean", "/metrics/payload", "/event_hash", "/details/packet_hash"] {
+            assert_eq!(
+                Some(four.pointer(same).expect("it is saved")),
+                six.pointer(same),
+                "{fidelity}: {same}"
+            );
         }
     }
 
@@ -63,8 +62,8 @@ fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
 fn addresses_in_messages_are_longer() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let run_with_ip = |ip: u8| {
-        let options = format!("--preset join --nodes 20 --seconds 1 --set network.ip={ip}");
-        number(&simulated(dir.path(), &ip.to_string(), &options), "/boot/by_category_bytes/members")
+        let options = format!("--preset new-node --nodes 20 --set network.ip={ip}");
+        number(&simulated(dir.path(), &ip.to_string(), &options), "/metrics/bandwidth-for-members")
     };
     // Each address has 12 more bytes before compression.
     let four = run_with_ip(4);
@@ -119,10 +118,10 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
         return;
     };
 
-    let variant = variant(&dir.path().join("result"));
-    assert_eq!(variant["ip"], 6);
-    let kernel = number(&variant, "/bandwidth/kernel_wire_bytes");
-    let own = number(&variant, "/bandwidth/submitted_wire_bytes");
+    let variant = result(&dir.path().join("result"));
+
+    let kernel = number(&variant, "/metrics/kernel-total");
+    let own = number(&variant, "/details/transport/submitted_wire_bytes");
     // Allow 5% for packets in flight when the counters are read. Counting IPv4 headers by mistake would cause
     // an error of about 15%, and still fail.
     assert!((own / kernel - 1.0).abs() < 0.05, "{own} B, and the kernel counted {kernel} B");
@@ -131,7 +130,7 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
         let line = counted.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());
         line.unwrap_or_else(|| panic!("{name} in {counted}"))
     };
-    let packets = number(&variant, PACKETS) * number(&variant, "/measured_seconds") * 10.0;
+    let packets = number(&variant, PACKETS) * number(&variant, "/conditions/measured_seconds") * 10.0;
     assert!(column("Udp6OutDatagrams") as f64 >= packets, "{packets} packets, {counted}");
     let ipv4_lines: Vec<_> = counted.lines().filter(|line| line.starts_with("Udp: ")).collect();
     assert!(ipv4_lines.last().is_some_and(|line| line.starts_with("Udp: 0 0 0 0 ")), "{ipv4_lines:?}");

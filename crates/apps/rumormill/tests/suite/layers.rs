@@ -9,7 +9,7 @@ use std::{
 use serde::Deserialize;
 
 /// The crates of `core`. Each one can depend only on those before it.
-const CORE: [&str; 7] = ["protocol", "scenario", "net", "metrics", "harness", "report", "sweep"];
+const CORE: [&str; 8] = ["protocol", "scenario", "net", "results", "report", "recorder", "harness", "sweep"];
 
 #[derive(Deserialize)]
 struct Metadata {
@@ -75,6 +75,9 @@ fn may_use(user: &str, used: &str) -> bool {
         "core" => core_rank(used).is_some() && core_rank(used) < core_rank(user),
         "protocols" => used == "core/protocol",
         "backends" => core_rank(used).is_some() || user == "backends/fleet" && used == "backends/local",
+        _ if user == "analysis/diff" => {
+            core_rank(used).is_some() && core_rank(used) < core_rank("core/recorder")
+        }
         "analysis" => !used.starts_with("apps/"),
         _ if user == "apps/standalone" => ["core/protocol", "core/net", "protocols/node"].contains(&used),
         _ => folder == "apps",
@@ -104,6 +107,8 @@ fn each_kind_of_wrong_dependency_is_found() {
     let graph = workspace();
     for (user, used) in [
         ("core/net", "core/report"),
+        ("core/report", "core/recorder"),
+        ("analysis/diff", "core/harness"),
         ("core/sweep", "protocols/node"),
         ("core/sweep", "backends/sim"),
         ("protocols/models", "core/scenario"),

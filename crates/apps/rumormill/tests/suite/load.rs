@@ -12,7 +12,9 @@ use serde_json::Value;
 
 use crate::{
     process::ChildGuard,
-    support::{assert_errors, command, measure, number, output, read_json},
+    support::{
+        assert_errors, command, count, items, measure, number, output, read_json, run_directories, summary,
+    },
 };
 
 /// A small cluster with a generous threshold, so that only capacity limits the rate.
@@ -33,11 +35,15 @@ fn load(dir: &Path, options: &str, exit_code: i32) -> Value {
     let output = output(dir, &format!("load --json --quiet --overwrite --out out {options}"));
     let result = json(&output);
     assert_eq!(output.status.code(), Some(exit_code), "{result:#}");
-    result["variants"][0].clone()
+    result["load"][0].clone()
 }
 
-fn steps(variant: &Value) -> &[Value] {
-    variant["steps"].as_array().expect("a list")
+fn steps(dir: &Path) -> Vec<Value> {
+    items(&summary(&dir.join("out"))["rows"]).to_vec()
+}
+
+fn has_passed(step: &Value) -> bool {
+    step["status"] == "PASS"
 }
 
 fn dir() -> tempfile::TempDir {
@@ -56,20 +62,21 @@ fn only_the_users_settings_are_reported_as_unused() {
 
 #[test]
 fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
-    let variant = load(dir().path(), &format!("{SMALL} --protocols central --set network.rate=10mbit"), 0);
+    let dir = dir();
+    let variant = load(dir.path(), &format!("{SMALL} --protocols central --set network.rate=10mbit"), 0);
 
     // The server forwards each value to the other 18 nodes. Headers add less than 10%.
     let limit = 10e6 / 8.0 / (18.0 * 1_000.0);
-    let fraction = number(&variant["sustained_writes_per_second"]) / limit;
+    let fraction = number(&variant["sustained"]) / limit;
     assert!((0.75..=1.05).contains(&fraction), "{fraction}: {variant:#}");
     assert_eq!(variant["limited_by"], "link");
     assert_eq!(variant["cause"]["resource"], "uplink", "{variant:#}");
     assert_eq!(variant["cause"]["busiest"]["node"], 0, "{variant:#}");
 
-    let long = steps(&variant).iter().rfind(|step| step["passed"] == true).expect("a passing step");
-    assert_eq!(long["is_confirmation"], true);
+    let long = steps(dir.path()).remove(count(&variant["row"]) as usize);
+    assert_eq!(long["step"]["purpose"], "confirmation");
     assert!(
-        (number(&long["delivered_per_second"]) / number(&long["offered_per_second"]) - 1.0).abs() < 0.03,
+        (number(&long["metrics"]["delivered"]) / number(&long["metrics"]["offered"]) - 1.0).abs() < 0.03,
         "{long:#}"
     );
 }
@@ -80,46 +87,70 @@ fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
     let variant =
         load(dir.path(), &format!("{SMALL} --protocols all-to-all --set cluster.cpu_per_packet=2ms"), 0);
     assert_eq!(variant["limited_by"], "cpu");
-    let rate = number(&variant["sustained_writes_per_second"]);
+    let rate = number(&variant["sustained"]);
 
     // Measure the packet rate without the CPU limit. A node receives as many packets as it sends.
     let options =
         format!("run out/scenario.toml --rate {rate} --duration 5s --set cluster.cpu_per_packet=0s");
-    let sent = number(&measure(dir.path(), &options)[0]["bandwidth"]["packets_per_node_per_second"]);
+    let sent = number(&measure(dir.path(), &options)[0]["metrics"]["packets"]);
     let fraction = 2.0 * sent * 0.002;
     assert!((0.75..=1.05).contains(&fraction), "{fraction}: {variant:#}");
 }
 
 #[test]
-fn a_slow_protocol_reports_the_latency_that_it_needs() {
+fn variants_share_twice_the_latency_of_the_slowest_as_their_limit() {
     let dir = dir();
-    let variant = load(dir.path(), "--on sim --nodes 10 --sync digest --duration 10s --max-rate 20", 1);
-    assert_eq!(variant["sustained_writes_per_second"], 0.0);
+    let options = "--on sim --fidelity message --nodes 10 --duration 10s --max-rate 20";
+    let fast = load(dir.path(), &format!("{options} --sync delta-tree,digest"), 0);
+    let slow = &summary(&dir.path().join("out"))["load"][1];
+    assert_eq!([&fast["sustained"], &slow["sustained"]], [20.0; 2]);
+    assert_eq!(fast["convergence-limit"], slow["convergence-limit"]);
 
-    let result = read_json(&dir.path().join("out/load.json"));
-    let seconds = number(&result["thresholds"][0]["checks"][0]["value"]);
-    let threshold = format!("convergence-p99<={:.0}s", 2.0 * seconds);
-    let variant = load(
-        dir.path(),
-        &format!("--on sim --nodes 10 --sync digest --duration 10s --max-rate 20 --threshold {threshold}"),
-        0,
-    );
+    let light = steps(dir.path())
+        .into_iter()
+        .rfind(|step| step["variant"] == "digest" && step["step"]["rate"] == 10.0)
+        .expect("a step");
+    let ratio = number(&slow["convergence-limit"]) / number(&light["metrics"]["convergence-p99"]);
+    assert!((2.0..2.01).contains(&ratio), "{ratio}");
 
-    assert_eq!(variant["sustained_writes_per_second"], 20.0);
-    let scenario = fs::read_to_string(dir.path().join("out/scenario.toml")).expect("it is saved");
-    assert!(scenario.contains("sync = \"digest\""), "{scenario}");
-    assert_eq!(variant["limited_by"], "none");
+    let strict = load(dir.path(), &format!("{options} --sync digest --threshold convergence-p99<=1s"), 1);
+    assert_eq!(strict["sustained"], 0.0);
+}
+
+#[test]
+fn a_higher_convergence_limit_is_a_regression() {
+    let dir = dir();
+    let options = "--on sim --fidelity message --nodes 5 --duration 10s --max-rate 10 --sync delta";
+    let old = load(dir.path(), options, 0);
+    fs::rename(dir.path().join("out"), dir.path().join("old")).expect("writable");
+    let new = load(dir.path(), &format!("{options} --set node.sync_interval=2s"), 0);
+
+    assert_eq!(old["sustained"], new["sustained"]);
+    assert_eq!(output(dir.path(), "diff old out").status.code(), Some(1));
+    assert_eq!(output(dir.path(), "diff out old").status.code(), Some(0));
+}
+
+#[test]
+fn failed_steps_decide_neither_the_exit_code_nor_the_junit_result() {
+    let dir = dir();
+    let test = load(dir.path(), &format!("{TINY} --junit junit.xml"), 0);
+    assert!(!steps(dir.path()).iter().all(has_passed));
+    assert!(number(&test["sustained"]) <= number(&test["highest-passing"]), "{test:#}");
+
+    let junit = fs::read_to_string(dir.path().join("junit.xml")).expect("it is saved");
+    assert!(!junit.contains("<failure") && !junit.contains("<error"), "{junit}");
 }
 
 #[test]
 fn superseded_writes_do_not_count_as_throughput() {
     let options =
         "--on sim --nodes 10 --sync digest --threshold convergence-p99<=30s --set cluster.keys_per_node=20";
-    let variant = load(dir().path(), options, 0);
+    let dir = dir();
+    let variant = load(dir.path(), options, 0);
     assert_eq!(variant["limited_by"], "none");
     assert_eq!(variant["cause"]["kind"], "superseded", "{variant:#}");
-    let mut passed = steps(&variant).iter().filter(|step| step["passed"] == true);
-    assert!(passed.all(|step| number(&step["superseded_fraction"]) <= 0.05), "{variant:#}");
+    let mut passed = steps(dir.path()).into_iter().filter(has_passed);
+    assert!(passed.all(|step| number(&step["metrics"]["superseded"]) <= 0.05), "{variant:#}");
 }
 
 #[test]
@@ -132,9 +163,14 @@ fn faults_run_only_in_the_long_step_and_replay_from_saved_scenario() {
     let variant = load(dir.path(), options, 0);
     assert_eq!(variant["confirmed"], true);
 
-    for step in steps(&variant) {
-        let repeated = measure(dir.path(), &format!("run out/delta-tree-boot-{}.toml", step["boot_number"]));
-        assert_eq!(step["is_confirmation"], repeated[0]["faults"][0].is_object(), "{step:#}");
+    for (step, directory) in steps(dir.path()).iter().zip(run_directories(&dir.path().join("out"))) {
+        let repeated = measure(&directory, "run scenario.toml").remove(0);
+        assert_eq!(repeated["event_hash"], read_json(&directory.join("result.json"))["event_hash"]);
+        assert_eq!(
+            step["step"]["purpose"] == "confirmation",
+            repeated["details"]["faults"][0].is_object(),
+            "{step:#}"
+        );
     }
 }
 
@@ -156,12 +192,12 @@ fn send_queue_bottleneck_and_lost_writes_are_reported() {
                 .env("PYTHONPATH", format!("{manifest}/../../../examples/library"))
                 .output()
                 .expect("it runs"),
-        )["variants"][0]
+        )["load"][0]
             .clone()
     };
 
     let queue = planted("--set node.per_second=5 --max-rate 100");
-    assert!((17.0..=20.0).contains(&number(&queue["sustained_writes_per_second"])), "{queue:#}");
+    assert!((17.0..=20.0).contains(&number(&queue["sustained"])), "{queue:#}");
     assert_eq!(queue["limited_by"], "protocol", "{queue:#}");
 
     let lossy = planted("--set node.loses_each=120 --max-rate 10");
@@ -174,7 +210,7 @@ fn the_sustained_rate_holds_for_minutes_and_only_a_slower_link_is_a_regression()
     let dir = dir();
     let variant = load(dir.path(), SLOW_LINK, 0);
     for (factor, exit_code) in [(1.0, 0), (1.4, 1)] {
-        let rate = factor * number(&variant["sustained_writes_per_second"]);
+        let rate = factor * number(&variant["sustained"]);
         let long = output(
             dir.path(),
             &format!("run out/scenario.toml --rate {rate} -d 5m --seed 11 --threshold convergence-p99<=1s"),
@@ -196,7 +232,7 @@ fn the_sustained_rate_holds_for_minutes_on_a_lossy_link() {
     let dir = dir();
     let network = "--set network.rate=500kbit --set network.loss=2% --set network.latency=40ms";
     let variant = load(dir.path(), &format!("--on sim -n 10 {network} --rate 15 --max-rate 15"), 0);
-    let rate = number(&variant["sustained_writes_per_second"]);
+    let rate = number(&variant["sustained"]);
     assert!((10.0..=13.0).contains(&rate), "{variant:#}");
 
     let long = format!("run out/scenario.toml --rate {rate} -d 5m --seed 11 --threshold convergence-p99<=1s");
@@ -206,14 +242,19 @@ fn the_sustained_rate_holds_for_minutes_on_a_lossy_link() {
 #[test]
 #[ignore = "slow: simulates many steps of several minutes"]
 fn the_bottleneck_follows_from_the_threshold_that_failed() {
+    let dir = dir();
     let check = |options: &str, exit_code, limited_by: &str| {
-        let variant = load(dir().path(), options, exit_code);
+        let variant = load(dir.path(), options, exit_code);
         assert_eq!(variant["limited_by"], limited_by, "{options}: {variant:#}");
         variant
     };
     check(&format!("{SLOW_LINK} --threshold bandwidth<=1MB/s"), 0, "link");
     check(&format!("{SLOW_LINK} --threshold bandwidth<=10kB/s"), 0, "threshold");
-    let large = check("--on sim -n 10 --set network.rate=4mbit --value-size 60kB --rate 1", 1, "link");
+    let large = check(
+        "--on sim -n 10 --set network.rate=4mbit --value-size 60kB --rate 1 --threshold convergence-p99<=1s",
+        1,
+        "link",
+    );
     assert_eq!(large["cause"]["is_confirmed"], true);
 
     let one_rate = "--on sim --max-rate 1 --rate 1";
@@ -222,8 +263,8 @@ fn the_bottleneck_follows_from_the_threshold_that_failed() {
         0,
         "none",
     );
-    let full = check(&format!("{one_rate} -n 5 --sync full --threshold convergence-p99<=15s"), 0, "none");
-    assert_eq!(number(&full["conditions"]["workload"]["state_bytes_per_node"]), 80_000.0);
+    check(&format!("{one_rate} -n 5 --sync full --threshold convergence-p99<=15s"), 0, "none");
+    assert_eq!(number(&steps(dir.path())[0]["conditions"]["workload"]["state_bytes_per_node"]), 80_000.0);
 }
 
 /// The uplink carries at most 25 writes/s, so the spike leaves a backlog of at least 45 writes, which takes 2
@@ -238,11 +279,11 @@ fn stages_report_rates_and_spike_recovery_time() {
     let command = format!("run {cluster} --set cluster.keys_per_node=400 --set stage=[{stages}]");
     let variant = &measure(dir().path(), &command)[0];
 
-    let spike = &variant["stages"][1];
-    assert_eq!(spike["offered_per_second"], 40.0);
-    assert!((18.0..25.0).contains(&number(&spike["delivered_per_second"])), "{spike:#}");
-    assert!((1.8e6..5e6).contains(&number(&spike["recovery_us"])), "{spike:#}");
-    assert_eq!(variant["throughput"]["backlog_grows"], false);
+    let spike = &variant["details"]["stages"][1];
+    assert_eq!(spike["metrics"]["offered"], 40.0);
+    assert!((18.0..25.0).contains(&number(&spike["metrics"]["delivered"])), "{spike:#}");
+    assert!((1.8..5.0).contains(&number(&spike["metrics"]["backlog-recovery"])), "{spike:#}");
+    assert_eq!(variant["metrics"]["backlog-grows"], 0.0);
 }
 
 /// Unlimited links build no backlog. The first stage is faster only because its writes aren't batched.
@@ -252,14 +293,17 @@ fn spike_without_backlog_recovers_once_its_writes_arrive() {
         .map(|(seconds, rate)| format!("{{duration='{seconds}s',writes_per_second={rate}}}"))
         .join(",");
     let command = format!("run --on sim -n 20 --rate 2 --set stage=[{stages}]");
-    let spike = &measure(dir().path(), &command)[0]["stages"][1];
-    assert!(number(&spike["recovery_us"]) <= number(&spike["convergence_us"]["max"]), "{spike:#}");
+    let spike = &measure(dir().path(), &command)[0]["details"]["stages"][1];
+    assert!(
+        number(&spike["metrics"]["backlog-recovery"]) <= number(&spike["metrics"]["convergence-max"]),
+        "{spike:#}"
+    );
 }
 
 #[test]
 fn a_threshold_on_the_rate_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     let dir = dir();
-    let rate = number(&load(dir.path(), TINY, 0)["sustained_writes_per_second"]);
+    let rate = number(&load(dir.path(), TINY, 0)["sustained"]);
     fs::rename(dir.path().join("out"), dir.path().join("old")).expect("writable");
     load(dir.path(), &format!("{TINY} --threshold sustained>={}", rate + 1.0), 1);
     let diff = |options: &str| output(dir.path(), &format!("diff old out {options}")).status.code();
@@ -270,8 +314,7 @@ fn a_threshold_on_the_rate_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     load(dir.path(), &TINY.replace("5s", "4s"), 0);
     assert_eq!(diff(""), Some(4), "a shorter long step looks better");
 
-    // Full-state exchanges use up most of the uplink.
-    load(dir.path(), &format!("{TINY} --set node.sync=full"), 1);
+    load(dir.path(), &TINY.replace("250kbit", "150kbit"), 0);
     assert_eq!(diff(""), Some(1));
     assert_eq!(diff("--threshold sustained>=0"), Some(0));
 
@@ -284,7 +327,9 @@ fn report_regenerates_the_same_files_and_user_files_are_preserved() {
     let dir = dir();
     load(
         dir.path(),
-        &format!("{TINY} --max-rate 10 --protocols rumormill,central --threshold convergence-p99<=2s"),
+        &format!(
+            "{TINY} --rate 5 --max-rate 10 --protocols rumormill,central --threshold convergence-p99<=2s"
+        ),
         0,
     );
     let page = dir.path().join("out/report.html");
@@ -299,7 +344,8 @@ fn report_regenerates_the_same_files_and_user_files_are_preserved() {
     fs::write(dir.path().join("out/notes.txt"), "mine").expect("writable");
     load(dir.path(), &format!("{TINY} --max-rate 10"), 0);
     assert!(dir.path().join("out/notes.txt").exists());
-    assert!(!dir.path().join("out/central-boot-1.toml").exists());
+    let mut entries = fs::read_dir(dir.path().join("out")).expect("readable").flatten();
+    assert!(!entries.any(|entry| entry.file_name().to_string_lossy().starts_with("central")));
 }
 
 #[test]
@@ -319,11 +365,8 @@ fn an_interruption_keeps_the_finished_steps_of_real_nodes() {
     lines.for_each(drop);
     assert_eq!(test.wait().expect("it has started").code(), Some(3));
 
-    let result: Value =
-        serde_json::from_slice(&fs::read(dir.path().join("out/load.json")).expect("it is saved"))
-            .expect("JSON");
-    assert_eq!(result["finished"], false);
-    assert_eq!(steps(&result["variants"][0])[0]["offered_per_second"], 10.0);
+    assert_eq!(summary(&dir.path().join("out"))["load"][0]["status"], "INVALID");
+    assert_eq!(steps(dir.path())[0]["metrics"]["offered"], 10.0);
 }
 
 #[test]

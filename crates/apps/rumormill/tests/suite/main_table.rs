@@ -2,13 +2,10 @@
 
 use std::{fs, path::Path};
 
-use rumormill_metrics::Bandwidth;
 use rumormill_protocol::units::percent;
 use serde_json::Value;
 
-use crate::support::{
-    codes, command, messages, normalized_stdout, simulate, summary, variants, warning_codes,
-};
+use crate::support::{codes, command, messages, normalized_stdout, number, results, simulate, summary};
 
 /// Runs a preset in virtual time. Returns the text and the variant of the first run.
 fn run(dir: &Path, options: &str) -> (String, Value) {
@@ -17,7 +14,7 @@ fn run(dir: &Path, options: &str) -> (String, Value) {
         .output()
         .expect("the binary runs");
     assert!(run.status.success(), "{options}: {}", String::from_utf8_lossy(&run.stderr));
-    (String::from_utf8(run.stdout).expect("text"), variants(&out).remove(0))
+    (String::from_utf8(run.stdout).expect("text"), results(&out).remove(0))
 }
 
 /// The cell of the row with this label, in a table with one variant.
@@ -69,9 +66,8 @@ fn the_monthly_cost_and_the_cross_zone_traffic_cover_the_same_seconds() {
         let (text, variant) = run(dir.path(), &format!("{zones} {fault}"));
         assert!(text.contains("cost/month"), "{text}");
 
-        let bandwidth = &variant["bandwidth"];
-        let gigabytes = bandwidth["cross_zone_wire_bytes"].as_f64().expect("a number") / 1e9;
-        let cost = bandwidth["cross_zone_cost_per_month"].as_f64().expect("a cost");
+        let gigabytes = variant["metrics"]["bandwidth-cross-zone"].as_f64().expect("a number") / 1e9;
+        let cost = variant["metrics"]["cost-cross-zone"].as_f64().expect("a cost");
         let expected = gigabytes / 40.0 * 730.0 * 3_600.0 * 0.02;
         assert!((cost / expected - 1.0).abs() < 1e-9, "{cost} instead of {expected}");
     }
@@ -88,9 +84,8 @@ fn the_warning_about_handshakes_has_their_measured_fraction() {
     "#]]
     .assert_eq(&messages(&variant, "handshake-overhead"));
 
-    let bandwidth: Bandwidth =
-        serde_json::from_value(variant["bandwidth"].clone()).expect("a block of metrics");
-    let fraction = percent(bandwidth.handshake_fraction());
+    let metrics = &variant["metrics"];
+    let fraction = percent(number(&metrics["bandwidth-for-quic-handshake"]) / number(&metrics["bandwidth"]));
     let on_one_line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(on_one_line.contains(&fraction), "{text}");
 }
@@ -110,7 +105,7 @@ fn a_fault_while_the_failure_detector_learns_gives_a_warning() {
             format!("--preset crash --nodes 20 --protocol {protocol} --set cluster.boot={boot} {options}");
         let (text, variant) = run(dir.path(), options.trim_end());
 
-        let warnings = variant["verdict"]["warnings"].as_array().expect("a list");
+        let warnings = variant["warnings"].as_array().expect("a list");
         // Other problems share this code.
         let is_young_detector = |warning: &Value| {
             warning["code"] == "short-warm-up" && warning["text"].to_string().contains("detector")
@@ -158,7 +153,7 @@ fn forgetting_dead_members_does_not_count_as_an_undetected_crash() {
         fault = [{ at = "5s", kind = "crash", nodes = 2 }]
     "#;
     simulate(dir.path(), forgotten, "--threshold undetected<=0");
-    assert_eq!(warning_codes(&summary(&dir.path().join("out"))), [""; 0]);
+    assert_eq!(codes(&summary(&dir.path().join("out"))), [""; 0]);
 }
 
 /// The partition ends after the measured phase.
@@ -184,9 +179,12 @@ fn the_table_the_threshold_and_explain_have_the_same_false_positives() {
 fn all_metrics_show_a_node_that_sends_much_more_than_the_others() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) = run(dir.path(), "--preset idle --protocol central --nodes 60 --all-metrics");
-    let metric = rumormill_metrics::Metric::find("bandwidth-node-max").expect("a known metric");
+    let metric = rumormill_results::Metric::find("bandwidth-node-max").expect("a known metric");
     let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(unwrapped.contains("bandwidth-node-max") || unwrapped.contains(&*metric.label), "{text}");
-    let spread = &variant["bandwidth"]["wire_bytes_per_node_per_second"];
-    assert!(spread["max"].as_f64() > spread["mean"].as_f64().map(|mean| 5.0 * mean), "{spread}");
+    assert!(unwrapped.contains("bandwidth-node-max") || unwrapped.contains(metric.description), "{text}");
+    assert!(
+        variant["metrics"]["bandwidth-node-max"].as_f64()
+            > variant["metrics"]["bandwidth"].as_f64().map(|mean| 5.0 * mean),
+        "{variant}"
+    );
 }

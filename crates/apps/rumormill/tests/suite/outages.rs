@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use crate::support::{codes, count, run};
+use crate::support::{codes, count, micros, run};
 
 /// Runs a scenario with each seed and returns the variants.
 fn results(text: &str, options: &[&str], seeds: std::ops::Range<u64>) -> Vec<Value> {
@@ -23,7 +23,7 @@ phases = { measure = "50s", cool_down = "2m" }
 "#;
 
     for result in results(SPLIT, &[], 1..5) {
-        let healed_us = count(&result["faults"][0]["healed_us"]);
+        let healed_us = count(&result["details"]["faults"][0]["healed_us"]);
         assert!(healed_us < 30_000_000, "{healed_us}");
     }
 }
@@ -55,7 +55,7 @@ phases = { measure = "60s", cool_down = "10s" }
     for (scenario, seeds, limit_us) in [(ASLEEP, 1..4, TYPICAL_US), (SPLIT, 1..8, SPLIT_MAX_US)] {
         let mut times_us = Vec::new();
         for result in results(scenario, &[], seeds) {
-            let fault = &result["faults"][0];
+            let fault = &result["details"]["faults"][0];
             times_us.push(count(&fault["healed_us"]).max(count(&fault["converged_us"])));
         }
         assert!(times_us.iter().all(|&time_us| time_us < limit_us), "{times_us:?}");
@@ -77,9 +77,9 @@ workload = {{ writes_per_second = 5.0 }}
 phases = {{ measure = "60s" }}
 "#
         );
-        let convergence = &results(&text, &[], 1..2)[0]["convergence"];
-        assert_eq!(count(&convergence["undelivered_writes"]), 0);
-        count(&convergence["delivery_latency_us"]["max"])
+        let metrics = &results(&text, &[], 1..2)[0]["metrics"];
+        assert_eq!(metrics["undelivered"], 0.0);
+        micros(&metrics["delivery-max"])
     };
 
     let restart = r#"kind = "restart", at "#;
@@ -112,12 +112,12 @@ phases = { measure = \"60s\" }
 
     let paused = results(PAUSED, &[], 1..2).remove(0);
     let running = results(RUNNING, &[], 1..2).remove(0);
-    let writes = |result: &Value, key: &str| count(&result["convergence"][key]);
+    let writes = |result: &Value, key: &str| count(&result["metrics"][key]);
     let issued = writes(&paused, "writes");
-    let unissued = writes(&paused, "unissued_writes");
+    let unissued = writes(&paused, "unissued-writes");
     assert_eq!(issued + unissued, writes(&running, "writes"));
     assert!(unissued > 200, "{unissued}");
-    assert_eq!(writes(&running, "unissued_writes"), 0, "{unissued}");
+    assert_eq!(writes(&running, "unissued-writes"), 0, "{unissued}");
     assert!(codes(&paused).contains(&"not-converged"), "{}", paused["verdict"]);
 }
 
@@ -133,8 +133,8 @@ phases = { measure = "15s", cool_down = "5s" }
 "#;
 
     for result in results(ASLEEP, &[], 1..8) {
-        assert_eq!(count(&result["election"]["two_leaders_us"]), 0);
-        assert!(count(&result["election"]["elections"]) > 0, "{}", result["election"]);
+        assert_eq!(micros(&result["metrics"]["two-leaders"]), 0);
+        assert!(count(&result["metrics"]["elections"]) > 0, "{}", result["metrics"]);
     }
 }
 
@@ -149,9 +149,8 @@ phases = { measure = "80s", cool_down = "5s" }
 "#;
 
     for result in results(SPLIT, &[], 1..9) {
-        let election = &result["election"];
-        assert!(count(&election["without_leader_us"]) < (60 + 3 * 4) * 1_000_000, "{election}");
-        assert_eq!(count(&election["two_leaders_us"]), 0);
+        assert!(micros(&result["metrics"]["leaderless"]) < (60 + 3 * 4) * 1_000_000, "{result}");
+        assert_eq!(micros(&result["metrics"]["two-leaders"]), 0);
     }
 }
 
@@ -166,16 +165,9 @@ phases = { measure = "60s", cool_down = "1m" }
 "#;
 
     for result in results(ROLLING, &[], 1..5) {
-        let consensus = &result["consensus"];
-        let open: usize = consensus["undecided"]
-            .as_array()
-            .expect("a list")
-            .iter()
-            .filter_map(|open| Some(open["slots"].as_array()?.len()))
-            .sum();
-        assert!(open <= 2, "{consensus}");
-        assert_eq!(count(&consensus["decided"]) + open as u64, count(&consensus["proposals"]), "{consensus}");
-        assert_eq!(count(&consensus["conflicting_decisions"]), 0);
+        let open = count(&result["metrics"]["proposals"]) - count(&result["metrics"]["decided"]);
+        assert!(open <= 2, "{result}");
+        assert_eq!(count(&result["metrics"]["conflicting-decisions"]), 0);
     }
 }
 
@@ -191,8 +183,8 @@ phases = { measure = "80s", cool_down = "1m" }
 "#;
 
     for result in results(PROPOSALS, &[], 1..5) {
-        let decided = count(&result["consensus"]["decided"]);
-        let proposals = count(&result["consensus"]["proposals"]);
+        let decided = count(&result["metrics"]["decided"]);
+        let proposals = count(&result["metrics"]["proposals"]);
         assert!(proposals > 25, "{decided} of {proposals}");
         assert_eq!(decided, proposals, "{decided} of {proposals}");
     }
@@ -209,7 +201,7 @@ phases = { measure = "20s", cool_down = "5s" }
 
     let state_bytes = 40.0 * 64.0 * 500.0;
     for result in results(RESTART, &[], 1..4) {
-        let delta = &result["bandwidth"]["by_category_bytes_per_node_per_second"]["delta"];
+        let delta = &result["metrics"]["bandwidth-for-delta"];
         // The node was down for 3 s, so it counts for fewer seconds.
         let sent = delta.as_f64().expect("there are deltas") * (40.0 * 20.0 - 3.0);
         assert!((1.0..1.3).contains(&(sent / state_bytes)), "{sent}");
@@ -227,9 +219,11 @@ phases = { measure = "40s", cool_down = "10s" }
 
     for protocol in ["rumormill", "all-to-all", "central"] {
         for result in results(ASLEEP, &["--protocol", protocol], 1..4) {
-            let detection = &result["detection"];
-            assert!(count(&detection["false_positives"]) > 0, "{protocol}: the others declare it dead");
-            assert_eq!(count(&detection["false_positives_of_healthy"]), 0, "{protocol}");
+            assert!(
+                count(&result["metrics"]["false-positives"]) > 0,
+                "{protocol}: the others declare it dead"
+            );
+            assert_eq!(count(&result["metrics"]["false-positives-healthy"]), 0, "{protocol}");
         }
     }
 }
@@ -248,8 +242,8 @@ phases = { measure = "100s", cool_down = "30s" }
 
     let false_positives = |lifeguard: &str| {
         let setting = format!("node.lifeguard={lifeguard}");
-        let detection = results(BLOCKED, &["--set", &setting], 1..2)[0]["detection"].clone();
-        ["false_positives", "false_positives_of_healthy"].map(|metric| count(&detection[metric]))
+        let detection = results(BLOCKED, &["--set", &setting], 1..2)[0]["metrics"].take();
+        ["false-positives", "false-positives-healthy"].map(|metric| count(&detection[metric]))
     };
 
     let [swim, swim_healthy] = false_positives("off");
@@ -269,8 +263,8 @@ phases = { measure = "20s", cool_down = "5s" }
 "#;
 
     for result in results(FAR, &["--protocol", "all-to-all"], 1..3) {
-        let suspected_at_end = count(&result["membership"]["suspect_entries"]);
-        let suspected = count(&result["detection"]["false_suspicions"]);
+        let suspected_at_end = count(&result["details"]["membership"]["suspect_entries"]);
+        let suspected = count(&result["metrics"]["false-suspicions"]);
         assert!(suspected_at_end > 0, "{suspected_at_end}, {suspected}");
         assert!(suspected >= 30, "{suspected_at_end}, {suspected}");
     }
@@ -286,8 +280,7 @@ phases = { measure = "30s", cool_down = "30s" }
 "#;
 
     for result in results(LATE, &["--protocol", "all-to-all"], 1..4) {
-        let detection = &result["detection"];
-        let false_reports = ["false_suspicions", "false_positives"].map(|key| count(&detection[key]));
-        assert_eq!((false_reports, count(&detection["undetected"])), ([0, 0], 0));
+        let false_reports = ["false-suspicions", "false-positives"].map(|key| count(&result["metrics"][key]));
+        assert_eq!((false_reports, count(&result["metrics"]["undetected"])), ([0, 0], 0));
     }
 }

@@ -94,7 +94,7 @@ fn a_result_survives_if_its_report_cannot_be_written() {
     assert_eq!(end(run, Signal::INT), Some(5));
     assert_eq!(results(&out).len(), 1);
     assert!(out.join("summary.md").exists(), "the other files are written");
-    assert!(out.join("delta-tree-r1/metrics.prom").exists(), "the other files are written");
+    assert!(out.join("delta-tree-r1/series.csv").exists(), "the other files are written");
 }
 
 /// The names and contents of all files in a directory.
@@ -136,7 +136,7 @@ fn user_files_are_never_replaced() {
     }
 
     // The user's file is in a directory that only a second repetition would use.
-    for file in ["delta-tree-r2/result.json", "delta-tree-r2/metrics.prom"] {
+    for file in ["delta-tree-r2/result.json", "delta-tree-r2/series.csv"] {
         assert_succeeds(dir, SHORT);
         fs::create_dir(out.join("delta-tree-r2")).expect("writable");
         fs::write(out.join(file), "mine").expect("writable");

@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
-use crate::support::{count, run};
+use crate::support::{count, micros, run};
 
 fn measure(scenario: &str) -> Value {
     run(tempfile::tempdir().expect("a temporary directory").path(), scenario, &[])
 }
 
 fn mean_bandwidth(variant: &Value) -> f64 {
-    variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a number")
+    variant["metrics"]["bandwidth"].as_f64().expect("a number")
 }
 
 #[test]
@@ -20,13 +20,13 @@ fn a_pause_of_7_s_is_survived_and_a_crash_is_known_after_9_s_at_each_size() {
             let at_ms = round * 20_137;
             scenario += &format!("[[fault]]\nat = '{at_ms}ms'\nkind = 'pause'\nnodes = 1\nfor = '7s'\n");
         }
-        assert_eq!(count(&measure(&scenario)["detection"]["false_positives"]), 0, "{nodes} nodes");
+        assert_eq!(count(&measure(&scenario)["metrics"]["false-positives"]), 0, "{nodes} nodes");
     }
 
     for nodes in [50, 500] {
         let crashes = "[[fault]]\nat = '0s'\nkind = 'crash'\nnodes = 15\nover = '60s'";
         let variant = measure(&format!("cluster.nodes = {nodes}\nphases.measure = '80s'\n{crashes}"));
-        let median_us = count(&variant["detection"]["all_dead_us"]["p50"]);
+        let median_us = micros(&variant["metrics"]["detection"]);
         assert!((7_000_000..9_000_000).contains(&median_us), "{nodes} nodes: {median_us} µs");
     }
 }
@@ -42,10 +42,10 @@ fn an_overloaded_cluster_raises_no_suspicions_and_catches_up() {
         phases.cool_down = '60s'",
     );
 
-    assert!(count(&variant["convergence"]["reach_all_us"]["p50"]) > 5_000_000, "the cluster is overloaded");
-    assert_eq!(count(&variant["detection"]["false_suspicions"]), 0);
-    assert_eq!(count(&variant["transport"]["uplink_drops"]), 0, "no queue overflows");
-    assert_eq!(count(&variant["convergence"]["undelivered_writes"]), 0);
+    assert!(micros(&variant["metrics"]["convergence"]) > 5_000_000, "the cluster is overloaded");
+    assert_eq!(count(&variant["metrics"]["false-suspicions"]), 0);
+    assert_eq!(count(&variant["details"]["transport"]["uplink_drops"]), 0, "no queue overflows");
+    assert_eq!(count(&variant["metrics"]["undelivered"]), 0);
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn no_node_sends_a_write_much_more_than_three_times() {
         workload = { writes_per_second = 20, write_bytes = 4000 }
         phases.measure = '10s'",
     );
-    let busiest = variant["bandwidth"]["wire_bytes_per_node_per_second"]["max"].as_f64().expect("a number");
+    let busiest = variant["metrics"]["bandwidth-node-max"].as_f64().expect("a number");
     assert!(busiest < 3.5 * 20.0 * 4_000.0, "{busiest} B/s");
 }
 
@@ -70,9 +70,9 @@ fn batches_need_fewer_packets_under_load_and_delay_no_single_write() {
         ))
     };
 
-    let packets = |variant: Value| count(&variant["transport"]["packets_sent"]);
+    let packets = |variant: Value| count(&variant["details"]["transport"]["packets_sent"]);
     assert!(3 * packets(with(500, "20ms")) < packets(with(500, "0s")));
-    let slowest = |variant: Value| count(&variant["convergence"]["reach_all_us"]["max"]);
+    let slowest = |variant: Value| micros(&variant["metrics"]["convergence-max"]);
     assert_eq!(slowest(with(5, "20ms")), slowest(with(5, "0s")));
 }
 

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::{
     process::{ChildGuard, clean_command},
-    support::{BINARY, codes, run_directory, variant},
+    support::{BINARY, codes, result, run_directory},
 };
 
 /// Runs a scenario in a directory and returns its variant.
@@ -26,7 +26,7 @@ fn measure(dir: &Path, options: &str) -> Value {
     // Also accept exit code 3, which a run returns if the test machine is overloaded.
     let is_measured = matches!(output.status.code(), Some(0 | 3));
     assert!(is_measured, "{}", String::from_utf8_lossy(&output.stderr));
-    variant(dir)
+    result(dir)
 }
 
 /// Sets one condition at a time, so that a tool can measure it separately.
@@ -82,22 +82,19 @@ fn serf_reports_a_crash_and_a_write_at_each_live_node() {
     );
     let serf = measure(dir.path(), &options);
     assert!(codes(&serf).contains(&"recipe-without-steady-after"), "{}", serf["verdict"]);
-    assert_eq!([&serf["backend"], &serf["protocol"]], ["programs", "serf"]);
-    assert_eq!(serf["boot"]["nodes_up"], 10, "{serf:#}");
+    assert_eq!([&serf["conditions"]["backend"], &serf["labels"]["protocol"]], ["programs", "serf"]);
+    assert_eq!(serf["details"]["booted_nodes"], 10, "{serf:#}");
 
-    let detection = &serf["detection"];
-    assert_eq!([&detection["failures"], &detection["undetected"]], [1, 0], "{detection:#}");
-    assert_eq!(detection["detection_latency_us"]["count"], 9);
+    assert_eq!([&serf["metrics"]["failures"], &serf["metrics"]["undetected"]], [1.0, 0.0], "{serf:#}");
+    assert_eq!(serf["samples"]["detection-per-observer"]["observed"], 9);
 
-    let convergence = &serf["convergence"];
-    assert!(convergence["writes"].as_u64() > Some(0), "{convergence:#}");
-    assert_eq!(convergence["undelivered_writes"], 0, "{convergence:#}");
+    assert!(serf["metrics"]["writes"].as_f64() > Some(0.0), "{serf:#}");
+    assert_eq!(serf["metrics"]["undelivered"], 0.0, "{serf:#}");
 
-    let bandwidth = &serf["bandwidth"];
-    let reported = bandwidth["submitted_wire_bytes"].as_f64();
-    let kernel = bandwidth["kernel_wire_bytes"].as_f64();
+    let reported = serf["details"]["transport"]["submitted_wire_bytes"].as_f64();
+    let kernel = serf["metrics"]["kernel-total"].as_f64();
     let ratio = reported.expect("a number") / kernel.expect("the kernel counts too");
-    assert!((0.99..1.01).contains(&ratio), "{bandwidth:#}");
+    assert!((0.99..1.01).contains(&ratio), "{serf:#}");
 }
 
 /// memberlist logs a suspicion before it checks whether the suspect has already refuted.
@@ -129,9 +126,13 @@ fn a_suspicion_that_the_program_ignores_delays_no_recovery() {
     );
 
     let result = measure(dir.path(), &options);
-    assert_eq!(result["detection"]["false_suspicions"], 0);
-    assert_eq!(result["membership"]["suspect_entries"], 0, "{:#}", result["membership"]);
-    assert_eq!(result["faults"][0]["healed_us"], 0, "{:#}", result["faults"]);
+    assert_eq!(result["metrics"]["false-suspicions"], 0.0);
+    assert_eq!(
+        result["details"]["membership"]["suspect_entries"], 0,
+        "{:#}",
+        result["details"]["membership"]
+    );
+    assert_eq!(result["details"]["faults"][0]["healed_us"], 0, "{:#}", result["details"]["faults"]);
 }
 
 #[test]

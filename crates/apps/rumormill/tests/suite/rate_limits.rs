@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{count, messages, run};
+use crate::support::{bandwidth_by_type, count, messages, run};
 
 /// A cluster that writes more than its links can carry. `limit` is a setting of `[network]`.
 fn overloaded(limit: &str, protocol: &str, options: &[&str]) -> Value {
@@ -31,10 +31,9 @@ cool_down = "5s"
 /// Returns the mean wire bytes per node per second, after checking that the per-category parts are
 /// non-negative and add up.
 fn wire(variant: &Value) -> f64 {
-    let bandwidth = &variant["bandwidth"];
-    let categories = bandwidth["by_category_bytes_per_node_per_second"].as_object().expect("a table");
-    let parts: Vec<f64> = categories.values().map(|bytes| bytes.as_f64().expect("a rate")).collect();
-    let wire = bandwidth["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a rate");
+    let categories = bandwidth_by_type(variant);
+    let parts: Vec<f64> = categories.iter().map(|(_, rate)| *rate).collect();
+    let wire = variant["metrics"]["bandwidth"].as_f64().expect("a rate");
     assert!(parts.iter().all(|part| *part >= 0.0), "{categories:?}");
     assert!((parts.iter().sum::<f64>() - wire).abs() < 1e-6 * wire, "{categories:?}");
     wire
@@ -68,7 +67,7 @@ fn a_full_downlink_loses_packets_and_is_reported() {
     ] {
         let variant = overloaded(r#"downlink_rate = "1mbit""#, protocol, &options);
         assert!(wire(&variant) > 50_000.0);
-        assert!(count(&variant["transport"]["downlink_drops"]) > 0, "{protocol} {options:?}");
+        assert!(count(&variant["details"]["transport"]["downlink_drops"]) > 0, "{protocol} {options:?}");
         let warning = messages(&variant, "link-drops");
         assert!(warning.contains("network.downlink_rate"), "{protocol} {options:?}: {}", variant["verdict"]);
     }

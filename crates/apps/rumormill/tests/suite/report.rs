@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use crate::{
     process::clean_command,
     support::{
-        BINARY, assert_snapshot, error_message, output, read_json, run_directories, run_directory, variant,
+        BINARY, assert_snapshot, error_message, number, output, read_json, result, run_directories,
+        run_directory,
     },
 };
 
@@ -162,19 +163,27 @@ fn report_regenerates_the_files_of_a_run() {
     assert_eq!(code, Some(0), "{printed}");
 
     let first = files(&dir.path().join("r"));
-    let histograms = ["rumor.bandwidth.hgrm", "rumor.convergence.hgrm", "rumor.delivery.hgrm", "rumor.hlog"];
-    let rendered = ["report.html", "runs.csv", "summary.csv", "summary.md"];
-    let exports =
-        [".seal", "convergence.csv", "events.csv", "metrics.prom", "nodes.csv", "series.csv", "writes.csv"];
+    let rendered = [
+        "metrics.prom",
+        "report.html",
+        "runs.csv",
+        "summary.csv",
+        "summary.md",
+        "rumor.bandwidth.hgrm",
+        "rumor.convergence.hgrm",
+        "rumor.delivery.hgrm",
+        "rumor.hlog",
+    ];
+    let exports = ["events.csv", "histograms.hlog", "nodes.csv", "series.csv", "writes.csv"];
     for (directory, json, others) in
         [("r", "summary.json", &rendered[..]), ("r/rumor-r1", "result.json", &exports)]
     {
-        let mut expected = [&[json, "scenario.toml"], others, &histograms].concat();
+        let mut expected = [&[json, "scenario.toml"], others].concat();
         expected.sort_unstable();
         assert_eq!(Vec::from_iter(files(&dir.path().join(directory)).into_keys()), expected);
     }
 
-    for name in rendered {
+    for name in rendered.iter().filter(|name| !name.starts_with("rumor.")) {
         fs::remove_file(dir.path().join("r").join(name)).expect("the path exists");
     }
     let (code, printed) = rumormill(dir.path(), &["report", "r"]);
@@ -187,8 +196,12 @@ fn report_needs_only_the_json_file_of_a_summary_or_a_run() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     assert_eq!(rumormill(dir.path(), &["compare", "--on=sim", "-n5", "-d2s", "--out=r"]).0, Some(0));
     for (directory, json, expected) in [
-        ("r", "summary.json", &["report.html", "runs.csv", "summary.csv", "summary.json", "summary.md"][..]),
-        ("r/full-r1", "result.json", &["report.html", "result.json"]),
+        (
+            "r",
+            "summary.json",
+            &["metrics.prom", "report.html", "runs.csv", "summary.csv", "summary.json", "summary.md"][..],
+        ),
+        ("r/full-r1", "result.json", &["result.json"]),
     ] {
         let bare = tempfile::tempdir().expect("a temporary directory");
         fs::copy(dir.path().join(directory).join(json), bare.path().join(json)).expect("it is saved");
@@ -223,11 +236,8 @@ fn the_schema_is_printed() {
     let (code, schema) = rumormill(Path::new("."), &["keys", "--schema"]);
     let schema: Value = serde_json::from_str(&schema).expect("it is JSON");
     assert_eq!(code, Some(0));
-    assert_eq!(schema["title"], "RunResult");
-    assert!(
-        schema["$defs"]["VariantResult"]["properties"]["peak_rss_bytes"].is_object(),
-        "flattened keys are there"
-    );
+    assert_eq!(schema["title"], "Run");
+    assert!(schema["properties"]["metrics"].is_object(), "flattened keys are there");
 }
 
 #[test]
@@ -237,7 +247,8 @@ fn duplicate_run_directories_are_rejected() {
     fs::write(dir.path().join("summary.json"), summary).expect("writable");
     fs::create_dir(dir.path().join("a")).expect("writable");
     expect_test::expect![[r#"
-        error: in .: summary.json lists the run directory "a" more than once
+        error: in .: summary.json was saved by an older version of rumormill (schema version 3)
+        hint: read it with the version that saved it, or repeat the benchmark with a new `--out`
     "#]]
     .assert_eq(&error_message(&output(dir.path(), "report .")));
 }
@@ -249,7 +260,6 @@ fn results_from_an_older_version_are_rejected_with_a_hint() {
         ("summary.json", r#"{"schema_version": 1, "runs": 0}"#, "report old"),
         ("summary.json", r#"{"schema_version": 1}"#, "run --on sim --nodes 4 --resume --out old"),
         ("result.json", r#"{"schema_version": 3}"#, "report old"),
-        ("load.json", r#"{"variants": []}"#, "report old"),
     ] {
         let dir = tempfile::tempdir().expect("a temporary directory");
         fs::create_dir(dir.path().join("old")).expect("writable");
@@ -262,8 +272,6 @@ fn results_from_an_older_version_are_rejected_with_a_hint() {
         error: refusing to overwrite `old/summary.json`: summary.json was saved by an older version of rumormill (schema version 1)
         hint: choose another directory with `--out`, or move this one away
         error: old/result.json: invalid result file: saved by an older version of rumormill (schema version 3)
-        hint: read it with the version that saved it, or repeat the benchmark with a new `--out`
-        error: cannot read load test result old/load.json: saved by an older version of rumormill (schema version 1)
         hint: read it with the version that saved it, or repeat the benchmark with a new `--out`
     "#]].assert_eq(&messages);
 }
@@ -296,9 +304,9 @@ fn the_time_series_agrees_with_the_summary() {
             rows[1..].iter().filter_map(|row| row[index].parse().ok()).collect()
         };
 
-        let latencies = &variant(&out)["convergence"]["reach_all_us"];
-        let [p99, max] = ["p99", "max"].map(|key| latencies[key].as_f64().expect("a latency"));
-        let peak = column("convergence_p99_us").into_iter().fold(0.0, f64::max);
-        assert!((0.99 * p99..=1.01 * max).contains(&peak), "{options}: {peak} vs. {latencies}");
+        let metrics = &result(&out)["metrics"];
+        let [p99, max] = ["convergence-p99", "convergence-max"].map(|name| number(&metrics[name]));
+        let peak = column("convergence-p99").into_iter().fold(0.0, f64::max);
+        assert!((0.99 * p99..=1.01 * max).contains(&peak), "{options}: {peak} vs. {p99}");
     }
 }

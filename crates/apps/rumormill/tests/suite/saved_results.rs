@@ -44,12 +44,8 @@ fn the_smallest_cluster_of_each_simulated_variant_repeats() {
 fn single_simulations_repeat() {
     for directory in directories_with(&["result.json"]) {
         let saved = read_json(&directory.join("result.json"));
-        let run = &saved["variants"][0];
-        if is_small_simulation(run) && run["protocol"] != "library" {
-            let bandwidth = &run["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
-            let run =
-                serde_json::json!({"event_hash": run["event_hash"], "metrics": {"bandwidth": bandwidth}});
-            assert_repeats(&directory, text(&saved["scenario_toml"]), &[], &run);
+        if is_small_simulation(&saved["conditions"]) && saved["labels"]["protocol"] != "library" {
+            assert_repeats(&directory, text(&saved["origin"]["scenario_toml"]), &[], &saved);
         }
     }
 }

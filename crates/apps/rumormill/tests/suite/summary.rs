@@ -130,7 +130,7 @@ fn a_failed_threshold_fails_in_every_output_and_again_from_the_saved_scenario() 
     for (verb, threshold, result) in [
         ("run", "bandwidth<1B/s", "summary.json"),
         ("compare", "bandwidth{variant=delta}<1B/s", "summary.json"),
-        ("load --max-rate 20", "sustained>=1000", "load.json"),
+        ("load --max-rate 20", "sustained>=1000", "summary.json"),
     ] {
         let dir = dir();
         let text =
@@ -165,6 +165,7 @@ fn runs_comparisons_and_sweeps_share_one_directory_layout() {
 
         let shared = [
             "histograms",
+            "metrics.prom",
             "report.html",
             "runs.csv",
             "scenario.toml",
@@ -181,7 +182,7 @@ fn runs_comparisons_and_sweeps_share_one_directory_layout() {
 
         for run in json(&text)["runs"].as_array().expect("a list") {
             let files = entries(&out.join(run["directory"].as_str().expect("a name")));
-            for name in ["result.json", "scenario.toml", "series.csv", "metrics.prom", "histograms"] {
+            for name in ["result.json", "scenario.toml", "series.csv", "histograms.hlog"] {
                 assert!(files.contains(name), "{name} is not in {files:?}");
             }
         }
@@ -196,10 +197,9 @@ fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
     let [rows, runs] = ["out/summary.csv", "out/runs.csv"].map(|name| read(&dir, name));
 
     let header = rows.lines().next().expect("a header");
-    let metrics =
-        header.strip_prefix("cluster.nodes,variant,").and_then(|rest| rest.strip_suffix(",status,warnings"));
+    let metrics = header.strip_prefix("cluster.nodes,variant,").and_then(|rest| rest.strip_suffix(",status"));
     let metrics = metrics.unwrap_or_else(|| panic!("{header}"));
-    assert!(runs.starts_with(&format!("cluster.nodes,variant,seed,event_hash,{metrics},status,warnings\n")));
+    assert!(runs.starts_with(&format!("cluster.nodes,variant,seed,event_hash,{metrics},status\n")));
     for name in ["bandwidth", "convergence-p99", "superseded", "undelivered", "false-positives"] {
         assert!(metrics.split(',').any(|column| column == name), "{name}");
     }
@@ -218,7 +218,7 @@ fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
             if let Some(directory) = entry["directory"].as_str() {
                 let result = json(&read(&dir, &format!("out/{directory}/result.json")));
                 assert_eq!(result["seed"], json(&record["seed"]));
-                assert_eq!(result["variants"][0]["event_hash"], record["event_hash"]);
+                assert_eq!(result["event_hash"], record["event_hash"]);
             }
         }
     }
@@ -263,7 +263,7 @@ fn the_summary_records_its_origin_but_no_outside_paths() {
         summary["command"],
         format!("rumormill run {TINY} .../mine.toml --values .../values.txt --out .../out")
     );
-    assert_eq!(summary["schema_version"], 3);
+    assert_eq!(summary["schema_version"], 4);
     assert!(humantime::parse_rfc3339(summary["started_at"].as_str().expect("text")).is_ok());
     assert!(run(&dir, "--version", 0).split_whitespace().any(|word| summary["version"] == word));
     assert!(summary["machine"]["cores"].as_u64() >= Some(1));
@@ -312,7 +312,7 @@ fn finished_variants_survive_the_failure_of_another() {
         assert_eq!([&finished["status"], &failed["status"]], ["OK", "INVALID"], "{text}");
         assert!(finished["bandwidth"].parse().is_ok_and(|bandwidth: f64| bandwidth > 0.0));
         assert_eq!([&failed["bandwidth"], &failed["warnings"]], ["", "run-failed"]);
-        assert_eq!(json(&read(&dir, "out/healthy-r1/result.json"))["verdict"]["status"], "valid");
+        assert_eq!(json(&read(&dir, "out/healthy-r1/result.json"))["verdict"], "valid");
         assert_eq!(run(&dir, "report out", 0), text);
     }
 }

@@ -99,7 +99,7 @@ pub(crate) fn assert_setting_differs(diff: &Value, key: &str, old: &str, new: &s
     assert!(is_reported, "no change of {key} from {old} to {new} in {lists:?}");
 }
 
-/// Runs a scenario in the simulator, and returns the variant of its result.
+/// Runs a scenario in the simulator, and returns its result.
 pub(crate) fn run(dir: &Path, scenario: &str, options: &[&str]) -> Value {
     let file = dir.join("scenario.toml");
     fs::write(&file, scenario).expect("writable");
@@ -110,14 +110,14 @@ pub(crate) fn run(dir: &Path, scenario: &str, options: &[&str]) -> Value {
         .output()
         .expect("the binary runs");
     assert!(run.status.success(), "{options:?}: {}", String::from_utf8_lossy(&run.stderr));
-    variant(&out)
+    result(&out)
 }
 
-/// Runs a command that must succeed, and returns the variant of each run.
+/// Runs a command that must succeed, and returns the result of each run.
 pub(crate) fn measure(dir: &Path, arguments: &str) -> Vec<Value> {
     let out = tempfile::tempdir().expect("a temporary directory");
     normalized_stdout(command(dir, arguments).args(["--quiet", "--out"]).arg(out.path()), 0);
-    variants(out.path())
+    results(out.path())
 }
 
 pub(crate) fn read_json(file: &Path) -> Value {
@@ -150,14 +150,9 @@ pub(crate) fn result(out: &Path) -> Value {
     read_json(&run_directory(out).join("result.json"))
 }
 
-/// The variant of the only saved run.
-pub(crate) fn variant(out: &Path) -> Value {
-    result(out)["variants"][0].take()
-}
-
-/// The variant of each saved run.
-pub(crate) fn variants(out: &Path) -> Vec<Value> {
-    run_directories(out).iter().map(|run| read_json(&run.join("result.json"))["variants"][0].take()).collect()
+/// The `result.json` of each saved run.
+pub(crate) fn results(out: &Path) -> Vec<Value> {
+    run_directories(out).iter().map(|run| read_json(&run.join("result.json"))).collect()
 }
 
 #[track_caller]
@@ -175,8 +170,16 @@ pub(crate) fn items(list: &Value) -> &[Value] {
     list.as_array().expect("a list")
 }
 
+#[track_caller]
 pub(crate) fn count(value: &Value) -> u64 {
-    value.as_u64().unwrap_or_else(|| panic!("a count: {value}"))
+    assert!(value.as_f64().is_some_and(|number| number.fract() == 0.0), "not a count: {value}");
+    number(value) as u64
+}
+
+/// Converts a metric in seconds.
+#[track_caller]
+pub(crate) fn micros(seconds: &Value) -> u64 {
+    (number(seconds) * 1e6).round() as u64
 }
 
 /// Checks the command's exit code and returns its stdout with all whitespace collapsed.
@@ -196,17 +199,15 @@ pub(crate) fn simulate(dir: &Path, scenario: &str, options: &str) -> String {
     )
 }
 
-/// The codes of the reasons and warnings of a result, or of one of its variants.
+/// The warning codes of a run, a summary or a load test.
 pub(crate) fn codes(result: &Value) -> Vec<&str> {
-    let lists = ["reasons", "warnings"].map(|key| result["verdict"][key].as_array().expect("a list"));
-    lists.into_iter().flatten().map(|diagnostic| diagnostic["code"].as_str().expect("a code")).collect()
+    items(&result["warnings"]).iter().map(|warning| text(&warning["code"])).collect()
 }
 
-/// A variant's messages with this code, which tell apart the causes that share it. Numbers are masked.
+/// A run's messages with this code, which tell apart the causes that share it. Numbers are masked.
 pub(crate) fn messages(result: &Value, code: &str) -> String {
-    let lists = ["reasons", "warnings"].map(|key| result["verdict"][key].as_array().expect("a list"));
-    let matching = lists.into_iter().flatten().filter(|diagnostic| diagnostic["code"] == code);
-    matching.map(|diagnostic| mask_numbers(diagnostic["text"].as_str().expect("a message"))).collect()
+    let matching = items(&result["warnings"]).iter().filter(|warning| warning["code"] == code);
+    matching.map(|warning| mask_numbers(text(&warning["text"]))).collect()
 }
 
 /// Wraps `text` and replaces each number with `#`, so that a snapshot doesn't depend on measured values.
@@ -218,8 +219,8 @@ pub(crate) fn mask_numbers(text: &str) -> String {
     rumormill_protocol::text::paragraph(100, "", &words.join(" "))
 }
 
-/// The warning codes of a summary or a load test.
-pub(crate) fn warning_codes(summary: &Value) -> Vec<&str> {
-    let warnings = summary["warnings"].as_array().expect("a list");
-    warnings.iter().map(|warning| warning["code"].as_str().expect("a code")).collect()
+/// The bandwidth of each message type in a run or a row.
+pub(crate) fn bandwidth_by_type(result: &Value) -> Vec<(&str, f64)> {
+    let metrics = result["metrics"].as_object().expect("an object").iter();
+    metrics.filter_map(|(name, rate)| Some((name.strip_prefix("bandwidth-for-")?, number(rate)))).collect()
 }

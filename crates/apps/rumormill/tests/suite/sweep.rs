@@ -65,12 +65,12 @@ fn each_row_has_its_own_results_and_repetitions_alternate() {
             serde_json::from_slice(&fs::read(path.join("result.json")).expect("the path exists"))
                 .expect("a result");
         assert_eq!(result["seed"], run["seed"]);
-        assert_eq!(result["variants"][0]["nodes"], run["point"]["cluster.nodes"]);
+        assert_eq!(result["conditions"]["nodes"], run["point"]["cluster.nodes"]);
 
         let own = path.join("scenario.toml");
         let again = format!("run {} --on sim --json --quiet --out again --overwrite", own.display());
         let again: Value = serde_json::from_slice(&output(dir, &again).stdout).expect("a result");
-        assert_eq!(again["runs"][0]["event_hash"], result["variants"][0]["event_hash"], "the run repeats");
+        assert_eq!(again["runs"][0]["event_hash"], result["event_hash"], "the run repeats");
     }
     assert_eq!(summary["status"], "OK");
 
@@ -106,7 +106,7 @@ fn check_the_summary_files(dir: &Path, runs: &[Value]) {
         let directory = run["directory"].as_str().expect("a string");
         let result = fs::read(out.join(directory).join("result.json")).expect("the path exists");
         let result: Value = serde_json::from_slice(&result).expect("a result");
-        let measured = &result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
+        let measured = &result["metrics"]["bandwidth"];
         assert_eq!(run["metrics"]["bandwidth"], *measured);
         let hash = run["event_hash"].as_str().expect("a hash");
         assert!(line.contains(&format!(",{hash},{},", measured.as_f64().expect("a number"))), "{line}");
@@ -148,7 +148,7 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
     assert!((2..8).contains(&finished.len()), "{}", finished.len());
     for result in finished.values() {
         let result: Value = serde_json::from_slice(result).expect("the file is complete JSON");
-        assert_eq!(result["verdict"]["status"], "valid");
+        assert_eq!(result["verdict"], "valid");
     }
 
     let rejected = output(dir, "run many.toml --on sim --out out");
@@ -225,7 +225,7 @@ fn a_run_with_a_missing_or_truncated_file_is_measured_again() {
     let dir = dir.path();
     assert_eq!(resume(dir, "--nodes 4"), 3);
 
-    for name in ["result.json", "series.csv", "histograms/delta-tree.hlog"] {
+    for name in ["result.json", "series.csv", "histograms.hlog"] {
         let [first, second] = ["r1", "r2"].map(|run| dir.join(format!("out/delta-tree-{run}/{name}")));
         fs::remove_file(first).expect("it exists");
         let content = fs::read(&second).expect("it exists");
@@ -270,10 +270,10 @@ fn a_failed_threshold_causes_exit_code_1() {
         )
     };
 
-    assert_eq!(code("detection.all_dead_us.p99 <= 60s").0, Some(0));
+    assert_eq!(code("detection-p99 <= 60s").0, Some(0));
     // One crash is too few for a comparison, but not for a threshold.
-    assert_eq!(code_of("diff crash crash", "detection.all_dead_us.p99 <= 60s").0, Some(0));
-    assert_eq!(code_of("diff crash crash", "detection.all_dead_us.p99 <= 1ms").0, Some(1));
+    assert_eq!(code_of("diff crash crash", "detection-p99 <= 60s").0, Some(0));
+    assert_eq!(code_of("diff crash crash", "detection-p99 <= 1ms").0, Some(1));
 
     let (failed, text) = code("bandwidth <= 10 B/s");
     assert_eq!(failed, Some(1), "{text}");
@@ -287,7 +287,7 @@ fn a_failed_threshold_causes_exit_code_1() {
 fn metrics(directory: &Path) -> Vec<Vec<String>> {
     let table = fs::read_to_string(directory.join("runs.csv")).expect("there are metrics");
     let rows: Vec<Vec<_>> = table.lines().map(|line| line.split(',').map(str::to_owned).collect()).collect();
-    let machine_columns = ["cpu", "memory"];
+    let machine_columns = ["harness-cpu", "harness-memory"];
     let columns: Vec<_> =
         (0..rows[0].len()).filter(|column| !machine_columns.contains(&rows[0][*column].as_str())).collect();
     assert!(columns.len() > 10);

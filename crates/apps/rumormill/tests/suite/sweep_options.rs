@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use serde_json::Value;
 
-use crate::support::{assert_errors, command, normalized_stdout, output, read_json, summary};
+use crate::support::{assert_errors, command, normalized_stdout, output, summary};
 
 /// The output of a short simulated sweep as one line. Its files are in `out`.
 fn sweep(dir: &Path, arguments: &str, code: i32) -> String {
@@ -192,8 +192,8 @@ fn compare_load_and_a_resumed_sweep_check_every_row() {
 
     // With one exchange in 5 s, no rate meets the default threshold of 1 s.
     let load = "load --on sim -n 4 -d 5s --max-rate 20 --sync delta --set node.sync_interval=50ms,5s";
-    normalized_stdout(&mut command(dir, &format!("{load} --out load")), 1);
-    assert_eq!(statuses(&read_json(&dir.join("load/load.json"))["variants"]), ["PASS", "FAIL"]);
+    normalized_stdout(&mut command(dir, &format!("{load} --threshold convergence-p99<=1s --out load")), 1);
+    assert_eq!(statuses(&summary(&dir.join("load"))["load"]), ["PASS", "FAIL"]);
 }
 
 #[test]

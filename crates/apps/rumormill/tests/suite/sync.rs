@@ -3,14 +3,14 @@
 use rumormill_node::{Config, Peers, SyncStrategy};
 use serde_json::Value;
 
-use crate::support::{codes, command, count, normalized_stdout, output, variants};
+use crate::support::{codes, command, micros, normalized_stdout, output, results};
 
 /// The variants of a simulated command with this scenario file, or `None` if the input is rejected.
 fn try_measure(scenario: &str, command: &str) -> Option<Vec<Value>> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     std::fs::write(dir.path().join("scenario.toml"), scenario).expect("the directory is writable");
     let output = output(dir.path(), &format!("{command} scenario.toml --on sim --quiet --out out"));
-    (output.status.code() != Some(2)).then(|| variants(&dir.path().join("out")))
+    (output.status.code() != Some(2)).then(|| results(&dir.path().join("out")))
 }
 
 fn measure(scenario: &str, command: &str) -> Vec<Value> {
@@ -32,15 +32,15 @@ fn run_and_compare_simulate_the_same_events() {
         for (index, name) in names.iter().enumerate() {
             let row = &comparison[index];
             let run = &measure(&scenario, &format!("run --sync {name}"))[0];
-            assert_eq!([&row["name"], &run["name"]], [name; 2]);
+            assert_eq!([&row["labels"]["variant"], &run["labels"]["variant"]], [name; 2]);
             assert_eq!(event_hash(row), event_hash(run), "{name} {warm_up}");
-            assert_eq!(count(&row["replication"]["warm_up_us"]) == 1_000_000, !warm_up.is_empty(), "{name}");
+            assert_eq!(row["details"]["warm_up_seconds"] == 1.0, !warm_up.is_empty(), "{name}");
         }
     }
 }
 
-fn bandwidth(variants: &[Value]) -> f64 {
-    variants[0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a number")
+fn bandwidth(runs: &[Value]) -> f64 {
+    runs[0]["metrics"]["bandwidth"].as_f64().expect("a number")
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn full_state_bandwidth_is_proportional_to_the_fanout() {
 fn pushing_to_all_other_nodes_takes_one_round() {
     let scenario = "cluster.nodes = 4\nworkload.writes_per_second = 20\nnode.fanout = 3";
     let result = measure(scenario, "run --sync delta-push");
-    assert!(count(&result[0]["convergence"]["reach_all_us"]["max"]) < 1_020_000);
+    assert!(micros(&result[0]["metrics"]["convergence-max"]) < 1_020_000);
 }
 
 #[test]

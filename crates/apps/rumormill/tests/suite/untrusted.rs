@@ -27,17 +27,17 @@ fn an_untrusted_result_cannot_reach_files_outside_its_directory() {
     "#]].assert_eq(&printed("run untrusted/other.toml").1);
 
     let recipe = format!("start = 'touch \"{}\"'\nready = 'up'", path("ran").display());
-    for name in ["untrusted/other.toml", "untrusted/delta-tree-r1/histograms/x.toml"] {
+    for name in ["untrusted/other.toml", "untrusted/delta-tree-r1/x.toml"] {
         fs::write(path(name), &recipe).expect("writable");
         assert!(!printed(&format!("run {name} --dry-run")).0);
         assert!(!path("ran").exists());
     }
 
     assert!(printed("run --on sim -n 5 -d 2s --repetitions 2 --out twice").0);
-    fs::rename(path("twice/delta-tree-r2/histograms"), path("mine")).expect("it was saved");
-    symlink(path("mine"), path("twice/delta-tree-r2/histograms")).expect("writable");
+    fs::rename(path("twice/delta-tree-r2"), path("mine")).expect("it was saved");
+    symlink(path("mine"), path("twice/delta-tree-r2")).expect("writable");
     printed("run --on sim -n 5 -d 2s --out twice --overwrite");
-    assert!(path("mine/delta-tree.hlog").exists());
+    assert!(path("mine/histograms.hlog").exists());
 
     for (name, line) in [
         ("report.html", "report untrusted"),

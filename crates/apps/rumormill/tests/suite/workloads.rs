@@ -29,7 +29,7 @@ fn rejection(dir: &Path, arguments: &str) -> String {
 }
 
 fn bandwidth(variant: &Value) -> f64 {
-    number(&variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"])
+    number(&variant["metrics"]["bandwidth"])
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn values_file_is_not_saved_and_is_required_for_reruns() {
 
     let first =
         result(dir, "run --on sim --nodes 20 --values private.txt --state-size 2kB --rate 30/min/node");
-    let workload = &first["variants"][0]["workload"];
+    let workload = &first["conditions"]["workload"];
     assert!((number(&workload["state_bytes_per_node"]) / 2_000.0 - 1.0).abs() < 0.05, "{workload}");
     assert_eq!(codes(&first), [""; 0]);
 
@@ -62,7 +62,7 @@ fn values_file_is_not_saved_and_is_required_for_reruns() {
     "#]].assert_eq(&rejection(dir, "run saved.toml --values other.txt"));
 
     let again = result(dir, "run saved.toml --values private.txt");
-    assert_eq!(again["variants"][0]["packet_hash"], first["variants"][0]["packet_hash"]);
+    assert_eq!(again["details"]["packet_hash"], first["details"]["packet_hash"]);
 }
 
 #[test]
@@ -98,19 +98,19 @@ fn a_small_sample_gets_a_warning_only_if_it_changes_the_bandwidth() {
     let mut random = rumormill_protocol::seeded_rng(1);
     let lines: Vec<String> =
         (0..2_000).map(|_| format!("{:032x?}\n", random.random::<[u128; 4]>())).collect();
-    let variants = |count: usize| {
+    let results = |count: usize| {
         fs::write(dir.path().join("values"), lines[..count].concat()).expect("writable");
         let arguments = "compare --on sim --nodes 10 --rate 30 --duration 10s --values values \
                          --sync full,delta,delta-tree --set phases.crash_rounds=0";
         measure(dir.path(), arguments)
     };
 
-    let reference = variants(lines.len());
+    let reference = results(lines.len());
     for count in [3, 50, 400] {
-        for (run, reference) in variants(count).iter().zip(&reference) {
+        for (run, reference) in results(count).iter().zip(&reference) {
             let error = 1.0 - bandwidth(run) / bandwidth(reference);
             let is_right = if codes(run).contains(&"repeated-values") { error > 0.05 } else { error < 0.15 };
-            assert!(is_right, "{} with {count} values is off by {error}", run["name"]);
+            assert!(is_right, "{} with {count} values is off by {error}", run["labels"]["variant"]);
         }
     }
 }
@@ -125,7 +125,7 @@ fn agents_boot_with_the_values_of_the_file() {
         let arguments = format!(
             "run --preset idle --nodes 6 --duration 1s --set phases.warm_up=0s --values values {backend}"
         );
-        number(&result(dir.path(), &arguments)["variants"][0]["workload"]["state_bytes_per_node"])
+        number(&result(dir.path(), &arguments)["metrics"]["state"])
     };
     assert_eq!(state("--processes 2"), state("--on sim"));
 }
@@ -136,25 +136,29 @@ fn a_shrinking_state_causes_a_drift_warning() {
     let scenario = "node.sync = 'full'\ncluster = { nodes = 30, keys_per_node = 1, value_bytes = '1kB' }\n\
                     workload.writes_per_second = 2";
     let steady = run(dir.path(), scenario, &[]);
-    assert_eq!((number(&steady["workload"]["state_bytes_per_node"]), codes(&steady)), (1_000.0, vec![]));
+    assert_eq!((number(&steady["metrics"]["state"]), codes(&steady)), (1_000.0, vec![]));
 
     let shrinking = run(dir.path(), scenario, &["--set", "workload.write_bytes=128"]);
-    assert!(number(&shrinking["workload"]["state_bytes_per_node"]) < 600.0);
+    assert!(number(&shrinking["metrics"]["state"]) < 600.0);
     assert_eq!(codes(&shrinking), ["drift"]);
 }
 
 #[test]
 fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
     let dir = tempfile::tempdir().expect("a directory");
-    let variants = |fidelity| {
+    let results = |fidelity| {
         let arguments = format!(
             "compare --on sim --nodes 30 --rate 30 --duration 10s --set phases.crash_rounds=0 --fidelity \
              {fidelity}"
         );
         measure(dir.path(), &arguments)
     };
-    for (message, quic) in variants("message").iter().zip(&variants("quic")) {
-        assert!((bandwidth(message) / bandwidth(quic) - 1.0).abs() < 0.05, "{}", message["name"]);
+    for (message, quic) in results("message").iter().zip(&results("quic")) {
+        assert!(
+            (bandwidth(message) / bandwidth(quic) - 1.0).abs() < 0.05,
+            "{}",
+            message["labels"]["variant"]
+        );
     }
 }
 
@@ -167,12 +171,12 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
          --duration 10s",
     );
 
-    let [foca, own] = [0, 1].map(|index| &both[index]["workload"]);
+    let [foca, own] = [0, 1].map(|index| &both[index]["conditions"]["workload"]);
     assert!(foca["state_bytes_per_node"].is_null(), "{foca}");
     assert_eq!(
         [
             number(&own["state_bytes_per_node"]),
-            number(&both[1]["throughput"]["offered_per_second"]) / number(&both[1]["nodes"])
+            number(&both[1]["metrics"]["offered"]) / number(&both[1]["conditions"]["nodes"])
         ],
         [544.0, 0.4]
     );
@@ -187,8 +191,8 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
 fn default_run_ends_with_a_crash_round() {
     let dir = tempfile::tempdir().expect("a directory");
     let variant = &measure(dir.path(), "run --on sim --nodes 10 --rate 17")[0];
-    assert!(variant["faults"][0].is_null(), "{}", variant["faults"]);
-    assert_eq!(variant["detection"]["failures"], 1);
+    assert!(variant["details"]["faults"][0].is_null(), "{}", variant["details"]["faults"]);
+    assert_eq!(variant["metrics"]["failures"], 1.0);
 }
 
 #[test]
@@ -199,5 +203,5 @@ fn nodes_that_restart_or_join_catch_up_if_only_the_writers_own_keys() {
                     { at = '9s', kind = 'join_storm', nodes = 2 }]";
     let variant = run(dir.path(), scenario, &[]);
     assert_eq!(codes(&variant), [""; 0]);
-    assert!(number(&variant["workload"]["state_bytes_per_node"]) < 64_000.0 / 10.0);
+    assert!(number(&variant["metrics"]["state"]) < 64_000.0 / 10.0);
 }

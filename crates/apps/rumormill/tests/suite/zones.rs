@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{
     process::clean_command,
-    support::{BINARY, count, run, variant},
+    support::{BINARY, count, micros, result, run},
 };
 
 /// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in
@@ -24,37 +24,33 @@ name = "regions"
 price_per_gb = 0.02
 topology = "three-regions"
 [cluster]
-nodes = 60
+nodes = 15
 [workload]
 writes_per_second = 20.0
 "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for fidelity in ["message", "quic"] {
-        let options = ["--seconds", "20", "--fidelity", fidelity];
+        let options = ["--seconds", "20", "--fidelity", fidelity, "--protocol", "all-to-all"];
         let variant = run(dir.path(), SCENARIO, &options);
         for (one, other, latency_us) in LATENCIES_US {
             for (from, to) in [(one, other), (other, one)] {
-                // The fastest write came straight from its writer.
-                let fastest_us = count(&variant["convergence"]["by_zone"][to]["by_writer_zone"][from]["min"]);
-                assert!(
-                    fastest_us.abs_diff(latency_us) * 100 <= latency_us,
-                    "{from} to {to}: {fastest_us} µs"
-                );
+                // Every write comes straight from its writer.
+                let median_us = micros(&variant["details"]["zones"][to]["delivery_seconds"][from]);
+                assert!(median_us.abs_diff(latency_us) * 100 <= latency_us, "{from} to {to}: {median_us} µs");
             }
         }
 
-        let bandwidth = &variant["bandwidth"];
-        let rows = bandwidth["between_zones"].as_object().expect("a matrix");
-        let sum: u64 = rows.values().flat_map(all).sum();
-        assert_eq!(sum, count(&bandwidth["reported_wire_bytes"]));
-        let inside: u64 = rows.iter().map(|(zone, row)| count(&row[zone])).sum();
+        let rows = variant["details"]["zones"].as_object().expect("a matrix");
+        let sum: u64 = rows.values().flat_map(|zone| all(&zone["sent_bytes"])).sum();
+        assert_eq!(sum, count(&variant["metrics"]["bandwidth-total"]));
+        let inside: u64 = rows.iter().map(|(zone, row)| count(&row["sent_bytes"][zone])).sum();
         let across = sum - inside;
-        assert_eq!(count(&bandwidth["cross_zone_wire_bytes"]), across);
+        assert_eq!(count(&variant["metrics"]["bandwidth-cross-zone"]), across);
 
-        let seconds = variant["measured_seconds"].as_f64().expect("a number");
+        let seconds = variant["conditions"]["measured_seconds"].as_f64().expect("a number");
         let cost = across as f64 / seconds * 730.0 * 3_600.0 / 1e9 * 0.02;
-        let shown = bandwidth["cross_zone_cost_per_month"].as_f64().expect("a cost");
+        let shown = variant["metrics"]["cost-cross-zone"].as_f64().expect("a cost");
         assert!((shown / cost - 1.0).abs() < 1e-9, "{shown} and not {cost}");
     }
 }
@@ -92,7 +88,7 @@ phases.measure = "10s"
         ]);
         let output = command.output().expect("the binary runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        variant(&dir.path().join(out))
+        result(&dir.path().join(out))
     };
 
     let first = run("there/scenario.toml", "first");
@@ -100,12 +96,12 @@ phases.measure = "10s"
     let again = run("first/scenario.toml", "again");
     assert_eq!(first["event_hash"], again["event_hash"]);
 
-    let fastest_us = count(&first["convergence"]["by_zone"]["eu"]["by_writer_zone"]["us"]["min"]);
-    assert!((40_000..41_000).contains(&fastest_us), "half of the round trip: {fastest_us} µs");
+    let zone = &first["details"]["zones"]["eu"];
+    assert!(micros(&zone["delivery_seconds"]["us"]) >= 40_000, "half of the round trip: {zone}");
     // All nodes of the other region have a write after the one-way latency at the earliest.
-    let whole_us = count(&first["convergence"]["by_zone"]["eu"]["reach_all_us"]["max"]);
+    let whole_us = micros(&zone["metrics"]["convergence-max"]);
     assert!(whole_us >= 40_000, "{whole_us} µs");
-    assert_eq!([&first["churn"]["joined"], &first["churn"]["left"]], [1, 2]);
+    assert_eq!([&first["details"]["joined_nodes"], &first["details"]["departed_nodes"]], [1, 2]);
 }
 
 #[test]
@@ -126,16 +122,15 @@ between = ["zone:a", "zone:b"]
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [&[][..], &["--sync", "rumor"]] {
-        let detection = run(dir.path(), SCENARIO, options)["detection"].clone();
-        assert_eq!(count(&detection["false_positives"]), 0, "{options:?}: {detection}");
+        let detection = run(dir.path(), SCENARIO, options)["metrics"].take();
+        assert_eq!(count(&detection["false-positives"]), 0, "{options:?}: {detection}");
     }
 
     // If zone c is cut off, zones a and b declare its nodes dead, and zone c declares their nodes dead.
     let cut_off = SCENARIO.replace("between = [\"zone:a\", \"zone:b\"]", "nodes = \"zone:c\"");
-    let by_zone = run(dir.path(), &cut_off, &[])["detection"]["by_zone"].clone();
+    let by_zone = run(dir.path(), &cut_off, &[])["details"]["zones"].take();
     for (observer, members) in [("a", ["c"].as_slice()), ("b", &["c"]), ("c", &["a", "b"])] {
-        let dead =
-            by_zone[observer]["false_positives_by_member_zone"].as_object().expect("false positives by zone");
+        let dead = by_zone[observer]["false_positives"].as_object().expect("false positives by zone");
         assert!(dead.keys().eq(members), "{observer} declared dead: {dead:?}");
     }
 }

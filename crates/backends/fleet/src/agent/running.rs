@@ -10,8 +10,8 @@ use std::{
 
 use anyhow::{Context, ensure};
 use rumormill_harness::{Action, Cluster, TimedEvent, UsageMeter, UsageSampler};
-use rumormill_metrics::{Histogram, MachineUsage};
 use rumormill_protocol::{NodeId, Time, WarmBoot};
+use rumormill_results::{Histogram, MachineUsage};
 use tracing::{debug, trace};
 
 use super::{AgentClock, REPORT_INTERVAL_NS, packet_round::PacketRound, probes::ProbeThread};

@@ -11,9 +11,9 @@ use rumormill_harness::{
     DeliveryBatch, contacts, environment, machine_cores, raise_descriptor_limit, warm_boot,
 };
 use rumormill_local::{BoundSockets, SpareSockets};
-use rumormill_metrics::{Environment, HostEnvironment};
 use rumormill_net::tls::real::{Authority, ClusterKey};
 use rumormill_protocol::Value;
+use rumormill_results::{Environment, HostEnvironment};
 use rumormill_scenario::{Scenario, ScenarioBuilder, ValueFile};
 use tracing::info;
 

@@ -7,8 +7,8 @@ use std::{
 };
 
 use rumormill_harness::{Action, CounterSnapshot};
-use rumormill_metrics::{AgentResult, Histogram, MachineUsage};
 use rumormill_protocol::{NodeId, Time};
+use rumormill_results::{AgentResult, Histogram, MachineUsage};
 
 use super::{
     WaitPolicy,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_harness::CounterSnapshot;
-use rumormill_metrics::{CpuQuota, MachineUsage};
+use rumormill_results::{CpuQuota, MachineUsage};
 
 use super::{FleetCluster, link::AgentHandle};
 

@@ -38,7 +38,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) enum QueryPurpose {
     ProgressSample,
     /// The runner will ask for this once the cluster has advanced to the query's time.
-    Measurement(Query),
+    Run(Query),
 }
 
 /// Schedules progress samples at multiples of an interval, which is shorter during boot.
@@ -172,7 +172,7 @@ impl FleetCluster {
         let count = self.planned.partition_point(|(at, _)| *at <= arrival + OUTAGE_MAX);
         for (at, query) in self.planned.drain(..count).collect::<Vec<_>>() {
             let id = self.send_query(Some(at), &query);
-            self.pending_queries.insert(id, QueryPurpose::Measurement(query));
+            self.pending_queries.insert(id, QueryPurpose::Run(query));
         }
 
         for at in self.sample_times.take(arrival) {
@@ -227,8 +227,8 @@ impl FleetCluster {
     /// If the query wasn't scheduled, this sends it now and advances the cluster to the send time.
     pub(super) fn await_responses(&mut self, query: Query) -> Result<QueryId, ClusterError> {
         let mut until_now = self.pending_queries.iter().take_while(|(id, _)| id.at <= self.now);
-        let scheduled = until_now
-            .find(|(_, purpose)| matches!(purpose, QueryPurpose::Measurement(asked) if *asked == query));
+        let scheduled =
+            until_now.find(|(_, purpose)| matches!(purpose, QueryPurpose::Run(asked) if *asked == query));
         if let Some(id) = scheduled.map(|(id, _)| *id) {
             self.pending_queries.remove(&id);
             return Ok(id);

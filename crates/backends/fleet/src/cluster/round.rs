@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_harness::{Cluster, ClusterError, RemoteCluster};
-use rumormill_metrics::{FleetResult, Histogram, NetworkLoss};
+use rumormill_results::{FleetResult, Histogram, NetworkLoss};
 
 use super::{FleetCluster, link::AgentHandle, merge::time_uncertainty_us};
 use crate::message::{Query, QueryResponse};

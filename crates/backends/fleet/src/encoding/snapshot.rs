@@ -1,8 +1,8 @@
 //! Delta encoding of counter snapshots.
 
 use rumormill_harness::{CounterSnapshot, InterfaceCounter, NodeProgress, NodeSnapshot, Stall};
-use rumormill_metrics::Histogram;
 use rumormill_net::TrafficCounters;
+use rumormill_results::Histogram;
 use serde::{Deserialize, Serialize};
 
 /// The counters of an agent's nodes, as differences from the previous snapshot.

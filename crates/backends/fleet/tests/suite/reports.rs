@@ -7,8 +7,8 @@ use rumormill_harness::{
     Action, BootedCluster, Capabilities, Cluster, ClusterError, CounterSnapshot, DeliveryBatch, Inspection,
     MeasurementSchedule, NoProgress, Registry, RemoteCluster, StateQuery, StateReport, TimedEvent, network,
 };
-use rumormill_metrics::{Recording, VariantResult};
 use rumormill_protocol::{Dot, Event, NodeId, Time, mix};
+use rumormill_results::{MetricGroup, Run, metric};
 use rumormill_scenario::{BackendKind, Clock, Scenario};
 use rumormill_sim::{Template, Threads, address, cluster};
 
@@ -170,7 +170,7 @@ fn random_scenario(registry: &Registry, seed: u64) -> Scenario {
     builder.finish().expect("the scenario is valid")
 }
 
-fn measure(registry: &Registry, scenario: &Scenario, agents: usize) -> (VariantResult, Recording) {
+fn measure(registry: &Registry, scenario: &Scenario, agents: usize) -> Run {
     let factory = registry.named("protocol", &scenario.protocol).expect("the protocol exists");
     let links = factory.limits(scenario, BackendKind::Sim).expect("the limits are valid");
     let make = factory.nodes(scenario, BackendKind::Sim);
@@ -189,14 +189,19 @@ fn measure(registry: &Registry, scenario: &Scenario, agents: usize) -> (VariantR
     };
     let mut progress = NoProgress;
     let mut booted = BootedCluster::boot(scenario, &mut fleet, &mut progress).expect("boot succeeds");
-    booted.measure(scenario, "test", &scenario.protocol).expect("the run succeeds")
+    booted.measure(scenario).expect("the run succeeds")
 }
 
 /// The metrics that come from events. Fractions are rounded because they depend on the order of summation.
-fn event_metrics(mut result: VariantResult) -> String {
-    result.throughput.as_mut().expect("there are writes").deliveries_per_cpu_second = None;
-    let writes = (result.convergence, result.throughput, result.catch_up, result.conflicts);
-    format!("{:#.9?}", (writes, result.consistency, result.detection, result.faults, result.churn))
+fn event_metrics(mut run: Run) -> String {
+    run.discard(|row| {
+        matches!(row.group, MetricGroup::Machine | MetricGroup::Bandwidth)
+            || row == metric::DELIVERIES_PER_CPU
+    });
+    format!(
+        "{:#.9?}",
+        (run.metrics, run.samples, run.details.faults, run.details.zones, run.recording.windows)
+    )
 }
 
 #[test]
@@ -206,18 +211,14 @@ fn random_scenarios_have_the_same_metrics_through_agents() {
     let mut has_catch_up = false;
     for seed in 0..50 {
         let scenario = random_scenario(&registry, seed);
-        let (direct, direct_data) = measure(&registry, &scenario, 0);
-        let (reported, reported_data) =
-            measure(&registry, &scenario, scenario.total_nodes().div_ceil(NODES_PER_AGENT));
-        has_superseded_writes |= direct.throughput.as_ref().is_some_and(|all| all.superseded_fraction > 0.0);
-        has_catch_up |= direct.catch_up.is_some();
+        let direct = measure(&registry, &scenario, 0);
+        let reported = measure(&registry, &scenario, scenario.total_nodes().div_ceil(NODES_PER_AGENT));
+        has_superseded_writes |= direct.metrics.or_zero(metric::SUPERSEDED) > 0.0;
+        has_catch_up |= direct.metrics.has(metric::CATCH_UP);
+        assert!(direct.recording.histograms == reported.recording.histograms, "seed {seed}");
 
         for (direct, reported) in event_metrics(direct).lines().zip(event_metrics(reported).lines()) {
             assert_eq!(direct, reported, "seed {seed}");
-        }
-        for (spec, direct) in direct_data.histograms.iter() {
-            let reported = reported_data.histograms.get(spec).expect("both runs have the histogram");
-            assert_eq!(direct.entries(), reported.entries(), "seed {seed}");
         }
     }
     assert!(has_superseded_writes && has_catch_up);

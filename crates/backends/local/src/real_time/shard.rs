@@ -12,8 +12,8 @@ use std::{
 };
 
 use rumormill_harness::{Action, StallMonitor, thread_cpu_time};
-use rumormill_metrics::INITIAL_WRITE;
 use rumormill_protocol::{Command, Time};
+use rumormill_recorder::INITIAL_WRITE;
 use tokio::{
     runtime::Builder,
     sync::mpsc::{UnboundedReceiver, error::TryRecvError},

@@ -14,8 +14,8 @@ use std::{
 };
 
 use rumormill_harness::{ClusterError, Resources, StallMonitor};
-use rumormill_metrics::Histogram;
 use rumormill_protocol::NodeId;
+use rumormill_results::Histogram;
 use tracing::info;
 
 use super::{Matches, ProgramCluster};

@@ -24,8 +24,8 @@ fn sent_bytes(protocol: &str, kind: &str) -> Vec<u64> {
 
     let experiment = build_experiment(builder.finish().expect("a valid scenario"), &registry)
         .expect("a supported scenario");
-    let (_, record) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
-    record.nodes.iter().map(|node| node.sent_wire_bytes).collect()
+    let run = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+    run.recording.nodes.iter().map(|node| node.sent_wire_bytes).collect()
 }
 
 #[test]
@@ -56,5 +56,5 @@ fn a_paused_node_announces_its_leave_before_exiting() {
         builder.set(setting).expect("a valid setting");
     }
 
-    assert_eq!(simulate(builder).variants[0].membership.undetected_dead_entries, 0);
+    assert_eq!(simulate(builder).details.membership.undetected_dead_entries, 0);
 }

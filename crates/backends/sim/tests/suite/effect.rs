@@ -1,6 +1,6 @@
 //! Every setting either has an effect or is reported as unused.
 
-use rumormill_metrics::{Diagnostic, MachineUsage, VariantResult, Verdict};
+use rumormill_results::{Diagnostic, MetricGroup, Run};
 use rumormill_sim::build_experiment;
 
 use crate::simulated::{registry, simulate};
@@ -41,18 +41,16 @@ const CHANGES: [&str; 18] = [
 ];
 
 /// The metrics that depend on the scenario, and the warnings.
-fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<Diagnostic>) {
+fn measure(protocol: &str, change: Option<&str>) -> (Run, Vec<Diagnostic>) {
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     // With `auto`, an ignored key could still change the result by switching the fidelity.
     for setting in COMMON.into_iter().chain([&*protocol, "fidelity=message"]).chain(change) {
         builder.set(setting).expect("a valid setting");
     }
-    let mut result = simulate(builder);
-    let variant = result.variants.remove(0);
-    let load = MachineUsage::default();
-    let verdict = Verdict::default();
-    (VariantResult { load, verdict, fidelity: None, ..variant }, result.verdict.warnings)
+    let mut run = simulate(builder);
+    run.discard(|row| row.group == MetricGroup::Machine);
+    (Run { metrics: run.metrics, event_hash: run.event_hash, ..Run::default() }, run.verdict.warnings)
 }
 
 #[test]

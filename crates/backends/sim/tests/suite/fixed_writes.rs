@@ -1,14 +1,14 @@
 //! Writes at fixed times (`[[write]]`).
 
-use rumormill_metrics::VariantResult;
+use rumormill_results::{Run, Statistic, metric};
 
 use crate::simulated::{registry, simulate};
 
-fn measure(text: &str) -> VariantResult {
+fn measure(text: &str) -> Run {
     let mut builder = registry().builder();
     builder.overlay(text).expect("valid keys");
     builder.set("on=sim").expect("a backend");
-    simulate(builder).variants.remove(0)
+    simulate(builder)
 }
 
 /// Sending three 8 KiB values to 8 peers is 1.57 Mbit, which takes 0.79 s at 2 Mbit/s.
@@ -23,9 +23,9 @@ fn a_writer_sends_all_its_values_over_one_uplink() {
         "#,
     );
 
-    let times = &variant.convergence.reach_all_us;
-    assert_eq!((variant.convergence.writes, variant.convergence.undelivered_writes), (3, 0));
-    assert!((786_000..975_000).contains(&times.max), "{times:?}");
+    let slowest_us = variant.metrics.micros(metric::CONVERGENCE.at(Statistic::Max));
+    assert_eq!((variant.metrics.count(metric::WRITES), variant.metrics.count(metric::UNDELIVERED)), (3, 0));
+    assert!((786_000..975_000).contains(&slowest_us), "{slowest_us}");
 }
 
 #[test]
@@ -38,8 +38,11 @@ fn all_protocols_spread_the_writes_of_one_node() {
             cluster = {{ nodes = 8, keys_per_node = 2 }}
             "#
         ));
-        let convergence = &variant.convergence;
-        assert_eq!((convergence.writes, convergence.undelivered_writes), (12, 0), "{protocol}");
+        assert_eq!(
+            (variant.metrics.count(metric::WRITES), variant.metrics.count(metric::UNDELIVERED)),
+            (12, 0),
+            "{protocol}"
+        );
     }
 }
 
@@ -58,9 +61,9 @@ fn catch_up_traffic_is_excluded_from_fault_free_bandwidth() {
         "#
     );
 
-    let baseline = measure(&common).bandwidth.wire_bytes_per_node_per_second.mean;
+    let baseline = measure(&common).metrics.or_zero(metric::BANDWIDTH);
     let partition = r#"fault = [{ kind = "partition", nodes = "40%", at = "10s", for = "30s" }]"#;
-    let bandwidth = measure(&format!("{partition}\n{common}")).bandwidth;
-    let rate = bandwidth.fault_free_wire_bytes_per_node_per_second.expect("most of the run is fault-free");
+    let bandwidth = measure(&format!("{partition}\n{common}"));
+    let rate = bandwidth.metrics.number(metric::BANDWIDTH_FAULT_FREE).expect("most of the run is fault-free");
     assert!((rate / baseline - 1.0).abs() < 0.15, "{rate} instead of {baseline}");
 }

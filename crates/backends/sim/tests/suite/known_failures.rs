@@ -1,6 +1,6 @@
 //! Reproduces failure modes that are known from real systems.
 
-use rumormill_metrics::VariantResult;
+use rumormill_results::{Run, metric};
 
 use crate::simulated::{registry, simulate};
 
@@ -9,16 +9,16 @@ pub(crate) const ONE_ZONE: &str = r#"zones=[{name = "all", nodes = "100%"}]"#;
 
 /// Counts (observer, live node) pairs where the node was declared dead, even across a partition.
 /// Requires [`ONE_ZONE`].
-pub(crate) fn false_positive_pairs(variant: &VariantResult) -> u64 {
-    variant.detection.by_zone["all"].false_positives_by_member_zone.values().sum()
+pub(crate) fn false_positive_pairs(variant: &Run) -> u64 {
+    variant.details.zones["all"].false_positives.values().sum()
 }
 
 /// Measures 12 nodes for 60 s with this fault.
-fn measure(protocol: &str, fault: &str) -> VariantResult {
+fn measure(protocol: &str, fault: &str) -> Run {
     measure_with(protocol, fault, &[])
 }
 
-fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult {
+fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> Run {
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     let fault = format!("fault=[{{at = \"5s\", {fault}}}]");
@@ -26,7 +26,7 @@ fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult
     for setting in baseline.iter().chain(settings) {
         builder.set(setting).expect("a valid setting");
     }
-    simulate(builder).variants.remove(0)
+    simulate(builder)
 }
 
 /// Serf doesn't treat a graceful leave as a failure, and lets the agent rejoin.
@@ -34,11 +34,14 @@ fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult
 fn a_graceful_leave_is_not_a_failure_and_allows_a_rejoin() {
     for protocol in ["rumormill", "memberlist"] {
         let variant = measure(protocol, r#"kind = "leave", for = "20s", nodes = [3, 7]"#);
-        let detection = &variant.detection;
-        let membership = &variant.membership;
-        assert_eq!((detection.failures, detection.false_positives), (0, 0), "{protocol}");
+        let membership = &variant.details.membership;
+        assert_eq!(
+            (variant.metrics.count(metric::FAILURES), variant.metrics.count(metric::FALSE_POSITIVES)),
+            (0, 0),
+            "{protocol}"
+        );
         assert_eq!((membership.observers, membership.alive_entries), (12, 144), "{protocol}");
-        assert!(variant.faults[0].healed_us.is_some(), "{protocol}");
+        assert!(variant.details.faults[0].healed_us.is_some(), "{protocol}");
     }
 }
 
@@ -46,15 +49,13 @@ fn a_graceful_leave_is_not_a_failure_and_allows_a_rejoin() {
 /// network instead of suspecting the node.
 #[test]
 fn memberlist_raises_no_suspicion_if_a_firewall_blocks_udp() {
-    let probes_indirectly = |variant: &VariantResult| {
-        variant
-            .bandwidth
-            .by_category_bytes_per_node_per_second
-            .get("indirect")
-            .is_some_and(|bytes| *bytes > 0.0)
-    };
+    let probes_indirectly =
+        |variant: &Run| variant.metrics.or_zero(metric::BANDWIDTH_FOR.of_type("indirect")) > 0.0;
     let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], max_udp_bytes = 0"#);
-    assert_eq!((variant.detection.false_suspicions, variant.detection.false_positives), (0, 0));
+    assert_eq!(
+        (variant.metrics.count(metric::FALSE_SUSPICIONS), variant.metrics.count(metric::FALSE_POSITIVES)),
+        (0, 0)
+    );
     assert!(probes_indirectly(&variant), "pings over UDP fail");
 
     // memberlist limits its UDP packets to 1400 bytes.
@@ -62,7 +63,7 @@ fn memberlist_raises_no_suspicion_if_a_firewall_blocks_udp() {
     assert!(!probes_indirectly(&variant));
 
     let variant = measure("memberlist", r#"kind = "partition", for = "40s", nodes = [3]"#);
-    assert_eq!(variant.faults[0].declared_dead, 1);
+    assert_eq!(variant.details.faults[0].declared_dead, 1);
 }
 
 /// memberlist forgets dead members, so something has to reconnect to them or rejoin. Serf reconnects
@@ -77,7 +78,7 @@ fn a_partition_of_five_minutes_heals_only_if_nodes_reconnect() {
     ] {
         let settings = ["phases.measure=6m", "phases.cool_down=2m", setting];
         let variant = measure_with("memberlist", r#"kind = "partition", for = "5m", nodes = 6"#, &settings);
-        assert_eq!(variant.faults[0].healed_us.is_some(), heals, "{setting}");
+        assert_eq!(variant.details.faults[0].healed_us.is_some(), heals, "{setting}");
     }
 }
 
@@ -87,8 +88,8 @@ fn all_nodes_know_a_node_after_its_twelfth_restart() {
     let fault = r#"kind = "restart", nodes = [2], for = "2s", every = "10s", repeat_for = "115s""#;
     for preset in ["node.preset=lan", "node.preset=consul"] {
         let variant = measure_with("memberlist", fault, &["cluster.nodes=4", "phases.measure=4m", preset]);
-        assert_eq!(variant.membership.stale_generation_entries, 0, "{preset}");
-        assert_eq!(variant.membership.alive_entries, 16, "{preset}");
+        assert_eq!(variant.details.membership.stale_generation_entries, 0, "{preset}");
+        assert_eq!(variant.details.membership.alive_entries, 16, "{preset}");
     }
 }
 
@@ -99,6 +100,7 @@ fn only_a_live_host_refuses_connections_to_a_killed_process() {
     let failed_dials = |host| {
         let fault = format!(r#"kind = "crash", nodes = [3], host = "{host}""#);
         measure_with("cassandra", &fault, &["phases.measure=10s", "phases.cool_down=1s"])
+            .details
             .transport
             .handshakes_failed
     };
@@ -111,7 +113,7 @@ fn only_a_live_host_refuses_connections_to_a_killed_process() {
 fn a_single_failed_link_causes_no_false_positives() {
     let fault = r#"kind = "partition", for = "40s", between = [[3], [7]], direction = "out""#;
     for protocol in ["rumormill", "memberlist"] {
-        assert_eq!(measure(protocol, fault).detection.false_positives, 0, "{protocol}");
+        assert_eq!(measure(protocol, fault).metrics.count(metric::FALSE_POSITIVES), 0, "{protocol}");
     }
 }
 
@@ -130,7 +132,7 @@ fn a_slow_key_rotation_causes_false_positives() {
     for protocol in ["rumormill", "memberlist"] {
         let change = |over| {
             let variant = measure(protocol, &format!(r#"kind = "rekey", nodes = "100%", over = "{over}""#));
-            (variant.detection.false_positives, variant.membership.alive_entries)
+            (variant.metrics.count(metric::FALSE_POSITIVES), variant.details.membership.alive_entries)
         };
         assert_eq!(change("1s"), (0, 144), "{protocol}");
         assert!(change("40s").0 > 0, "{protocol}");

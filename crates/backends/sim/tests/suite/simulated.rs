@@ -1,7 +1,7 @@
 //! Runs a scenario in virtual time.
 
 use rumormill_harness::{NoProgress, Registry};
-use rumormill_metrics::RunResult;
+use rumormill_results::Run;
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::build_experiment;
 
@@ -11,10 +11,9 @@ pub(crate) fn registry() -> Registry {
 }
 
 /// Simulates a single-variant scenario.
-pub(crate) fn simulate(builder: ScenarioBuilder) -> RunResult {
+pub(crate) fn simulate(builder: ScenarioBuilder) -> Run {
     let registry = registry();
     let scenario = builder.finish().expect("a valid scenario");
     let experiment = build_experiment(scenario, &registry).expect("the protocol can run it");
-    let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
-    result
+    experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds")
 }

@@ -3,12 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_harness::{Action, Cluster};
-use rumormill_metrics::wire_bytes_by_category;
 use rumormill_models::{Memberlist, MemberlistConfig, MemberlistSettings};
 use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{
     Command, Event, IpVersion, MessageCategory, NodeId, PoolConfig, Status, WarmBoot, make_nodes,
 };
+use rumormill_recorder::wire_bytes_by_category;
 use rumormill_sim::{Template, Threads, address, cluster};
 
 use crate::support::{Fidelity, Plan, act, assert_zone_bytes_add_up, event_hash, run_for, zones};

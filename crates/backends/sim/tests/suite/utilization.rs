@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rumormill_harness::{NoProgress, Variant};
-use rumormill_metrics::VariantResult;
+use rumormill_results::{Metric, Run, metric};
 use rumormill_sim::Sim;
 
 use crate::simulated::registry;
@@ -17,7 +17,7 @@ const TRANSPORTS: [&[&str]; 4] = [
 ];
 
 /// Measures 10 nodes for 5 s.
-fn measure_on(shards: usize, settings: &[&str], more: &[&str]) -> VariantResult {
+fn measure_on(shards: usize, settings: &[&str], more: &[&str]) -> Run {
     let registry = registry();
     let mut builder = registry.builder();
     let baseline = ["on=sim", "cluster.nodes=10", "phases.measure=5s", "workload.writes_per_second=20"];
@@ -28,31 +28,30 @@ fn measure_on(shards: usize, settings: &[&str], more: &[&str]) -> VariantResult 
     let scenario = builder.finish().expect("a valid scenario");
     let factory = registry.named("protocol", &scenario.protocol).expect("a protocol");
     let backend = Sim { shards: Some(shards), ..Sim::from_settings(&scenario.run) };
-    Variant::new(scenario, factory, Arc::new(backend))
-        .measure(&mut NoProgress)
-        .expect("the run succeeds")
-        .variant
+    Variant::new(scenario, factory, Arc::new(backend)).measure(&mut NoProgress).expect("the run succeeds")
 }
 
-fn measure(settings: &[&str], more: &[&str]) -> VariantResult {
+fn measure(settings: &[&str], more: &[&str]) -> Run {
     measure_on(1, settings, more)
 }
 
+const RESOURCES: [Metric; 3] = [metric::UPLINK, metric::DOWNLINK, metric::NODE_CPU];
+
 #[test]
 fn a_scenario_without_limits_has_no_busiest_node() {
-    let utilization = measure(&[], &[]).utilization;
-    assert_eq!((utilization.uplink, utilization.downlink, utilization.cpu), (None, None, None));
-    assert!(utilization.packets_per_second_max > 0.0);
+    let utilization = measure(&[], &[]);
+    assert_eq!(RESOURCES.map(|resource| utilization.metrics.get(resource)), [None; 3]);
+    assert!(utilization.details.transport.packets_per_second_max > 0.0);
 }
 
 #[test]
 fn sent_and_received_packets_both_cost_cpu_time() {
     for transport in TRANSPORTS {
         let variant = measure(transport, &["cluster.cpu_per_packet=1ms"]);
-        let cpu = variant.utilization.cpu.expect("nodes have a CPU");
-        let expected = variant.utilization.packets_per_second_max * 0.001;
-        assert!((cpu.fraction / expected - 1.0).abs() < 0.03, "{transport:?}: {cpu:?} instead of {expected}");
-        assert_eq!(variant.utilization.dropped_by_cpu, 0, "{transport:?}");
+        let cpu = variant.metrics.or_zero(metric::NODE_CPU);
+        let expected = variant.details.transport.packets_per_second_max * 0.001;
+        assert!((cpu / expected - 1.0).abs() < 0.03, "{transport:?}: {cpu:?} instead of {expected}");
+        assert_eq!(variant.details.transport.cpu_drops, 0, "{transport:?}");
     }
 }
 
@@ -60,13 +59,11 @@ fn sent_and_received_packets_both_cost_cpu_time() {
 fn the_server_of_central_is_the_busiest_node() {
     let limits = ["cluster.cpu_per_packet=1ms", "network.rate=1mbit", "network.downlink_rate=1mbit"];
     let variant = measure(&["protocol=central"], &limits);
-    let utilization = variant.utilization;
-    for busiest in [utilization.uplink, utilization.downlink, utilization.cpu] {
-        let busiest = busiest.expect("the resource has a limit");
-        assert_eq!(busiest.node, 0, "{utilization:?}");
+    for resource in RESOURCES {
+        assert_eq!(variant.details.busiest_nodes[&resource.name()], 0, "{variant:?}");
     }
-    let expected = variant.bandwidth.wire_bytes_per_node_per_second.max * 8.0 / 1e6;
-    assert!(utilization.uplink.is_some_and(|uplink| (uplink.fraction - expected).abs() < 1e-6));
+    let expected = variant.metrics.or_zero(metric::BANDWIDTH_NODE_MAX) * 8.0 / 1e6;
+    assert!((variant.metrics.or_zero(metric::UPLINK) - expected).abs() < 1e-6);
 }
 
 #[test]
@@ -75,7 +72,7 @@ fn cross_zone_links_have_separate_utilization() {
     let path = r#"network.between=[{zones=["a", "b"], rate="100kbit"}]"#;
     let variant = measure(&["protocol=all-to-all", "network.rate=1gbit"], &[zones, path]);
     // Each node sends 2 writes per second to 5 nodes of the other zone, and each takes about 200 B.
-    assert!(variant.utilization.uplink.is_some_and(|uplink| (0.16..0.6).contains(&uplink.fraction)));
+    assert!((0.16..0.6).contains(&variant.metrics.or_zero(metric::UPLINK)));
 }
 
 #[test]
@@ -95,9 +92,8 @@ fn an_overloaded_cpu_drops_the_same_packets_for_any_shard_count() {
         }
 
         let variant = measure(transport, &more);
-        let utilization = variant.utilization;
-        assert!(utilization.cpu.is_some_and(|cpu| cpu.fraction > 0.9), "{transport:?}: {utilization:?}");
-        assert!(utilization.dropped_by_cpu > 0, "{transport:?}: {utilization:?}");
+        assert!(variant.metrics.or_zero(metric::NODE_CPU) > 0.9, "{transport:?}: {variant:?}");
+        assert!(variant.details.transport.cpu_drops > 0, "{transport:?}: {variant:?}");
         assert_eq!(measure_on(3, transport, &more).event_hash, variant.event_hash, "{transport:?}");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{ops::RangeInclusive, thread};
 
-use rumormill_metrics::Detection;
+use rumormill_results::{Run, Statistic, metric};
 
 use crate::simulated::{registry, simulate};
 
@@ -12,16 +12,20 @@ const SEEDS: RangeInclusive<u64> = 1..=8;
 const CRASH: &str = r#"fault=[{at = "1s", kind = "crash", nodes = [7]}]"#;
 const PAUSE: &str = r#"fault=[{at = "1s", kind = "pause", nodes = [7], for = "15s"}]"#;
 
-type NamedMetric = (&'static str, fn(&Detection) -> u64);
+type NamedMetric = (&'static str, fn(&Run) -> u64);
 
 const METRICS: [NamedMetric; 4] = [
-    ("first observer", |run| run.first_dead_us.max),
-    ("last observer", |run| run.all_dead_us.max),
-    ("first to last observer", |run| run.all_dead_us.max.abs_diff(run.first_dead_us.max)),
-    ("false positives", |run| run.false_positives),
+    ("first observer", |run| run.metrics.micros(metric::FIRST_DEAD.at(Statistic::Max))),
+    ("last observer", |run| run.metrics.micros(metric::DETECTION.at(Statistic::Max))),
+    ("first to last observer", |run| {
+        run.metrics
+            .micros(metric::DETECTION.at(Statistic::Max))
+            .abs_diff(run.metrics.micros(metric::FIRST_DEAD.at(Statistic::Max)))
+    }),
+    ("false positives", |run| run.metrics.count(metric::FALSE_POSITIVES)),
 ];
 
-fn measure(protocol: &str, seed: u64, settings: &[&str]) -> Detection {
+fn measure(protocol: &str, seed: u64, settings: &[&str]) -> Run {
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     let seed = format!("seed={seed}");
@@ -30,7 +34,7 @@ fn measure(protocol: &str, seed: u64, settings: &[&str]) -> Detection {
     for setting in baseline.iter().chain(settings) {
         builder.set(setting).expect("a valid setting");
     }
-    simulate(builder).variants.remove(0).detection
+    simulate(builder)
 }
 
 /// Describes each metric whose range after the default warm-up doesn't overlap its range after 10
@@ -77,7 +81,9 @@ fn detection_is_the_same_after_the_default_warm_up_and_after_ten_minutes() {
 /// Mean time until half of the nodes have detected a crash.
 fn mean_detection_us(protocol: &str, settings: &[&str]) -> f64 {
     let settings = [&[CRASH], settings].concat();
-    let sum_us: u64 = SEEDS.map(|seed| measure(protocol, seed, &settings).detection_latency_us.p50).sum();
+    let sum_us: u64 = SEEDS
+        .map(|seed| measure(protocol, seed, &settings).metrics.micros(metric::DETECTION_PER_OBSERVER))
+        .sum();
     sum_us as f64 / SEEDS.count() as f64
 }
 
@@ -99,7 +105,10 @@ fn phi_intervals_match_after_warm_boot_and_after_joining() {
 /// observers nearly always convicted early.
 #[test]
 fn a_15_second_pause_rarely_causes_a_false_positive_in_cassandra() {
-    let false_positives: u64 =
-        SEEDS.map(|seed| measure("cassandra", seed, &[PAUSE, "cluster.nodes=30"]).false_positives).sum();
+    let false_positives: u64 = SEEDS
+        .map(|seed| {
+            measure("cassandra", seed, &[PAUSE, "cluster.nodes=30"]).metrics.count(metric::FALSE_POSITIVES)
+        })
+        .sum();
     assert!(false_positives <= 4, "{false_positives} in 8 runs");
 }

@@ -1,10 +1,10 @@
 //! Preflight warnings, and running a single variant of an experiment.
 
-use rumormill_metrics::{Environment, METHOD_VERSION, Problem, RawData, RunResult, SCHEMA_VERSION};
 use rumormill_protocol::units;
-use rumormill_scenario::{Clock, Scenario, changed_settings};
+use rumormill_results::{Problem, Run};
+use rumormill_scenario::Clock;
 
-use crate::{Error, Experiment, MeasuredVariant, Progress, Registry, busy_fraction, environment};
+use crate::{Error, Experiment, Progress, Registry, busy_fraction};
 
 /// Warn if other processes use more than this fraction of the CPU before the run.
 const BUSY_BEFORE_START_FRACTION: f64 = 0.25;
@@ -39,7 +39,7 @@ impl Experiment {
         (!settings.is_empty()).then_some(Problem::SettingsWithoutEffect { settings })
     }
 
-    /// Measures the variant at `index`, returning its result and the raw data behind it.
+    /// Measures the variant at `index`.
     ///
     /// # Errors
     /// If its cluster can't start or continue.
@@ -48,37 +48,11 @@ impl Experiment {
         index: usize,
         registry: &Registry,
         progress: &mut dyn Progress,
-    ) -> Result<(RunResult, RawData), Error> {
-        let subject = &self.variants[index];
-        let MeasuredVariant { mut variant, raw_data, capabilities } = subject.measure(progress)?;
+    ) -> Result<Run, Error> {
+        let mut run = self.variants[index].measure_with_origin(registry, progress)?;
         if let Some(problem) = self.unused_settings_warning(registry, &[]) {
-            variant.verdict.add(problem);
+            run.verdict.add(problem);
         }
-
-        let environment = Environment {
-            socket_receive_buffer_bytes: capabilities.socket_receive_buffer_bytes,
-            socket_send_buffer_bytes: capabilities.socket_send_buffer_bytes,
-            crypto_provider: capabilities.crypto_provider,
-            ..environment()
-        };
-
-        // Thresholds apply to the aggregate of all runs, so they stay out of a single run's scenario.
-        let scenario = Scenario { thresholds: Vec::new(), ..subject.scenario.clone() };
-        let scenario_toml = Self { scenario, variants: vec![subject.clone()] }.scenario_toml();
-
-        let result = RunResult {
-            schema_version: SCHEMA_VERSION,
-            method_version: METHOD_VERSION,
-            tool: concat!("rumormill ", env!("CARGO_PKG_VERSION")).to_owned(),
-            seed: self.scenario.run.seed,
-            backend: subject.backend.name(),
-            scenario: self.scenario.name.clone(),
-            changed_settings: Some(changed_settings(&scenario_toml, registry.protocols())),
-            scenario_toml: Some(scenario_toml),
-            environment,
-            verdict: variant.verdict.clone(),
-            variants: vec![variant],
-        };
-        Ok((result, raw_data))
+        Ok(run)
     }
 }

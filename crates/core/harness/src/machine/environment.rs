@@ -5,7 +5,7 @@ use std::{
     thread,
 };
 
-use rumormill_metrics::Environment;
+use rumormill_results::Environment;
 use sysinfo::{CpuRefreshKind, System};
 
 use super::{descriptor_limit, memory, quota::QuotaReading};

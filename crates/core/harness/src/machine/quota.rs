@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rumormill_metrics::CpuQuota;
+use rumormill_results::CpuQuota;
 
 use super::{cgroup, cores, kernel::allowed_cores};
 

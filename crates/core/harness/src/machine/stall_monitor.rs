@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_metrics::Stall;
 use rumormill_protocol::Time;
+use rumormill_recorder::Stall;
 
 /// The shortest stall worth recording. It must exceed [`StallMonitor::HEARTBEAT_INTERVAL`].
 const STALL_MIN: Duration = Duration::from_millis(100);

@@ -6,7 +6,7 @@ use std::{
 };
 
 use procfs_core::{FromRead, MemoryPressure, VmStat};
-use rumormill_metrics::MachineUsage;
+use rumormill_results::MachineUsage;
 
 use super::{
     cpu_ticks::CpuTicks,

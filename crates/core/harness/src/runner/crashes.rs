@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use rumormill_metrics::{RawData, Recorder, VariantResult};
-use rumormill_protocol::{MessageCategory, NodeId, UnreportedData};
+use rumormill_protocol::{MessageCategory, NodeId};
+use rumormill_recorder::Recorder;
+use rumormill_results::{Phase, Run};
 use rumormill_scenario::Scenario;
 
-use super::{BootedCluster, COLLECT_INTERVAL, Run, was_interrupted};
-use crate::{ClusterError, Phase, dispatch::Dispatcher, stop::Abort};
+use super::{BootedCluster, COLLECT_INTERVAL, Runner, was_interrupted};
+use crate::{ClusterError, dispatch::Dispatcher, stop::Abort};
 
 /// How many protocol periods without deltas make a cluster idle.
 const IDLE_PERIODS: u32 = 4;
@@ -25,11 +26,10 @@ impl BootedCluster<'_> {
     pub(crate) fn measure_crashes(
         &mut self,
         scenario: &Scenario,
-        variant: &mut VariantResult,
-        raw_data: &mut RawData,
+        result: &mut Run,
     ) -> Result<(), ClusterError> {
         let victims = scenario.crash_round_victims();
-        if victims.is_empty() || self.is_interrupted || variant.lacks(UnreportedData::Deaths) {
+        if victims.is_empty() || self.is_interrupted || !result.reports_failures() {
             return Ok(());
         }
 
@@ -45,7 +45,7 @@ impl BootedCluster<'_> {
         // Agents only measure usage on a prearranged schedule, so reuse the last figures. An overload still
         // shows up as lag.
         if run.cluster.remote().is_some() {
-            run.machine_usage = variant.load;
+            run.machine_usage = result.details.usage;
         } else {
             run.begin_usage();
         }
@@ -55,8 +55,8 @@ impl BootedCluster<'_> {
         let mut ending = run.end(is_interrupted)?;
         // The failure detector's age is measured from the warm-up.
         ending.timeline.insert(0, (Phase::WarmUp, warm_up_at));
-        run.recorder.finish_crashes(&ending, variant, raw_data);
-        raw_data.time_series = run.ticker.series().intervals();
+        run.recorder.finish_crashes(&ending, result);
+        result.recording.series = run.ticker.series().intervals();
         Ok(())
     }
 }
@@ -71,7 +71,7 @@ fn without_workload(scenario: &Scenario) -> Scenario {
     quiet
 }
 
-impl Run<'_, '_> {
+impl Runner<'_, '_> {
     fn run_round(&mut self, victims: &[NodeId]) -> Result<(), Abort> {
         let deadline = self.cluster.now() + self.scenario.phases.cool_down;
         while self.still_sends_deltas()? && self.cluster.now() < deadline {}

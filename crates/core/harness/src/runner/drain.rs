@@ -2,16 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use super::{COLLECT_INTERVAL, CONSISTENCY_CHECK_INTERVAL, Run};
+use super::{COLLECT_INTERVAL, CONSISTENCY_CHECK_INTERVAL, Runner};
 use crate::stop::Abort;
 
 /// How long an interrupted run may keep the user waiting, in wall-clock time.
 const INTERRUPTED_DRAIN_MAX: Duration = Duration::from_secs(2);
 
-impl Run<'_, '_> {
+impl Runner<'_, '_> {
     /// Extends the cool-down until the missing writes have arrived or are evidently stuck.
     pub(super) fn drain_writes(&mut self) -> Result<(), Abort> {
-        let duration = self.scenario.phases.cool_down + self.drain_max;
+        let duration = self.scenario.phases.cool_down + self.scenario.drain_duration_max();
         let end = self.measurement_schedule.measured.end + duration;
         self.ticker.extend_phase(duration);
 
@@ -32,7 +32,7 @@ impl Run<'_, '_> {
     pub(super) fn drain_after_interruption(&mut self) -> Result<(), Abort> {
         // Agents already have their next writes, which only a shutdown stops. And since the schedule no longer
         // runs, an active fault would last longer than the scenario says.
-        if self.drain_max.is_zero()
+        if self.scenario.drain_duration_max().is_zero()
             || self.cluster.remote().is_some()
             || self.recorder.has_temporary_fault()
             || !self.ticker.progress().reports_interrupted_runs()
@@ -46,7 +46,7 @@ impl Run<'_, '_> {
         self.recorder.end_measured_phase_early(snapshot);
 
         self.ticker.defer_interruption(Instant::now() + INTERRUPTED_DRAIN_MAX);
-        let end = self.cluster.now() + self.drain_max;
+        let end = self.cluster.now() + self.scenario.drain_duration_max();
         while self.cluster.now() < end && self.recorder.has_writes_in_flight(self.cluster.now()) {
             let until = self.cluster.now() + COLLECT_INTERVAL;
             self.ticker.advance_cluster(self.cluster, until)?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rumormill_protocol::Time;
 use rumormill_scenario::Scenario;
 
-use super::Run;
+use super::Runner;
 use crate::{
     OUTAGE_MAX,
     dispatch::{Dispatch, RecorderNote},
@@ -27,13 +27,15 @@ const BATCH_TIME: Duration = Duration::from_secs(1);
 /// Reports older than this, plus the round-trip time, indicate an outage.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(2);
 
-impl Run<'_, '_> {
+impl Runner<'_, '_> {
     /// Waits for all reports up to `stop` while continuing to send actions, so that one slow agent doesn't
     /// starve the others.
     pub(super) fn send_ahead_until_reported(&mut self, stop: Time) -> Result<(), Abort> {
         let lead = lead(self.scenario);
         // Limit how far we run ahead of the reports, which bounds the queues on a slow connection.
-        let end = self.measurement_schedule.measured.end + self.scenario.phases.cool_down + self.drain_max;
+        let end = self.measurement_schedule.measured.end
+            + self.scenario.phases.cool_down
+            + self.scenario.drain_duration_max();
         let last = (stop + 2 * lead).min(end);
 
         loop {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_metrics::Problem;
 use rumormill_protocol::{NodeId, Time};
+use rumormill_results::Problem;
 
 use super::{
     Writers,

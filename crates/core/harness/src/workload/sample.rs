@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{Problem, Recording, VariantResult};
 use rumormill_protocol::{MessageCategory, NodeKind, Value};
+use rumormill_results::{Problem, Run, Statistic, metric};
 use rumormill_scenario::Scenario;
 
 /// The relative error in bandwidth that deserves a warning.
@@ -81,14 +81,9 @@ impl Sample {
     }
 
     /// Returns a warning if more values could change this run's bandwidth by [`ERROR_MAX`].
-    pub(super) fn problem(
-        &self,
-        scenario: &Scenario,
-        run: &VariantResult,
-        recording: &Recording,
-    ) -> Option<Problem> {
+    pub(super) fn problem(&self, scenario: &Scenario, run: &Run) -> Option<Problem> {
         let page = self.page(scenario, run);
-        let batch = Message::batch(run, recording);
+        let batch = Message::batch(run);
         let error = self.compression_error(run, &page, &batch).max(self.size_error(self.file_count));
         if error < ERROR_MAX {
             return None;
@@ -105,9 +100,9 @@ impl Sample {
     }
 
     /// A page of the full state, halfway through the measured phase.
-    fn page(&self, scenario: &Scenario, run: &VariantResult) -> Message {
+    fn page(&self, scenario: &Scenario, run: &Run) -> Message {
         let initial = scenario.owner_count() as f64 * scenario.cluster.keys_per_node as f64;
-        let written = (self.used - initial - run.convergence.writes as f64 / 2.0).max(0.0);
+        let written = (self.used - initial - run.metrics.count(metric::WRITES) as f64 / 2.0).max(0.0);
         let keys = (initial + written.min(scenario.workload.hot_keys as f64)).max(1.0);
 
         // Writes pick keys at random, so a value survives `n` writes with probability `exp(-n / keys)`. Ages
@@ -121,21 +116,21 @@ impl Sample {
     }
 
     /// The fraction of the true bandwidth that duplicates saved.
-    fn compression_error(&self, run: &VariantResult, page: &Message, batch: &Message) -> f64 {
+    fn compression_error(&self, run: &Run, page: &Message, batch: &Message) -> f64 {
         // The messages of libraries and programs are opaque, so assume the worst.
-        if NodeKind::from_name(&run.protocol) != NodeKind::Protocol {
+        if NodeKind::from_name(&run.labels.protocol) != NodeKind::Protocol {
             return page.duplicates(self.distinct) * self.duplicate_saving;
         }
-        let bandwidth = &run.bandwidth;
-        let Some(zstd_saved) = bandwidth.zstd_saved_fraction else { return 0.0 };
+
+        let Some(zstd_saved) = run.metrics.number(metric::ZSTD_SAVED) else { return 0.0 };
 
         let mut missing = 0.0;
         for (category, message) in [(MessageCategory::FullState, page), (MessageCategory::Delta, batch)] {
-            let sent = bandwidth.by_category_bytes_per_node_per_second.get(category.name()).unwrap_or(&0.0);
+            let sent = run.metrics.or_zero(metric::BANDWIDTH_FOR.of_type(category.name()));
             let saving = message.duplicates(self.distinct) * self.duplicate_saving;
             missing += sent * saving / (1.0 - saving);
         }
-        zstd_saved.min(missing / (bandwidth.wire_bytes_per_node_per_second.mean + missing))
+        zstd_saved.min(missing / (run.metrics.or_zero(metric::BANDWIDTH) + missing))
     }
 
     /// The relative standard error in mean size that comes from reusing `count` values.
@@ -145,9 +140,8 @@ impl Sample {
 }
 
 /// The mean number of writes that a node hasn't received yet, by Little's law.
-fn writes_in_flight(run: &VariantResult) -> f64 {
-    let rate = run.throughput.map_or(0.0, |throughput| throughput.offered_per_second);
-    rate * run.convergence.delivery_latency_us.mean as f64 / 1e6
+fn writes_in_flight(run: &Run) -> f64 {
+    run.metrics.or_zero(metric::OFFERED) * run.metrics.or_zero(metric::DELIVERY.at(Statistic::Mean))
 }
 
 /// A typical message, modeled as a random subset of recently used values.
@@ -161,10 +155,10 @@ struct Message {
 
 impl Message {
     /// A delta, which draws from the writes that its receiver is still missing.
-    fn batch(run: &VariantResult, recording: &Recording) -> Self {
-        let messages: u64 = recording.nodes.iter().map(|node| node.delta_messages).sum();
-        let copies = 1.0 + run.bandwidth.duplicates_per_write.unwrap_or(0.0);
-        let values = run.bandwidth.writes_applied as f64 * copies;
+    fn batch(run: &Run) -> Self {
+        let messages: u64 = run.recording.nodes.iter().map(|node| node.delta_messages).sum();
+        let copies = 1.0 + run.metrics.or_zero(metric::DUPLICATES);
+        let values = run.details.writes_applied as f64 * copies;
         Self {
             values: if messages > 0 { values / messages as f64 } else { 0.0 },
             window: writes_in_flight(run),

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use rand::{Rng, RngExt};
-use rumormill_metrics::{Problem, Recording, ValueFileStats, VariantResult};
 use rumormill_protocol::{NodeId, Random, RandomStream, Value, derive_seed, seeded_rng};
+use rumormill_results::{Problem, Run, ValueFileStats};
 use rumormill_scenario::{Scenario, Values};
 
 use super::{
@@ -128,20 +128,22 @@ impl<'a> WrittenValues<'a> {
     }
 
     /// Describes the values file in a finished run's result, and warns if there were too few values or keys.
-    pub(crate) fn report(&self, scenario: &Scenario, run: &mut VariantResult, recording: &Recording) {
+    pub(crate) fn report(&self, scenario: &Scenario, run: &mut Run) {
         if let Some(problem) = self.deletable.problem() {
             run.verdict.add(problem);
         }
 
         let ValueSource::File(file) = self.source else { return };
         let sample = Sample::new(file.cycle(), self.next_number as usize);
-        let problem = sample.and_then(|sample| sample.problem(scenario, run, recording));
+        let problem = sample.and_then(|sample| sample.problem(scenario, run));
 
-        let Some(workload) = &mut run.workload else { return };
-        workload.value_file = Some(file.stats());
+        if run.conditions.workload.values.is_empty() {
+            return;
+        }
+        run.conditions.workload.value_file = Some(file.stats());
         if let Some(problem) = problem {
             if let Problem::RepeatedValues { error, .. } = problem {
-                workload.repeated_values_error = Some(error);
+                run.details.repeated_values_error = error;
             }
             run.verdict.add(problem);
         }

@@ -13,10 +13,10 @@ use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Impairment, Inspection, NodeSnapshot,
     Stall, TimedEvent,
 };
-use rumormill_metrics::Histogram;
 use rumormill_protocol::{
     Command, Dot, Event, MessageCategory, MessageSizes, NodeId, RejectReason, Status, Time,
 };
+use rumormill_results::Histogram;
 use rumormill_scenario::Clock;
 
 /// The time for a write to reach all nodes.

@@ -6,8 +6,8 @@ use rumormill_harness::{
     Action, BootedCluster, Capabilities, Cluster, ClusterError, CounterSnapshot, DeliveryBatch, Inspection,
     MeasurementSchedule, NoProgress, RemoteCluster, TimedEvent,
 };
-use rumormill_metrics::VariantResult;
 use rumormill_protocol::{NodeId, Time};
+use rumormill_results::{Run, metric};
 use rumormill_scenario::Scenario;
 
 use crate::{fake_cluster::FakeCluster, runner::scenario};
@@ -120,10 +120,10 @@ impl Cluster for FakeRemote {
     }
 }
 
-fn measure(scenario: &Scenario, cluster: &mut dyn Cluster) -> VariantResult {
+fn measure(scenario: &Scenario, cluster: &mut dyn Cluster) -> Run {
     let mut progress = NoProgress;
     let mut booted = BootedCluster::boot(scenario, cluster, &mut progress).expect("boot succeeds");
-    booted.measure(scenario, "delta", "fake").expect("the run succeeds").0
+    booted.measure(scenario).expect("the run succeeds")
 }
 
 #[test]
@@ -143,10 +143,13 @@ fn control_latency_and_late_reports_do_not_affect_metrics() {
     };
     let remote = measure(&scenario, &mut cluster);
 
-    assert!(local.convergence.writes > 100);
-    assert_eq!((local.detection.failures, local.faults.len()), (1, 3));
-    assert_eq!(remote.convergence.delivery_latency_us, local.convergence.delivery_latency_us);
-    assert_eq!(remote.convergence.reach_all_us, local.convergence.reach_all_us);
-    assert_eq!((remote.detection, remote.faults), (local.detection, local.faults));
-    assert_eq!((remote.churn, remote.throughput), (local.churn, local.throughput));
+    assert!(local.metrics.count(metric::WRITES) > 100);
+    assert_eq!((local.metrics.count(metric::FAILURES), local.details.faults.len()), (1, 3));
+    for (metric, value) in
+        local.metrics.iter().filter(|(metric, _)| metric.is_latency() || metric.is_error_count())
+    {
+        assert_eq!(remote.metrics.number(metric), Some(value.number), "{metric}");
+    }
+    assert_eq!(remote.metrics.number(metric::DELIVERED), local.metrics.number(metric::DELIVERED));
+    assert_eq!(remote.details.faults, local.details.faults);
 }

@@ -3,11 +3,9 @@
 use std::{cell::Cell, rc::Rc, time::Duration};
 
 use rumormill_harness::{BootedCluster, LiveStatus, Phase, Progress, Stall};
-use rumormill_metrics::{
-    AnomalyKind, Histograms, MetricGroup, Recording, UnsupportedMetric, VariantResult, VerdictStatus,
-};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
+use rumormill_results::{AnomalyKind, Run, Statistic, VerdictStatus, metric};
 use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
 
 use crate::fake_cluster::{DEAD_DELAY, FakeCluster, SUSPECT_DELAY, UPDATE_DELAY, WRITE_DELAY};
@@ -68,20 +66,16 @@ pub(crate) fn scenario(boot: &str, faults: &str) -> Scenario {
     builder.finish().expect("a valid scenario")
 }
 
-fn run_with(scenario: &Scenario, cluster: Box<FakeCluster>, seen: &mut Seen) -> VariantResult {
-    record(scenario, cluster, seen).0
+fn run_with(scenario: &Scenario, cluster: Box<FakeCluster>, seen: &mut Seen) -> Run {
+    record(scenario, cluster, seen)
 }
 
-fn record(
-    scenario: &Scenario,
-    mut cluster: Box<FakeCluster>,
-    progress: &mut dyn Progress,
-) -> (VariantResult, Recording) {
+fn record(scenario: &Scenario, mut cluster: Box<FakeCluster>, progress: &mut dyn Progress) -> Run {
     let mut booted = BootedCluster::boot(scenario, cluster.as_mut(), progress).expect("boot succeeds");
-    booted.measure(scenario, "delta", "fake").expect("the run succeeds")
+    booted.measure(scenario).expect("the run succeeds")
 }
 
-fn run(faults: &str) -> VariantResult {
+fn run(faults: &str) -> Run {
     run_with(&scenario("warm", faults), FakeCluster::new(10), &mut Seen::default())
 }
 
@@ -93,7 +87,7 @@ fn false_positive_pairs(faults: &str) -> u64 {
     builder.set(r#"zones=[{name = "all", nodes = "100%"}]"#).expect("a valid setting");
     let variant =
         run_with(&builder.finish().expect("a valid scenario"), FakeCluster::new(10), &mut Seen::default());
-    variant.detection.by_zone["all"].false_positives_by_member_zone.values().sum()
+    variant.details.zones["all"].false_positives.values().sum()
 }
 
 fn near(us: u64, expected: Duration) -> bool {
@@ -113,14 +107,13 @@ fn nodes_with_partial_views_boot_and_detect_nothing() {
     let variant = run_with(&scenario, cluster, &mut Seen::default());
 
     assert_eq!(
-        (variant.verdict.status, variant.boot.nodes_up),
+        (variant.verdict.status, variant.details.booted_nodes),
         (VerdictStatus::Valid, 10),
         "{:?}",
         variant.verdict
     );
-    assert_eq!((variant.detection.failures, variant.detection.undetected), (1, 0));
-    assert!(variant.unsupported.contains(&UnsupportedMetric::Group(MetricGroup::Detection)));
-    assert_eq!(variant.convergence.undelivered_writes, 0);
+    assert!(!variant.metrics.has(metric::UNDETECTED));
+    assert_eq!(variant.metrics.count(metric::UNDELIVERED), 0);
 }
 
 #[test]
@@ -136,52 +129,64 @@ fn metrics_match_the_delays_of_the_cluster() {
             "{variant:?}"
         );
 
-        let report = &variant.boot;
         let nodes = 10;
-        assert_eq!((report.mode.as_str(), report.nodes_up, report.live_member_entries), (boot, nodes, 100));
+        assert_eq!((variant.details.has_joined, variant.details.booted_nodes), (boot == "join", nodes));
         // The first check comes after 200 ms.
-        assert_eq!((report.seconds, report.final_traffic_change_fraction), (0.2, Some(0.0)));
+        assert_eq!(variant.metrics.number(metric::BOOT), Some(0.2));
 
-        let convergence = variant.convergence;
         // 5 writes per second for 40 s, within six standard deviations of a Poisson count.
-        assert!(convergence.writes.abs_diff(200) < 85);
-        assert_eq!(convergence.undelivered_writes, 0);
-        assert_eq!(convergence.reach_all_us.count, convergence.writes);
-        assert!(near(convergence.delivery_latency_us.max, WRITE_DELAY), "{convergence:?}");
-        assert!(near(convergence.reach_99_us.min, WRITE_DELAY), "{convergence:?}");
+        assert!(variant.metrics.count(metric::WRITES).abs_diff(200) < 85);
+        assert_eq!(variant.metrics.count(metric::UNDELIVERED), 0);
+        assert_eq!(variant.samples(metric::CONVERGENCE).observed, variant.metrics.count(metric::WRITES));
+        assert!(
+            near(variant.metrics.micros(metric::DELIVERY.at(Statistic::Max)), WRITE_DELAY),
+            "{variant:?}"
+        );
+        assert!(
+            near(
+                variant.recording.histograms.get(metric::CONVERGENCE_99).expect("samples").summary().min,
+                WRITE_DELAY
+            ),
+            "{variant:?}"
+        );
 
-        let detection = variant.detection;
         assert_eq!(
-            (detection.failures, detection.undetected, detection.detection_latency_us.count),
+            (
+                variant.metrics.count(metric::FAILURES),
+                variant.metrics.count(metric::UNDETECTED),
+                variant.samples(metric::DETECTION_PER_OBSERVER).observed
+            ),
             (1, 0, 9)
         );
-        assert!(near(detection.first_suspect_us.max, SUSPECT_DELAY));
-        assert!(near(detection.all_dead_us.max, DEAD_DELAY));
-        assert_eq!((detection.false_suspicions, detection.false_positives), (0, 0));
+        assert!(near(variant.metrics.micros(metric::FIRST_SUSPECT.at(Statistic::Max)), SUSPECT_DELAY));
+        assert!(near(variant.metrics.micros(metric::DETECTION.at(Statistic::Max)), DEAD_DELAY));
+        assert_eq!(
+            (variant.metrics.count(metric::FALSE_SUSPICIONS), variant.metrics.count(metric::FALSE_POSITIVES)),
+            (0, 0)
+        );
 
-        let membership = variant.membership;
+        let membership = variant.details.membership;
         assert_eq!((membership.observers, membership.members, membership.alive_entries), (9, 10, 81));
         assert_eq!((membership.undetected_dead_entries, membership.false_positive_entries), (0, 0));
 
-        assert_eq!(variant.measured_seconds, 40.0);
-        let wire = variant.bandwidth.wire_bytes_per_node_per_second;
-        assert!((wire.mean - 38.0).abs() < 2.0, "{wire:?}");
-        assert!((wire.p50 - 38.0).abs() < 2.0, "{wire:?}");
+        assert_eq!(variant.conditions.measured_seconds, 40.0);
+        let bandwidth = variant.metrics.or_zero(metric::BANDWIDTH);
+        assert!((bandwidth - 38.0).abs() < 2.0, "{bandwidth}");
     }
 }
 
 #[test]
 fn the_recorded_data_match_the_metrics() {
-    let (variant, recording) = record(&scenario("warm", CRASH), FakeCluster::new(10), &mut Seen::default());
-    for metric in Histograms::rows() {
-        let recorded = recording.histograms.get(metric).map(rumormill_metrics::Histogram::summary);
-        assert_eq!(recorded.unwrap_or_default(), metric.summary(&variant), "{}", metric.path());
+    let variant = record(&scenario("warm", CRASH), FakeCluster::new(10), &mut Seen::default());
+    for &metric in metric::TABLE {
+        let recorded = variant.recording.histograms.get(metric).map(rumormill_results::Histogram::summary);
+        assert_eq!(recorded.unwrap_or_default().count, variant.samples(metric).observed, "{metric}");
     }
-    assert_eq!(variant.convergence.expected_deliveries, variant.convergence.delivery_latency_us.count);
+    assert_eq!(variant.samples(metric::DELIVERY).total(), variant.samples(metric::DELIVERY).observed);
 
-    let intervals = recording.series.intervals();
+    let intervals = &variant.recording.series;
     let rates =
-        |interval: &&rumormill_metrics::SeriesInterval| interval.phase == "measure" && interval.nodes_up == 9;
+        |interval: &&rumormill_results::SeriesInterval| interval.phase == "measure" && interval.nodes_up == 9;
     // Nine nodes are up after the crash, each with the mean rate of the result.
     for interval in intervals.iter().filter(rates).skip(1) {
         let each = interval.wire_bytes_per_second / 9.0;
@@ -199,8 +204,12 @@ fn a_cluster_that_does_not_boot_gives_an_invalid_result() {
     cluster.boots = false;
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
     assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
-    assert_eq!(variant.verdict.reasons[0].code, "short-warm-up");
-    assert!((60.0..61.0).contains(&variant.boot.seconds), "{}", variant.boot.seconds);
+    assert_eq!(variant.verdict.warnings[0].code, "short-warm-up");
+    assert!(
+        (60.0..61.0).contains(&variant.metrics.or_zero(metric::BOOT)),
+        "{}",
+        variant.metrics.or_zero(metric::BOOT)
+    );
 }
 
 #[test]
@@ -208,8 +217,8 @@ fn neighbor_rotation_does_not_prevent_boot() {
     let mut cluster = FakeCluster::new(10);
     cluster.rotates = true;
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
-    assert_eq!((variant.verdict.status, variant.boot.nodes_up), (VerdictStatus::Valid, 10));
-    assert!(variant.boot.seconds < 1.0, "{}", variant.boot.seconds);
+    assert_eq!((variant.verdict.status, variant.details.booted_nodes), (VerdictStatus::Valid, 10));
+    assert!(variant.metrics.or_zero(metric::BOOT) < 1.0, "{}", variant.metrics.or_zero(metric::BOOT));
 }
 
 #[test]
@@ -220,12 +229,8 @@ fn traffic_that_never_settles_causes_a_warning() {
     builder.set("cluster.nodes=10").expect("a valid setting");
     let variant = run_with(&builder.finish().expect("a valid scenario"), cluster, &mut Seen::default());
     // After two seconds, traffic is 1.2² times as high.
-    assert!(
-        variant
-            .boot
-            .final_traffic_change_fraction
-            .is_some_and(|change| (change - (1.0 - 1.0 / 1.44)).abs() < 0.02)
-    );
+    // That is a change of 1 − 1 / 1.44.
+    assert!(variant.verdict.warnings[0].text.contains(" 30."), "{:?}", variant.verdict);
     assert_eq!(variant.verdict.warnings[0].code, "unsteady-traffic");
 }
 
@@ -238,46 +243,64 @@ fn a_stall_only_affects_the_verdict_after_boot() {
         cluster.stall = Some(Stall { began: Time::ZERO + began, lasted });
         let verdict = run_with(&scenario("warm", ""), cluster, &mut Seen::default()).verdict;
         // The test machine may be busy, in which case the verdict also lists unrelated problems.
-        let diagnostics = if phase == "boot" { &verdict.warnings } else { &verdict.reasons };
-        assert!(diagnostics.iter().any(|diagnostic| diagnostic.code == "stall"), "{phase}: {verdict:?}");
+        let stall = verdict.warnings.iter().find(|warning| warning.code == "stall");
+        assert_eq!(stall.map(|stall| stall.invalidates), Some(phase != "boot"), "{phase}: {verdict:?}");
     }
 }
 
 #[test]
 fn graceful_leaves_are_not_failures() {
     let variant = run(r#"{at = "10s", kind = "leave", nodes = [3, 4]}"#);
-    let detection = variant.detection;
-    assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
-    assert_eq!((variant.membership.observers, variant.membership.alive_entries), (8, 64));
-    assert_eq!((variant.membership.undetected_dead_entries, variant.convergence.undelivered_writes), (0, 0));
-    let report = &variant.faults[0];
+    assert_eq!(
+        (
+            variant.metrics.count(metric::FAILURES),
+            variant.metrics.count(metric::FALSE_SUSPICIONS),
+            variant.metrics.count(metric::FALSE_POSITIVES)
+        ),
+        (0, 0, 0)
+    );
+    assert_eq!((variant.details.membership.observers, variant.details.membership.alive_entries), (8, 64));
+    assert_eq!(
+        (variant.details.membership.undetected_dead_entries, variant.metrics.count(metric::UNDELIVERED)),
+        (0, 0)
+    );
+    let report = &variant.details.faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("leave", 2, 10_000_000));
     assert_eq!((report.until_us, report.healed_us), (None, None));
     // Two of ten nodes are up for 10 of 40 s, and send for 5 s more.
-    assert!((variant.bandwidth.wire_bytes_per_node_per_second.mean - 38.0 * 350.0 / 340.0).abs() < 0.5);
+    assert!((variant.metrics.or_zero(metric::BANDWIDTH) - 38.0 * 350.0 / 340.0).abs() < 0.5);
 }
 
 #[test]
 fn restarted_nodes_are_found_again_and_catch_up() {
     for down in ["500ms", "5s"] {
         let variant = run(&format!(r#"{{at = "10s", kind = "restart", for = "{down}", nodes = [0, 4]}}"#));
-        let report = &variant.faults[0];
+        let report = &variant.details.faults[0];
         assert_eq!(report.healed_us, micros(UPDATE_DELAY), "{report:?}");
-        let detection = variant.detection;
-        assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
+        assert_eq!(
+            (
+                variant.metrics.count(metric::FAILURES),
+                variant.metrics.count(metric::FALSE_SUSPICIONS),
+                variant.metrics.count(metric::FALSE_POSITIVES)
+            ),
+            (0, 0, 0)
+        );
 
-        let membership = variant.membership;
+        let membership = variant.details.membership;
         assert_eq!(
             (membership.observers, membership.alive_entries, membership.stale_generation_entries),
             (10, 100, 0)
         );
-        assert_eq!(variant.convergence.undelivered_writes, 0);
+        assert_eq!(variant.metrics.count(metric::UNDELIVERED), 0);
 
         // A write reaches the 9 other nodes. Two of the 10 were down for some of the writes.
-        let pairs = variant.convergence.delivery_latency_us.count;
-        let writes = variant.convergence.writes;
+        let pairs = variant.samples(metric::DELIVERY).observed;
+        let writes = variant.metrics.count(metric::WRITES);
         assert!((8 * writes + 1..9 * writes).contains(&pairs), "{pairs} pairs of {writes} writes");
-        assert!(near(variant.convergence.delivery_latency_us.max, WRITE_DELAY), "{:?}", variant.convergence);
+        assert!(
+            near(variant.metrics.micros(metric::DELIVERY.at(Statistic::Max)), WRITE_DELAY),
+            "{variant:?}"
+        );
         assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
     }
 }
@@ -286,16 +309,22 @@ fn restarted_nodes_are_found_again_and_catch_up() {
 fn a_pause_is_not_a_failure_and_heals_on_resume() {
     let pause = r#"{at = "10s", kind = "pause", for = "5s", nodes = [3]}"#;
     let variant = run(pause);
-    let detection = variant.detection;
-    assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 1, 1));
+    assert_eq!(
+        (
+            variant.metrics.count(metric::FAILURES),
+            variant.metrics.count(metric::FALSE_SUSPICIONS),
+            variant.metrics.count(metric::FALSE_POSITIVES)
+        ),
+        (0, 1, 1)
+    );
     assert_eq!(false_positive_pairs(pause), 9);
-    let report = &variant.faults[0];
+    let report = &variant.details.faults[0];
     assert_eq!((report.until_us, report.healed_us), (Some(15_000_000), micros(UPDATE_DELAY)));
 
-    assert_eq!(variant.membership.alive_entries, 100);
+    assert_eq!(variant.details.membership.alive_entries, 100);
     // The node applies its queued writes once it resumes.
-    assert_eq!(variant.convergence.undelivered_writes, 0);
-    assert!(variant.convergence.delivery_latency_us.max > 3_000_000);
+    assert_eq!(variant.metrics.count(metric::UNDELIVERED), 0);
+    assert!(variant.metrics.micros(metric::DELIVERY.at(Statistic::Max)) > 3_000_000);
 }
 
 #[test]
@@ -305,7 +334,7 @@ fn overlapping_pauses_end_with_the_last_one() {
         r#"{at = "12s", kind = "pause", for = "2s", nodes = [3]}"#
     );
     let variant = run(faults);
-    let healed: Vec<_> = variant.faults.iter().map(|report| report.healed_us).collect();
+    let healed: Vec<_> = variant.details.faults.iter().map(|report| report.healed_us).collect();
     assert_eq!(healed, [micros(UPDATE_DELAY), micros(Duration::from_secs(5) + UPDATE_DELAY)]);
 }
 
@@ -318,9 +347,13 @@ fn each_partition_direction_is_detected_by_the_nodes_that_get_no_packets() {
         );
         let variant = run(&fault);
         assert_eq!(false_positive_pairs(&fault), pairs, "{direction}");
-        assert_eq!(variant.faults[0].declared_dead, if direction == "in" { 0 } else { 2 }, "{direction}");
-        assert_eq!(variant.faults[0].healed_us, micros(UPDATE_DELAY), "{direction}");
-        assert_eq!(variant.membership.alive_entries, 100, "{direction}");
+        assert_eq!(
+            variant.details.faults[0].declared_dead,
+            if direction == "in" { 0 } else { 2 },
+            "{direction}"
+        );
+        assert_eq!(variant.details.faults[0].healed_us, micros(UPDATE_DELAY), "{direction}");
+        assert_eq!(variant.details.membership.alive_entries, 100, "{direction}");
     }
 }
 
@@ -335,7 +368,7 @@ fn partition_between_groups_respects_its_direction() {
         let variant = run(&fault);
         assert_eq!(false_positive_pairs(&fault), pairs, "{direction}");
         assert_eq!(
-            (variant.faults[0].healed_us, variant.membership.alive_entries),
+            (variant.details.faults[0].healed_us, variant.details.membership.alive_entries),
             (micros(UPDATE_DELAY), 100)
         );
     }
@@ -344,14 +377,14 @@ fn partition_between_groups_respects_its_direction() {
 #[test]
 fn a_fault_may_end_in_the_cool_down() {
     let variant = run(r#"{at = "39s", kind = "partition", for = "10s", nodes = [3]}"#);
-    let report = &variant.faults[0];
+    let report = &variant.details.faults[0];
     assert_eq!((report.until_us, report.healed_us), (Some(49_000_000), micros(UPDATE_DELAY)));
 
     // The cool-down has a time limit, even if the fault lasts longer.
     let variant = run(r#"{at = "39s", kind = "pause", for = "1h", nodes = [3]}"#);
-    let report = &variant.faults[0];
+    let report = &variant.details.faults[0];
     assert_eq!((report.until_us, report.healed_us), (None, None));
-    assert_eq!(variant.membership.false_positive_entries, 9);
+    assert_eq!(variant.details.membership.false_positive_entries, 9);
 }
 
 #[test]
@@ -375,17 +408,21 @@ fn an_interrupted_run_ends_immediately_and_keeps_its_data() {
         let since = seen.interrupted.get().expect("it was interrupted");
         assert!(clock.get() - since <= Duration::from_millis(200), "{phase}: {:?}", clock.get() - since);
         assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
-        assert_eq!(variant.verdict.reasons[0].code, "interrupted");
-        assert_eq!(variant.convergence.undelivered_writes, 0);
-        assert!(variant.anomalies.iter().all(|anomaly| anomaly.kind != AnomalyKind::MissingWrite));
+        assert_eq!(variant.verdict.warnings[0].code, "interrupted");
+        assert_eq!(variant.metrics.count(metric::UNDELIVERED), 0);
+        assert!(variant.details.anomalies.iter().all(|anomaly| anomaly.kind != AnomalyKind::MissingWrite));
 
-        assert!((variant.measured_seconds - seconds).abs() <= 1.2, "{phase}: {}", variant.measured_seconds);
-        let writes = variant.convergence.writes as f64;
-        assert!((writes - 5.0 * variant.measured_seconds).abs() <= 85.0, "{phase}: {writes}");
+        assert!(
+            (variant.conditions.measured_seconds - seconds).abs() <= 1.2,
+            "{phase}: {}",
+            variant.conditions.measured_seconds
+        );
+        let writes = variant.metrics.count(metric::WRITES) as f64;
+        assert!((writes - 5.0 * variant.conditions.measured_seconds).abs() <= 85.0, "{phase}: {writes}");
         assert_eq!(writes > 0.0, seconds > 0.0, "{phase}");
-        let rate = variant.bandwidth.wire_bytes_per_node_per_second.mean;
+        let rate = variant.metrics.or_zero(metric::BANDWIDTH);
         assert!(if seconds > 0.0 { (rate - 38.0).abs() < 6.0 } else { rate == 0.0 }, "{phase}: {rate}");
-        assert_eq!(variant.faults.len(), usize::from(seconds > 0.0));
+        assert_eq!(variant.details.faults.len(), usize::from(seconds > 0.0));
     }
 }
 
@@ -396,11 +433,10 @@ fn an_interrupted_run_drains_its_writes_without_diluting_the_rates() {
     let mut seen = Seen { interrupt: Some((Phase::Measure, 3)), ..Seen::default() };
     let variant = run_with(&scenario, FakeCluster::new(10), &mut seen);
     assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
-    assert_eq!(variant.convergence.undelivered_writes, 0);
+    assert_eq!(variant.metrics.count(metric::UNDELIVERED), 0);
 
-    let throughput = variant.throughput.expect("the run has writes");
-    assert_eq!(throughput.deliveries, 9 * variant.convergence.writes);
-    assert!((throughput.offered_per_second - 200.0).abs() < 8.0, "{throughput:?}");
+    assert_eq!(variant.samples(metric::DELIVERY).observed, 9 * variant.metrics.count(metric::WRITES));
+    assert!((variant.metrics.or_zero(metric::OFFERED) - 200.0).abs() < 8.0, "{variant:?}");
 }
 
 /// Interrupts the run at this cluster time.
@@ -419,7 +455,7 @@ fn a_slow_simulation_can_be_interrupted_quickly() {
     cluster.slowness = 10;
     let clock = cluster.clock.clone();
     let end = Time::ZERO + Duration::from_millis(30);
-    let (variant, _) = record(&scenario("warm", ""), cluster, &mut Until(clock.clone(), end));
+    let variant = record(&scenario("warm", ""), cluster, &mut Until(clock.clone(), end));
     assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
     assert!(clock.get() - end <= Duration::from_millis(20), "{:?}", clock.get());
 }
@@ -436,20 +472,26 @@ fn an_interruption_before_the_start_prevents_all_actions() {
 #[test]
 fn consensus_is_reported_only_with_proposals() {
     let plain = run("");
-    assert_eq!((plain.election, plain.consensus), (None, None));
+    assert!(!plain.metrics.has(metric::ELECTIONS) && !plain.metrics.has(metric::PROPOSALS));
 
     let mut scenario = scenario("warm", "");
     (scenario.workload.proposals_per_second, scenario.workload.proposers) = (2.0, 3);
     scenario.node.capabilities.election_lease = Some(Duration::from_secs(4));
     let variant = run_with(&scenario, FakeCluster::new(10), &mut Seen::default());
 
-    let consensus = variant.consensus.expect("values were proposed");
     // 2 proposals per second for 40 s, within six standard deviations of a Poisson count.
-    assert!(consensus.proposals.abs_diff(80) < 54, "{consensus:?}");
-    assert_eq!((consensus.decided, consensus.conflicting_decisions), (consensus.proposals, 0));
-    assert!(near(consensus.agreement_us.max, WRITE_DELAY));
-    assert_eq!(variant.election, None, "this cluster never elects a leader");
-    assert_eq!(variant.convergence.writes, plain.convergence.writes, "proposals don't affect writes");
+    assert!(variant.metrics.count(metric::PROPOSALS).abs_diff(80) < 54, "{variant:?}");
+    assert_eq!(
+        (variant.metrics.count(metric::DECIDED), variant.metrics.count(metric::CONFLICTING_DECISIONS)),
+        (variant.metrics.count(metric::PROPOSALS), 0)
+    );
+    assert!(near(variant.metrics.micros(metric::DECISION.at(Statistic::Max)), WRITE_DELAY));
+    assert!(!variant.metrics.has(metric::ELECTIONS), "this cluster never elects a leader");
+    assert_eq!(
+        variant.metrics.count(metric::WRITES),
+        plain.metrics.count(metric::WRITES),
+        "proposals don't affect writes"
+    );
 }
 
 #[test]
@@ -458,8 +500,8 @@ fn leader_elected_before_measurement_is_reported() {
     scenario.node.capabilities.election_lease = Some(Duration::from_secs(4));
     let mut cluster = FakeCluster::new(10);
     cluster.elects = true;
-    let election = run_with(&scenario, cluster, &mut Seen::default()).election.expect("there was a leader");
-    assert_eq!((election.without_leader_us, election.not_following), (0, 0));
+    let election = run_with(&scenario, cluster, &mut Seen::default());
+    assert_eq!((election.metrics.micros(metric::LEADERLESS), election.details.nodes_without_leader), (0, 0));
 }
 
 #[test]
@@ -470,38 +512,48 @@ fn nodes_can_join_during_a_rolling_restart_of_all_nodes() {
     );
     // The cluster checks that each node joins through live seeds.
     let cluster = FakeCluster::with_newcomers(10, 2);
-    let churn = run_with(&scenario("warm", faults), cluster, &mut Seen::default()).churn;
-    assert_eq!((churn.joined, churn.join_propagation_us.count), (2, 2));
+    let churn = run_with(&scenario("warm", faults), cluster, &mut Seen::default());
+    assert_eq!((churn.details.joined_nodes, churn.samples(metric::JOIN_PROPAGATION).observed), (2, 2));
 }
 
 #[test]
 fn nodes_of_a_join_storm_become_known_and_catch_up() {
     let scenario = scenario("warm", r#"{at = "10s", kind = "join_storm", nodes = 5}"#);
     assert_eq!(scenario.total_nodes(), 15);
-    let (variant, recording) = record(&scenario, FakeCluster::with_newcomers(10, 5), &mut Seen::default());
-    assert_eq!((variant.nodes, variant.boot.nodes_up, variant.boot.live_member_entries), (10, 10, 100));
+    let variant = record(&scenario, FakeCluster::with_newcomers(10, 5), &mut Seen::default());
+    assert_eq!((variant.conditions.nodes, variant.details.booted_nodes), (10, 10));
     assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
 
-    let report = &variant.faults[0];
+    let report = &variant.details.faults[0];
     assert_eq!((report.nodes, report.until_us, report.healed_us), (5, None, micros(UPDATE_DELAY)));
-    let churn = variant.churn;
     assert_eq!(
-        (churn.joined, churn.left, churn.join_propagation_us.count, churn.join_discovery_us.count),
+        (
+            variant.details.joined_nodes,
+            variant.details.departed_nodes,
+            variant.samples(metric::JOIN_PROPAGATION).observed,
+            variant.samples(metric::JOIN_DISCOVERY).observed
+        ),
         (5, 0, 5, 5)
     );
-    assert!(near(churn.join_propagation_us.max, UPDATE_DELAY));
-    assert!(near(churn.join_discovery_us.max, UPDATE_DELAY));
-    assert_eq!((variant.detection.false_suspicions, variant.convergence.undelivered_writes), (0, 0));
-    assert_eq!((variant.membership.observers, variant.membership.alive_entries), (15, 225));
+    assert!(near(variant.metrics.micros(metric::JOIN_PROPAGATION.at(Statistic::Max)), UPDATE_DELAY));
+    assert!(near(variant.metrics.micros(metric::JOIN_DISCOVERY.at(Statistic::Max)), UPDATE_DELAY));
+    assert_eq!(
+        (variant.metrics.count(metric::FALSE_SUSPICIONS), variant.metrics.count(metric::UNDELIVERED)),
+        (0, 0)
+    );
+    assert_eq!((variant.details.membership.observers, variant.details.membership.alive_entries), (15, 225));
 
     // The new nodes are only expected to receive writes from the last 30 of the 40 s.
-    let convergence = variant.convergence;
-    let to_newcomers = convergence.expected_deliveries - 9 * convergence.writes;
+    let to_newcomers = variant.samples(metric::DELIVERY).total() - 9 * variant.metrics.count(metric::WRITES);
     assert!(to_newcomers.is_multiple_of(5), "{to_newcomers}");
-    assert!((3 * convergence.writes..4 * convergence.writes).contains(&to_newcomers), "{to_newcomers}");
-    assert!(near(convergence.reach_all_us.max, WRITE_DELAY));
+    assert!(
+        (3 * variant.metrics.count(metric::WRITES)..4 * variant.metrics.count(metric::WRITES))
+            .contains(&to_newcomers),
+        "{to_newcomers}"
+    );
+    assert!(near(variant.metrics.micros(metric::CONVERGENCE.at(Statistic::Max)), WRITE_DELAY));
 
-    let intervals = recording.series.intervals();
+    let intervals = &variant.recording.series;
     assert_eq!(intervals.first().map(|interval| interval.nodes_up), Some(10));
     assert_eq!(
         intervals.last().map(|interval| (interval.nodes_up, interval.live_member_entries)),
@@ -520,20 +572,25 @@ fn nodes_join_and_leave_at_the_configured_rates() {
     assert!(left > 2, "{:?}", scenario.plan);
 
     let variant = run_with(&scenario, FakeCluster::with_newcomers(10, newcomers), &mut Seen::default());
-    let churn = variant.churn;
-    assert_eq!((churn.joined, churn.left), (u64::from(newcomers), left));
-    assert_eq!(churn.leave_propagation_us.count, left);
-    assert!(near(churn.leave_propagation_us.max, UPDATE_DELAY));
+    assert_eq!((variant.details.joined_nodes, variant.details.departed_nodes), (u64::from(newcomers), left));
+    assert_eq!(variant.samples(metric::LEAVE_PROPAGATION).observed, left);
+    assert!(near(variant.metrics.micros(metric::LEAVE_PROPAGATION.at(Statistic::Max)), UPDATE_DELAY));
     // A node may leave before its join has reached everyone.
-    assert!(churn.join_propagation_us.count + left >= churn.joined);
-    assert!(near(churn.join_propagation_us.max, UPDATE_DELAY));
+    assert!(variant.samples(metric::JOIN_PROPAGATION).observed + left >= variant.details.joined_nodes);
+    assert!(near(variant.metrics.micros(metric::JOIN_PROPAGATION.at(Statistic::Max)), UPDATE_DELAY));
 
-    assert_eq!((variant.detection.failures, variant.detection.false_positives), (0, 0));
-    assert_eq!(variant.membership.observers, 10 + churn.joined - left);
-    assert_eq!((variant.membership.undetected_dead_entries, variant.membership.unknown_entries), (0, 0));
+    assert_eq!(
+        (variant.metrics.count(metric::FAILURES), variant.metrics.count(metric::FALSE_POSITIVES)),
+        (0, 0)
+    );
+    assert_eq!(variant.details.membership.observers, 10 + variant.details.joined_nodes - left);
+    assert_eq!(
+        (variant.details.membership.undetected_dead_entries, variant.details.membership.unknown_entries),
+        (0, 0)
+    );
 
     let repeated = run_with(&scenario, FakeCluster::with_newcomers(10, newcomers), &mut Seen::default());
-    assert_eq!(repeated.churn, churn);
+    assert_eq!((repeated.details.faults, repeated.samples), (variant.details.faults, variant.samples));
 }
 
 #[test]
@@ -545,7 +602,10 @@ fn overloaded_warm_up_restarts_once() {
         let mut seen = Seen::default();
         let variant = run_with(&scenario("warm", CRASH), cluster, &mut seen);
         assert_eq!(seen.phases.iter().filter(|&&phase| phase == Phase::WarmUp).count(), warm_ups);
-        assert_eq!((variant.convergence.writes, variant.convergence.undelivered_writes), (200, 0));
-        assert_eq!((variant.detection.failures, variant.measured_seconds), (1, 40.0));
+        assert_eq!(
+            (variant.metrics.count(metric::WRITES), variant.metrics.count(metric::UNDELIVERED)),
+            (200, 0)
+        );
+        assert_eq!((variant.metrics.count(metric::FAILURES), variant.conditions.measured_seconds), (1, 40.0));
     }
 }

@@ -1,7 +1,7 @@
 //! Bandwidth by category, which is a message type or a kind of transport overhead.
 
-use rumormill_metrics::{VariantResult, categories};
 use rumormill_protocol::units;
+use rumormill_results::{Run, main_message_types, metric};
 
 use super::{
     Chart, Size, VARIANTS_MAX,
@@ -13,23 +13,25 @@ use super::{
 const CATEGORY_COLORS: usize = 8;
 
 /// Plots each category as a fraction of the variant's wire bytes.
-pub(crate) fn by_category(variants: &[VariantResult], size: Size) -> Option<Chart> {
-    let drawn = &variants[..variants.len().min(VARIANTS_MAX)];
-    let categories: Vec<_> = categories(drawn).into_iter().take(CATEGORY_COLORS - 1).collect();
+pub(crate) fn by_category(runs: &[Run], size: Size) -> Option<Chart> {
+    let drawn = &runs[..runs.len().min(VARIANTS_MAX)];
+    let types = main_message_types(&Vec::from_iter(drawn));
+    let categories: Vec<_> =
+        types.iter().filter_map(|metric| metric.message_type).take(CATEGORY_COLORS - 1).collect();
     if categories.is_empty() {
         return None;
     }
 
     let mut svg = Svg::new(size.width, ROW_HEIGHT * drawn.len() as f64);
-    for (index, variant) in drawn.iter().enumerate() {
+    for (index, run) in drawn.iter().enumerate() {
         let top = ROW_HEIGHT * index as f64;
-        let total = variant.bandwidth.layers_bytes_per_node_per_second.wire;
-        draw_labels(&mut svg, top, &variant.name, &units::bytes_per_second(total));
+        let total = run.metrics.or_zero(metric::BANDWIDTH);
+        draw_labels(&mut svg, top, &run.labels.variant, &units::bytes_per_second(total));
 
         let mut parts = Vec::new();
-        for category in &categories {
-            let bytes = variant.bandwidth.by_category_bytes_per_node_per_second.get(category).unwrap_or(&0.0);
-            parts.push((category.as_str(), bytes.max(0.0) / total));
+        for &category in &categories {
+            let bytes = run.metrics.or_zero(metric::BANDWIDTH_FOR.of_type(category));
+            parts.push((category, bytes.max(0.0) / total));
         }
         let rest = 1.0 - parts.iter().map(|(_, fraction)| fraction).sum::<f64>();
         parts.push((OTHERS, rest.max(0.0)));
@@ -39,7 +41,7 @@ pub(crate) fn by_category(variants: &[VariantResult], size: Size) -> Option<Char
             parts.into_iter().enumerate().filter(|(_, (_, fraction))| *fraction > 0.0)
         {
             let width = (size.width * fraction).min(size.width - left);
-            let title = format!("{}: {label} {}", variant.name, units::percent(fraction));
+            let title = format!("{}: {label} {}", run.labels.variant, units::percent(fraction));
             let color = category_color(if label == OTHERS { CATEGORY_COLORS - 1 } else { category });
             svg.rect(&format!("fill {color}"), (left, top + 20.0), (width, BAR_HEIGHT), &title);
             left += width;
@@ -60,8 +62,9 @@ pub(crate) fn by_category(variants: &[VariantResult], size: Size) -> Option<Char
 /// The label for categories that don't get their own color.
 const OTHERS: &str = "all others";
 
-fn category_legend(categories: &[String]) -> Vec<(String, String)> {
-    let named = (0..).zip(categories).map(|(index, category)| (category_color(index), category.clone()));
+fn category_legend(categories: &[&str]) -> Vec<(String, String)> {
+    let named =
+        (0..).zip(categories).map(|(index, category)| (category_color(index), (*category).to_owned()));
     named.chain([(category_color(CATEGORY_COLORS - 1), OTHERS.to_owned())]).collect()
 }
 

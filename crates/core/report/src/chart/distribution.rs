@@ -1,11 +1,14 @@
 //! Histogram charts, with one row per variant on a shared axis.
 
-use rumormill_metrics::{Histogram, Metric, Statistic, bandwidth, convergence, detection};
 use rumormill_protocol::{Unit, units};
+use rumormill_results::{
+    Histogram, Metric, Report, Statistic,
+    format::{NO_VALUE, rate, time},
+    metric,
+};
 
 use super::{
     Chart, Size, VARIANTS_MAX, color, colors,
-    frame::{rate, time},
     rows::{BOLD, truncate_name},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
@@ -13,8 +16,6 @@ use super::{
 use crate::{
     Distribution,
     distribution::{bins, log_scale, range},
-    format::NO_VALUE,
-    summary::{self, Report},
 };
 
 const ROW_HEIGHT_MIN: f64 = 62.0;
@@ -39,25 +40,25 @@ struct Headline {
 
 impl Headline {
     fn new(distribution: Distribution) -> Self {
-        let (row, words, caption) = match distribution {
+        let (metric, words, caption) = match distribution {
             Distribution::Bandwidth => (
-                bandwidth::WIRE,
+                metric::BANDWIDTH,
                 "mean",
                 "Bandwidth has one sample per node per second, and a line at the mean.",
             ),
             Distribution::Convergence => (
-                convergence::TIME_TO_ALL.at(Statistic::P50),
+                metric::CONVERGENCE,
                 "median",
                 "Convergence has one sample per write, and a line at the median.",
             ),
             Distribution::Detection => (
-                detection::ALL_DEAD.at(Statistic::Max),
+                metric::DETECTION.at(Statistic::Max),
                 "all know after",
                 "Detection has one sample per observer per crash, and a line where every \
                  node has detected every crash.",
             ),
         };
-        Self { metric: row.metric(), words, caption }
+        Self { metric, words, caption }
     }
 }
 
@@ -65,11 +66,11 @@ impl Headline {
 pub(super) fn distribution(distribution: Distribution, report: &Report, size: Size) -> Option<Chart> {
     let all = &report.summary.rows;
     let colors = colors(all.iter().map(|row| row.variant.as_str()));
-    let median = distribution.metric().at(Statistic::P50).metric();
+    let median = distribution.metric().at(Statistic::P50);
 
     let mut rows = Vec::new();
     for ((summary, histograms), color) in all.iter().zip(&report.histograms).zip(colors).take(VARIANTS_MAX) {
-        if summary.values.get(&median).is_some() {
+        if summary.metrics.has(median) {
             rows.push(Row { color, summary, histogram: histograms.get(distribution.metric()) });
         }
     }
@@ -103,7 +104,7 @@ pub(super) fn distribution(distribution: Distribution, report: &Report, size: Si
 
 struct Row<'a> {
     color: usize,
-    summary: &'a summary::Row,
+    summary: &'a rumormill_results::Row,
     /// `None` if no event had happened when the run ended.
     histogram: Option<&'a Histogram>,
 }
@@ -137,9 +138,9 @@ impl Plot {
         }
         self.svg.line("axis", (0.0, base), (self.svg.width(), base));
         if let Some(measured) =
-            row.summary.values.valid(&self.headline.metric).filter(|measured| !measured.is_lower_bound)
+            row.summary.metrics.valid(self.headline.metric).filter(|measured| !measured.is_lower_bound)
         {
-            let x = self.x(measured.number);
+            let x = self.x(measured.number * self.headline.metric.histogram_scale());
             self.svg.line("interval", (x, top + TEXT_HEIGHT - 2.0), (x, base));
         }
     }
@@ -147,11 +148,11 @@ impl Plot {
     /// Draws the name and headline on the left, and the percentiles on the right if they fit.
     fn texts(&mut self, y: f64, row: &Row<'_>) {
         let width = self.svg.width();
-        let unit = self.distribution.unit();
+        let unit = self.headline.metric.unit;
         let value = row
             .summary
-            .values
-            .get(&self.headline.metric)
+            .metrics
+            .get(self.headline.metric)
             .map_or_else(|| NO_VALUE.to_owned(), |value| value.show(unit));
 
         let metric = format!("{} {value}", self.headline.words);
@@ -166,8 +167,8 @@ impl Plot {
 
         let mut percentiles = Vec::new();
         for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
-            let metric = self.distribution.metric().at(statistic).metric();
-            if let Some(value) = row.summary.values.get(&metric) {
+            let metric = self.distribution.metric().at(statistic);
+            if let Some(value) = row.summary.metrics.get(metric) {
                 percentiles.push(format!("{} {}", statistic.key(), value.show(unit)));
             }
         }

@@ -1,16 +1,12 @@
 //! A plot area with two axes, and tick label formatting.
 
 use rumormill_protocol::{Unit, units};
+use rumormill_results::format::{bytes, percent, rate, time};
 
 use super::{
     Size, TICKS,
     scale::Scale,
     svg::{Anchor, Svg, text_width},
-};
-
-pub(super) use crate::{
-    export::csv::format_number as plain,
-    format::{bytes, percent, rate, time},
 };
 
 /// Space for the y-axis title.
@@ -129,6 +125,10 @@ pub(super) const fn in_unit(unit: Unit) -> (f64, fn(f64) -> String) {
     }
 }
 
+fn plain(number: f64) -> String {
+    // Adding 0 turns -0 into 0.
+    ((number * 1e3).round() / 1e3 + 0.0).to_string()
+}
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 //! Line charts with error bars, thresholds and a label at the end of each line.
 
 use rumormill_protocol::Unit;
+use rumormill_results::{Parameter, Value, format::short_number};
 
 use super::{
     Chart, Drawing, Size, TICKS, VARIANTS_MAX, color, colors,
@@ -9,10 +10,6 @@ use super::{
     rows::BOLD,
     scale::Scale,
     svg::{Anchor, Svg, text_width},
-};
-use crate::{
-    format::short_number,
-    summary::{Parameter, Value},
 };
 
 /// The max/min ratio at which an axis becomes logarithmic.

@@ -1,9 +1,8 @@
 //! Computes each variant's Pareto front over two metrics.
 
-use rumormill_metrics::{Better, Metric};
+use rumormill_results::{Better, Metric, Parameter, Row, Status, Value};
 
 use super::{Sweep, group_by};
-use crate::summary::{Parameter, Row, Status, Value};
 
 /// The variants under the same conditions.
 pub(super) struct Panel {
@@ -92,12 +91,12 @@ impl Series {
 }
 
 impl Setting {
-    fn new(row: &Row, [x, y]: &[Metric; 2], parameters: &[&Parameter]) -> Option<Self> {
+    fn new(row: &Row, &[x, y]: &[Metric; 2], parameters: &[&Parameter]) -> Option<Self> {
         let labels: Vec<_> =
             parameters.iter().map(|parameter| parameter.label(&row.point.value(&parameter.key))).collect();
         Some(Self {
             label: labels.join(", "),
-            values: [row.values.valid(x)?, row.values.valid(y)?],
+            values: [row.metrics.valid(x)?, row.metrics.valid(y)?],
             is_default: parameters.iter().any(|parameter| parameter.is_node_setting())
                 && row.cluster().is_some_and(|cluster| {
                     !cluster.settings.iter().any(|setting| setting.starts_with("node."))

@@ -1,11 +1,13 @@
 //! HdrHistogram-style percentile plots.
 
+use rumormill_results::{Report, format::percent};
+
 use super::{
     Chart, Size, VARIANTS_MAX, color, colors,
-    frame::{Axis, Frame, in_unit, percent},
+    frame::{Axis, Frame, in_unit},
     scale::Scale,
 };
-use crate::{Distribution, Report};
+use crate::Distribution;
 
 /// The maximum number of nines on an axis, as in 99.9999%.
 const NINES_MAX: f64 = 6.0;

@@ -1,14 +1,13 @@
 //! Standalone SVG output for `--plot`.
 
-use rumormill_metrics::Metric;
+use rumormill_results::{Metric, Report};
 
 use super::{
-    Drawing, Sweep, Timeline, distribution::distribution, is_flat, slide, trade_off::trade_off_charts,
+    Drawing, Sweep, Timeline, distribution::distribution, is_flat, load, slide, trade_off::trade_off_charts,
 };
 use crate::{
     distribution::{Distribution, range},
     layout::Layout,
-    summary::Report,
 };
 
 /// What to draw. The default is a sweep's curves, a comparison's bars or a single run's timeline.
@@ -28,13 +27,14 @@ impl Plot {
     /// The SVG file, or `None` if the result has no data for it.
     pub fn draw(&self, report: &Report) -> Option<String> {
         let layout = Layout::without_blocks(&report.summary);
-        let title = self
-            .title
-            .clone()
-            .or_else(|| self.axes.as_ref().map(|[x, y]| format!("{} vs. {}", y.name, x.name)));
+        let title = self.title.clone().or_else(|| self.axes.as_ref().map(|[x, y]| format!("{y} vs. {x}")));
         let draw = |drawings: Vec<Drawing<'_>>| slide(&layout, title.as_deref(), &drawings);
         let sweep = Sweep::new(&report.summary);
 
+        if !report.summary.load.is_empty() {
+            return draw(load::sustained_charts(&report.summary))
+                .or_else(|| draw(load::step_charts(&report.summary)));
+        }
         if let Some(histogram) = self.histogram {
             return draw(vec![Box::new(move |size| distribution(histogram, report, size))]);
         }
@@ -42,7 +42,7 @@ impl Plot {
             return draw(trade_off_charts(&sweep, axes));
         }
         if !self.metrics.is_empty() {
-            return draw(self.metrics.iter().flat_map(|metric| sweep.charts(metric)).collect());
+            return draw(self.metrics.iter().flat_map(|&metric| sweep.charts(metric)).collect());
         }
 
         let timeline = Timeline::new(report);

@@ -1,12 +1,14 @@
 //! Lays out charts as a standalone SVG for slides and papers.
 
+use rumormill_results::{Status, format::distinct};
+
 use super::{
     Chart, Drawing, Size,
     plain::{FONTS, inline_styles},
     rows::BOLD,
     svg::{Anchor, Svg, wrap},
 };
-use crate::{format::distinct, layout::Layout, summary::Status};
+use crate::layout::Layout;
 
 /// Slide size limits, in multiples of 16 × 9 CSS pixels. Text looks smaller on a larger slide.
 const UNITS_MIN: u32 = 56;

@@ -1,23 +1,19 @@
 //! Charts of a summary's rows: lines over a numeric parameter, and otherwise bars.
 
-use rumormill_metrics::{Level, Metric, Threshold, metrics_from};
+use rumormill_results::{
+    Level, Metric, Parameter, Row, Status, Summary, Threshold, format::distinct, metric,
+};
 
 use super::{
-    Chart, DataPoint, Drawing, Line, LineChart, Size, VARIANTS_MAX, colors, escape,
-    frame::in_unit,
-    group_by, is_flat,
-    rows::{self, rows},
-};
-use crate::{
-    format::distinct,
-    summary::{Parameter, Row, Status, Summary},
+    Chart, DataPoint, Drawing, Line, LineChart, Size, VARIANTS_MAX, colors, escape, frame::in_unit, group_by,
+    is_flat, rows,
 };
 
 /// With more lines, a metric gets one chart per value of another parameter.
 const LINES_MAX: usize = 5;
 /// Maximum number of metrics charted at the top of a report.
 const MAIN_METRICS_MAX: usize = 3;
-const LATENCIES: [&str; 2] = ["convergence", "detection"];
+const LATENCIES: [Metric; 2] = [metric::CONVERGENCE, metric::DETECTION];
 
 pub(super) const STDDEV_CAPTION: &str = "Thin lines show one standard deviation across runs.";
 
@@ -40,44 +36,46 @@ impl<'a> Sweep<'a> {
     }
 
     pub(crate) fn main_charts(&self) -> Vec<Drawing<'_>> {
-        self.main_metrics().iter().flat_map(|metric| self.charts(metric)).collect()
+        self.main_metrics().into_iter().flat_map(|metric| self.charts(metric)).collect()
     }
 
     /// The latency charts that aren't among the main ones.
     pub(crate) fn latency_charts(&self) -> Vec<Drawing<'_>> {
         let main = self.main_metrics();
-        let metrics = LATENCIES.into_iter().filter_map(Metric::find).filter(|metric| !main.contains(metric));
-        metrics.flat_map(|metric| self.charts(&metric)).collect()
+        let metrics = LATENCIES.into_iter().filter(|metric| !main.contains(metric));
+        metrics.flat_map(|metric| self.charts(metric)).collect()
     }
 
     /// The charts of all other important metrics that differ between rows.
     pub(crate) fn other_charts(&self) -> Vec<Drawing<'_>> {
         let mut main = self.main_metrics();
-        main.extend(LATENCIES.into_iter().filter_map(Metric::find));
-        let level = if self.parameters.len() == 1 { Level::Compared } else { Level::Matrix };
-        let metrics = metrics_from(level).filter(|metric| {
-            let values = self.summary.rows.iter().filter_map(|row| Some(row.values.valid(metric)?.number));
-            metric.is_compared() && !main.contains(metric) && !is_flat(values)
+        main.extend(LATENCIES);
+        let level = if self.parameters.len() == 1 { Level::Listed } else { Level::Main };
+        let metrics = Metric::all().filter(|&metric| {
+            let values = self.summary.rows.iter().filter_map(|row| Some(row.metrics.valid(metric)?.number));
+            metric.level >= level && metric.is_compared() && !main.contains(&metric) && !is_flat(values)
         });
         metrics.flat_map(|metric| self.charts(metric)).collect()
     }
 
     /// The primary metric and those with a threshold. Bars leave room for the latencies as well.
     fn main_metrics(&self) -> Vec<Metric> {
-        let mut names =
-            if self.summary.has_crashes() { vec!["detection", "bandwidth"] } else { vec!["bandwidth"] };
-        names.extend(self.thresholds.iter().map(|threshold| threshold.metric().name.as_str()));
+        let mut metrics = if self.summary.has_crashes() {
+            vec![metric::DETECTION, metric::BANDWIDTH]
+        } else {
+            vec![metric::BANDWIDTH]
+        };
+        metrics.extend(self.thresholds.iter().map(Threshold::metric));
         if Parameter::axis(&self.parameters).is_none() {
-            names.extend(LATENCIES);
+            metrics.extend(LATENCIES);
         }
-        distinct(names).into_iter().take(MAIN_METRICS_MAX).filter_map(Metric::find).collect()
+        distinct(metrics).into_iter().take(MAIN_METRICS_MAX).collect()
     }
 
     /// The charts of one metric, which share their vertical axis.
-    pub(super) fn charts(&self, metric: &Metric) -> Vec<Drawing<'_>> {
+    pub(super) fn charts(&self, metric: Metric) -> Vec<Drawing<'_>> {
         let Some(axis) = Parameter::axis(&self.parameters) else {
-            let metric = metric.clone();
-            return vec![Box::new(move |size| self.bars(&metric, size))];
+            return vec![Box::new(move |size| self.bars(metric, size))];
         };
 
         let rows = &self.summary.rows;
@@ -92,7 +90,7 @@ impl<'a> Sweep<'a> {
                 rows.into_iter().filter_map(|row| Some((self.name(row, &known), mark(row, metric, axis)?)));
             let chart = LineChart::over(
                 axis,
-                place.unwrap_or_default() + &metric.label,
+                place.unwrap_or_default() + &metric.label(),
                 metric.unit,
                 Line::group(marks),
             );
@@ -122,23 +120,23 @@ impl<'a> Sweep<'a> {
     }
 
     /// The value and the text of each threshold on a metric.
-    fn bounds(&self, metric: &Metric) -> Vec<(f64, String)> {
+    pub(super) fn bounds(&self, metric: Metric) -> Vec<(f64, String)> {
         let thresholds = self.thresholds.iter().filter(|threshold| threshold.metric() == metric);
         thresholds.filter_map(|threshold| Some((threshold.value()?, threshold.to_string()))).collect()
     }
 
-    fn captions(&self, metric: &Metric) -> Vec<String> {
+    fn captions(&self, metric: Metric) -> Vec<String> {
         let has_stddev = self
             .summary
             .rows
             .iter()
-            .filter_map(|row| row.values.valid(metric))
+            .filter_map(|row| row.metrics.valid(metric))
             .any(|value| value.stddev.is_some());
         if has_stddev { vec![STDDEV_CAPTION.to_owned()] } else { Vec::new() }
     }
 
     /// A bar for each row with a valid value, or `None` with fewer than two.
-    fn bars(&self, metric: &Metric, size: Size) -> Option<Chart> {
+    fn bars(&self, metric: Metric, size: Size) -> Option<Chart> {
         let (factor, label) = in_unit(metric.unit);
         let series = group_by(&self.summary.rows, |row| {
             if self.has_variants { row.variant.clone() } else { self.name(row, &[]) }
@@ -147,7 +145,7 @@ impl<'a> Sweep<'a> {
         let mut bars = Vec::new();
         for ((_, members), color) in series.iter().zip(colors(series.iter().map(|(name, _)| name.as_str()))) {
             for row in members {
-                let Some(value) = row.values.valid(metric) else { continue };
+                let Some(value) = row.metrics.valid(metric) else { continue };
                 let [low, high] = value.range().map(|end| end * factor);
                 bars.push(rows::Row {
                     color,
@@ -173,10 +171,10 @@ impl<'a> Sweep<'a> {
         captions.extend(bounds.iter().map(|(_, text)| format!("Red line: {text}.")));
 
         let bounds: Vec<_> = bounds.iter().map(|(value, _)| value * factor).collect();
-        let (svg, scale) = rows(&bars, &bounds, label, size)?;
+        let (svg, scale) = rows::rows(&bars, &bounds, label, size)?;
         Some(Chart {
             kind: "bars",
-            title: format!("{}{scale}", metric.label),
+            title: format!("{}{scale}", metric.label()),
             captions,
             legend: Vec::new(),
             svg,
@@ -184,14 +182,14 @@ impl<'a> Sweep<'a> {
     }
 }
 
-fn mark(row: &Row, metric: &Metric, axis: &Parameter) -> Option<DataPoint> {
-    let mut mark = DataPoint::new(axis.position(&row.point)?, row.values.valid(metric)?);
+fn mark(row: &Row, metric: Metric, axis: &Parameter) -> Option<DataPoint> {
+    let mut mark = DataPoint::new(axis.position(&row.point)?, row.metrics.valid(metric)?);
     mark.has_failed = row.status == Status::Fail;
     mark.attributes = format!(
         r#"data-row="{}" data-metric="{}" data-value="{}""#,
         escape(&row.name()),
-        escape(&metric.name),
-        row.values.metrics.get(&metric.name)?
+        escape(&metric.name()),
+        row.metrics.number(metric)?
     );
     Some(mark)
 }

@@ -3,10 +3,11 @@
 mod marks;
 mod panels;
 
-use rumormill_metrics::{
-    FaultReport, Measurement, Phase, SampledRate, SeriesInterval, Threshold, downsample,
-};
 use rumormill_protocol::Unit;
+use rumormill_results::{
+    FaultReport, Phase, Report, SampledRate, SeriesInterval, Threshold, downsample,
+    format::{NO_VALUE, short_number},
+};
 use serde_json::json;
 
 use self::{
@@ -19,10 +20,6 @@ use super::{
     rows::BOLD,
     scale::Scale,
     svg::{Anchor, Svg, text_width},
-};
-use crate::{
-    format::{NO_VALUE, short_number},
-    summary::Report,
 };
 
 /// Space for the y-axis labels.
@@ -98,16 +95,15 @@ struct TimeAxis {
 impl Timeline {
     pub(crate) fn new(report: &Report) -> Self {
         let mut tracks = Vec::new();
-        for Measurement { result, raw_data } in &report.first_runs {
-            let run = &result.variants[0];
+        for run in &report.first_runs {
             tracks.push(Track {
-                variant: run.name.clone(),
-                label: run.name.clone(),
-                intervals: raw_data.time_series.clone(),
-                faults: run.faults.clone(),
-                stage_starts_seconds: run.stages.iter().map(|stage| stage.from_us as f64 / 1e6).collect(),
-                measured_seconds: Some(run.measured_seconds),
-                has_joined: run.boot.mode == "join",
+                variant: run.labels.variant.clone(),
+                label: run.labels.variant.clone(),
+                intervals: run.recording.series.clone(),
+                faults: run.details.faults.clone(),
+                stage_starts_seconds: run.details.stages.iter().map(|stage| stage.start_seconds).collect(),
+                measured_seconds: Some(run.conditions.measured_seconds),
+                has_joined: run.details.has_joined,
             });
         }
 
@@ -167,7 +163,7 @@ impl Timeline {
         let thresholds = self
             .thresholds
             .iter()
-            .filter(|threshold| panel.metrics.contains(&threshold.metric().name.as_str()));
+            .filter(|threshold| panel.metrics.contains(&threshold.metric().name().as_str()));
         let mut thresholds: Vec<_> =
             thresholds.filter_map(|threshold| Some((threshold.value()?, threshold.to_string()))).collect();
         thresholds.sort_by(|left, right| left.0.total_cmp(&right.0));
@@ -194,7 +190,7 @@ impl Timeline {
                 draw_signal(&mut svg, track, signal, axis, &y);
             }
         }
-        if panel.unit == Unit::Micros {
+        if panel.unit == Unit::Seconds {
             label_stalls(&mut svg, tracks, axis);
         }
 

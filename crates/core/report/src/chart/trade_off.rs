@@ -1,6 +1,6 @@
 //! Trade-off plots of two metrics, with a marker per configuration and a line along each Pareto front.
 
-use rumormill_metrics::Metric;
+use rumormill_results::Metric;
 
 use super::{
     Chart, Drawing, Size, Sweep, VARIANTS_MAX, color, colors,
@@ -53,8 +53,8 @@ pub(crate) fn trade_off_charts<'a>(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> 
 
     let numbers = colors(names.iter().take(VARIANTS_MAX).map(String::as_str));
     let shared = Shared {
-        metrics: metrics.clone(),
-        scales: [0, 1].map(|axis| scale(&settings, axis, &metrics[axis])),
+        metrics: *metrics,
+        scales: [0, 1].map(|axis| scale(&settings, axis, metrics[axis])),
         colors: names.into_iter().zip(numbers).collect(),
         caption,
     };
@@ -66,7 +66,7 @@ pub(crate) fn trade_off_charts<'a>(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> 
     panels.into_iter().map(drawing).collect()
 }
 
-fn scale(settings: &[&Setting], axis: usize, metric: &Metric) -> Scale {
+fn scale(settings: &[&Setting], axis: usize, metric: Metric) -> Scale {
     let (factor, _) = in_unit(metric.unit);
     let means = settings.iter().map(|setting| setting.mean(axis) * factor);
     let scale = Scale::fitting(
@@ -127,7 +127,7 @@ impl Shared {
         let height = (size.height - key.height()).max(PLOT_HEIGHT_MIN);
 
         let names = [0, 1].map(|axis| {
-            self.metrics[axis].label.clone()
+            self.metrics[axis].label()
                 + if matches!(self.scales[axis], Scale::Log(..)) { ", log scale" } else { "" }
         });
         let [x, y] = [0, 1].map(|axis| Axis {

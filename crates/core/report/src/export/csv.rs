@@ -17,6 +17,40 @@ pub fn field(text: &str) -> String {
     if text.contains([',', '"', '\n', '\r']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
 }
 
+/// The fields of one line, each with the name of its column.
+#[derive(Default)]
+pub(crate) struct Line(Vec<(String, String)>);
+
+impl Line {
+    pub(crate) fn text(&mut self, column: impl ToString, text: impl ToString) {
+        self.0.push((column.to_string(), text.to_string()));
+    }
+
+    /// Adds a rounded number, or an empty field.
+    pub(crate) fn number(&mut self, column: impl ToString, number: impl Into<Option<f64>>) {
+        self.text(column, number.into().map(format_number).unwrap_or_default());
+    }
+}
+
+/// Renders lines that have the same columns, omitting those that are empty in every line. `None` without lines.
+pub(crate) fn table(lines: impl Iterator<Item = Line>) -> Option<String> {
+    let lines: Vec<_> = lines.map(|line| line.0).collect();
+    let first = lines.first()?;
+    let text = |line: &[(String, String)], index: usize| {
+        line.get(index).map_or(String::new(), |(_, text)| field(text))
+    };
+    let used: Vec<_> =
+        (0..first.len()).filter(|&index| lines.iter().any(|line| !text(line, index).is_empty())).collect();
+
+    let head: Vec<_> = used.iter().map(|&index| field(&first[index].0)).collect();
+    let mut table = head.join(",") + "\n";
+    for line in &lines {
+        let fields: Vec<_> = used.iter().map(|&index| text(line, index)).collect();
+        table += &(fields.join(",") + "\n");
+    }
+    Some(table)
+}
+
 /// Parses a table into rows of fields. The first row is the header.
 ///
 /// # Errors
@@ -31,10 +65,10 @@ pub(crate) fn rows(text: &str) -> Result<Vec<Vec<String>>, FileProblem> {
     rows.map_err(FileProblem::InvalidCsv)
 }
 
-/// Formats a number with at most 3 decimals and no trailing zeros.
-pub(crate) fn format_number(value: f64) -> String {
+/// Formats a number with at most 6 decimals and no trailing zeros.
+fn format_number(value: f64) -> String {
     // Adding 0 turns -0 into 0.
-    let text = format!("{:.3}", (value * 1e3).round() / 1e3 + 0.0);
+    let text = format!("{:.6}", (value * 1e6).round() / 1e6 + 0.0);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
@@ -66,6 +100,6 @@ mod tests {
 
     #[test]
     fn numbers_are_short() {
-        assert_eq!([1.0, 0.5, 1234.5678, 0.0].map(format_number), ["1", "0.5", "1234.568", "0"]);
+        assert_eq!([1.0, 0.5, 1.234_567_8, 0.0].map(format_number), ["1", "0.5", "1.234568", "0"]);
     }
 }

@@ -24,8 +24,6 @@ pub(crate) enum FileProblem {
     MissingColumn(String),
     #[error("expected a number, found `{0:.20}`")]
     InvalidNumber(String),
-    #[error("expected an integer, found `{0:.20}`")]
-    InvalidInteger(String),
     #[error("value `{text:.20}` is out of range for column `{column}`")]
     OutOfRange { text: String, column: String },
     #[error("not a valid HdrHistogram log")]

@@ -1,16 +1,16 @@
 //! A percentile distribution in the text format of HdrHistogram's tools and plotters. Times are in
 //! milliseconds, and bandwidth is in bytes per second.
 
-use rumormill_metrics::{DistributionSpec, Histogram};
 use rumormill_protocol::Unit;
+use rumormill_results::{Histogram, Metric};
 
 /// Number of lines per halving of the distance to 100%, as in HdrHistogram's tools.
 const TICKS_PER_HALF_DISTANCE: f64 = 5.0;
 
 const MICROS_PER_MILLI: f64 = 1_000.0;
 
-pub(crate) fn write(histogram: &Histogram, metric: DistributionSpec) -> String {
-    let scale = if metric.unit() == Unit::Rate { 1.0 } else { MICROS_PER_MILLI };
+pub(crate) fn write(histogram: &Histogram, metric: Metric) -> String {
+    let scale = if metric.unit == Unit::Rate { 1.0 } else { MICROS_PER_MILLI };
     let counts = histogram.counts();
     let total = histogram.count();
     let mut text =
@@ -58,7 +58,7 @@ fn next(percent: f64) -> f64 {
 mod tests {
     use std::time::Duration;
 
-    use rumormill_metrics::detection;
+    use rumormill_results::metric;
 
     use super::*;
 
@@ -66,7 +66,7 @@ mod tests {
     fn output_matches_the_reference_implementation() {
         let mut histogram = Histogram::default();
         (1..=1_000).for_each(|us| histogram.record(Duration::from_micros(us)));
-        let text = write(&histogram, detection::ALL_DEAD);
+        let text = write(&histogram, metric::DETECTION);
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines[0], "       Value     Percentile TotalCount 1/(1-Percentile)");
         assert_eq!(lines[2], "       0.001 0.000000000000          1           1.00");

@@ -1,6 +1,6 @@
 //! HdrHistogram's log format, for `HistogramLogProcessor`, `HistogramLogAnalyzer` and plotters.
 //!
-//! Each of a variant's histograms is one interval spanning the measured phase, tagged with its metric path
+//! Each of a variant's histograms is one interval spanning the measured phase, tagged with its metric name
 //! and stored in the V2 compressed encoding (at most 40 kB). Each load stage adds another interval. Times are
 //! in microseconds, and bandwidth is in bytes per second.
 
@@ -11,8 +11,7 @@ use hdrhistogram::serialization::{
     Deserializer, V2DeflateSerializer,
     interval_log::{IntervalLogIterator, IntervalLogWriterBuilder, LogEntry, Tag},
 };
-use rumormill_metrics::{Histogram, Histograms, StageResult};
-use rumormill_scenario::WriteStage;
+use rumormill_results::{Histogram, Histograms, StageResult};
 
 use super::error::FileProblem;
 
@@ -20,42 +19,38 @@ use super::error::FileProblem;
 const ENCODED_MAX: usize = 1 << 20;
 
 /// The tag for per-stage convergence latency intervals.
-const STAGE_TAG: &str = "stages.convergence_us";
+const STAGE_TAG: &str = "stage-convergence";
 
-/// Encodes a log spanning `seconds`, or returns `None` without histograms. `name` must be a file stem.
-pub(crate) fn write(
-    name: &str,
+/// Encodes a log spanning `seconds`, or returns `None` without histograms.
+pub(crate) fn write<'a>(
     seconds: f64,
-    stages: &[StageResult],
-    histograms: &Histograms,
+    histograms: &'a Histograms,
+    stages: impl IntoIterator<Item = (&'a StageResult, &'a Histogram)>,
 ) -> Option<Vec<u8>> {
     histograms.iter().next()?;
 
     let mut log = Vec::new();
     let mut serializer = V2DeflateSerializer::new();
     let mut head = IntervalLogWriterBuilder::new();
-    head.add_comment(&format!(
-        "[rumormill: variant {name}, times in microseconds, bandwidth in bytes per second]"
-    ));
+    head.add_comment("[rumormill: times in microseconds, bandwidth in bytes per second]");
     let mut writer = head.begin_log_with(&mut log, &mut serializer).expect("writing to memory cannot fail");
 
     // A result file may contain a number that is too large for `Duration`.
     let duration = Duration::try_from_secs_f64(seconds).unwrap_or_default();
     let whole =
-        histograms.iter().map(|(metric, histogram)| (metric.path(), [Duration::ZERO, duration], histogram));
-    let stages = stages.iter().zip(&histograms.stages);
-    let stages = stages.map(|(stage, histogram)| {
-        (STAGE_TAG, [stage.from_us, stage.duration_us].map(Duration::from_micros), histogram)
+        histograms.iter().map(|(metric, histogram)| (metric.name(), [Duration::ZERO, duration], histogram));
+    let stages = stages.into_iter().map(|(stage, histogram)| {
+        (STAGE_TAG.to_owned(), [stage.start_seconds, stage.seconds].map(Duration::from_secs_f64), histogram)
     });
 
     for (tag, [start, length], histogram) in whole.chain(stages) {
-        let written = writer.write_histogram(&histogram.with_full_range(), start, length, Tag::new(tag));
+        let written = writer.write_histogram(&histogram.with_full_range(), start, length, Tag::new(&tag));
         written.expect("writing to memory cannot fail, and the encoding has room for all counts");
     }
     Some(log)
 }
 
-/// Reads a log. Unknown metrics are ignored.
+/// Reads a log. Stages and unknown metrics are ignored.
 pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
     let mut histograms = Histograms::default();
     let mut deserializer = Deserializer::new();
@@ -65,14 +60,9 @@ pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
         };
 
         let tag = interval.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
-        let mut histogram = || {
-            decode(&mut deserializer, interval.encoded_histogram())
-                .ok_or_else(|| FileProblem::InvalidHistogram(tag.clone()))
-        };
-        if let Some(metric) = Histograms::rows().find(|metric| metric.path() == tag) {
-            histograms.insert_and_summarize(metric, histogram()?);
-        } else if tag == STAGE_TAG && histograms.stages.len() < WriteStage::COUNT_MAX {
-            histograms.stages.push(histogram()?);
+        if let Some(metric) = Histograms::metrics().find(|metric| metric.name() == tag) {
+            let histogram = decode(&mut deserializer, interval.encoded_histogram());
+            histograms.set(metric, histogram.ok_or(FileProblem::InvalidHistogram(tag))?);
         }
     }
 
@@ -89,7 +79,8 @@ fn decode(deserializer: &mut Deserializer, encoded: &str) -> Option<Histogram> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_metrics::detection;
+
+    use rumormill_results::metric;
 
     use super::*;
 
@@ -99,11 +90,11 @@ mod tests {
             let mut histogram = Histogram::default();
             all_us.into_iter().for_each(|us| histogram.record(Duration::from_micros(us)));
             let mut histograms = Histograms::default();
-            histograms.insert_and_summarize(detection::ALL_DEAD, histogram.clone());
-            let log = write("delta", 0.0, &[], &histograms).expect("there is a distribution");
+            histograms.set(metric::DETECTION, histogram.clone());
+            let log = write(0.0, &histograms, []).expect("there is a distribution");
             let read = read(&log)
                 .expect("serialized output should parse")
-                .get(detection::ALL_DEAD)
+                .get(metric::DETECTION)
                 .map(Histogram::summary);
             assert_eq!(read, Some(histogram.summary()), "{all_us:?}");
         }

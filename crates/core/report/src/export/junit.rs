@@ -2,8 +2,9 @@
 
 use maud::html;
 use rumormill_protocol::printable;
+use rumormill_results::Status;
 
-use crate::{layout::Layout, summary::Status};
+use crate::layout::Layout;
 
 /// One test per threshold and row, or a single one for the status if there are no thresholds. In an invalid
 /// result, every test is an error.

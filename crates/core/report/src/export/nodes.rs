@@ -1,25 +1,18 @@
 //! `nodes.csv`: per-node traffic during the measured phase.
-//!
-//! Byte counts include UDP and IP headers. `zone` is empty without zones, and `up_s` is the node's uptime.
 
-use rumormill_metrics::{NodeTraffic, RawData, VariantResult};
+use rumormill_results::Run;
 
-use super::csv::{field, format_number};
+use super::csv::{Line, table};
 
-const HEADER: &str = "variant,node,zone,up_s,sent_bytes,received_bytes\n";
-
-/// Returns `None` if the raw data has no per-node data.
-pub(crate) fn write(variant: &VariantResult, raw_data: &RawData) -> Option<String> {
-    let mut rows = String::new();
-
-    let name = field(&variant.name);
-    for (node, traffic) in raw_data.nodes.iter().enumerate() {
-        let NodeTraffic { zone, up_seconds, sent_wire_bytes, received_wire_bytes, .. } = traffic;
-        let zone = zone.as_deref().map(field).unwrap_or_default();
-        rows += &format!(
-            "{name},{node},{zone},{},{sent_wire_bytes},{received_wire_bytes}\n",
-            format_number(*up_seconds)
-        );
-    }
-    (!rows.is_empty()).then(|| HEADER.to_owned() + &rows)
+pub(crate) fn write(run: &Run) -> Option<String> {
+    table(run.recording.nodes.iter().enumerate().map(|(node, traffic)| {
+        let mut line = Line::default();
+        line.text("variant", &run.labels.variant);
+        line.text("node", node);
+        line.text("zone", traffic.zone.as_deref().unwrap_or_default());
+        line.number("up_s", traffic.up_seconds);
+        line.text("sent_bytes", traffic.sent_wire_bytes);
+        line.text("received_bytes", traffic.received_wire_bytes);
+        line
+    }))
 }

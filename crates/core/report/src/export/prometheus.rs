@@ -3,10 +3,8 @@
 
 use std::ops::RangeInclusive;
 
-use rumormill_metrics::{Histogram, Metric, RunResult, Statistic, VerdictStatus, sections};
-use rumormill_protocol::printable_lines;
-
-const QUANTILE: &str = "quantile";
+use rumormill_protocol::{Unit, printable_lines};
+use rumormill_results::{Histogram, Invocation, Metric, Summary};
 
 /// The bucket bounds of a latency histogram, as exponents of 10^0.05 µs. Twenty per decade from 100 µs to
 /// 1,000 s keep `histogram_quantile` within 13% of the true value.
@@ -26,10 +24,9 @@ struct PrometheusFamily {
 }
 
 impl Exposition {
-    /// Adds a sample. Its metric is a summary if the sample has the label `quantile`, and otherwise a gauge.
+    /// Adds a sample of a gauge.
     pub fn add(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
-        let kind = if labels.iter().any(|(label, _)| *label == QUANTILE) { "summary" } else { "gauge" };
-        *self.samples(name, help, kind) += &format!("{name}{} {value}\n", self::labels(labels));
+        *self.samples(name, help, "gauge") += &format!("{name}{} {value}\n", self::labels(labels));
     }
 
     /// Adds a sample of a counter, whose name should end in `_total`.
@@ -82,78 +79,46 @@ fn labels(labels: &[(&str, &str)]) -> String {
     if all.is_empty() { String::new() } else { format!("{{{}}}", all.join(",")) }
 }
 
-/// Exports a result's metrics, named as in `result.json` but with times in seconds.
-pub(crate) fn write(result: &RunResult) -> String {
+/// One gauge per metric and row. Like the CSV files, it omits invalid values and lower bounds.
+pub(crate) fn write(summary: &Summary) -> String {
     let mut exposition = Exposition::default();
-    let backend = result.backend.to_string();
-    let seed = result.seed.to_string();
-    let build = [
-        ("tool", result.tool.as_str()),
-        ("commit", &result.environment.commit),
-        ("scenario", &result.scenario),
-        ("backend", &backend),
-        ("seed", &seed),
+    let scenario = ("scenario", summary.scenario.as_str());
+    let Invocation { version, machine, .. } = &summary.invocation;
+    let info = [
+        scenario,
+        ("version", version),
+        ("commit", &machine.commit),
+        ("status", &summary.status.to_string()),
     ];
-    exposition.add(
-        "rumormill_result_info",
-        "The run's tool version, scenario, backend and seed.",
-        &build,
-        1.0,
-    );
+    exposition.add("rumormill_result_info", "The build and the status of the result.", &info, 1.0);
 
-    for variant in &result.variants {
-        let labels =
-            [("scenario", &*result.scenario), ("variant", &variant.name), ("protocol", &variant.protocol)];
-        add_verdict(&mut exposition, &labels, variant.verdict.status);
+    for row in &summary.rows {
+        let point: Vec<_> = row.point.pairs().map(|(key, value)| (identifier(key), value)).collect();
+        let mut labels = vec![scenario, ("variant", &row.variant)];
+        labels.extend(point.iter().map(|(key, value)| (key.as_str(), value.as_str())));
 
-        for section in sections(std::slice::from_ref(variant)) {
-            // Skip per-node and per-fault metrics, which have no short name.
-            for metric in section.metrics.iter().filter(|metric| !metric.name.is_empty()) {
-                let Some(value) = metric.value(variant) else { continue };
-                let quantile =
-                    metric.statistic.and_then(Statistic::quantile).map(|fraction| fraction.to_string());
-                let (path, label) = family(metric, quantile.as_deref());
-                let (name, value) = name_and_value(path, value);
-                let help = format!("{}: {path} in result.json.", section.title);
-                exposition.add(&name, &help, &[&labels, label.as_slice()].concat(), value);
+        for metric in Metric::all() {
+            if let Some(number) = row.metrics.exact(metric) {
+                exposition.add(&gauge_name(metric), &metric.label(), &labels, number);
             }
         }
     }
-
     exposition.text()
 }
 
-fn add_verdict(exposition: &mut Exposition, labels: &[(&str, &str)], verdict: VerdictStatus) {
-    for status in [VerdictStatus::Valid, VerdictStatus::Saturated, VerdictStatus::Invalid] {
-        let name = status.to_string();
-        let has_status = f64::from(u8::from(verdict == status));
-        let labels = [labels, &[("status", &name)]].concat();
-        exposition.add(
-            "rumormill_verdict",
-            "1 if the variant has this verdict, otherwise 0.",
-            &labels,
-            has_status,
-        );
-    }
+/// A metric's name with the unit suffix that Prometheus expects, as in `rumormill_convergence_p99_seconds`.
+fn gauge_name(metric: Metric) -> String {
+    let name = identifier(&metric.name());
+    let suffix = match metric.unit {
+        Unit::Seconds => "_seconds",
+        Unit::Rate => "_bytes_per_second",
+        Unit::Bytes if !name.contains("bytes") => "_bytes",
+        Unit::Fraction => "_ratio",
+        _ => "",
+    };
+    format!("rumormill_{name}{suffix}")
 }
 
-/// Converts a metric to a Prometheus name and base units, so `all_dead_us.mean` becomes
-/// `all_dead_mean_seconds`.
-fn name_and_value(path: &str, value: f64) -> (String, f64) {
-    let mut words: Vec<_> = path.split(['.', '_']).collect();
-    let is_time = words.contains(&"us");
-    if is_time {
-        words.retain(|word| *word != "us");
-        words.push("seconds");
-    }
-    (format!("rumormill_{}", words.join("_")), if is_time { value / 1e6 } else { value })
-}
-
-/// Splits a metric path into its family name and an optional `category` or `quantile` label.
-fn family<'a>(metric: &'a Metric, quantile: Option<&'a str>) -> (&'a str, Option<(&'a str, &'a str)>) {
-    match (metric.category(), quantile) {
-        (Some(category), _) => (metric.field, Some(("category", category))),
-        (_, Some(quantile)) => (metric.field, Some((QUANTILE, quantile))),
-        _ => (&metric.path, None),
-    }
+fn identifier(name: &str) -> String {
+    name.replace(|c: char| !c.is_ascii_alphanumeric(), "_")
 }

@@ -1,79 +1,65 @@
 //! `series.csv`: the time series of a run, with one line per sample. It has at most
-//! [`SAMPLES_MAX`](rumormill_metrics::SAMPLES_MAX) lines.
+//! [`SAMPLES_MAX`](rumormill_results::SAMPLES_MAX) lines.
 //!
 //! `time_s` counts from the start of the measured phase and `run_s` from the start of the run, both on the
-//! cluster's clock, while `wall_s` is wall-clock time. Byte rates are cluster-wide averages since the
+//! cluster's clock, while `wall_s` is wall-clock time. Rates are averages since the
 //! previous row. `faults` lists each active fault's kind and its 1-based index in `result.json`.
 
-use std::{collections::BTreeSet, str::FromStr};
+use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{FaultReport, RawData, SampledRate, SeriesInterval, VariantResult};
+use rumormill_results::{FaultReport, Metric, Run, SampledRate, SeriesInterval, Statistic, metric};
 
 use super::{
-    csv::{NUMBER_MAX, field, format_number, rows},
-    error::FileProblem,
+    FileProblem,
+    csv::{Line, NUMBER_MAX, rows, table},
 };
 
-const HEADER: &str = "variant,time_s,run_s,wall_s,phase,live_nodes,live_member_entries,links,lag_p99_us,\
-    faults,wire_bytes_per_s,suspected_nodes,convergence_p50_us,convergence_p99_us,cpu_fraction,\
-    peak_rss_bytes";
-/// Each of these has a column for its mean, followed by `_min` and `_max` columns.
-const RATES: [&str; 3] = ["offered_writes_per_s", "delivered_writes_per_s", "wire_bytes_per_node_per_s"];
-const WIRE: &str = "wire_bytes_per_s";
+const LAG_P99: Metric = metric::LAG.at(Statistic::P99);
+const CONVERGENCE_P99: Metric = metric::CONVERGENCE.at(Statistic::P99);
+
 /// Above this many active faults, a row gives only their count.
 const FAULTS_NAMED_MAX: usize = 8;
-/// Prefix of the columns for categories.
-const CATEGORY_PREFIX: &str = "bytes_per_s:";
 
-pub(crate) fn write(variant: &VariantResult, raw_data: &RawData) -> Option<String> {
-    let categories: BTreeSet<&str> = raw_data
-        .time_series
-        .iter()
-        .flat_map(|interval| interval.bytes_per_second_by_category.keys().map(String::as_str))
-        .collect();
-    if raw_data.time_series.is_empty() {
-        return None;
-    }
+pub(crate) fn write(run: &Run) -> Option<String> {
+    let series = &run.recording.series;
+    let types: BTreeSet<_> = series.iter().flat_map(|at| at.bytes_per_second_by_category.keys()).collect();
+    let seconds = |us: u64| us as f64 / 1e6;
 
-    let heads =
-        categories.iter().map(|category| format!(",{}", field(&format!("{CATEGORY_PREFIX}{category}"))));
-    let rates = RATES.map(|name| format!(",{name},{name}_min,{name}_max")).concat();
-    let mut table = HEADER.to_owned() + &rates + &heads.collect::<String>() + "\n";
+    table(series.iter().map(|at| {
+        let mut line = Line::default();
+        line.text("variant", &run.labels.variant);
+        line.number("time_s", at.time_seconds);
+        line.number("run_s", at.run_seconds);
+        line.number("wall_s", at.wall_seconds);
+        line.text("phase", &at.phase);
+        line.text("live_nodes", at.nodes_up);
+        line.text("live_member_entries", at.live_member_entries);
+        line.text("links", at.open_connections);
+        line.text("faults", active_faults(&run.details.faults, at.time_seconds));
+        line.number("suspected_nodes", at.suspected_nodes.map(|nodes| nodes as f64));
+        line.number("cpu_fraction", at.cpu_fraction);
 
-    let optional = |number: Option<u64>| number.map(|number| number.to_string()).unwrap_or_default();
-    for interval in &raw_data.time_series {
-        let time = interval.time_seconds;
-        let mut fields = vec![
-            field(&variant.name),
-            format_number(time),
-            format_number(interval.run_seconds),
-            format_number(interval.wall_seconds),
-            field(&interval.phase),
-            interval.nodes_up.to_string(),
-            interval.live_member_entries.to_string(),
-            interval.open_connections.to_string(),
-            interval.lag_p99_us.to_string(),
-            field(&active_faults(&variant.faults, time)),
-            format_number(interval.wire_bytes_per_second),
-            optional(interval.suspected_nodes),
-            optional(interval.convergence_p50_us),
-            optional(interval.convergence_p99_us),
-            interval.cpu_fraction.map(format_number).unwrap_or_default(),
-            optional(interval.peak_rss_bytes),
-        ];
-        let rates = [Some(interval.delivered_per_second), Some(interval.wire_bytes_per_node_per_second)];
-        for rate in [interval.offered_per_second].into_iter().chain(rates) {
-            fields.extend(
-                rate.map(|rate| [rate.mean, rate.min, rate.max].map(format_number)).unwrap_or_default(),
-            );
+        line.number(LAG_P99, seconds(at.lag_p99_us));
+        line.number(metric::CONVERGENCE, at.convergence_p50_us.map(seconds));
+        line.number(CONVERGENCE_P99, at.convergence_p99_us.map(seconds));
+        line.number(metric::HARNESS_MEMORY, at.peak_rss_bytes.map(|bytes| bytes as f64));
+        for (metric, rate) in [
+            (metric::OFFERED, at.offered_per_second),
+            (metric::DELIVERED, Some(at.delivered_per_second)),
+            (metric::BANDWIDTH, Some(at.wire_bytes_per_node_per_second)),
+        ] {
+            line.number(metric, rate.map(|rate| rate.mean));
+            line.number(format!("{metric}:min"), rate.map(|rate| rate.min));
+            line.number(format!("{metric}:max"), rate.map(|rate| rate.max));
         }
-        for &category in &categories {
-            fields.push(format_number(*interval.bytes_per_second_by_category.get(category).unwrap_or(&0.0)));
-        }
-        table += &(fields.join(",") + "\n");
-    }
 
-    Some(table)
+        line.number(metric::BANDWIDTH_CLUSTER, at.wire_bytes_per_second);
+        for &name in &types {
+            let rate = at.bytes_per_second_by_category.get(name).copied().unwrap_or(0.0);
+            line.number(format!("{}:{name}", metric::BANDWIDTH_CLUSTER), rate);
+        }
+        line
+    }))
 }
 
 /// Lists the active faults by index and kind.
@@ -89,93 +75,57 @@ fn active_faults(faults: &[FaultReport], time_seconds: f64) -> String {
     if named.len() > FAULTS_NAMED_MAX { format!("{} faults", named.len()) } else { named.join(", ") }
 }
 
-/// A CSV row with fields accessible by column name.
-struct Line<'a> {
-    head: &'a [String],
-    fields: &'a [String],
-}
+/// The nonempty fields of a line, by column.
+struct Fields<'a>(BTreeMap<&'a str, &'a str>);
 
-impl<'a> Line<'a> {
-    fn text(&self, name: &str) -> Result<&'a String, FileProblem> {
-        let column = self.head.iter().position(|other| other == name);
-        column.map(|column| &self.fields[column]).ok_or_else(|| FileProblem::MissingColumn(name.to_owned()))
-    }
-
-    fn parse_float(&self, name: &str) -> Result<f64, FileProblem> {
-        let text = self.text(name)?;
-        let number: f64 = text.parse().map_err(|_| FileProblem::InvalidNumber(text.clone()))?;
-        if number.abs() <= NUMBER_MAX {
-            Ok(number)
-        } else {
-            Err(FileProblem::OutOfRange { text: text.clone(), column: name.to_owned() })
+impl Fields<'_> {
+    fn optional(&self, column: impl ToString) -> Result<Option<f64>, FileProblem> {
+        let column = column.to_string();
+        let Some(&text) = self.0.get(column.as_str()) else { return Ok(None) };
+        match text.parse::<f64>() {
+            Ok(number) if number.abs() <= NUMBER_MAX => Ok(Some(number)),
+            Ok(_) => Err(FileProblem::OutOfRange { text: text.to_owned(), column }),
+            Err(_) => Err(FileProblem::InvalidNumber(text.to_owned())),
         }
     }
 
-    /// Older results lack some rates and all extremes.
-    fn parse_rate(&self, name: &str) -> Result<Option<SampledRate>, FileProblem> {
-        let [mean, min, max] = ["", "_min", "_max"].map(|suffix| {
-            let column = format!("{name}{suffix}");
-            self.text(&column)
-                .is_ok_and(|text| !text.is_empty())
-                .then(|| self.parse_float(&column))
-                .transpose()
-        });
-        let Some(mean) = mean? else { return Ok(None) };
-        Ok(Some(SampledRate { mean, min: min?.unwrap_or(mean), max: max?.unwrap_or(mean) }))
+    fn required(&self, column: &str) -> Result<f64, FileProblem> {
+        self.optional(column)?.ok_or_else(|| FileProblem::MissingColumn(column.to_owned()))
     }
 
-    fn parse_integer<N: FromStr>(&self, name: &str) -> Result<N, FileProblem> {
-        let text = self.text(name)?;
-        text.parse().map_err(|_| FileProblem::InvalidInteger(text.clone()))
+    fn rate(&self, metric: Metric) -> Result<Option<SampledRate>, FileProblem> {
+        let Some(mean) = self.optional(metric)? else { return Ok(None) };
+        let [min, max] = ["min", "max"].map(|suffix| self.required(&format!("{metric}:{suffix}")));
+        Ok(Some(SampledRate { mean, min: min?, max: max? }))
     }
 }
 
-/// Reads a table that [`write()`] produced.
+/// Reads the columns that charts need from a table that [`write()`] produced.
 pub(crate) fn read(text: &str) -> Result<Vec<SeriesInterval>, FileProblem> {
-    let mut intervals: Vec<SeriesInterval> = Vec::new();
     let rows = rows(text)?;
-    let head = &rows[0];
+    let micros = |seconds: f64| (seconds * 1e6).round() as u64;
 
+    let mut intervals: Vec<SeriesInterval> = Vec::new();
     for row in &rows[1..] {
-        let row = Line { head, fields: row };
-        let mut by_category = Vec::new();
-        for name in head {
-            if let Some(category) = name.strip_prefix(CATEGORY_PREFIX) {
-                by_category.push((category.to_owned(), row.parse_float(name)?));
-            }
-        }
-        by_category.retain(|(_, rate)| *rate != 0.0);
-
-        let time_seconds = row.parse_float("time_s")?;
-        let run_seconds = row.parse_float("run_s")?;
-        let wire_bytes_per_second = row.parse_float(WIRE)?;
-        let nodes_up: u64 = row.parse_integer("live_nodes")?;
-        let [offered, delivered, bandwidth] = RATES.map(|name| row.parse_rate(name));
-
-        let interval = SeriesInterval {
+        let fields = rows[0].iter().zip(row).filter(|(_, text)| !text.is_empty());
+        let fields = Fields(fields.map(|(column, text)| (column.as_str(), text.as_str())).collect());
+        let run_seconds = fields.required("run_s")?;
+        intervals.push(SeriesInterval {
             seconds: (run_seconds - intervals.last().map_or(0.0, |last| last.run_seconds)).max(0.0),
-            time_seconds,
+            time_seconds: fields.required("time_s")?,
             run_seconds,
-            wall_seconds: row.parse_float("wall_s")?,
-            phase: row.text("phase")?.clone(),
-            wire_bytes_per_second,
-            bytes_per_second_by_category: by_category.into_iter().collect(),
-            wire_bytes_per_node_per_second: bandwidth?
-                .unwrap_or((wire_bytes_per_second / nodes_up.max(1) as f64).into()),
-            nodes_up,
-            suspected_nodes: row.parse_integer("suspected_nodes").ok(),
-            open_connections: row.parse_integer("links")?,
-            live_member_entries: row.parse_integer("live_member_entries")?,
-            lag_p99_us: row.parse_integer("lag_p99_us")?,
-            offered_per_second: offered?,
-            delivered_per_second: delivered?.unwrap_or_default(),
-            convergence_p50_us: row.parse_integer("convergence_p50_us").ok(),
-            convergence_p99_us: row.parse_integer("convergence_p99_us").ok(),
-            cpu_fraction: row.parse_float("cpu_fraction").ok(),
-            peak_rss_bytes: row.parse_integer("peak_rss_bytes").ok(),
-        };
-        intervals.push(interval);
+            phase: fields.0.get("phase").copied().unwrap_or_default().to_owned(),
+            nodes_up: fields.required("live_nodes")? as u64,
+            suspected_nodes: fields.optional("suspected_nodes")?.map(|nodes| nodes as u64),
+            cpu_fraction: fields.optional("cpu_fraction")?,
+            convergence_p50_us: fields.optional(metric::CONVERGENCE)?.map(micros),
+            convergence_p99_us: fields.optional(CONVERGENCE_P99)?.map(micros),
+            peak_rss_bytes: fields.optional(metric::HARNESS_MEMORY)?.map(|bytes| bytes as u64),
+            offered_per_second: fields.rate(metric::OFFERED)?,
+            delivered_per_second: fields.rate(metric::DELIVERED)?.unwrap_or_default(),
+            wire_bytes_per_node_per_second: fields.rate(metric::BANDWIDTH)?.unwrap_or_default(),
+            ..SeriesInterval::default()
+        });
     }
-
     Ok(intervals)
 }

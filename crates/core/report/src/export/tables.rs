@@ -3,88 +3,59 @@
 //! Numbers are in base units: bytes, seconds and fractions from 0 to 1. A field is empty if its metric is
 //! missing, invalid or only a lower bound.
 
-use rumormill_metrics::{Level, metrics_from};
+use rumormill_results::{Metric, Metrics, Point, Quantity, Summary, Threshold, format::distinct};
 
-use super::csv::field;
-use crate::{
-    format::distinct,
-    summary::{Point, Quantity, Status, Summary, Values},
-};
+use super::csv::{Line, table};
 
-/// One line of either file.
-pub struct Line<'a> {
-    /// The values of the swept parameters, which are the first columns.
-    pub point: &'a Point,
-    /// The variant.
-    pub variant: &'a str,
-    /// One field per column, ready to be written.
-    pub fields: Vec<String>,
-    /// The status.
-    pub status: Status,
-    /// The warning codes.
-    pub warnings: Vec<&'a str>,
+pub(crate) fn rows(summary: &Summary) -> String {
+    let columns = metric_columns(summary);
+    let lines = summary.rows.iter().map(|row| {
+        let mut line = labels(&row.point, &row.variant);
+        add_metrics(&mut line, &row.metrics, &columns);
+        line.text("status", row.status);
+        line.text("warnings", row.warnings.join(" "));
+        line
+    });
+    table(lines).unwrap_or_default()
 }
 
-/// Renders a CSV file with `columns` between the variant and status columns.
-pub fn table(columns: &[impl AsRef<str>], lines: &[Line<'_>]) -> String {
-    let keys = lines.iter().take(1).flat_map(|line| line.point.pairs()).map(|(key, _)| key);
-    let head = keys.chain(["variant"]).chain(columns.iter().map(AsRef::as_ref)).chain(["status", "warnings"]);
-    let mut text = head.map(field).collect::<Vec<_>>().join(",") + "\n";
+pub(crate) fn runs(summary: &Summary) -> String {
+    let columns = metric_columns(summary);
+    let lines = summary.runs.iter().map(|run| {
+        let mut line = labels(&run.point, &run.variant);
+        line.text("seed", run.seed);
+        line.text("event_hash", run.event_hash.as_deref().unwrap_or_default());
+        add_metrics(&mut line, &run.metrics, &columns);
+        line.text("status", run.status());
+        line.text("warnings", distinct(run.warnings.iter().map(|warning| warning.code.as_str())).join(" "));
+        line
+    });
+    table(lines).unwrap_or_default()
+}
 
-    for line in lines {
-        let mut fields: Vec<_> = line.point.pairs().map(|(key, value)| in_base_unit(key, &value)).collect();
-        fields.push(field(line.variant));
-        fields.extend_from_slice(&line.fields);
-        fields.extend([line.status.to_string(), field(&distinct(line.warnings.iter().copied()).join(" "))]);
-        text += &(fields.join(",") + "\n");
+/// The listed metrics, followed by any other that has a threshold.
+fn metric_columns(summary: &Summary) -> Vec<Metric> {
+    let listed = Metric::all().filter(|metric| metric.is_listed());
+    distinct(listed.chain(summary.parsed_thresholds().iter().map(Threshold::metric)))
+}
+
+fn labels(point: &Point, variant: &str) -> Line {
+    let mut line = Line::default();
+    for (key, value) in point.pairs() {
+        line.text(key, in_base_unit(key, &value));
     }
-    text
+    line.text("variant", variant);
+    line
 }
 
-/// A number with full precision, or an empty field.
-pub fn number(value: Option<f64>) -> String {
-    value.map(|value| value.to_string()).unwrap_or_default()
+fn add_metrics(line: &mut Line, metrics: &Metrics, columns: &[Metric]) {
+    for &metric in columns {
+        line.text(metric, metrics.exact(metric).map(|number| number.to_string()).unwrap_or_default());
+    }
 }
 
 /// Names and relative values such as `10%` remain text.
 fn in_base_unit(key: &str, value: &str) -> String {
     let quantity = Quantity::read(key, value).filter(|quantity| quantity.suffix.is_empty());
-    quantity.map_or_else(|| field(value), |quantity| quantity.number.to_string())
-}
-
-pub(crate) fn rows(summary: &Summary) -> String {
-    let metrics = metric_names(summary);
-    let lines = summary.rows.iter().map(|row| Line {
-        point: &row.point,
-        variant: &row.variant,
-        fields: numbers(&row.values, &metrics),
-        status: row.status,
-        warnings: row.warnings.iter().map(String::as_str).collect(),
-    });
-    table(&metrics, &lines.collect::<Vec<_>>())
-}
-
-pub(crate) fn runs(summary: &Summary) -> String {
-    let metrics = metric_names(summary);
-    let lines = summary.runs.iter().map(|run| {
-        let mut fields = vec![run.seed.to_string(), field(run.event_hash.as_deref().unwrap_or_default())];
-        fields.extend(numbers(&run.values, &metrics));
-        let warnings = distinct(run.warnings.iter().map(|warning| warning.code.as_str()));
-        Line { point: &run.point, variant: &run.variant, fields, status: run.status(), warnings }
-    });
-
-    let columns: Vec<_> =
-        ["seed", "event_hash"].into_iter().chain(metrics.iter().map(String::as_str)).collect();
-    table(&columns, &lines.collect::<Vec<_>>())
-}
-
-/// The fixed columns, followed by any other metric that has a threshold.
-fn metric_names(summary: &Summary) -> Vec<String> {
-    let with_threshold =
-        summary.parsed_thresholds().into_iter().map(|threshold| threshold.metric().name.clone());
-    distinct(metrics_from(Level::Listed).map(|metric| metric.name.clone()).chain(with_threshold))
-}
-
-fn numbers(values: &Values, metrics: &[String]) -> Vec<String> {
-    metrics.iter().map(|name| number(values.exact(name))).collect()
+    quantity.map_or_else(|| value.to_owned(), |quantity| quantity.number.to_string())
 }

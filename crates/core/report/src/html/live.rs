@@ -1,13 +1,12 @@
 //! The page of a command that is still running.
 
 use maud::html;
-use rumormill_metrics::SeriesInterval;
 use rumormill_protocol::{Unit, units};
+use rumormill_results::{SeriesInterval, format::NO_VALUE};
 
 use super::{Page, chart_grid, charts::full_width};
 use crate::{
     chart::{Drawing, Timeline},
-    format::NO_VALUE,
     layout::{Block, Card, Layout, Table},
 };
 

@@ -1,25 +1,30 @@
-//! The charts and details below the summary of `run`, `compare` and `diff`.
+//! The charts and details below the summary of a result.
 
 use maud::{Markup, PreEscaped, html};
-use rumormill_metrics::VariantResult;
+use rumormill_results::{Report, Run, format::NO_VALUE, redact_setting};
 
 use super::{Page, block, chart_grid, charts::full_width, collapsed, section};
 use crate::{
     Distribution,
     chart::{self, Drawing, Sweep, Timeline},
+    export,
     layout::{
         Layout, all_metrics,
+        load::step_table,
         zones::{ZoneMatrix, matrices},
     },
-    summary::{Report, redact_setting},
 };
 
 /// The complete report. Scripts can read `summary.json` from its element `#summary`.
 pub fn report(report: &Report, layout: &Layout) -> String {
     let summary = &report.summary;
+    if !summary.load.is_empty() {
+        return load_report(report, layout);
+    }
+
     let sweep = Sweep::new(summary);
     let timeline = Timeline::new(report);
-    let runs = report.first_clusters();
+    let runs = &report.first_runs;
 
     let histograms = html! { @for draw in chart::histogram_charts(report) { (full_width(&draw)) } };
     // Unless conditions change during the run, the timelines of a comparison are flat lines that hide each other.
@@ -37,20 +42,45 @@ pub fn report(report: &Report, layout: &Layout) -> String {
     let other_charts = html! {
         (section("Histograms", "histograms", histograms))
         (section("Percentiles", "percentiles", chart_grid(&percentiles)))
-        (section("Traffic", "traffic", full_width(&|size| chart::by_category(&runs, size))))
+        (section("Traffic", "traffic", full_width(&|size| chart::by_category(runs, size))))
     };
 
     let details = html! {
         @if summary.is_sweep() { (collapsed("More charts", chart_grid(&sweep.other_charts()))) }
-        (collapsed("Zones", zones(&runs)))
+        (collapsed("Zones", zones(runs)))
         (collapsed("All metrics", html! {
             p.note { "Bytes count once, at their sender. A > marks a lower bound, and a ! an invalid value." }
             @for content in all_metrics(report) { (block(&content)) }
         }))
-        (collapsed("Scenario", scenarios(report)))
-        script type="application/json" id="summary" { (embedded_json(&summary.json())) }
+        (sources(report))
     };
     Page { lead_chart, main_chart, other_charts, details, progress: None }.render(layout)
+}
+
+fn load_report(report: &Report, layout: &Layout) -> String {
+    let summary = &report.summary;
+    let details = html! {
+        @if summary.load.len() > 1 {
+            (collapsed("Steps", html! {
+                @for (index, test) in summary.load.iter().enumerate() {
+                    h3 { (test.name()) }
+                    (super::table(&step_table(summary, index)))
+                }
+            }))
+        }
+        (sources(report))
+    };
+
+    let lead_chart = chart_grid(&chart::load::sustained_charts(summary));
+    let main_chart = chart_grid(&chart::load::step_charts(summary));
+    Page { lead_chart, main_chart, details, ..Page::default() }.render(layout)
+}
+
+fn sources(report: &Report) -> Markup {
+    html! {
+        (collapsed("Scenario", scenarios(report)))
+        script type="application/json" id="summary" { (embedded_json(&export::json(&report.summary))) }
+    }
 }
 
 /// The scenario of each variant, or the one that all rows of a sweep share.
@@ -58,16 +88,16 @@ fn scenarios(report: &Report) -> Markup {
     let listing =
         |toml: &str| html! { pre.scroll { @for line in toml.lines() { (redact_setting(line)) "\n" } } };
     html! {
-        @for run in &report.first_runs { h3 { (run.variant()) } (listing(run.scenario_toml())) }
+        @for run in &report.first_runs { h3 { (&run.labels.variant) } (listing(&run.origin.scenario_toml)) }
         @if let (Some(toml), []) = (&report.scenario_toml, &report.first_runs[..]) { (listing(toml)) }
     }
 }
 
-fn zones(runs: &[VariantResult]) -> Markup {
+fn zones(runs: &[Run]) -> Markup {
     html! {
         @for run in runs {
             @for matrix in matrices(run) {
-                h3 { (run.name) ": " (matrix.title) }
+                h3 { (run.labels.variant) ": " (matrix.title) }
                 (heatmap(&matrix))
             }
         }
@@ -91,7 +121,7 @@ fn heatmap(matrix: &ZoneMatrix) -> Markup {
                                 (cell.text)
                             }
                         } @else {
-                            td { (crate::format::NO_VALUE) }
+                            td { (NO_VALUE) }
                         }
                     }
                 }

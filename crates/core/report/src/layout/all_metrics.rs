@@ -1,18 +1,19 @@
 //! Everything that was measured, for `--all-metrics` and the end of the HTML report.
 
-use rumormill_metrics::{Environment, Metric, Optimization, VariantResult, all_sections, sections};
-use rumormill_protocol::units;
-
-use super::{Block, Fact, Table, with_warning_markers, zones};
-use crate::{
-    format::{NO_VALUE, distinct},
-    summary::{Report, Summary, Value},
+use rumormill_protocol::{Unit, units};
+use rumormill_results::{
+    Environment, FaultReport, Metric, Optimization, Report, Run, Summary, format::NO_VALUE, metric,
 };
 
+use super::{Block, Fact, Table, with_warning_markers, zones};
+
+/// Only this many faults are listed.
+const FAULTS_MAX: usize = 40;
+
 pub(crate) fn all_metrics(report: &Report) -> Vec<Block> {
-    let first_runs = report.first_clusters();
-    let mut tables = vec![aggregates(&report.summary), single_events(&first_runs)];
-    tables.extend(zones::tables(&first_runs));
+    let first_runs = &report.first_runs;
+    let mut tables = vec![aggregates(&report.summary), faults(first_runs)];
+    tables.extend(zones::tables(first_runs));
 
     let facts = first_runs.iter().flat_map(details).collect();
 
@@ -28,67 +29,77 @@ fn aggregates(summary: &Summary) -> Table {
         rows.iter().map(|row| with_warning_markers(&row.name(), &[row.name()], &summary.warnings)),
     );
 
-    let nonzero = rows.iter().flat_map(|row| row.values.metrics.iter()).filter(|(_, number)| **number != 0.0);
-    let names = distinct(nonzero.map(|(name, _)| name));
-    let categories =
-        names.into_iter().filter_map(|name| Metric::find(name)).filter(|metric| metric.category().is_some());
-
-    let sections = all_sections().into_iter().map(|section| (section.title, section.metrics));
-    for (title, mut metrics) in sections.chain([("Bandwidth by message type", categories.collect())]) {
-        metrics.retain(|metric| summary.has(metric));
-        if !metrics.is_empty() {
-            table.heading(title);
-        }
-        for metric in metrics {
-            table.row(&metric.label, rows.iter().map(|row| show(row.values.get(&metric), &metric)).collect());
+    let is_used = |metric: Metric| rows.iter().any(|row| row.metrics.or_zero(metric) != 0.0);
+    let shown: Vec<_> = Metric::all()
+        .filter(|&metric| summary.has(metric) && (metric.message_type.is_none() || is_used(metric)))
+        .collect();
+    for group in shown.chunk_by(|left, right| left.group == right.group) {
+        table.heading(&group[0].group.to_string());
+        for &metric in group {
+            let values = rows.iter().map(|row| row.metrics.get(metric));
+            let cells =
+                values.map(|value| value.map_or(NO_VALUE.to_owned(), |value| value.show(metric.unit)));
+            table.row(&metric.label(), cells.collect());
         }
     }
     table
 }
 
-/// The metrics of individual faults and crashes, which differ from seed to seed and so have no aggregate.
-fn single_events(runs: &[VariantResult]) -> Table {
-    let mut table = Table::new("faults of the first seed", runs.iter().map(|run| &run.name));
-    for metric in
-        sections(runs).into_iter().flat_map(|section| section.metrics).filter(|metric| metric.name.is_empty())
-    {
-        table.row(&metric.label, runs.iter().map(|run| show(Value::read(&metric, run), &metric)).collect());
+/// The recovery from each fault, which differs from seed to seed and so has no aggregate.
+fn faults(runs: &[Run]) -> Table {
+    let offset = |us: i64| if us < 0 { "−" } else { "" }.to_owned() + &units::duration_us(us.unsigned_abs());
+    let longest = runs.iter().map(|run| &run.details.faults).max_by_key(|all| all.len());
+
+    let mut table = Table::new("faults of the first seed", runs.iter().map(|run| &run.labels.variant));
+    for (index, fault) in longest.into_iter().flatten().take(FAULTS_MAX).enumerate() {
+        let FaultReport { kind, nodes, at_us, until_us, .. } = *fault;
+        let noun = if nodes == 1 { "node" } else { "nodes" };
+        let until = until_us.map_or_else(String::new, |until| format!(" to {}", offset(until)));
+        let label =
+            format!("{}: recovery from {kind} of {nodes} {noun}, {}{until}", index + 1, offset(at_us));
+
+        let cells = runs.iter().map(|run| {
+            let mark = if run.verdict.status.is_valid() { "" } else { " !" };
+            let healed_us = run.details.faults.get(index).and_then(|fault| fault.healed_us);
+            healed_us.map_or(NO_VALUE.to_owned(), |us| units::duration_us(us) + mark)
+        });
+        table.row(&label, cells.collect());
     }
     table
-}
-
-fn show(value: Option<Value>, metric: &Metric) -> String {
-    value.map_or_else(|| NO_VALUE.to_owned(), |value| value.show(metric.unit))
 }
 
 /// How a run was set up and cross-checked.
-fn details(run: &VariantResult) -> Vec<Fact> {
+fn details(run: &Run) -> Vec<Fact> {
     let mut lines = Vec::new();
-    if let Some(replication) = &run.replication {
-        lines.push(replication.description.clone());
-        lines.extend(replication.interval_us.map(|us| format!("sync interval: {}", units::duration_us(us))));
-        lines.push(format!("warm-up: {}", units::duration_us(replication.warm_up_us)));
+    let details = &run.details;
+    if let Some(strategy) = &details.strategy {
+        lines.push(strategy.description.clone());
+        lines.extend(
+            strategy
+                .interval_seconds
+                .map(|seconds| format!("sync interval: {}", Unit::Seconds.show(seconds))),
+        );
+        lines.push(format!("warm-up: {}", Unit::Seconds.show(details.warm_up_seconds)));
     }
 
-    let bandwidth = &run.bandwidth;
-    if let Some(counted) = bandwidth.kernel_wire_bytes {
-        let sent = units::count(bandwidth.submitted_wire_bytes);
+    if let Some(counted) = run.metrics.number(metric::KERNEL_TOTAL) {
+        let sent = units::count(details.transport.submitted_wire_bytes);
         lines.push(format!(
             "kernel check: nodes sent {sent} B, the kernel counted {} B",
-            units::count(counted)
+            Unit::Count.show(counted)
         ));
     }
     lines.extend(
-        bandwidth
-            .kernel_wire_bytes_reason
+        details
+            .kernel_not_checked
             .as_ref()
             .map(|reason| format!("kernel check: not checked, because {reason}")),
     );
-    lines.extend(run.consistency.not_checked.map(|reason| format!("no consistency check: {reason}")));
-    lines.extend(run.congestion_control.as_ref().map(|name| format!("TCP congestion control: {name}")));
-    lines.extend(Optimization::sentence(&run.optimizations));
+    lines.extend(details.not_checked.map(|reason| format!("no consistency check: {reason}")));
+    lines.extend(details.congestion_control.as_ref().map(|name| format!("TCP congestion control: {name}")));
+    lines.extend(Optimization::sentence(&details.optimizations));
 
-    if let Some(fleet) = &run.fleet {
+    if let Some(fleet) = &details.fleet {
         lines.push(format!(
             "clock uncertainty between agents: {}",
             units::duration_us(fleet.time_uncertainty_us)
@@ -96,7 +107,7 @@ fn details(run: &VariantResult) -> Vec<Fact> {
         lines.push(format!("negative latencies counted as 0: {}", units::count(fleet.negative_latencies)));
     }
 
-    let labels = [run.name.as_str()].into_iter().chain(std::iter::repeat(""));
+    let labels = [run.labels.variant.as_str()].into_iter().chain(std::iter::repeat(""));
     labels.zip(lines).map(|(label, line)| Fact::new(label, line)).collect()
 }
 

@@ -1,20 +1,19 @@
 //! Describes the benchmark conditions. Quantities that differ between rows, zones or groups appear as ranges.
 
 use rumormill_protocol::units;
+use rumormill_results::{
+    Conditions, Network, Row, Summary,
+    format::{bits, bytes, distinct, percent, short_number, time},
+};
 use rumormill_scenario::{Clock, REAL_FULL_STATE_NODES_MAX};
 
 use super::Fact;
-use crate::{
-    format::{bits, bytes, distinct, percent, short_number, time},
-    summary::{Cluster, Network, Row, Summary},
-};
 
 /// Further settings are only counted, since the scenario file lists them all.
 const SETTINGS_MAX: usize = 6;
 
 pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
-    let clusters: Vec<_> = summary.rows.iter().filter_map(Row::cluster).collect();
-    let mut facts = describe_clusters(&clusters);
+    let mut facts = describe_clusters(&summary.conditions());
     if summary.is_simulated_by_default {
         let reason = format!(
             "simulated above {REAL_FULL_STATE_NODES_MAX} nodes, where full is too slow on real ones; \
@@ -22,18 +21,20 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
         );
         facts.insert(facts.len().min(1), Fact::new("backend", reason));
     }
-    facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
+    if summary.load.is_empty() {
+        facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
+    }
     facts
 }
 
 /// The cluster, network and workload of these rows, plus their faults, common settings and models if they
 /// have any.
-pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
+pub fn describe_clusters(clusters: &[&Conditions]) -> Vec<Fact> {
     if clusters.is_empty() {
         return Vec::new();
     }
     let fidelities = distinct(clusters.iter().filter_map(|cluster| cluster.fidelity.clone())).join(" or ");
-    let kind_of = |cluster: &Cluster| kind_of_nodes(cluster, &fidelities);
+    let kind_of = |cluster: &Conditions| kind_of_nodes(cluster, &fidelities);
     let kinds = distinct(clusters.iter().map(|cluster| kind_of(cluster))).into_iter().filter_map(|kind| {
         let of_kind: Vec<_> = clusters.iter().copied().filter(|cluster| kind_of(cluster) == kind).collect();
         Some(format!("{} {kind}", cluster_sizes(&of_kind)?))
@@ -59,15 +60,15 @@ pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
     facts
 }
 
-pub(super) fn cluster_sizes(clusters: &[&Cluster]) -> Option<String> {
+pub(super) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {
     range(clusters.iter().map(|cluster| cluster.nodes as f64), short_number)
 }
 
-fn is_real_time(cluster: &Cluster) -> bool {
+fn is_real_time(cluster: &Conditions) -> bool {
     !cluster.backend.has_virtual_time() && cluster.clock != Some(Clock::Stepped)
 }
 
-fn kind_of_nodes(cluster: &Cluster, fidelities: &str) -> String {
+fn kind_of_nodes(cluster: &Conditions, fidelities: &str) -> String {
     if cluster.backend.has_virtual_time() {
         let fidelity = if fidelities.is_empty() { String::new() } else { format!(", {fidelities} fidelity") };
         return format!("simulated nodes{fidelity} (bytes and latency modeled)");
@@ -85,7 +86,7 @@ fn kind_of_nodes(cluster: &Cluster, fidelities: &str) -> String {
     }
 }
 
-fn network(clusters: &[&Cluster]) -> String {
+fn network(clusters: &[&Conditions]) -> String {
     let networks: Vec<&Network> = clusters.iter().map(|cluster| &cluster.network).collect();
     let all =
         |field: fn(&Network) -> &Vec<f64>| networks.iter().flat_map(move |network| field(network)).copied();
@@ -126,7 +127,7 @@ fn link_rates<'a>(mut rates: impl Iterator<Item = &'a Option<u64>> + Clone) -> O
     Some(if rates.any(Option::is_none) { limited + " or unlimited" } else { limited })
 }
 
-fn workload(clusters: &[&Cluster]) -> String {
+fn workload(clusters: &[&Conditions]) -> String {
     let workloads = clusters.iter().map(|cluster| &cluster.workload);
     let mut parts = Vec::new();
 
@@ -147,7 +148,7 @@ fn workload(clusters: &[&Cluster]) -> String {
 }
 
 /// The cluster-wide rate and each writer's part of it, or `None` without writes.
-fn write_rate(clusters: &[&Cluster]) -> Option<String> {
+fn write_rate(clusters: &[&Conditions]) -> Option<String> {
     let total =
         nonzero_range(clusters.iter().map(|cluster| cluster.workload.writes_per_second), short_number)?;
     let per_writer = clusters.iter().map(|cluster| {
@@ -172,7 +173,7 @@ fn frequency(per_second: f64) -> String {
 }
 
 /// The size of each node's data, and the history that its version numbers assume.
-fn state(clusters: &[&Cluster]) -> String {
+fn state(clusters: &[&Conditions]) -> String {
     let sizes = clusters.iter().map(|cluster| cluster.workload.state_bytes_per_node.unwrap_or(0.0));
     let Some(size) = nonzero_range(sizes, bytes) else { return String::new() };
 
@@ -191,7 +192,7 @@ fn age(seconds: f64) -> String {
     }
 }
 
-fn value_files(clusters: &[&Cluster]) -> String {
+fn value_files(clusters: &[&Conditions]) -> String {
     let files = clusters.iter().filter_map(|cluster| cluster.workload.value_file);
     let descriptions = files.map(|file| {
         let count = units::count(file.count);
@@ -201,7 +202,7 @@ fn value_files(clusters: &[&Cluster]) -> String {
     distinct(descriptions).join("; ")
 }
 
-fn faults(clusters: &[&Cluster]) -> String {
+fn faults(clusters: &[&Conditions]) -> String {
     let mut parts = Vec::new();
     for kind in distinct(clusters.iter().flat_map(|cluster| cluster.faults.keys())) {
         let counts = clusters.iter().map(|cluster| cluster.faults.get(kind).copied().unwrap_or(0));

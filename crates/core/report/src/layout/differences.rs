@@ -1,13 +1,9 @@
 //! How far each backend is from the last one, for `compare --backends`.
 
-use rumormill_metrics::{Difference, Metric};
 use rumormill_protocol::units;
+use rumormill_results::{Difference, Status, Summary, format::NO_VALUE};
 
 use super::{Detail, Table};
-use crate::{
-    format::NO_VALUE,
-    summary::{Status, Summary},
-};
 
 pub(super) fn table(summary: &Summary, detail: Detail) -> Option<Table> {
     let mut table = Table::new("first seed", ["difference", "tolerance", "agreement"]);
@@ -21,10 +17,8 @@ pub(super) fn table(summary: &Summary, detail: Detail) -> Option<Table> {
 
         table.heading(&format!("{} vs. {reference}", row.name()));
         for difference in &row.differences {
-            if let Some(metric) = Metric::find(&difference.metric)
-                && (difference.allowed.is_some() || detail == Detail::AllMetrics)
-            {
-                table.row(&metric.label, cells(difference, mark));
+            if difference.allowed.is_some() || detail == Detail::AllMetrics {
+                table.row(&difference.metric.label(), cells(difference, mark));
             }
         }
     }

@@ -1,9 +1,7 @@
 //! Rules for which metrics a summary shows in addition to bandwidth, convergence and detection.
 
-use rumormill_metrics::Metric;
 use rumormill_protocol::units;
-
-use crate::summary::Row;
+use rumormill_results::{Metric, Row, metric};
 
 /// When a metric is shown.
 #[derive(Clone, Copy)]
@@ -16,41 +14,40 @@ enum Rule {
 
 const NONZERO: Rule = Rule::Above(0.0);
 
-/// The name of each metric, the two lines of its heading, and its rule.
-const EXTRAS: [(&str, [&str; 2], Rule); 23] = [
-    ("catch-up", ["catch-up", "time p50"], Rule::Measured),
-    ("catch-up-bytes", ["catch-up", "bytes p50"], Rule::Measured),
-    ("superseded", ["superseded", "writes"], Rule::Above(0.05)),
-    ("undelivered", ["undelivered", "writes"], NONZERO),
-    ("undelivered-new", ["undelivered", "to new nodes"], NONZERO),
-    ("disappeared", ["disappeared", "writes"], NONZERO),
-    ("rejected-writes", ["rejected", "writes"], NONZERO),
-    ("lost-keys", ["lost", "keys"], NONZERO),
-    ("diverged", ["diverged", "nodes"], NONZERO),
-    ("false-positives", ["false", "positives"], NONZERO),
-    ("undetected", ["undetected", "crashes"], NONZERO),
-    ("dropped-writes", ["dropped", "writes"], NONZERO),
-    ("backlog-grows", ["growing", "backlogs"], NONZERO),
-    ("bandwidth-cross-zone", ["cross-zone", "traffic total"], Rule::Measured),
-    ("cost-cross-zone", ["cross-zone", "cost/month"], Rule::Measured),
-    ("join-propagation", ["join known", "to all p50"], Rule::Measured),
-    ("join-discovery", ["joiner knows", "all p50"], Rule::Measured),
-    ("leave-propagation", ["leave known", "to all p50"], Rule::Measured),
-    ("restart-missing", ["restart", "downtime p50"], Rule::Measured),
-    ("partition", ["partition", "detected"], Rule::Measured),
-    ("recovery", ["membership", "recovery"], Rule::Measured),
-    ("election-latency", ["new leader", "p50"], Rule::Measured),
-    ("decision", ["agreement", "p50"], Rule::Measured),
+/// Each metric, the two lines of its heading, and its rule.
+const EXTRAS: [(Metric, [&str; 2], Rule); 23] = [
+    (metric::CATCH_UP, ["catch-up", "time p50"], Rule::Measured),
+    (metric::CATCH_UP_BYTES, ["catch-up", "bytes p50"], Rule::Measured),
+    (metric::SUPERSEDED, ["superseded", "writes"], Rule::Above(0.05)),
+    (metric::UNDELIVERED, ["undelivered", "writes"], NONZERO),
+    (metric::UNDELIVERED_NEW, ["undelivered", "to new nodes"], NONZERO),
+    (metric::DISAPPEARED, ["disappeared", "writes"], NONZERO),
+    (metric::REJECTED_WRITES, ["rejected", "writes"], NONZERO),
+    (metric::LOST_KEYS, ["lost", "keys"], NONZERO),
+    (metric::DIVERGED, ["diverged", "nodes"], NONZERO),
+    (metric::FALSE_POSITIVES, ["false", "positives"], NONZERO),
+    (metric::UNDETECTED, ["undetected", "crashes"], NONZERO),
+    (metric::DROPPED_WRITES, ["dropped", "writes"], NONZERO),
+    (metric::BACKLOG_GROWS, ["growing", "backlogs"], NONZERO),
+    (metric::BANDWIDTH_CROSS_ZONE, ["cross-zone", "traffic total"], Rule::Measured),
+    (metric::COST_CROSS_ZONE, ["cross-zone", "cost/month"], Rule::Measured),
+    (metric::JOIN_PROPAGATION, ["join known", "to all p50"], Rule::Measured),
+    (metric::JOIN_DISCOVERY, ["joiner knows", "all p50"], Rule::Measured),
+    (metric::LEAVE_PROPAGATION, ["leave known", "to all p50"], Rule::Measured),
+    (metric::RESTART_MISSING, ["restart", "downtime p50"], Rule::Measured),
+    (metric::PARTITION, ["partition", "detected"], Rule::Measured),
+    (metric::RECOVERY, ["membership", "recovery"], Rule::Measured),
+    (metric::ELECTION_LATENCY, ["new leader", "p50"], Rule::Measured),
+    (metric::DECISION, ["agreement", "p50"], Rule::Measured),
 ];
 
 /// The extra metrics of these rows, with their headings.
-pub(super) fn extras(rows: &[Row]) -> Vec<(Metric, [&'static str; 2])> {
+pub(super) fn extras(rows: &[&Row]) -> Vec<(Metric, [&'static str; 2])> {
     let mut shown = Vec::new();
-    for (name, heading, rule) in EXTRAS {
-        let metric = named(name);
+    for (metric, heading, rule) in EXTRAS {
         let applies = rows.iter().any(|row| match rule {
-            Rule::Measured => row.values.get(&metric).is_some(),
-            Rule::Above(floor) => row.values.exceeds(name, floor),
+            Rule::Measured => row.metrics.has(metric),
+            Rule::Above(floor) => row.metrics.or_zero(metric) > floor,
         });
         if applies {
             shown.push((metric, heading));
@@ -60,16 +57,12 @@ pub(super) fn extras(rows: &[Row]) -> Vec<(Metric, [&'static str; 2])> {
     // A warm boot has a boot time too, but it says nothing about the protocol.
     if rows
         .iter()
-        .filter_map(Row::cluster)
+        .filter_map(|row| row.cluster())
         .any(|cluster| cluster.settings.iter().any(|setting| setting == "cluster.boot=join"))
     {
-        shown.push((named("boot"), ["all nodes", "joined"]));
+        shown.push((metric::BOOT, ["all nodes", "joined"]));
     }
     shown
-}
-
-pub(super) fn named(name: &str) -> Metric {
-    Metric::find(name).expect("layouts name only metrics of the catalog")
 }
 
 /// The time in which a row's false positives were counted, or `None` if the result doesn't say.
@@ -79,6 +72,6 @@ pub(super) fn node_hours(row: &Row) -> Option<String> {
 }
 
 /// A row's value with its standard deviation.
-pub(super) fn cell(row: &Row, metric: &Metric) -> Option<String> {
-    Some(row.values.get(metric)?.show_with_stddev(metric.unit))
+pub(super) fn cell(row: &Row, metric: Metric) -> Option<String> {
+    Some(row.metrics.get(metric)?.show_with_stddev(metric.unit))
 }

@@ -2,34 +2,33 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{Metric, NotChecked, detection::FALSE_POSITIVES};
 use rumormill_protocol::units;
+use rumormill_results::{
+    Conditions, Metric, NotChecked, Parameter, Point, Row, Statistic, Status, Summary, Warning,
+    format::distinct, metric,
+};
 
 use super::{
     Table,
-    extras::{cell, extras, named, node_hours},
+    extras::{cell, extras, node_hours},
     with_warning_markers,
 };
-use crate::{
-    format::distinct,
-    summary::{Cluster, Parameter, Point, Row, Status, Summary, Warning},
-};
 
-const MAIN_COLUMNS: [(&str, [&str; 2]); 4] = [
-    ("bandwidth", ["bandwidth", "sent per node"]),
-    ("convergence", ["convergence", "p50"]),
-    ("convergence-p99", ["convergence", "p99"]),
-    ("detection", ["detection", "p50"]),
+const MAIN_COLUMNS: [(Metric, [&str; 2]); 4] = [
+    (metric::BANDWIDTH, ["bandwidth", "sent per node"]),
+    (metric::CONVERGENCE, ["convergence", "p50"]),
+    (metric::CONVERGENCE.at(Statistic::P99), ["convergence", "p99"]),
+    (metric::DETECTION, ["detection", "p50"]),
 ];
 
 /// The columns that come first if the scenario crashes nodes.
-const CRASH_COLUMNS: [(&str, [&str; 2]); 2] =
-    [("detection", ["detection", "p50"]), ("false-positives", ["false", "positives"])];
+const CRASH_COLUMNS: [(Metric, [&str; 2]); 2] =
+    [(metric::DETECTION, ["detection", "p50"]), (metric::FALSE_POSITIVES, ["false", "positives"])];
 
 impl Table {
     /// Starts a table whose rows are variants at sweep points, with their warning markers and parameter
     /// values.
-    pub fn with_variants(rows: &[(&Point, &str)], warnings: &[Warning]) -> Self {
+    pub(super) fn with_variants(rows: &[(&Point, &str)], warnings: &[Warning]) -> Self {
         let labels = rows
             .iter()
             .map(|(point, variant)| with_warning_markers(variant, &[point.row_name(variant)], warnings));
@@ -46,7 +45,7 @@ impl Table {
     }
 
     /// Appends each row's simulation fidelity, unless all rows agree or a sweep parameter already shows it.
-    pub fn fidelity_column<'a>(&mut self, rows: impl Iterator<Item = Option<&'a Cluster>>) {
+    pub(super) fn fidelity_column<'a>(&mut self, rows: impl Iterator<Item = Option<&'a Conditions>>) {
         let cells: Vec<_> = rows.map(|cluster| cluster?.fidelity.clone()).collect();
         if distinct(cells.iter().flatten()).len() > 1 && self.headings().all(|heading| heading != "fidelity")
         {
@@ -56,9 +55,9 @@ impl Table {
 
     /// Marks the rows that may look cheap because they did less work: those without the state that other rows
     /// carry, and libraries whose deliveries weren't checked.
-    pub fn caveat_columns<'a>(
+    pub(super) fn caveat_columns<'a>(
         &mut self,
-        rows: impl Iterator<Item = (Option<&'a Cluster>, Option<NotChecked>)>,
+        rows: impl Iterator<Item = (Option<&'a Conditions>, Option<NotChecked>)>,
     ) {
         let mut states = Vec::new();
         let mut checks = Vec::new();
@@ -87,24 +86,26 @@ pub(super) fn table(summary: &Summary) -> Table {
     }
     table.fidelity_column(rows.iter().map(Row::cluster));
 
-    let thresholds = summary.parsed_thresholds();
+    let with_threshold: Vec<_> = summary
+        .parsed_thresholds()
+        .iter()
+        .map(|threshold| (threshold.metric(), threshold.metric().name()))
+        .collect();
     let mut columns: Vec<(Metric, [&str; 2])> = Vec::new();
     if summary.has_crashes() {
-        columns.extend(CRASH_COLUMNS.map(|(name, heading)| (named(name), heading)));
+        columns.extend(CRASH_COLUMNS);
     }
-    columns.extend(MAIN_COLUMNS.map(|(name, heading)| (named(name), heading)));
-    columns.extend(extras(rows));
-    for metric in thresholds.iter().map(rumormill_metrics::Threshold::metric) {
-        columns.push((metric.clone(), ["", &metric.name]));
-    }
+    columns.extend(MAIN_COLUMNS);
+    columns.extend(extras(&Vec::from_iter(rows)));
+    columns.extend(with_threshold.iter().map(|(metric, name)| (*metric, ["", name])));
 
     let mut shown = BTreeSet::new();
-    for (metric, heading) in columns.iter().filter(|(metric, _)| shown.insert(&metric.name)) {
-        table.column(*heading, rows.iter().map(|row| cell(row, metric)));
-        if metric.name == summary.ratio_metric.name() {
+    for (metric, heading) in columns.into_iter().filter(|(metric, _)| shown.insert(metric.name())) {
+        table.column(heading, rows.iter().map(|row| cell(row, metric)));
+        if metric == summary.ratio_metric.metric() {
             table.column(["", "relative"], rows.iter().map(|row| row.relative.map(ratio)));
         }
-        if metric.is(FALSE_POSITIVES) && summary.has(metric) {
+        if metric == metric::FALSE_POSITIVES && summary.has(metric) {
             table.column(["observed", "node-hours"], rows.iter().map(node_hours));
         }
     }

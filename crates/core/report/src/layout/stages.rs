@@ -1,13 +1,18 @@
 //! Throughput and latency in each `[[stage]]` of a scenario.
 
-use rumormill_metrics::StageResult;
-use rumormill_protocol::{Unit, units};
+use rumormill_protocol::Unit;
+use rumormill_results::{Metric, Statistic, Summary, format::time, metric};
 
 use super::Table;
-use crate::{
-    format::time,
-    summary::{Summary, Value},
-};
+
+/// What a table shows of one write rate.
+pub(super) const RATE_COLUMNS: [(Metric, [&str; 2]); 5] = [
+    (metric::DELIVERED, ["delivered", "writes/s"]),
+    (metric::WRITES, ["", "writes"]),
+    (metric::CONVERGENCE, ["convergence", "p50"]),
+    (metric::CONVERGENCE.at(Statistic::P99), ["convergence", "p99"]),
+    (metric::BANDWIDTH, ["bandwidth", "sent per node"]),
+];
 
 /// `None` without stages. Sweeps have them only in `summary.json`.
 pub(super) fn table(summary: &Summary) -> Option<Table> {
@@ -30,27 +35,15 @@ pub(super) fn table(summary: &Summary) -> Option<Table> {
 
     let is_repeated = summary.rows.iter().any(|row| row.samples.runs > 1);
     let mut table = Table::with_labels(if is_repeated { "stage, first seed" } else { "stage" }, labels);
-    let mut add = |heading, cell: fn(&StageResult) -> Option<String>| {
-        table.column(heading, stages.iter().copied().map(cell));
-    };
+    table.column(["", "length"], stages.iter().map(|stage| Some(time(stage.seconds))));
+    for (metric, heading) in [(metric::OFFERED, ["offered", "writes/s"])].into_iter().chain(RATE_COLUMNS) {
+        table.column(heading, stages.iter().map(|stage| Some(stage.metrics.get(metric)?.show(metric.unit))));
+    }
 
-    add(["", "length"], |stage| Some(time(stage.duration_us as f64 / 1e6)));
-    add(["offered", "writes/s"], |stage| Some(units::significant(stage.offered_per_second)));
-    add(["delivered", "writes/s"], |stage| Some(units::significant(stage.delivered_per_second)));
-    add(["", "writes"], |stage| Some(units::count(stage.convergence_us.samples())));
-    add(["convergence", "p50"], |stage| latency(stage, stage.convergence_us.including_missing().p50));
-    add(["convergence", "p99"], |stage| latency(stage, stage.convergence_us.including_missing().p99));
-    add(["bandwidth", "sent per node"], |stage| {
-        Some(units::bytes_per_second(stage.wire_bytes_per_node_per_second))
+    let recoveries = stages.iter().map(|stage| match stage.metrics.get(metric::BACKLOG_RECOVERY) {
+        None if stage.is_spike && stage.metrics.count(metric::WRITES) > 0 => Some("never".to_owned()),
+        recovery => recovery.map(|time| time.show(Unit::Seconds)),
     });
-    add(["spike", "recovery"], |stage| match stage.recovery_us {
-        None if stage.is_spike && stage.offered_per_second > 0.0 => Some("never".to_owned()),
-        recovery_us => recovery_us.map(units::duration_us),
-    });
+    table.column(["spike", "recovery"], recoveries);
     Some(table)
-}
-
-fn latency(stage: &StageResult, us: u64) -> Option<String> {
-    let value = Value { is_lower_bound: stage.convergence_us.is_lower_bound(us), ..Value::exact(us as f64) };
-    (stage.convergence_us.samples() > 0).then(|| value.show(Unit::Micros))
 }

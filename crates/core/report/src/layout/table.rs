@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_protocol::printable;
+use rumormill_results::format::NO_VALUE;
 
 /// Rows of a label and one cell per column. Control characters are escaped on entry, because names come from
 /// files.
@@ -54,7 +55,7 @@ impl Table {
 
         self.columns.push(heading.map(printable));
         for ((_, row), cell) in self.rows.iter_mut().zip(cells) {
-            row.push(printable(cell.as_deref().unwrap_or(crate::format::NO_VALUE)));
+            row.push(printable(cell.as_deref().unwrap_or(NO_VALUE)));
         }
     }
 

@@ -1,12 +1,9 @@
 //! Titles that say what was measured.
 
 use rumormill_protocol::text::list;
+use rumormill_results::{Conditions, Parameter, RatioMetric, Summary, format::distinct, last_key_segment};
 
 use super::conditions::cluster_sizes;
-use crate::{
-    format::distinct,
-    summary::{Cluster, Parameter, RatioMetric, Row, Summary, last_key_segment},
-};
 
 /// The scenario names that a command or a file gets by default, and that say nothing.
 const DEFAULT_NAMES: [&str; 5] = ["compare", "custom", "diff", "load", "run"];
@@ -18,7 +15,7 @@ const NAMED_VARIANTS_MAX: usize = 4;
 pub fn title(
     subject: &str,
     variants: &[&str],
-    clusters: &[&Cluster],
+    clusters: &[&Conditions],
     parameters: &[Parameter],
     scenario: &str,
 ) -> String {
@@ -40,7 +37,9 @@ pub fn title(
 }
 
 pub(super) fn describe(summary: &Summary) -> String {
-    let subject = if summary.has_crashes() {
+    let subject = if !summary.load.is_empty() {
+        "Sustained write rate of"
+    } else if summary.has_crashes() {
         "Crash detection with"
     } else if summary.ratio_metric == RatioMetric::CatchUpBytes {
         "Catch-up cost of"
@@ -51,6 +50,6 @@ pub(super) fn describe(summary: &Summary) -> String {
     };
 
     let variants: Vec<_> = summary.rows.iter().map(|row| row.variant.as_str()).collect();
-    let clusters: Vec<_> = summary.rows.iter().filter_map(Row::cluster).collect();
-    title(subject, &variants, &clusters, &summary.parameters(), &summary.scenario)
+
+    title(subject, &variants, &summary.conditions(), &summary.parameters(), &summary.scenario)
 }

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_metrics::VariantResult;
 use rumormill_protocol::Unit;
+use rumormill_results::{Run, format::NO_VALUE, metric};
 
 use super::Table;
-use crate::format::NO_VALUE;
 
 /// One metric for each pair of zones.
 pub(crate) struct ZoneMatrix {
@@ -33,7 +32,7 @@ pub(crate) struct Cell {
 const TERMINAL_ZONES_MAX: usize = 4;
 
 /// The tables of these runs, which are empty without zones.
-pub(super) fn tables(runs: &[VariantResult]) -> Vec<Table> {
+pub(super) fn tables(runs: &[Run]) -> Vec<Table> {
     let mut tables = vec![arrivals(runs)];
     for run in runs {
         for ZoneMatrix { title, prefixes: Prefixes { row, column }, zones, rows } in matrices(run) {
@@ -41,7 +40,8 @@ pub(super) fn tables(runs: &[VariantResult]) -> Vec<Table> {
                 continue;
             }
 
-            let mut table = Table::new(&run.name, zones.iter().map(|zone| format!("{column} {zone}")));
+            let mut table =
+                Table::new(&run.labels.variant, zones.iter().map(|zone| format!("{column} {zone}")));
             table.heading(&format!("{title} (first seed)"));
             for (zone, cells) in zones.iter().zip(rows) {
                 let cells =
@@ -55,26 +55,29 @@ pub(super) fn tables(runs: &[VariantResult]) -> Vec<Table> {
 }
 
 /// Median convergence latency within each zone.
-fn arrivals(runs: &[VariantResult]) -> Table {
-    let zones: BTreeSet<&String> = runs.iter().flat_map(|run| run.convergence.by_zone.keys()).collect();
+fn arrivals(runs: &[Run]) -> Table {
+    let zones: BTreeSet<&String> = runs
+        .iter()
+        .filter(|run| run.metrics.has(metric::CONVERGENCE))
+        .flat_map(|run| run.details.zones.keys())
+        .collect();
     let mut table =
         Table::with_labels("convergence p50 by zone (first seed)", zones.iter().copied().cloned());
     for run in runs {
         let medians = zones.iter().map(|zone| {
-            let times = &run.convergence.by_zone.get(*zone)?.reach_all_us;
-            (times.count > 0).then(|| Unit::Micros.show(times.p50 as f64))
+            Some(run.details.zones.get(*zone)?.metrics.get(metric::CONVERGENCE)?.show(Unit::Seconds))
         });
-        table.column(["", &run.name], medians);
+        table.column(["", &run.labels.variant], medians);
     }
     table
 }
 
-pub(crate) fn matrices(variant: &VariantResult) -> Vec<ZoneMatrix> {
+pub(crate) fn matrices(run: &Run) -> Vec<ZoneMatrix> {
     let mut all = vec![
-        matrix(variant, "Traffic between zones", FROM_TO, bytes),
-        matrix(variant, "Time until a write reaches a node, p50", FROM_TO, delay),
+        matrix(run, "Traffic between zones", FROM_TO, bytes),
+        matrix(run, "Time until a write reaches a node, p50", FROM_TO, delay),
         matrix(
-            variant,
+            run,
             "False positives, as a fraction of live pairs",
             Prefixes { row: "nodes of", column: "declare" },
             false_positives,
@@ -86,36 +89,34 @@ pub(crate) fn matrices(variant: &VariantResult) -> Vec<ZoneMatrix> {
 
 /// A table with a `cell` for each pair of zones.
 fn matrix(
-    variant: &VariantResult,
+    run: &Run,
     title: &'static str,
     prefixes: Prefixes,
-    cell: fn(&VariantResult, &str, &str) -> Option<Cell>,
+    cell: fn(&Run, &str, &str) -> Option<Cell>,
 ) -> ZoneMatrix {
-    let zones: Vec<String> = variant.bandwidth.between_zones.keys().cloned().collect();
+    let zones: Vec<String> = run.details.zones.keys().cloned().collect();
     let mut rows = Vec::new();
     for row in &zones {
-        rows.push(zones.iter().map(|column| cell(variant, row, column)).collect());
+        rows.push(zones.iter().map(|column| cell(run, row, column)).collect());
     }
     ZoneMatrix { title, prefixes, zones, rows }
 }
 
-fn bytes(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
-    let value = *variant.bandwidth.between_zones.get(from)?.get(to)?;
-    let text = Unit::Rate.show(value as f64 / variant.measured_seconds);
+fn bytes(run: &Run, from: &str, to: &str) -> Option<Cell> {
+    let value = *run.details.zones.get(from)?.sent_bytes.get(to)?;
+    let text = Unit::Rate.show(value as f64 / run.conditions.measured_seconds);
     Some(Cell { text, value })
 }
 
-fn delay(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
-    let times =
-        variant.convergence.by_zone.get(to)?.by_writer_zone.get(from).filter(|times| times.count > 0)?;
-    let text = Unit::Micros.show(times.p50 as f64);
-    Some(Cell { text, value: times.p50 })
+fn delay(run: &Run, from: &str, to: &str) -> Option<Cell> {
+    let seconds = *run.details.zones.get(to)?.delivery_seconds.get(from)?;
+    Some(Cell { text: Unit::Seconds.show(seconds), value: (seconds * 1e6) as u64 })
 }
 
-fn false_positives(variant: &VariantResult, observer: &str, member: &str) -> Option<Cell> {
-    let observers = &variant.detection.by_zone;
+fn false_positives(run: &Run, observer: &str, member: &str) -> Option<Cell> {
+    let observers = &run.details.zones;
     let zone = observers.get(observer)?;
-    let value = *zone.false_positives_by_member_zone.get(member)?;
+    let value = *zone.false_positives.get(member)?;
     // A node does not observe itself, so there are fewer pairs inside a zone.
     let all = zone.nodes * observers.get(member)?.nodes.saturating_sub(u64::from(observer == member));
     let text = Unit::Fraction.show(value as f64 / all.max(1) as f64);

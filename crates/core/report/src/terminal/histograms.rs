@@ -1,7 +1,7 @@
 //! A histogram as rows of bars.
 
-use rumormill_metrics::Histogram;
 use rumormill_protocol::{text::width, units};
+use rumormill_results::Histogram;
 
 use super::bars::bar;
 use crate::{

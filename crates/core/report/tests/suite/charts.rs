@@ -1,16 +1,16 @@
 //! The charts of synthetic comparisons and sweeps.
 
-use rumormill_metrics::{SeriesInterval, TimeSeries};
 use rumormill_report::chart::Plot;
+use rumormill_results::{Run, SeriesInterval, TimeSeries, metric};
 
-use crate::support::{Run, SATURATED, file, metric, report, run};
+use crate::support::{SATURATED, Synthetic, file, named, report, run};
 
 fn html(runs: &[Run]) -> String {
     file(&report(runs), "report.html")
 }
 
 fn plot(runs: &[Run], name: &str) -> String {
-    Plot { metrics: vec![metric(name)], ..Plot::default() }.draw(&report(runs)).expect("a chart")
+    Plot { metrics: vec![named(name)], ..Plot::default() }.draw(&report(runs)).expect("a chart")
 }
 
 /// All values of an attribute in a page.
@@ -68,7 +68,7 @@ fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() 
     }
 
     let chart = plot(&runs, "bandwidth");
-    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5%<", ">fanout<", &metric("bandwidth").label] {
+    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5%<", ">fanout<", &named("bandwidth").label()] {
         assert!(chart.contains(text), "{text}: {chart}");
     }
     assert!(!chart.contains("cluster.nodes<"), "{chart}");
@@ -135,7 +135,7 @@ fn trade(point: &str, bandwidth: f64, convergence_ms: f64) -> Run {
 
 /// Plots a metric against the bandwidth.
 fn trade_off_chart(runs: &[Run], name: &str) -> Option<String> {
-    Plot { axes: Some(["bandwidth", name].map(metric)), ..Plot::default() }.draw(&report(runs))
+    Plot { axes: Some(["bandwidth", name].map(named)), ..Plot::default() }.draw(&report(runs))
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn the_best_settings_are_the_pareto_front_of_the_valid_and_finished_runs() {
         trade("node.fanout=5", 400.0, 2.0),
         trade("node.fanout=6", 1.0, 1.0).problem(SATURATED),
     ];
-    runs[2].result.changed_settings = None;
+    runs[2].conditions.settings.clear();
 
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
     assert_eq!(attributes(&chart, "data-best"), ["false", "true", "true", "false", "true"]);
@@ -161,7 +161,7 @@ fn pareto_front_maximizes_reliability() {
     let runs = [(1.0, 0.5), (2.0, 0.9), (3.0, 0.8)].map(|(wire, fraction)| {
         run("delta", wire)
             .at(&format!("node.fanout={wire}"))
-            .with(|variant| variant.convergence.reliability = Some(fraction))
+            .with(|variant| variant.metrics.set(metric::RELIABILITY, fraction))
     });
     let chart = trade_off_chart(&runs, "reliability").expect("a chart");
     assert_eq!(attributes(&chart, "data-best"), ["true", "true", "false"]);
@@ -174,7 +174,7 @@ fn pareto_fronts_are_per_protocol_and_network() {
         trade("protocol=foca, network.loss=0.05", 2.0, 2.0),
         trade("protocol=serf, network.loss=0", 3.0, 3.0),
     ];
-    runs[2].result.variants[0].model_of = Some("serf 0.10".into());
+    runs[2].conditions.model_of = Some("serf 0.10".into());
     assert_eq!(trade_off_chart(&runs[..1], "convergence"), None);
 
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
@@ -246,7 +246,7 @@ fn a_two_second_spike_reaches_the_top_of_an_eight_hour_timeline() {
         });
     }
     let mut run = run("delta", 1e3);
-    run.raw_data.time_series = series.intervals();
+    run.recording.series = series.intervals();
 
     let page = html(&[run]);
     let y = |text: &str| text.trim_end_matches('Z').rsplit(',').next()?.parse::<f64>().ok();

@@ -5,48 +5,42 @@ use std::{
     time::Duration,
 };
 
-use rumormill_metrics::{
-    CensoredHistogram, FaultReport, Measurement, NodeTraffic, RawData, RunResult, SAMPLES_MAX, SampledRate,
-    SeriesInterval, StatusChanges, VariantResult, convergence, detection, usage,
-};
 use rumormill_report::{
-    Detail, Export, Layout, Report, Summary,
+    Detail, Export, Layout,
     chart::Plot,
     export::{junit, markdown},
-    histogram_files, is_export, read_histograms, read_raw_data, run_file_names, run_files,
-    summary_file_names, summary_files,
+    histogram_files, is_export, read_histograms, read_recording, run_files, summary_file_names,
+    summary_files,
+};
+use rumormill_results::{
+    CensoredHistogram, FaultReport, NodeTraffic, Recording, Report, Run, SAMPLES_MAX, SampledRate,
+    SeriesInterval, Summary, metric,
 };
 use rumormill_scenario::FaultKind;
 use serde_json::Value;
 
-use crate::support::{OVERFLOW, Run, column, evaluate, file, histogram, render, report, run};
+use crate::support::{OVERFLOW, Synthetic, column, evaluate, file, histogram, render, report, run};
 
 type Files = BTreeMap<String, Vec<u8>>;
 
 /// A name that tries to break out of HTML, tables and file names.
 const HOSTILE: &str = "</script><b onload=\"x\">|'=cmd\n../a,";
 
-fn raw_data(variant: &mut VariantResult, samples: usize) -> RawData {
-    let mut raw_data = RawData::default();
-    let histograms = &mut raw_data.histograms;
-    variant.convergence.writes = 20;
-    variant.convergence.expected_deliveries = 2_000;
-    variant.convergence.delivery_latency_us =
-        histograms.insert_and_summarize(convergence::DELIVERY, histogram((1..=1_990).map(|pair| pair * 350)));
-    variant.convergence.reach_all_us = histograms
-        .insert_and_summarize(convergence::TIME_TO_ALL, histogram((1..=20).map(|write| write * 40_000)));
+fn add_samples(variant: &mut Run, samples: usize) {
+    variant.metrics.set(metric::WRITES, 20);
 
-    variant.detection.failures = 2;
-    variant.detection.first_suspect_us =
-        histograms.insert_and_summarize(detection::FIRST_SUSPECT, histogram([900_000, 1_700_000]));
-    variant.detection.detection_latency_us = histograms.insert_and_summarize(
-        detection::PER_OBSERVER,
+    variant.set_distribution(metric::DELIVERY, histogram((1..=1_990).map(|pair| pair * 350)));
+    variant.set_distribution(metric::CONVERGENCE, histogram((1..=20).map(|write| write * 40_000)));
+
+    variant.metrics.set(metric::FAILURES, 2);
+    variant.set_distribution(metric::FIRST_SUSPECT, histogram([900_000, 1_700_000]));
+    variant.set_distribution(
+        metric::DETECTION_PER_OBSERVER,
         histogram((1..=200).map(|pair| 2_000_000 + pair * 999)),
     );
-    variant.scheduler_lag_us =
-        histograms.insert_and_summarize(usage::SCHEDULER_LAG, histogram((1..=500).map(|wake| wake * 3)));
+    variant.set_distribution(metric::LAG, histogram((1..=500).map(|wake| wake * 3)));
 
-    raw_data.time_series = (0..samples)
+    variant.recording.series = (0..samples)
         .map(|second| SeriesInterval {
             seconds: 1.0,
             delivered_per_second: 10.0.into(),
@@ -71,31 +65,24 @@ fn raw_data(variant: &mut VariantResult, samples: usize) -> RawData {
         })
         .collect();
 
-    raw_data.status_changes = Some(StatusChanges::default());
-    raw_data.nodes = vec![NodeTraffic {
+    variant.recording.nodes = vec![NodeTraffic {
         zone: None,
         up_seconds: 30.0,
         sent_wire_bytes: 9_000,
         received_wire_bytes: 8_000,
         delta_messages: 0,
     }];
-    raw_data
 }
 
 /// A run with data for every file, and a time series of this length.
 fn recorded(name: &str, samples: usize) -> Run {
     let mut run = run(name, 1_234.5).problem(OVERFLOW);
-    run.result.scenario = HOSTILE.into();
-    run.result.scenario_toml = Some("# </script><b onload>\n[network]\nlatency = \"300ms\"".into());
+    run.labels.scenario = HOSTILE.into();
+    run.origin.scenario_toml = "# </script><b onload>\n[network]\nlatency = \"300ms\"".into();
 
-    let variant = &mut run.result.variants[0];
-    let bandwidth = &mut variant.bandwidth;
-    bandwidth.layers_bytes_per_node_per_second.wire = 1_234.5;
-    bandwidth.layers_bytes_per_node_per_second.payload = 1_000.25;
-    bandwidth.by_category_bytes_per_node_per_second =
-        [("probe", 1_000.0), ("delta", 234.0), ("quic-overhead", -1.0), ("other", 1.5)]
-            .map(|(category, bytes)| (category.to_owned(), bytes))
-            .into();
+    for (name, bytes) in [("probe", 1_000.0), ("delta", 234.0), ("quic-overhead", -1.0)] {
+        run.metrics.set(metric::BANDWIDTH_FOR.of_type(name), bytes);
+    }
 
     let fault = |at_us, until_us| FaultReport {
         kind: FaultKind::Loss,
@@ -104,8 +91,8 @@ fn recorded(name: &str, samples: usize) -> Run {
         until_us,
         ..FaultReport::default()
     };
-    variant.faults = vec![fault(2_000_000, Some(5_000_000)), fault(2_000_000, None)];
-    run.raw_data = raw_data(variant, samples);
+    run.details.faults = vec![fault(2_000_000, Some(5_000_000)), fault(2_000_000, None)];
+    add_samples(&mut run, samples);
     run
 }
 
@@ -114,7 +101,7 @@ fn by_name(files: impl IntoIterator<Item = Export>) -> Files {
 }
 
 fn files_of_run(run: &Run) -> Files {
-    by_name(run_files(&run.measurement()))
+    by_name(run_files(run))
 }
 
 fn files_of_summary(report: &Report) -> Files {
@@ -126,7 +113,7 @@ fn files_of_summary(report: &Report) -> Files {
 fn all_outputs(run: &Run) -> Files {
     let report = evaluate(std::slice::from_ref(run), "bandwidth < 1B/s");
     let mut files = files_of_summary(&report);
-    files.extend(files_of_run(run));
+
     files.extend(by_name([
         Export::new("terminal", render(&report, Detail::AllMetrics)),
         Export::new("junit.xml", junit::render(&Layout::new(&report, Detail::Summary))),
@@ -135,10 +122,10 @@ fn all_outputs(run: &Run) -> Files {
     files
 }
 
-fn read_back(result: &RunResult, files: &Files) -> Result<Run, String> {
-    let raw_data =
-        read_raw_data(result, &|name| Ok(files.get(name).cloned())).map_err(|error| error.to_string())?;
-    Ok(Run { point: Default::default(), result: result.clone(), raw_data })
+fn read_back(result: &Run, files: &Files) -> Result<Run, String> {
+    let recording =
+        read_recording(result, &|name| Ok(files.get(name).cloned())).map_err(|error| error.to_string())?;
+    Ok(Run { recording, ..result.clone() })
 }
 
 fn replacing(files: &Files, name: &str, content: &[u8]) -> Files {
@@ -155,13 +142,10 @@ fn text<'a>(files: &'a Files, name: &str) -> &'a str {
 fn all_files_can_be_regenerated_from_the_saved_files() {
     for name in ["delta", HOSTILE] {
         let run = recorded(name, 60);
-        let mut files = all_outputs(&run);
-        // Nothing is derived from status changes or per-node traffic, so they aren't read back.
-        assert!(files.remove("events.csv").is_some());
-        assert!(files.remove("nodes.csv").is_some());
+        let files = all_outputs(&run);
 
         let regenerated =
-            all_outputs(&read_back(&run.result, &files).expect("serialized output should parse"));
+            all_outputs(&read_back(&run, &files_of_run(&run)).expect("serialized output should parse"));
         assert_eq!(files.keys().collect::<Vec<_>>(), regenerated.keys().collect::<Vec<_>>());
         for (name, content) in &files {
             assert!(*content == regenerated[name], "{name} has changed");
@@ -174,7 +158,7 @@ fn merged_histograms_have_the_samples_of_all_runs() {
     let files = files_of_summary(&report(&[recorded("delta", 0), recorded("delta", 0)]));
     let merged = read_histograms("delta", &|name| Ok(files.get(name).cloned()))
         .expect("serialized output should parse");
-    assert_eq!(merged.get(convergence::TIME_TO_ALL).expect("a histogram").count(), 40);
+    assert_eq!(merged.get(metric::CONVERGENCE).expect("a histogram").count(), 40);
 }
 
 #[test]
@@ -183,53 +167,45 @@ fn censored_histograms_match_their_result() {
     let mut times = CensoredHistogram::default();
     times.record_observed(Duration::from_secs(3));
     times.record_censored(Duration::from_secs(20));
-    run.result.variants[0].detection.all_dead_us =
-        run.raw_data.histograms.insert_and_summarize(detection::ALL_DEAD, times);
+    run.set_distribution(metric::DETECTION, times);
     let files = files_of_run(&run);
-    assert_eq!(read_back(&run.result, &files).err(), None);
+    assert_eq!(read_back(&run, &files).err(), None);
 }
 
 #[test]
 fn missing_files_are_tolerated_and_histograms_of_other_runs_are_rejected() {
     let run = recorded("delta", 60);
-    let bare = read_back(&run.result, &Files::new()).expect("the files are optional");
-    assert_eq!(files_of_run(&bare).keys().collect::<Vec<_>>(), ["metrics.prom"]);
+    let bare = read_back(&run, &Files::new()).expect("the files are optional");
+    assert_eq!(bare.recording, Recording::default());
 
-    let other = run.clone().with(|variant| variant.convergence.delivery_latency_us.p50 += 1);
-    assert!(
-        read_back(&other.result, &files_of_run(&run))
-            .is_err_and(|why| why.starts_with("histograms/delta.hlog: "))
-    );
+    let other = run.clone().with(|variant| variant.metrics.set(metric::DELIVERY, 1.0));
+    assert!(read_back(&other, &files_of_run(&run)).is_err_and(|why| why.starts_with("histograms.hlog: ")));
 }
 
 #[test]
 fn a_corrupt_file_is_an_error_not_a_panic() {
     let run = recorded("delta", 60);
     let files = files_of_run(&run);
-    let with =
-        |broken: &str, content: &[u8]| read_back(&run.result, &replacing(&files, broken, content)).map(drop);
+    let with = |broken: &str, content: &[u8]| read_back(&run, &replacing(&files, broken, content)).map(drop);
 
-    for content in [
-        &b"Tag=scheduler_lag_us,0.0,1.0,1.0,AAAA\n"[..],
-        b"Tag=scheduler_lag_us,0.0,1.0,1.0,!!!!\n",
-        b"nonsense\n",
-        &[0xff; 99],
-    ] {
-        let why = with("histograms/delta.hlog", content).expect_err("a corrupt file");
-        assert!(why.starts_with("histograms/delta.hlog: "), "{why}");
+    for content in
+        [&b"Tag=lag,0.0,1.0,1.0,AAAA\n"[..], b"Tag=lag,0.0,1.0,1.0,!!!!\n", b"nonsense\n", &[0xff; 99]]
+    {
+        let why = with("histograms.hlog", content).expect_err("a corrupt file");
+        assert!(why.starts_with("histograms.hlog: "), "{why}");
     }
 
-    assert!(with("series.csv", b"variant,phase\ndelta,boot\n").is_err_and(|why| why.contains("`time_s`")));
-    let table = text(&files, "series.csv").replace("1234", "x");
+    assert!(with("series.csv", b"variant,phase\ndelta,boot\n").is_err_and(|why| why.contains("`run_s`")));
+    let table = text(&files, "series.csv").replace("0.005", "x");
     assert!(with("series.csv", table.as_bytes()).is_err_and(|why| why.contains("`x`")));
     assert!([&b"\""[..], b""].iter().all(|content| with("series.csv", content).is_err()));
 
     let whole = &files["series.csv"];
     assert!(with("series.csv", &whole[..whole.len() / 2]).is_err_and(|why| why.starts_with("series.csv")));
-    let whole = &files["histograms/delta.hlog"];
+    let whole = &files["histograms.hlog"];
     for end in (0..whole.len()).step_by(97) {
         // A truncated log may still be valid, but must not cause a panic.
-        let _ = with("histograms/delta.hlog", &whole[..end]);
+        let _ = with("histograms.hlog", &whole[..end]);
     }
 }
 
@@ -249,13 +225,15 @@ fn impossible_numbers_in_a_table_are_an_error_not_a_panic() {
                 let mut lines = lines.clone();
                 lines[changed].iter_mut().for_each(|line| line[column] = number);
                 let table: String = lines.iter().map(|line| line.join(",") + "\n").collect();
-                let read = read_back(&run.result, &replacing(&files, name, table.as_bytes()));
+                let read = read_back(&run, &replacing(&files, name, table.as_bytes()));
 
                 match &read {
                     Ok(run) => drop(all_outputs(run)),
                     Err(error) => assert!(error.starts_with(name), "{error}"),
                 }
-                if ["1e308", "nan", "inf"].contains(&number) && lines[0][column].ends_with("_s") {
+                if ["1e308", "nan", "inf"].contains(&number)
+                    && ["time_s", "run_s", "bandwidth"].contains(&lines[0][column])
+                {
                     assert!(read.is_err(), "{} {number}", lines[0][column]);
                 }
             }
@@ -280,11 +258,11 @@ fn numbers(json: &Value, path: &str, found: &mut Vec<String>) {
 #[test]
 fn impossible_numbers_in_a_result_cause_no_panic() {
     let run = recorded("delta", 3);
-    let json = serde_json::to_value(&run.result).expect("serialization cannot fail");
+    let json = serde_json::to_value(&run).expect("serialization cannot fail");
     let files = files_of_run(&run);
     let mut paths = Vec::new();
     numbers(&json, "", &mut paths);
-    assert!(paths.len() > 100, "{paths:?}");
+    assert!(paths.len() > 80, "{paths:?}");
 
     for path in paths {
         for number in IMPOSSIBLE {
@@ -292,9 +270,11 @@ fn impossible_numbers_in_a_result_cause_no_panic() {
             let mut json = json.clone();
             *json.pointer_mut(&path).expect("the item should exist") = number.clone();
 
-            let read = Measurement::read(&json);
-            assert!(number.as_f64() != Some(1e308) || read.is_err(), "{path}");
-            let Ok(Measurement { result, .. }) = read else { continue };
+            // Reading the file rejects numbers of this magnitude.
+            if number.as_f64().is_some_and(|number| number.abs() == 1e308) {
+                continue;
+            }
+            let Ok(result) = serde_json::from_value(json) else { continue };
             let Ok(run) = read_back(&result, &files) else { continue };
             let texts = std::panic::catch_unwind(|| all_outputs(&run));
             assert!(texts.is_ok(), "{path} = {number}");
@@ -310,7 +290,7 @@ fn file_names_are_declared_safe_and_unique() {
 
     for (files, known) in [
         (files_of_summary(&report), summary_file_names(&report.summary)),
-        (files_of_run(&runs[1]), run_file_names(HOSTILE)),
+        (files_of_run(&runs[1]), rumormill_report::RUN_FILES.map(str::to_owned).into()),
     ] {
         let folded: BTreeSet<_> = known.iter().map(|name| name.to_lowercase()).collect();
         assert_eq!(folded.len(), known.len(), "names collide on a case-insensitive file system");
@@ -370,9 +350,9 @@ fn categories_in_the_time_series_add_up_and_faults_are_marked() {
         text(&files, "series.csv").lines().map(|line| line.split(',').collect()).collect();
     let index = |name: &str| lines[0].iter().position(|column| *column == name).expect("the column exists");
     let time = index("time_s");
-    let wire = index("wire_bytes_per_s");
-    let probe = index("bytes_per_s:probe");
-    let delta = index("bytes_per_s:delta");
+    let wire = index("bandwidth-cluster");
+    let probe = index("bandwidth-cluster:probe");
+    let delta = index("bandwidth-cluster:delta");
 
     assert_eq!(lines.len(), 61);
     for line in &lines[1..] {
@@ -395,22 +375,9 @@ fn categories_in_the_time_series_add_up_and_faults_are_marked() {
 }
 
 #[test]
-fn the_curve_ends_at_the_fraction_of_nodes_that_received_the_write() {
-    let run = recorded("delta", 60);
-    let files = files_of_run(&run);
-    let curve: Vec<_> = text(&files, "convergence.csv").lines().skip(1).map(str::to_owned).collect();
-    let number =
-        |line: &str, index: usize| line.split(',').nth(index).and_then(|text| text.parse::<f64>().ok());
-    let fractions: Vec<_> = curve.iter().filter_map(|line| number(line, 2)).collect();
-    assert!(fractions.windows(2).all(|two| two[0] <= two[1]));
-    // 1,990 of 2,000 expected deliveries happened.
-    assert_eq!(fractions.last(), Some(&0.995));
-}
-
-#[test]
 fn metrics_follow_the_exposition_format() {
     let run = recorded(HOSTILE, 60);
-    let files = files_of_run(&run);
+    let files = all_outputs(&run);
 
     let mut families = Vec::new();
     for line in text(&files, "metrics.prom").lines() {
@@ -430,9 +397,8 @@ fn metrics_follow_the_exposition_format() {
 
     let exposed = text(&files, "metrics.prom");
     assert!(exposed.contains("variant=\"</script><b onload=\\\"x\\\">|'=cmd\\n../a,\""), "{exposed}");
-    let lag = run.result.variants[0].scheduler_lag_us;
-    let line = format!("protocol=\"rumormill\",quantile=\"0.99\"}} {}\n", lag.p99 as f64 / 1e6);
-    assert!(exposed.contains(&line), "{line}");
+    let lag = exposed.lines().find(|line| line.starts_with("rumormill_lag_p99_seconds{"));
+    assert!(lag.is_some_and(|line| line.ends_with("} 0.001485")), "{lag:?}");
 }
 
 #[test]
@@ -468,24 +434,17 @@ fn sweep_points_are_in_base_units_and_escaped() {
 fn untrusted_strings_are_escaped_in_every_file() {
     const TEXT: &str = "<img src=x>\u{1b}[2J\u{202e}";
     let mut run = recorded(TEXT, 60);
-    let result = &mut run.result;
-    result.scenario = TEXT.into();
-    result.verdict.warnings[0].text = TEXT.into();
-    result.tool = TEXT.into();
-    result.environment.commit = TEXT.into();
-    for variant in &mut result.variants {
-        variant.model_of = Some(TEXT.into());
-        variant.program_version = Some(TEXT.into());
-        variant.congestion_control = Some(TEXT.into());
-        variant.protocol = TEXT.into();
-        // An unescaped newline would inject a metric.
-        variant
-            .bandwidth
-            .by_category_bytes_per_node_per_second
-            .insert(format!("a.b{TEXT}\nown_metric 1"), 900.0);
-    }
+    run.labels.scenario = TEXT.into();
+    run.labels.protocol = TEXT.into();
+    run.verdict.warnings[0].text = TEXT.into();
+    run.origin.machine.version = TEXT.into();
+    run.origin.machine.commit = TEXT.into();
+    run.conditions.model_of = Some(TEXT.into());
+    run.conditions.program = Some(TEXT.into());
+    run.details.congestion_control = Some(TEXT.into());
 
-    let files = all_outputs(&run);
+    let mut files = all_outputs(&run);
+    files.extend(files_of_run(&run));
     for (name, content) in &files {
         let content = String::from_utf8_lossy(content);
         assert!(!content.contains('\u{1b}'), "{name} has control characters");

@@ -1,12 +1,12 @@
 //! Which metrics the terminal shows for synthetic runs, and how it marks them.
 
-use rumormill_metrics::{
-    Conflicts, Difference, FaultReport, FleetResult, NotChecked, Throughput, VariantResult,
-};
-use rumormill_report::{Detail, summary::Point};
+use rumormill_report::Detail;
+use rumormill_results::{Difference, FaultReport, FleetResult, NotChecked, Point, Run, metric};
 use rumormill_scenario::FaultKind;
 
-use crate::support::{BUSY, Run, SATURATED, collect, evaluate, histogram, metric, render, report, row, run};
+use crate::support::{
+    BUSY, SATURATED, Synthetic, collect, evaluate, histogram, named, render, report, row, run,
+};
 
 fn summary(runs: &[Run]) -> String {
     render(&report(runs), Detail::Summary)
@@ -27,31 +27,30 @@ fn a_busy_machine_invalidates_latencies_and_a_saturated_one_all_metrics() {
 
 #[test]
 fn extra_columns_appear_by_fixed_rules() {
-    let extras = |change: &dyn Fn(&mut VariantResult)| {
+    let extras = |change: &dyn Fn(&mut Run)| {
         let text = summary(&[run("delta", 1.0), run("other", 1.0).with(change)]);
         row(&text, "other")[2..].join(", ")
     };
 
     for (count, shown) in [(0, ""), (7, "7")] {
-        assert_eq!(extras(&|variant| variant.convergence.undelivered_writes = count), shown);
-        assert_eq!(extras(&|variant| variant.consistency.lost_keys = Some(count)), shown);
-        assert_eq!(extras(&|variant| variant.consistency.diverged = Some(count)), shown);
-        assert_eq!(extras(&|variant| variant.detection.false_positives = count), shown);
+        assert_eq!(extras(&|variant| variant.metrics.set(metric::UNDELIVERED, count)), shown);
+        assert_eq!(extras(&|variant| variant.metrics.set(metric::LOST_KEYS, count)), shown);
+        assert_eq!(extras(&|variant| variant.metrics.set(metric::DIVERGED, count)), shown);
+        assert_eq!(extras(&|variant| variant.metrics.set(metric::FALSE_POSITIVES, count)), shown);
     }
 
     for (superseded_fraction, shown) in [(0.05, ""), (0.06, "6.00%")] {
-        let throughput = Throughput { superseded_fraction, ..Throughput::default() };
-        assert_eq!(extras(&|variant| variant.throughput = Some(throughput)), shown);
+        assert_eq!(extras(&|variant| variant.metrics.set(metric::SUPERSEDED, superseded_fraction)), shown);
     }
 
-    assert_eq!(extras(&|variant| variant.bandwidth.cross_zone_cost_per_month = Some(12.5)), "12.50");
+    assert_eq!(extras(&|variant| variant.metrics.set(metric::COST_CROSS_ZONE, 12.5)), "12.50");
 }
 
 #[test]
 fn rows_without_the_state_of_the_others_are_marked() {
     let stateful = |name| {
         run(name, 1.0).with(|variant| {
-            variant.workload.as_mut().expect("a workload").state_bytes_per_node = Some(100_000.0);
+            variant.conditions.workload.state_bytes_per_node = Some(100_000.0);
         })
     };
 
@@ -64,8 +63,8 @@ fn rows_without_the_state_of_the_others_are_marked() {
 #[test]
 fn a_library_without_checksums_is_marked() {
     let unchecked = run("other", 1.0).with(|variant| {
-        variant.throughput = Some(Throughput { offered_per_second: 1.0, ..Throughput::default() });
-        variant.consistency.not_checked = Some(NotChecked::NoChecksums);
+        variant.conditions.workload.writes_per_second = 1.0;
+        variant.details.not_checked = Some(NotChecked::NoChecksums);
     });
 
     let text = summary(&[run("delta", 1.0), unchecked]);
@@ -76,8 +75,8 @@ fn a_library_without_checksums_is_marked() {
 #[test]
 fn a_percentile_of_few_samples_is_shown_with_their_number() {
     let text = summary(&[run("delta", 1.0).with(|variant| {
-        variant.detection.failures = 10;
-        variant.detection.all_dead_us = histogram((1..=10).map(|crash| 50 * crash)).summary();
+        variant.metrics.set(metric::FAILURES, 10);
+        variant.set_distribution(metric::DETECTION, histogram((1..=10).map(|crash| 50 * crash)));
     })]);
     assert_eq!(row(&text, "detection")[2..], ["450 µs", "500 µs", "500 µs", "10"]);
 }
@@ -85,7 +84,10 @@ fn a_percentile_of_few_samples_is_shown_with_their_number() {
 #[test]
 fn columns_that_do_not_fit_continue_in_a_table_with_the_same_keys() {
     let runs = [
-        run("delta", 2_000.0).writes(&[(1_000, 800)]).at("cluster.nodes=1000, node.preset=memberlist-lan"),
+        run("delta", 2_000.0)
+            .writes(&[(1_000, 800)])
+            .with(|run| run.metrics.set(metric::BANDWIDTH_NODE_P99, 1.0))
+            .at("cluster.nodes=1000, node.preset=memberlist-lan"),
         run("full", 84_200.0).problem(SATURATED).at("cluster.nodes=10, node.preset=lan"),
     ];
     let text = render(&evaluate(&runs, "bandwidth-node-p99 < 1kB/s"), Detail::Summary);
@@ -98,12 +100,12 @@ fn columns_that_do_not_fit_continue_in_a_table_with_the_same_keys() {
 
 #[test]
 fn conflicts_have_rows_if_they_were_measured() {
-    assert!(!all_metrics(&[run("full", 1.0)]).contains(&metric("conflicts").label));
+    assert!(!all_metrics(&[run("full", 1.0)]).contains(&named("conflicts").label()));
     let shared = run("delta", 1.0).with(|variant| {
-        variant.conflicts = Some(Conflicts { writes: 30, concurrent_pairs: 12, ..Conflicts::default() });
+        variant.metrics.set(metric::CONFLICTS, 12);
     });
     let text = all_metrics(&[run("full", 1.0), shared]);
-    assert_eq!(row(&text, &metric("conflicts.concurrent_pairs").label), ["–", "12"]);
+    assert_eq!(row(&text, &named("conflicts").label()), ["–", "12"]);
 }
 
 fn fault(kind: FaultKind, at: i64, until: Option<i64>, healed: Option<u64>) -> FaultReport {
@@ -120,7 +122,7 @@ fn fault(kind: FaultKind, at: i64, until: Option<i64>, healed: Option<u64>) -> F
 #[test]
 fn individual_faults_have_rows() {
     let text = all_metrics(&[run("full", 1.0).with(|variant| {
-        variant.faults =
+        variant.details.faults =
             vec![fault(FaultKind::Partition, 5, Some(25), Some(3)), fault(FaultKind::Crash, 6, None, None)];
     })]);
 
@@ -128,22 +130,22 @@ fn individual_faults_have_rows() {
     assert_eq!(row(&text, "2: recovery from crash of 20 nodes, 6.00 s"), ["–"]);
 
     let restarts = (1..=50).map(|at| fault(FaultKind::Restart, at, Some(at + 1), Some(1))).collect();
-    let text = all_metrics(&[run("full", 1.0).with(|variant| variant.faults = restarts)]);
+    let text = all_metrics(&[run("full", 1.0).with(|variant| variant.details.faults = restarts)]);
     assert_eq!(text.matches("restart of").count(), 40);
 }
 
 #[test]
 fn all_metrics_include_traffic_categories_cross_checks_and_the_commit() {
     let mut run = run("delta", 10_000.0).with(|variant| {
-        variant.bandwidth.by_category_bytes_per_node_per_second.insert("delta".into(), 7_000.0);
-        variant.bandwidth.submitted_wire_bytes = 1_000_000;
-        variant.bandwidth.kernel_wire_bytes = Some(1_000_500);
-        variant.fleet = Some(FleetResult { time_uncertainty_us: 431, ..FleetResult::default() });
+        variant.metrics.set(metric::BANDWIDTH_FOR.of_type("delta"), 7_000.0);
+        variant.details.transport.submitted_wire_bytes = 1_000_000;
+        variant.metrics.set(metric::KERNEL_TOTAL, 1_000_500);
+        variant.details.fleet = Some(FleetResult { time_uncertainty_us: 431, ..FleetResult::default() });
     });
-    run.result.environment.commit = "0123456789ab-dirty".into();
+    run.origin.machine.commit = "0123456789ab-dirty".into();
 
     let text = all_metrics(&[run]);
-    assert_eq!(row(&text, &metric("bandwidth-for-delta").label), ["7.00 kB/s"]);
+    assert_eq!(row(&text, &named("bandwidth-for-delta").label()), ["7.00 kB/s"]);
     for value in ["1,000,000", "1,000,500", "431 µs", "0123456789ab-dirty"] {
         assert!(text.contains(value), "{value}: {text}");
     }
@@ -154,24 +156,24 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
     let difference = |metric: &str, value, allowed, within| Difference {
         variant: "sim".into(),
         reference: "local".into(),
-        metric: metric.into(),
+        metric: named(metric),
         value,
         expected: 2_000.0,
         allowed,
         within,
     };
     let differences = [
-        difference("bandwidth.wire_bytes_per_node_per_second.mean", 2_020.0, Some(60.0), Some(true)),
-        difference("bandwidth.by_category_bytes_per_node_per_second.probe", 1_000.0, None, None),
-        difference("detection.first_dead_us.p50", 6_000.0, Some(200.0), None),
-        difference("convergence.reach_all_us.p50", 1_000.0, Some(200.0), Some(false)),
-        Difference { expected: 0.0, ..difference("detection.false_suspicions", 3.0, None, None) },
+        difference("bandwidth", 2_020.0, Some(60.0), Some(true)),
+        difference("bandwidth-for-probe", 1_000.0, None, None),
+        difference("first-dead", 6_000.0, Some(200.0), None),
+        difference("convergence", 1_000.0, Some(200.0), Some(false)),
+        Difference { expected: 0.0, ..difference("false-suspicions", 3.0, None, None) },
     ];
 
     let table = |local: Run| {
-        let mut collector = collect(&[run("sim", 2_020.0), local]);
-        collector.add_differences(&Point::default(), &differences);
-        let text = render(&collector.report(), Detail::AllMetrics);
+        let mut builder = collect(&[run("sim", 2_020.0), local]);
+        builder.add_differences(&Point::default(), &differences);
+        let text = render(&builder.report(), Detail::AllMetrics);
         text.split("\n\n").filter(|part| part.contains("sim vs. local")).collect::<Vec<_>>().join("\n")
     };
 
@@ -183,7 +185,7 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
         ("convergence", ["-50.0%", "10.0%", "OUTSIDE"]),
         ("false-suspicions", ["from 0", "–", "–"]),
     ] {
-        assert_eq!(row(&text, &metric(name).label), cells);
+        assert_eq!(row(&text, &named(name).label()), cells);
     }
     assert!(table(run("local", 2_000.0).problem(SATURATED)).contains("+1.00% !"));
 }

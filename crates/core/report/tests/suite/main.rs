@@ -1,9 +1,9 @@
 //! Integration tests, built as a single binary to save link time.
 
-mod catalog;
+mod builder;
 mod charts;
-mod collector;
 mod exports;
 mod layout;
+mod metric_table;
 mod models;
 mod support;

@@ -2,12 +2,11 @@
 
 use std::{fs, path::Path};
 
-use rumormill_metrics::{RunResult, VariantResult};
-use rumormill_report::Summary;
+use rumormill_results::{Run, Statistic, Summary, metric};
 use serde::de::DeserializeOwned;
 
 /// A metric's name, its tolerance relative to the real value, and its accessor.
-type Check = (&'static str, f64, fn(&VariantResult) -> f64);
+type Check = (&'static str, f64, fn(&Run) -> f64);
 
 /// Parses a file in `bench-results/`.
 #[expect(clippy::disallowed_methods, reason = "only this test reads files, not the library")]
@@ -17,14 +16,14 @@ fn saved<T: DeserializeOwned>(name: &str) -> T {
     serde_json::from_str(&text).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
-fn variant(directory: &str) -> VariantResult {
-    let mut result: RunResult = saved(&format!("{directory}/result.json"));
+fn variant(directory: &str) -> Run {
+    let result: Run = saved(&format!("{directory}/result.json"));
     assert!(result.verdict.status.is_valid(), "{directory}: {:?}", result.verdict);
-    result.variants.remove(0)
+    result
 }
 
-fn assert_agree(model: &VariantResult, real: &VariantResult, checks: &[Check]) {
-    assert_eq!(model.nodes, real.nodes);
+fn assert_agree(model: &Run, real: &Run, checks: &[Check]) {
+    assert_eq!(model.conditions.nodes, real.conditions.nodes);
     for (name, tolerance, metric) in checks {
         let [model, real] = [model, real].map(metric);
         assert!((model / real - 1.0).abs() <= *tolerance, "{name}: {model} simulated, {real} measured");
@@ -34,10 +33,10 @@ fn assert_agree(model: &VariantResult, real: &VariantResult, checks: &[Check]) {
 #[test]
 fn simulated_memberlist_matches_the_library() {
     let checks: [Check; 4] = [
-        ("bandwidth", 0.1, |v| v.bandwidth.wire_bytes_per_node_per_second.mean),
-        ("packet rate", 0.1, |v| v.bandwidth.packets_per_node_per_second),
-        ("first detection", 0.1, |v| v.detection.first_dead_us.p50 as f64),
-        ("detection", 0.1, |v| v.detection.all_dead_us.p50 as f64),
+        ("bandwidth", 0.1, |v| v.metrics.or_zero(metric::BANDWIDTH)),
+        ("packet rate", 0.1, |v| v.metrics.or_zero(metric::PACKETS)),
+        ("first detection", 0.1, |v| v.metrics.micros(metric::FIRST_DEAD) as f64),
+        ("detection", 0.1, |v| v.metrics.micros(metric::DETECTION) as f64),
     ];
 
     for directory in ["library/100", "library/1000"] {
@@ -51,22 +50,22 @@ fn simulated_memberlist_matches_the_library() {
 #[test]
 fn simulated_cassandra_nodes_match_real_ones() {
     let checks: [Check; 3] = [
-        ("idle bandwidth", 0.25, |v| v.bandwidth.fault_free_wire_bytes_per_node_per_second.unwrap_or(0.0)),
-        ("detection per observer", 0.15, |v| v.detection.detection_latency_us.mean as f64),
-        ("detection", 0.15, |v| v.detection.all_dead_us.mean as f64),
+        ("idle bandwidth", 0.25, |v| v.metrics.number(metric::BANDWIDTH_FAULT_FREE).unwrap_or(0.0)),
+        ("detection per observer", 0.15, |v| {
+            v.metrics.micros(metric::DETECTION_PER_OBSERVER.at(Statistic::Mean)) as f64
+        }),
+        ("detection", 0.15, |v| v.metrics.micros(metric::DETECTION.at(Statistic::Mean)) as f64),
     ];
 
     for nodes in [6, 12] {
         let [model, real] = ["simulated", "real"].map(|side| variant(&format!("cassandra/{side}-{nodes}")));
-        assert_eq!(real.program_version.as_deref(), Some("5.0.9"));
+        assert_eq!(real.conditions.program.as_deref(), Some("cassandra 5.0.9"));
         assert_agree(&model, &real, &checks);
 
         // The 12 s pause is tolerated, but the 30 s pause, which begins after 82 s, is not.
         for run in [model, real] {
-            let details = run.detection.false_positive_details.expect("a false positive");
-            assert_eq!(details.nodes, 1, "{details:?}");
-            assert!(details.from_us > 82_000_000, "{details:?}");
-            assert_eq!(run.detection.false_positives_multi_observer, 1, "{details:?}");
+            assert_eq!(run.metrics.count(metric::FALSE_POSITIVES), 1);
+            assert_eq!(run.metrics.count(metric::FALSE_POSITIVES_MULTI_OBSERVER), 1);
         }
     }
 }

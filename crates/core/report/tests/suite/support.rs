@@ -2,15 +2,10 @@
 
 use std::time::Duration;
 
-use rumormill_metrics::{
-    CensoredHistogram, Environment, Histogram, METHOD_VERSION, Measurement, Metric, Problem, RawData, Remedy,
-    RunResult, SCHEMA_VERSION, Severity, Threshold, VariantResult, Verdict, WorkloadResult,
-    convergence::TIME_TO_ALL,
-};
-use rumormill_report::{
-    Collector, Detail, Layout, Report,
-    summary::{Invocation, Point, RatioVariants},
-    summary_files, terminal,
+use rumormill_report::{Detail, Layout, summary_files, terminal};
+use rumormill_results::{
+    CensoredHistogram, Conditions, Histogram, Invocation, Metric, Problem, RatioVariants, Remedy, Report,
+    Run, Severity, SummaryBuilder, Threshold, metric,
 };
 use rumormill_scenario::BackendKind;
 
@@ -25,87 +20,60 @@ pub(crate) const BUSY: Problem =
 
 const REMEDY: Remedy = Remedy::FewerNodes { fitting_nodes: None };
 
-/// A run of a cluster at a sweep point.
-#[derive(Clone)]
-pub(crate) struct Run {
-    pub(crate) point: Point,
-    pub(crate) result: RunResult,
-    pub(crate) raw_data: RawData,
-}
-
 /// A valid run in which each node sends `bandwidth` B/s and 2% of the state changes per second.
 pub(crate) fn run(name: &str, bandwidth: f64) -> Run {
-    let mut variant = VariantResult {
-        name: name.into(),
-        protocol: "rumormill".into(),
-        backend: Some(BackendKind::Sim),
-        nodes: 100,
-        measured_seconds: 30.0,
-        workload: Some(WorkloadResult {
-            changed_fraction_per_second: Some(0.02),
-            ..WorkloadResult::default()
-        }),
-        ..VariantResult::default()
-    };
-    variant.bandwidth.wire_bytes_per_node_per_second.mean = bandwidth;
-    variant.convergence.writes = 30;
-
-    let result = RunResult {
-        schema_version: SCHEMA_VERSION,
-        method_version: METHOD_VERSION,
-        tool: "rumormill 0.1.0".into(),
-        seed: 1,
-        backend: BackendKind::Sim,
-        scenario: "synthetic".into(),
-        scenario_toml: None,
-        changed_settings: None,
-        environment: Environment::default(),
-        verdict: Verdict::default(),
-        variants: vec![variant],
-    };
-    Run { point: Point::default(), result, raw_data: RawData::default() }
+    let mut run = Run::default();
+    run.labels.scenario = "synthetic".into();
+    run.labels.variant = name.into();
+    run.conditions =
+        Conditions { backend: BackendKind::Sim, nodes: 100, measured_seconds: 30.0, ..Conditions::default() };
+    run.metrics.set(metric::STATE_CHANGES, 0.02);
+    run.metrics.set(metric::BANDWIDTH, bandwidth);
+    run.metrics.set(metric::WRITES, 30);
+    run
 }
 
-impl Run {
-    pub(crate) fn with(mut self, change: impl FnOnce(&mut VariantResult)) -> Self {
-        change(&mut self.result.variants[0]);
-        self.result.verdict = self.result.variants[0].verdict.clone();
-        self
+/// Builds up a synthetic run.
+pub(crate) trait Synthetic: Sized {
+    fn with(self, change: impl FnOnce(&mut Run)) -> Run;
+
+    fn problem(self, problem: Problem) -> Run {
+        self.with(|run| run.verdict.add(problem))
     }
 
-    pub(crate) fn problem(self, problem: Problem) -> Self {
-        self.with(|variant| variant.verdict.add(problem))
-    }
-
-    /// Moves the run to a point such as `cluster.nodes=10, node.fanout=3`.
-    pub(crate) fn at(mut self, point: &str) -> Self {
+    /// Moves the run to a point such as `cluster.nodes=10, node.fanout=2`.
+    fn at(self, point: &str) -> Run {
         let pairs = point.split(", ").map(|pair| pair.split_once('=').expect("key=value"));
-        self.point = pairs.map(|(key, value)| (key, value.to_owned())).collect();
-        self.result.changed_settings = Some(point.split(", ").map(str::to_owned).collect());
-        self
+        self.with(|run| {
+            run.labels.point = pairs.map(|(key, value)| (key, value.to_owned())).collect();
+            run.conditions.list_settings(&Vec::from_iter(point.split(", ").map(str::to_owned)));
+        })
     }
 
-    /// Sets the writes, given as pairs of a count and a convergence latency in microseconds.
-    pub(crate) fn writes(mut self, writes: &[(usize, u64)]) -> Self {
+    /// Sets the writes, given as counts and their convergence latency in microseconds.
+    fn writes(self, writes: &[(usize, u64)]) -> Run {
         let latencies = histogram(writes.iter().flat_map(|&(count, us)| vec![us; count]));
-        let convergence = &mut self.result.variants[0].convergence;
-        convergence.writes = latencies.count();
-        convergence.reach_all_us = self.raw_data.histograms.insert_and_summarize(TIME_TO_ALL, latencies);
-        self
+        self.with(|run| {
+            run.metrics.set(metric::WRITES, latencies.count());
+            run.set_distribution(metric::CONVERGENCE, latencies);
+        })
     }
 
-    /// Sets a single write that was still spreading when the run ended, `us` microseconds later.
-    pub(crate) fn unfinished_write(mut self, us: u64) -> Self {
+    fn unfinished_write(self, us: u64) -> Run {
         let mut latencies = CensoredHistogram::default();
         latencies.record_censored(Duration::from_micros(us));
-        let convergence = &mut self.result.variants[0].convergence;
-        convergence.writes = 1;
-        convergence.reach_all_us = self.raw_data.histograms.insert_and_summarize(TIME_TO_ALL, latencies);
-        self
+        self.with(|run| {
+            run.metrics.set(metric::WRITES, 1);
+            run.set_distribution(metric::CONVERGENCE, latencies);
+        })
     }
+}
 
-    pub(crate) fn measurement(&self) -> Measurement {
-        Measurement { result: self.result.clone(), raw_data: self.raw_data.clone() }
+impl Synthetic for Run {
+    fn with(mut self, change: impl FnOnce(&mut Run)) -> Run {
+        change(&mut self);
+        self.mark_invalid_metrics();
+        self
     }
 }
 
@@ -115,30 +83,30 @@ pub(crate) fn histogram(times_us: impl IntoIterator<Item = u64>) -> Histogram {
     histogram
 }
 
-pub(crate) fn metric(name: &str) -> Metric {
+pub(crate) fn named(name: &str) -> Metric {
     Metric::find(name).unwrap_or_else(|| panic!("unknown metric {name}"))
 }
 
-/// A collector that still awaits all of these runs. The runs of each row get the seeds 1, 2 and so on.
-pub(crate) fn plan(runs: &[Run]) -> Collector {
+/// A builder that still awaits all of these runs. The runs of each row get the seeds 1, 2 and so on.
+pub(crate) fn plan(runs: &[Run]) -> SummaryBuilder {
     let rows: Vec<_> =
-        runs.iter().map(|run| (run.point.clone(), run.result.variants[0].name.clone())).collect();
+        runs.iter().map(|run| (run.labels.point.clone(), run.labels.variant.clone())).collect();
     let planned = rows.iter().enumerate().map(|(index, row)| {
         let seed = rows[..=index].iter().filter(|other| *other == row).count();
         (row.0.clone(), row.1.clone(), seed as u64)
     });
-    let invocation = Invocation { machine: runs[0].result.environment.clone(), ..Invocation::default() };
-    let mut collector = Collector::new(&runs[0].result.scenario, invocation, planned);
-    collector.reference = Some(RatioVariants { baseline: "delta", headline: ["full", "delta"] });
-    collector
+    let invocation = Invocation { machine: runs[0].origin.machine.clone(), ..Invocation::default() };
+    let mut builder = SummaryBuilder::new(&runs[0].labels.scenario, invocation, planned);
+    builder.reference = Some(RatioVariants { baseline: "delta", headline: ["full", "delta"] });
+    builder
 }
 
-pub(crate) fn collect(runs: &[Run]) -> Collector {
-    let mut collector = plan(runs);
+pub(crate) fn collect(runs: &[Run]) -> SummaryBuilder {
+    let mut builder = plan(runs);
     for (index, run) in runs.iter().enumerate() {
-        collector.add(index, run.measurement());
+        builder.add(index, run);
     }
-    collector
+    builder
 }
 
 pub(crate) fn report(runs: &[Run]) -> Report {
@@ -146,9 +114,9 @@ pub(crate) fn report(runs: &[Run]) -> Report {
 }
 
 pub(crate) fn evaluate(runs: &[Run], threshold: &str) -> Report {
-    let mut collector = collect(runs);
-    collector.thresholds.push(Threshold::parse(threshold, false).expect("a threshold"));
-    collector.report()
+    let mut builder = collect(runs);
+    builder.thresholds.push(Threshold::parse(threshold, false).expect("a threshold"));
+    builder.report()
 }
 
 pub(crate) fn render(report: &Report, detail: Detail) -> String {

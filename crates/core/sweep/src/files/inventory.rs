@@ -9,12 +9,10 @@ use std::{
 };
 
 use rumormill_harness::Error;
-use rumormill_report::{is_export, run_file_names, summary_file_names};
+use rumormill_report::{RUN_FILES, is_export, summary_file_names};
 
 use super::{
-    RunDirectory,
-    checksum::CHECKSUM_FILE,
-    failed, logs,
+    RunDirectory, failed, logs,
     result::{self, RESULT, SCENARIO},
     summary,
 };
@@ -36,41 +34,35 @@ pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
             names.push(SCENARIO.to_owned());
             names.extend(summary_file_names(&summary));
             for run in &summary.runs {
-                files.extend(run_files(&path.join(&run.directory), &run.variant));
+                files.extend(run_files(&path.join(&run.directory)));
             }
-        } else if let Ok(run) = result::read(&path.join(RESULT)) {
-            files.extend(run_files(path, run.variant()));
         }
 
         files.extend(own_files(path, &names));
-        for (directory, variant) in unused_runs(path) {
-            files.extend(run_files(&directory, &variant));
-        }
+        files.extend(unused_runs(path).iter().flat_map(|directory| run_files(directory)));
     }
     files
 }
 
-/// The directories and variants of the runs below [`UNUSED_RUNS_DIR`].
-pub(crate) fn unused_runs(out_dir: &Path) -> Vec<(PathBuf, String)> {
+/// The directories of the runs below [`UNUSED_RUNS_DIR`].
+pub(crate) fn unused_runs(out_dir: &Path) -> Vec<PathBuf> {
     let entries = super::confined::safe_join(out_dir, UNUSED_RUNS_DIR)
         .and_then(fs::read_dir)
         .into_iter()
         .flatten()
         .flatten();
     let directories = entries.map(|entry| entry.path()).filter(|path| !path.is_symlink());
-    directories
-        .filter_map(|path| {
-            let variant = result::read(&path.join(RESULT)).ok()?.variant().to_owned();
-            Some((path, variant))
-        })
-        .collect()
+    directories.filter(|path| result::read(&path.join(RESULT)).is_ok()).collect()
+}
+
+/// The files that a run can have, apart from logs.
+pub(crate) fn run_file_names() -> impl Iterator<Item = String> {
+    RUN_FILES.into_iter().chain([RESULT, SCENARIO]).map(str::to_owned)
 }
 
 /// The existing files of one run. They count even without a `result.json`, which is written last.
-pub(crate) fn run_files(directory: &Path, variant: &str) -> BTreeSet<PathBuf> {
-    let mut names = run_file_names(variant);
-    names.extend([RESULT, SCENARIO, CHECKSUM_FILE].map(str::to_owned));
-    names.extend(logs::log_names(variant, directory));
+pub(crate) fn run_files(directory: &Path) -> BTreeSet<PathBuf> {
+    let names: Vec<_> = run_file_names().chain(logs::log_names(directory)).collect();
 
     own_files(directory, &names)
 }
@@ -101,7 +93,7 @@ fn is_own(path: &Path) -> bool {
 /// # Errors
 /// If an unrelated file is in the way.
 pub fn reject_foreign_files(out_dir: &RunDirectory, written: &[PathBuf]) -> Result<(), Error> {
-    let earlier = files(out_dir);
+    let earlier = std::cell::LazyCell::new(|| files(out_dir));
 
     // A symlink in place of a subdirectory would redirect the writes.
     let folders = written.iter().filter_map(|path| path.parent()).filter(|folder| *folder != out_dir.path());

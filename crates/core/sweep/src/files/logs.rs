@@ -3,8 +3,7 @@
 
 use std::{fs, path::Path};
 
-use rumormill_harness::{Error, IN_PROGRESS_LOGS_DIR, Variant};
-use rumormill_metrics::{host_name, is_log, log_name};
+use rumormill_harness::{Error, IN_PROGRESS_LOGS_DIR, Variant, host_name, is_log, log_name};
 
 use super::{RunDirectory, inventory};
 
@@ -20,11 +19,8 @@ pub(crate) fn commit(directory: &RunDirectory) -> Result<(), Error> {
 }
 
 /// The logs of a result, as paths relative to its directory.
-pub(crate) fn log_names(variant: &str, directory: &Path) -> Vec<String> {
-    // `variant` is untrusted, so use it to filter existing entries rather than to build a path.
-    let mut logs = logs_below(directory, LOGS);
-    logs.retain(|(owner, _)| owner == variant);
-    logs.into_iter().map(|(_, path)| path).collect()
+pub(crate) fn log_names(directory: &Path) -> Vec<String> {
+    logs_below(directory, LOGS)
 }
 
 /// Removes the logs left behind by a failed run.
@@ -34,17 +30,17 @@ pub(crate) fn discard_new(directory: &Path) -> Result<(), Error> {
         .and_then(|()| super::confined::reject_links_below(&directory.join(IN_PROGRESS_LOGS_DIR)))
         .map_err(Error::bad_input)?;
 
-    let logs = logs_below(directory, IN_PROGRESS_LOGS_DIR).into_iter().map(|(_, path)| directory.join(path));
+    let logs = logs_below(directory, IN_PROGRESS_LOGS_DIR).into_iter().map(|path| directory.join(path));
     inventory::remove(&logs.collect(), directory)
 }
 
-/// The logs below `folder`, each with the name of its variant and its path relative to `directory`.
-fn logs_below(directory: &Path, folder: &str) -> Vec<(String, String)> {
+/// The logs below `folder`, as paths relative to `directory`.
+fn logs_below(directory: &Path, folder: &str) -> Vec<String> {
     let mut logs = Vec::new();
     for variant in names(&directory.join(folder)) {
         for file in names(&directory.join(folder).join(&variant)) {
             if is_log(&file) {
-                logs.push((variant.clone(), format!("{folder}/{variant}/{file}")));
+                logs.push(format!("{folder}/{variant}/{file}"));
             }
         }
     }

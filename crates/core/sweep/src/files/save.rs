@@ -2,15 +2,12 @@
 
 use std::fs;
 
-use blake3::Hash;
 use rumormill_harness::Error;
-use rumormill_metrics::Measurement;
-use rumormill_report::Export;
+use rumormill_report::{Export, export};
+use rumormill_results::Run;
 
 use super::{
-    RunDirectory,
-    checksum::{self, CHECKSUM_FILE},
-    confined, failed, inventory, logs,
+    RunDirectory, confined, failed, inventory, logs,
     result::{RESULT, SCENARIO},
 };
 
@@ -18,17 +15,12 @@ use super::{
 const STAGING: &str = ".saving";
 
 /// Saves a run in the subdirectory `name`. `result.json` is moved into place last, so its presence means that
-/// the other files are complete. `fingerprint` is the hash of the run's inputs, which `--resume` uses to
-/// recognize it.
-pub(crate) fn save_run(
-    out_dir: &RunDirectory,
-    name: &str,
-    run: &Measurement,
-    fingerprint: Hash,
-) -> Result<(), Error> {
-    tracing::info!(directory = name, status = ?run.result.verdict.status, "saving the result");
+/// the other files are complete. Nothing changes them afterward.
+pub(crate) fn save_run(out_dir: &RunDirectory, name: &str, run: &Run) -> Result<(), Error> {
+    tracing::info!(directory = name, status = ?run.verdict.status, "saving the result");
     discard_staged(out_dir);
-    let staged = stage(out_dir, run, fingerprint).inspect_err(|_| discard_staged(out_dir))?;
+    let staged = out_dir.create_subdir(STAGING)?;
+    write_run_files(&staged, run).inspect_err(|_| discard_staged(out_dir))?;
 
     let target =
         confined::safe_join(out_dir.path(), name).map_err(|error| failed("failed to save a run", &error))?;
@@ -37,28 +29,14 @@ pub(crate) fn save_run(
     staged.move_into(&target)
 }
 
-fn stage(out_dir: &RunDirectory, run: &Measurement, fingerprint: Hash) -> Result<RunDirectory, Error> {
-    let staged = out_dir.create_subdir(STAGING)?;
-    write_run_files(&staged, run)?;
-
-    if !run.result.verdict.unfinished {
-        let text = checksum::compute(staged.path(), run.variant(), fingerprint);
-        staged.write(
-            CHECKSUM_FILE,
-            text.map_err(|error| failed("failed to read back a saved run", &error))?.as_bytes(),
-        )?;
-    }
-    Ok(staged)
-}
-
 /// Writes the files of a run into an empty directory.
 ///
 /// # Errors
 /// If a file cannot be written.
-pub fn write_run_files(directory: &RunDirectory, run: &Measurement) -> Result<(), Error> {
-    directory.write(SCENARIO, format!("repetitions = 1\n{}", run.scenario_toml()).as_bytes())?;
+pub fn write_run_files(directory: &RunDirectory, run: &Run) -> Result<(), Error> {
+    directory.write(SCENARIO, format!("repetitions = 1\n{}", &run.origin.scenario_toml).as_bytes())?;
     directory.write_all(rumormill_report::run_files(run))?;
-    directory.write(RESULT, run.json().as_bytes())
+    directory.write(RESULT, export::json(run).as_bytes())
 }
 
 /// Removes staged files, which are left behind if a command is killed while saving.

@@ -6,9 +6,10 @@ use std::{
     path::{Component, Path},
 };
 
-use rumormill_metrics::SchemaMismatch;
-use rumormill_report::Summary;
+use rumormill_results::Summary;
 use serde::Deserialize;
+
+use super::version::SchemaMismatch;
 
 /// A sweep has at most 10,000 combinations of a point and a seed, each with a few variants.
 const RUNS_MAX: usize = 160_000;

@@ -2,7 +2,7 @@
 
 use std::{fs::File, io::Read, path::Path};
 
-use rumormill_report::Summary;
+use rumormill_results::Summary;
 use rumormill_scenario::ReadTextError;
 
 use super::result::{RESULT, SCENARIO};
@@ -47,5 +47,5 @@ pub fn read_scenario(path: &Path) -> Result<String, ReadTextError> {
 /// Whether `path` appears to be in a result directory. Any `scenario.toml` is assumed to be.
 fn is_in_result(path: &Path) -> bool {
     let has = |name| path.with_file_name(name).symlink_metadata().is_ok();
-    path.ends_with(SCENARIO) || [RESULT, Summary::FILE, "load.json"].into_iter().any(has)
+    path.ends_with(SCENARIO) || [RESULT, Summary::FILE].into_iter().any(has)
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_harness::{Error, Interrupted, LiveRun, LiveStatus, Phase, Progress};
-use rumormill_metrics::Measurement;
+use rumormill_results::Run;
 
 /// A small simulation has thousands of updates per second, far more than a terminal can show.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(100);
@@ -17,7 +17,7 @@ pub(super) enum Event {
     Tick(Box<LiveStatus>),
     Clock(Duration),
     Notice(String),
-    End(Box<thread::Result<Result<Measurement, Error>>>),
+    End(Box<thread::Result<Result<Run, Error>>>),
 }
 
 #[derive(Clone)]

@@ -2,12 +2,12 @@
 
 use rumormill_buggy::Bug;
 use rumormill_harness::{NoProgress, Registry};
-use rumormill_metrics::{ConsistencyResult, NotChecked, VariantResult};
+use rumormill_results::{NotChecked, Run, metric};
 
 const RESTART: &str = r#"fault=[{at = "5s", kind = "restart", for = "5s", nodes = [3]}]"#;
 
 /// Simulates 6 nodes with 5 keys each for 30 s, with three seeds. Node 3 issues the only write at 20 s.
-fn runs(bug: Bug, settings: &[&str]) -> [VariantResult; 3] {
+fn runs(bug: Bug, settings: &[&str]) -> [Run; 3] {
     [1, 2, 3].map(|seed| {
         let registry = Registry::new([rumormill_buggy::all()]);
         let mut builder = registry.builder();
@@ -28,20 +28,30 @@ fn runs(bug: Bug, settings: &[&str]) -> [VariantResult; 3] {
 
         let scenario = builder.finish().expect("a valid scenario");
         let experiment = rumormill_sim::build_experiment(scenario, &registry).expect("a supported scenario");
-        experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds").0.variants.remove(0)
+        experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds")
     })
 }
 
-fn consistency(bug: Bug, settings: &[&str]) -> [ConsistencyResult; 3] {
-    runs(bug, settings).map(|run| run.consistency)
+/// The numbers of diverged nodes and lost keys.
+type Outcome = Result<[u64; 2], NotChecked>;
+
+fn outcome(run: &Run) -> Outcome {
+    assert_eq!(run.metrics.has(metric::DIVERGED), run.details.not_checked.is_none());
+    run.details
+        .not_checked
+        .map_or(Ok([metric::DIVERGED, metric::LOST_KEYS].map(|metric| run.metrics.count(metric))), Err)
 }
 
-const fn found(diverged: u64, lost_keys: u64) -> [ConsistencyResult; 3] {
-    [ConsistencyResult { diverged: Some(diverged), lost_keys: Some(lost_keys), not_checked: None }; 3]
+fn consistency(bug: Bug, settings: &[&str]) -> [Outcome; 3] {
+    runs(bug, settings).map(|run| outcome(&run))
 }
 
-const fn not_checked(reason: NotChecked) -> [ConsistencyResult; 3] {
-    [ConsistencyResult { diverged: None, lost_keys: None, not_checked: Some(reason) }; 3]
+const fn found(diverged: u64, lost_keys: u64) -> [Outcome; 3] {
+    [Ok([diverged, lost_keys]); 3]
+}
+
+const fn not_checked(reason: NotChecked) -> [Outcome; 3] {
+    [Err(reason); 3]
 }
 
 #[test]
@@ -52,8 +62,8 @@ fn a_wrong_value_is_found_although_all_versions_are_equal() {
         let faults = format!("fault=[{partition}, {crash}]");
         assert_eq!(consistency(Bug::None, &[&faults]), found(0, 0));
         let runs = runs(Bug::KeepsOldValue, &[&faults]);
-        assert!(runs.iter().all(|run| run.convergence.undelivered_writes == 0));
-        assert_eq!(runs.map(|run| run.consistency), found(1, 0));
+        assert!(runs.iter().all(|run| run.metrics.count(metric::UNDELIVERED) == 0));
+        assert_eq!(runs.map(|run| outcome(&run)), found(1, 0));
     }
 }
 
@@ -76,7 +86,7 @@ fn missing_write_is_reported_only_after_a_minute() {
 fn divergence_is_found_in_a_slow_protocol() {
     let settings = [RESTART, "node.heartbeat_interval=10s"];
     for result in consistency(Bug::IgnoresRestartedWriter, &settings) {
-        assert!(result.diverged > Some(0), "{result:?}");
+        assert!(result.is_ok_and(|[diverged, _]| diverged > 0), "{result:?}");
     }
 }
 

@@ -2,10 +2,10 @@
 
 use rumormill_buggy::Bug;
 use rumormill_harness::{NoProgress, Registry};
-use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
+use rumormill_results::{Anomaly, AnomalyKind, Run, metric};
 
 /// Simulates 8 nodes with these faults.
-fn run(bug: Bug, faults: &str) -> VariantResult {
+fn run(bug: Bug, faults: &str) -> Run {
     let registry = Registry::new([rumormill_buggy::all()]);
     let mut builder = registry.builder();
     let settings = [
@@ -25,26 +25,25 @@ fn run(bug: Bug, faults: &str) -> VariantResult {
 
     let scenario = builder.finish().expect("a valid scenario");
     let experiment = rumormill_sim::build_experiment(scenario, &registry).expect("a supported scenario");
-    let (mut result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
-    result.variants.remove(0)
+    experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds")
 }
 
 /// Describes each violated invariant.
-fn violations(variant: &VariantResult) -> Vec<String> {
-    let mut violations: Vec<String> = variant.anomalies.iter().map(Anomaly::to_string).collect();
+fn violations(variant: &Run) -> Vec<String> {
+    let mut violations: Vec<String> = variant.details.anomalies.iter().map(Anomaly::to_string).collect();
 
-    let views = &variant.membership;
+    let views = &variant.details.membership;
     for (pairs, problem) in [
         (
-            variant.detection.false_positives_of_healthy_at_healthy,
+            variant.metrics.count(metric::FALSE_POSITIVES_BOTH_HEALTHY),
             "false positives between nodes without a fault",
         ),
         (views.suspect_entries + views.false_positive_entries, "live members that others consider dead"),
         (views.unknown_entries, "live members that others do not know"),
         (views.undetected_dead_entries, "dead members that others consider alive"),
-        (variant.convergence.undelivered_writes, "missing writes"),
-        (variant.consistency.diverged.unwrap_or(0), "diverged nodes"),
-        (variant.consistency.lost_keys.unwrap_or(0), "lost keys"),
+        (variant.metrics.count(metric::UNDELIVERED), "missing writes"),
+        (variant.metrics.count(metric::DIVERGED), "diverged nodes"),
+        (variant.metrics.count(metric::LOST_KEYS), "lost keys"),
     ] {
         if pairs > 0 {
             violations.push(format!("{pairs} {problem}"));
@@ -118,7 +117,7 @@ fn each_bug_violates_an_invariant_under_its_fault() {
         println!("{bug}: {found:?}");
         assert_eq!(found.is_empty(), bug == Bug::None, "{bug}: {found:?}");
         if bug == Bug::IgnoresNewcomers {
-            let first = variant.anomalies.first().expect("an anomaly");
+            let first = variant.details.anomalies.first().expect("an anomaly");
             assert_eq!((first.kind, first.node, first.nodes), (AnomalyKind::JoinUnknown, 8, 7));
         }
 

@@ -4,14 +4,12 @@ use std::sync::Arc;
 
 use expect_test::expect;
 use rumormill_harness::{Error, Experiment, Interrupted, NoProgress, Registry};
-use rumormill_metrics::{AnomalyKind, Metric, MetricGroup, NotChecked, UnsupportedMetric, VariantResult};
-use rumormill_protocol::UnreportedData;
+use rumormill_results::{AnomalyKind, Metric, NotChecked, Run, metric};
 
 /// Simulates three nodes of a library for 10 s, with one write.
-fn simulate(command: &str) -> Result<VariantResult, Error> {
+fn simulate(command: &str) -> Result<Run, Error> {
     let registry = registry(command);
-    let (mut result, _) = experiment(&registry)?.measure(0, &registry, &mut NoProgress)?;
-    Ok(result.variants.swap_remove(0))
+    experiment(&registry)?.measure(0, &registry, &mut NoProgress)
 }
 
 fn registry(command: &str) -> Registry {
@@ -64,9 +62,8 @@ fn packets_arrive_and_are_counted() {
     let variant = simulate(ONE_PER_SECOND).expect("the run succeeds");
     // Two 5-byte packets per second plus UDP and IP headers, averaged over three nodes.
     let expected = 2.0 * (5.0 + 28.0) / 3.0;
-    let bytes = variant.bandwidth.wire_bytes_per_node_per_second.mean;
+    let bytes = variant.metrics.or_zero(metric::BANDWIDTH);
     assert!((bytes / expected - 1.0).abs() < 0.11, "{bytes} instead of {expected}");
-    assert_eq!(variant.model_of.as_deref(), Some(ONE_PER_SECOND));
 }
 
 #[test]
@@ -89,10 +86,10 @@ fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
             ),
         ];
         let experiment = experiment_with(&registry, &settings.each_ref().map(String::as_str)).expect("valid");
-        let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+        let result = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
 
-        let acks = result.variants[0].bandwidth.by_category_bytes_per_node_per_second.get("ack");
-        assert_eq!(acks.is_some_and(|bytes| *bytes > 0.0), is_acked, "IPv{ip}, {max_udp_bytes} bytes");
+        let acks = result.metrics.or_zero(metric::BANDWIDTH_FOR.of_type("ack"));
+        assert_eq!(acks > 0.0, is_acked, "IPv{ip}, {max_udp_bytes} bytes");
     }
 }
 
@@ -101,19 +98,14 @@ fn library_without_failure_detector_need_not_report_crashes() {
     let silent =
         r#"sh -c 'echo lacks dead; while read -r what time; do [ "$what" = run ] && echo "at $time"; done'"#;
     let variant = simulate(silent).expect("the run succeeds");
-    assert!(variant.lacks(UnreportedData::Deaths), "{:?}", variant.unsupported);
-    assert!(
-        variant.unsupported.contains(&UnsupportedMetric::Group(MetricGroup::Membership)),
-        "{:?}",
-        variant.unsupported
-    );
-    let kinds: Vec<_> = variant.anomalies.iter().map(|anomaly| anomaly.kind).collect();
+    assert!(!variant.reports_failures(), "{:?}", variant.metrics);
+    let kinds: Vec<_> = variant.details.anomalies.iter().map(|anomaly| anomaly.kind).collect();
     assert_eq!(kinds, [AnomalyKind::MissingWrite], "only the undelivered write is an anomaly");
 }
 
 #[test]
 fn metrics_that_a_library_lacks_are_not_reported() {
-    let metric = |variant: &VariantResult, name: &str| Metric::find(name).expect("a metric").value(variant);
+    let metric = |variant: &Run, name: &str| variant.metrics.number(Metric::find(name).expect("a metric"));
     let baseline = simulate(ONE_PER_SECOND).expect("the run succeeds");
     assert_eq!(
         ["false-suspicions", "writes", "dropped"].map(|name| metric(&baseline, name)),
@@ -145,10 +137,7 @@ fn oversized_datagrams_are_dropped_with_a_warning() {
     let variant =
         simulate(&both.replace("    next=", &format!("    {long}; next="))).expect("the run succeeds");
     let baseline = simulate(ONE_PER_SECOND).expect("the run succeeds");
-    assert_eq!(
-        variant.bandwidth.wire_bytes_per_node_per_second,
-        baseline.bandwidth.wire_bytes_per_node_per_second
-    );
+    assert_eq!(variant.metrics.get(metric::BANDWIDTH), baseline.metrics.get(metric::BANDWIDTH));
     let warnings = &variant.verdict.warnings;
     assert!(warnings.iter().any(|warning| warning.code == "oversized-datagrams"), "{warnings:?}");
 }
@@ -184,11 +173,11 @@ fn losing() -> String {
 fn a_write_that_disappears_is_counted() {
     let registry = registry(&losing());
     let experiment = experiment(&registry).expect("a valid scenario");
-    let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+    let result = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
 
-    let variant = &result.variants[0];
-    assert_eq!(variant.convergence.deliveries_lost_later, Some(1));
-    let anomaly = variant.anomalies[0].clone();
+    let variant = &result;
+    assert_eq!(variant.metrics.number(metric::DISAPPEARED), Some(1.0));
+    let anomaly = variant.details.anomalies[0].clone();
     assert_eq!(
         (anomaly.kind, anomaly.write, anomaly.node, anomaly.first_observer, anomaly.nodes),
         (AnomalyKind::LostWrite, Some(1), 0, 2, 1)
@@ -196,7 +185,8 @@ fn a_write_that_disappears_is_counted() {
 
     let baseline = simulate(ONE_PER_SECOND).expect("the run succeeds");
     assert_eq!(
-        baseline.convergence.deliveries_lost_later, None,
+        baseline.metrics.number(metric::DISAPPEARED),
+        None,
         "this library doesn't declare `reports lost`"
     );
 }
@@ -206,10 +196,10 @@ fn a_reusable_process_serves_the_next_run() {
     let registry = registry(&losing());
     let experiment = experiment(&registry).expect("a valid scenario");
     let losses = [(); 2].map(|()| {
-        let (result, _) = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
-        result.variants[0].convergence.deliveries_lost_later
+        let result = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+        result.metrics.number(metric::DISAPPEARED)
     });
-    assert_eq!(losses, [Some(1), Some(0)]);
+    assert_eq!(losses, [Some(1.0), Some(0.0)]);
 }
 
 /// A library that prints these comma-separated lines after the write. `$crc` is the value's checksum, taken
@@ -241,9 +231,9 @@ fn nodes_that_receive_a_wrong_value_have_diverged() {
         ("received 1 0 1 0,received 2 0 1", Some(1)),
         ("applied 1 0 1,applied 2 0 1", None),
     ] {
-        let consistency = simulate(&delivering(lines)).expect("the run succeeds").consistency;
-        assert_eq!(consistency.diverged, diverged, "{lines}");
-        assert_eq!(consistency.not_checked, diverged.is_none().then_some(NotChecked::NoChecksums), "{lines}");
+        let run = simulate(&delivering(lines)).expect("the run succeeds");
+        assert_eq!(run.metrics.number(metric::DIVERGED), diverged.map(f64::from), "{lines}");
+        assert_eq!(run.details.not_checked, diverged.is_none().then_some(NotChecked::NoChecksums), "{lines}");
     }
 }
 

@@ -2,8 +2,8 @@
 //! libraries to the simulator.
 
 use rumormill_harness::{Error, Experiment, Registry};
-use rumormill_metrics::{AnomalyKind, VariantResult};
-use rumormill_protocol::{LIBRARY, UnreportedData, units};
+use rumormill_protocol::{LIBRARY, units};
+use rumormill_results::{AnomalyKind, Problem, Run, metric};
 use serde::Serialize;
 use serde_json::json;
 
@@ -75,19 +75,15 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     Ok(if passed { SUCCESS } else { CHECK_FAILED })
 }
 
-fn simulate(
-    experiment: &Experiment,
-    registry: &Registry,
-    monitor: &mut Monitor,
-) -> Result<VariantResult, Error> {
-    let (result, _) = experiment.measure(0, registry, monitor)?;
+fn simulate(experiment: &Experiment, registry: &Registry, monitor: &mut Monitor) -> Result<Run, Error> {
+    let run = experiment.measure(0, registry, monitor)?;
     interruption::check()?;
-    Ok(result.variants.into_iter().next().unwrap_or_default())
+    Ok(run)
 }
 
 /// Evaluates two runs with the same seed, skipping checks for events that the library doesn't report.
-fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<CheckStep> {
-    let packets = run.bandwidth.packets_per_node_per_second;
+fn steps(command: &str, run: &Run, repeated: &Run) -> Vec<CheckStep> {
+    let packets = run.metrics.or_zero(metric::PACKETS);
     let mut steps = vec![
         CheckStep::new(true, &format!("`{command}` starts and responds")),
         CheckStep::new(
@@ -96,25 +92,28 @@ fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<Ch
         ),
     ];
 
-    if !run.lacks(UnreportedData::Writes) {
+    if run.reports_writes() {
         steps.push(CheckStep::new(
-            run.convergence.undelivered_writes == 0,
+            run.metrics.count(metric::UNDELIVERED) == 0,
             "a write reaches all nodes (`received` or `applied`)",
         ));
-        steps.push(match run.consistency.diverged {
-            Some(nodes) => CheckStep::new(nodes == 0, "received values match the written ones (CRC-32)"),
+        steps.push(match run.metrics.number(metric::DIVERGED) {
+            Some(nodes) => CheckStep::new(nodes == 0.0, "received values match the written ones (CRC-32)"),
             None => CheckStep::new(true, "received values are not checked, because they have no checksum"),
         });
     }
 
-    if !run.lacks(UnreportedData::Deaths) {
+    if run.reports_failures() {
         steps.extend([
-            CheckStep::new(run.detection.undetected == 0, "all nodes detect a crash (`dead`)"),
+            CheckStep::new(run.metrics.count(metric::UNDETECTED) == 0, "all nodes detect a crash (`dead`)"),
             CheckStep::new(
-                run.detection.first_suspect_us.count > 0 || run.lacks(UnreportedData::Suspicions),
+                run.samples(metric::FIRST_SUSPECT).observed > 0 || !run.metrics.has(metric::FALSE_SUSPICIONS),
                 "nodes report suspicions (`suspected`), or the library declares `lacks suspected`",
             ),
-            CheckStep::new(run.detection.false_positives == 0, "live nodes are not declared dead"),
+            CheckStep::new(
+                run.metrics.count(metric::FALSE_POSITIVES) == 0,
+                "live nodes are not declared dead",
+            ),
             CheckStep::new(
                 is_known_after_restart(run, LONG_RESTART_NODE),
                 "a node rejoins with a new generation after 20 s of downtime (`alive`)",
@@ -127,12 +126,20 @@ fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<Ch
     }
 
     steps.push(CheckStep::new(
-        run.event_hash == repeated.event_hash || run.lacks(UnreportedData::Hashes),
+        run.event_hash == repeated.event_hash
+            || run
+                .verdict
+                .warnings
+                .iter()
+                .any(|warning| warning.code == Problem::NondeterministicLibrary.code()),
         "runs are deterministic, or the library declares `lacks repeatability`",
     ));
     steps
 }
 
-fn is_known_after_restart(run: &VariantResult, node: u32) -> bool {
-    !run.anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::RestartUnknown && anomaly.node == node)
+fn is_known_after_restart(run: &Run, node: u32) -> bool {
+    !run.details
+        .anomalies
+        .iter()
+        .any(|anomaly| anomaly.kind == AnomalyKind::RestartUnknown && anomaly.node == node)
 }

@@ -2,15 +2,14 @@
 
 use std::{fs, path::Path};
 
-use rumormill_load::LoadResult;
 use rumormill_protocol::{printable, text::width};
-use rumormill_report::{Status, Summary};
+use rumormill_results::{Status, Summary};
 use rumormill_sweep::files::confined;
 use serde::Deserialize;
 
 const RUNS: &str = "runs";
 
-/// The fields that `summary.json` and `load.json` share.
+/// The fields of `summary.json` that the list shows.
 #[derive(Deserialize)]
 struct Entry {
     started_at: String,
@@ -38,8 +37,6 @@ pub(super) fn text() -> String {
 }
 
 fn read(directory: &Path) -> Option<Entry> {
-    let content = [Summary::FILE, LoadResult::NAME]
-        .iter()
-        .find_map(|name| confined::read_if_present(directory, name).ok()?)?;
+    let content = confined::read_if_present(directory, Summary::FILE).ok()??;
     serde_json::from_slice(&content).ok()
 }

@@ -1,17 +1,14 @@
 //! The phases, stages and faults on the timeline.
 
-use rumormill_metrics::{FaultReport, Phase};
 use rumormill_protocol::units;
+use rumormill_results::{FaultReport, Phase, format::time};
 use rumormill_scenario::FaultKind;
 
 use super::{DrawnTrack, LEFT, TimeAxis, moment, start_seconds};
-use crate::{
-    chart::{
-        group_by,
-        rows::truncate_name,
-        svg::{Anchor, Svg, text_width},
-    },
-    format::time,
+use crate::chart::{
+    group_by,
+    rows::truncate_name,
+    svg::{Anchor, Svg, text_width},
 };
 
 /// The height of a phase strip or a row of labels.

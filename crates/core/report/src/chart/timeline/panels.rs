@@ -1,7 +1,7 @@
 //! What each panel of the timeline plots, and on which scale.
 
-use rumormill_metrics::{SampledRate, SeriesInterval};
 use rumormill_protocol::Unit;
+use rumormill_results::{SampledRate, SeriesInterval};
 
 use super::DrawnTrack;
 use crate::scale::Scale;
@@ -55,11 +55,11 @@ pub(super) const PANELS: [Panel; 7] = [
         ],
         ..panel(
             "Convergence",
-            Unit::Micros,
+            Unit::Seconds,
             TALL,
             &[
-                dashed("p50", |at| at.convergence_p50_us.map(exact)),
-                solid("p99", |at| at.convergence_p99_us.map(exact)),
+                dashed("p50", |at| at.convergence_p50_us.map(seconds)),
+                solid("p99", |at| at.convergence_p99_us.map(seconds)),
             ],
         )
     },
@@ -98,6 +98,10 @@ const fn solid(name: &'static str, read: ReadSignal) -> Signal {
 
 const fn dashed(name: &'static str, read: ReadSignal) -> Signal {
     Signal { name, style: "dashed", read }
+}
+
+fn seconds(us: u64) -> SampledRate {
+    (us as f64 / 1e6).into()
 }
 
 fn exact(count: u64) -> SampledRate {

@@ -1,0 +1,73 @@
+//! Measures the convergence latency at a light load, which sets the length of the steps and their default limit.
+
+use std::time::Duration;
+
+use rumormill_results::{MetricGroup, Run, Statistic, Threshold, metric};
+
+use crate::{
+    defaults::FIRST_RATE,
+    search::{NextStep, StepLength, rounded},
+};
+
+const LIMIT_MIN_SECONDS: f64 = 1.0;
+
+/// The limit as a multiple of the p99 at a light load.
+const LIMIT_FACTOR: f64 = 2.0;
+
+/// A short step with a higher p99 is too close to the minimum limit to rely on.
+const FAST: Duration = Duration::from_millis(250);
+
+/// A rate that fails is divided by this, until it is below 1 write/s.
+const BACKOFF_FACTOR: f64 = 4.0;
+
+pub(crate) struct LightLoad {
+    /// `None` once the latency is known.
+    pub(crate) next: Option<NextStep>,
+    /// The p99 convergence latency of the last step.
+    pub(crate) latency: Option<Duration>,
+    /// The p99 that steps may have, or `None` if the user has a threshold on convergence.
+    pub(crate) limit_seconds: Option<f64>,
+}
+
+impl LightLoad {
+    pub(crate) fn new(max_rate: f64, thresholds: &[Threshold]) -> Self {
+        let mut metrics = thresholds.iter().map(Threshold::metric);
+        let has_own_limit =
+            metrics.any(|metric| metric.group == MetricGroup::Convergence && metric.is_latency());
+        Self {
+            next: Some(NextStep { rate: FIRST_RATE.min(max_rate), length: StepLength::Short, repetition: 0 }),
+            latency: None,
+            limit_seconds: (!has_own_limit).then_some(LIMIT_MIN_SECONDS),
+        }
+    }
+
+    /// Whether a step's latency may affect the limit.
+    pub(crate) fn is_slow(run: &Run) -> bool {
+        run.metrics.or_zero(metric::CONVERGENCE.at(Statistic::P99)) > FAST.as_secs_f64()
+    }
+
+    /// Records the outcome of [`next`](Self::next).
+    pub(crate) fn record(&mut self, step: NextStep, run: &Run, has_kept_up: bool) {
+        let p99 = run.metrics.get(metric::CONVERGENCE.at(Statistic::P99)).unwrap_or_default();
+        self.latency = Some(Duration::from_millis((p99.number * 1e3).ceil() as u64));
+        self.next = None;
+
+        if step.length == StepLength::Short && Self::is_slow(run) && self.limit_seconds.is_some() {
+            self.next = Some(NextStep { length: StepLength::Medium, ..step });
+        } else if has_kept_up && !p99.is_lower_bound {
+            self.raise_limit((LIMIT_FACTOR * p99.number * 100.0).ceil() / 100.0);
+        } else if step.rate >= 1.0 {
+            self.next = Some(NextStep { rate: rounded(step.rate / BACKOFF_FACTOR), ..step });
+        }
+    }
+
+    pub(crate) fn raise_limit(&mut self, seconds: f64) {
+        self.limit_seconds = self.limit_seconds.map(|limit| limit.max(seconds));
+    }
+
+    /// The limit as a threshold.
+    pub(crate) fn threshold(&self) -> Option<Threshold> {
+        let text = format!("convergence-p99 <= {}s", self.limit_seconds?);
+        Some(Threshold::parse(&text, false).expect("the limit is a finite number"))
+    }
+}

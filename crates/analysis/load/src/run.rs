@@ -1,0 +1,189 @@
+//! Measures and saves the steps of all variants.
+
+use rumormill_harness::{Error, Registry, Variant};
+use rumormill_protocol::Unit;
+use rumormill_results::{
+    Invocation, LoadStep, Report, Run, Statistic, Status, StepPurpose, Summary, SummaryBuilder,
+    format::{write_rate, writes_per_second},
+    metric,
+};
+use rumormill_sweep::{Destination, Draft, Outcome, SweepProgress, counted};
+
+use crate::{
+    LoadTest,
+    conclusion::conclude,
+    variant_test::{Trial, VariantTest},
+};
+
+/// Runs the tests of a sweep, which must not be empty, one step at a time. `scenario_toml` reproduces them.
+///
+/// # Errors
+/// If no step has finished. Later errors are part of the outcome, so that finished steps aren't lost.
+pub fn measure_and_save(
+    tests: &[LoadTest],
+    scenario_toml: &str,
+    invocation: Invocation,
+    destination: &Destination,
+    registry: &Registry,
+    progress: &mut dyn SweepProgress,
+) -> Result<Outcome, Error> {
+    let name = &tests[0].experiment.scenario.name;
+    let variants = tests.iter().flat_map(|test| {
+        test.experiment.variants.iter().map(|variant| VariantTest::new(test, variant, registry))
+    });
+    let mut session = Session {
+        tests: variants.collect(),
+        steps: Vec::new(),
+        builder: SummaryBuilder::new(name, invocation, []),
+        draft: destination.begin(scenario_toml, &[])?,
+        destination,
+        registry,
+        progress,
+        followed: None,
+        failure: None,
+    };
+
+    let count = session.tests.len();
+    session.progress.notify(&format!("{name}: {}", counted(count, "load test")));
+    session.progress.update_summary(&session.summary());
+    for index in 0..count {
+        while session.tests[index].light_load.next.is_some() && session.advance(index) {}
+    }
+    share_limits(&mut session.tests);
+    for index in 0..count {
+        session.progress.set_next_run_end((index + 1) as f64 / count as f64);
+        while session.advance(index) {}
+    }
+    session.progress.clear();
+
+    let report = Report { summary: session.summary(), ..Report::default() };
+    if report.summary.runs.iter().all(|run| run.verdict.is_none()) {
+        return Err(session.failure.unwrap_or(Error::Interrupted));
+    }
+    let is_complete = report.summary.status != Status::Invalid;
+    Ok(session.draft.finish(report, session.builder.histograms(), is_complete, session.failure))
+}
+
+/// Gives all variants that face the same conditions the largest of their limits, so that their rates are
+/// comparable.
+fn share_limits(tests: &mut [VariantTest<'_>]) {
+    let limits: Vec<_> = tests
+        .iter()
+        .filter_map(|test| Some((test.point.without_node_settings(), test.light_load.limit_seconds?)))
+        .collect();
+    for test in tests {
+        let own = test.point.without_node_settings();
+        for (_, limit) in limits.iter().filter(|(point, _)| *point == own) {
+            test.light_load.raise_limit(*limit);
+        }
+    }
+}
+
+/// The load tests in progress.
+struct Session<'a> {
+    tests: Vec<VariantTest<'a>>,
+    /// One entry per row of `builder`.
+    steps: Vec<LoadStep>,
+    builder: SummaryBuilder,
+    draft: Draft<'a>,
+    destination: &'a Destination,
+    registry: &'a Registry,
+    progress: &'a mut dyn SweepProgress,
+    /// The test whose steps the live page shows as one timeline.
+    followed: Option<usize>,
+    failure: Option<Error>,
+}
+
+impl Session<'_> {
+    /// Runs the next step of a test, and returns whether there was one.
+    fn advance(&mut self, index: usize) -> bool {
+        let test = &self.tests[index];
+        let Some(trial) = test.next_trial().filter(|_| !test.has_failed && !self.progress.interrupted())
+        else {
+            return false;
+        };
+
+        match self.measure(index, trial) {
+            Ok(()) => return true,
+            Err(Error::Interrupted) => {}
+            Err(error) => {
+                self.tests[index].has_failed = true;
+                self.failure.get_or_insert(error);
+            }
+        }
+        false
+    }
+
+    fn measure(&mut self, index: usize, trial: Trial) -> Result<(), Error> {
+        let variant = Variant { scenario: trial.scenario.clone(), ..self.tests[index].variant.clone() };
+        let label = self.announce(index, &trial);
+        let row = self.add_row(index, &variant, trial.step.rate)?;
+
+        let measured = variant.measure_with_origin(self.registry, self.progress);
+        let run = measured.inspect_err(|_| self.builder.add_failure(row))?;
+        self.builder.add(row, &run);
+        self.steps[row] = self.tests[index].record(index, trial, &run);
+        self.progress.notify(&format!("{label}: {}", describe(&self.steps[row], &run)));
+
+        let reasons: Vec<_> = run.verdict.reasons().map(|reason| reason.text.as_str()).collect();
+        let lost_host = run.has_lost_host().then(|| Error::Failed(reasons.join(" ")));
+        let summary = self.summary();
+        self.progress.update_summary(&summary);
+        self.draft.checkpoint(&summary)?;
+        self.draft.save_run(&summary, row, run)?;
+
+        self.progress.check_interruption()?;
+        lost_host.map_or(Ok(()), Err)
+    }
+
+    /// Shows that a step begins, and returns its label.
+    fn announce(&mut self, index: usize, trial: &Trial) -> String {
+        let VariantTest { variant, point, .. } = self.tests[index];
+        let name = point.row_name(variant.name);
+        if self.followed.replace(index) != Some(index) {
+            self.progress.begin_run(variant.name, &name);
+            if let Some(rate) = variant.backend.recordable_writes_per_second(&variant.scenario) {
+                self.progress.notify(&format!(
+                    "{name}: the coordinator can record at most about {}",
+                    writes_per_second(rate)
+                ));
+            }
+        }
+
+        let resource = trial.scaled_resource.map(|resource| format!(" with {resource}")).unwrap_or_default();
+        let label = format!("{name}{resource} at {}", writes_per_second(trial.step.rate));
+        self.progress.begin(&label, 1, 1);
+        label
+    }
+
+    /// Plans the row and the directory of a step, and returns its index.
+    fn add_row(&mut self, test: usize, variant: &Variant, rate: f64) -> Result<usize, Error> {
+        let row = self.steps.len();
+        let own = [("step", (row + 1).to_string()), ("workload.writes_per_second", rate.to_string())];
+        let point = self.tests[test].point.pairs().chain(own).collect();
+        self.builder.plan([(point, variant.name.to_owned(), variant.scenario.run.seed)]);
+        self.steps.push(LoadStep { test, rate, purpose: StepPurpose::Discarded, ..LoadStep::default() });
+
+        let outline = self.builder.outline();
+        self.destination.reserve(outline, [(&outline.runs[row], variant)])?;
+        self.progress.set_directory(&self.draft.prepare(&outline.runs[row])?);
+        Ok(row)
+    }
+
+    fn summary(&self) -> Summary {
+        let mut summary = self.builder.summary();
+        conclude(&mut summary, &self.steps, &self.tests);
+        summary
+    }
+}
+
+fn describe(step: &LoadStep, run: &Run) -> String {
+    let p99 = run.metrics.get(metric::CONVERGENCE.at(Statistic::P99));
+    let p99 = p99.map(|p99| format!(", p99 {}", p99.show(Unit::Seconds))).unwrap_or_default();
+    let outcome = match step.purpose {
+        StepPurpose::Discarded => "invalid",
+        _ if step.has_passed() => "pass",
+        _ => "fail",
+    };
+    format!("{} delivered{p99}, {outcome}", write_rate(run.metrics.or_zero(metric::DELIVERED)))
+}

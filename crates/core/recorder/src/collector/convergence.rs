@@ -1,0 +1,195 @@
+//! Measures convergence latency and finds undelivered writes.
+
+mod over_time;
+mod spread;
+mod tally;
+
+use std::{cmp::Reverse, ops::Range};
+
+use rumormill_protocol::{Dot, Time};
+use rumormill_results::{Anomaly, AnomalyKind, Run, metric};
+
+use self::spread::WriteSpread;
+use crate::{
+    collector::{Collector, End, Observation, write_sample::WriteSample},
+    time::micros_between,
+    truth::{GroundTruth, WriteCoverage},
+};
+
+/// How many undelivered writes are listed as anomalies.
+const MISSING_MAX: usize = 3;
+
+/// How many writes are sampled to estimate the effect of stalls.
+const COMPLETIONS_MAX: usize = 10_000;
+
+/// Computes how fast writes reached the nodes.
+///
+/// Latencies start at the *scheduled* time of a write. If a node never gets a write, the time until the end
+/// of the run counts as a lower bound. A write is ignored if its writer crashed before it could spread.
+#[derive(Debug)]
+pub(crate) struct ConvergenceCollector {
+    /// Totals over finished writes. Open writes are still in the ground truth.
+    totals: ConvergenceTotals,
+    clock_effects: ClockEffects,
+}
+
+/// Totals over the writes of the measured phase.
+#[derive(Clone, Debug)]
+struct ConvergenceTotals {
+    writes: u64,
+    undelivered_writes: u64,
+    /// Missed deliveries to nodes that joined or restarted before the write.
+    missed_by_new_nodes: u64,
+    spread: WriteSpread,
+    /// The first writes that a live node was missing.
+    missing: Vec<(Dot, Anomaly)>,
+}
+
+/// Data for checking whether clock offsets or stalls distorted the latencies.
+#[derive(Clone, Debug, Default)]
+struct ClockEffects {
+    negative_latencies: u64,
+    /// For writes that reached all nodes, the time from the write to its last arrival.
+    completions: WriteSample<Range<Time>>,
+}
+
+impl Collector for ConvergenceCollector {
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        if let Observation::WriteFinished(reach) = *observation
+            && reach.counts()
+        {
+            // With an ordered log, only the final inspection shows whether a node is missing a write.
+            let is_missing = !truth.writes.are_ordered() && reach.was_missing();
+            self.totals.add(reach, is_missing, at, truth);
+            self.clock_effects.add(reach);
+        }
+    }
+
+    fn is_settled(&self, truth: &GroundTruth) -> bool {
+        truth.bootstrap.is_settled() && truth.writes.is_settled(&truth.generations.receivers())
+    }
+
+    fn finish(&self, end: &End<'_>, run: &mut Run) {
+        let GroundTruth { writes, disappeared, generations, measured, .. } = end.truth;
+        let receivers = generations.receivers();
+        let mut totals = self.totals.clone();
+        writes.for_each(&receivers, |reach| totals.add(reach, reach.was_missing(), end.at, end.truth));
+
+        // An interrupted run can't tell whether its open writes would have arrived, so only finished writes can
+        // be missing. Open ones still contribute lower bounds, because omitting them would flatter the latency.
+        if end.is_interrupted {
+            totals.missing.clone_from(&self.totals.missing);
+        }
+        run.details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
+        run.details.anomalies.extend(disappeared.anomaly(measured.start, writes));
+
+        totals.spread.report(run);
+        end.traffic.add_messages(&mut run.recording.windows);
+        run.metrics.set(metric::WRITES, totals.writes);
+        run.metrics.set(metric::REJECTED_WRITES, writes.count_rejected());
+        if end.capabilities.reports_lost_writes {
+            run.metrics.set(metric::DISAPPEARED, disappeared.count());
+            run.details.disappeared_between_healthy = disappeared.count_of_healthy();
+        }
+
+        if end.is_interrupted {
+            run.metrics.set(metric::UNDELIVERED, self.totals.undelivered_writes);
+            run.metrics
+                .set(metric::UNISSUED_WRITES, writes.count_unissued() - writes.pending().count() as u64);
+            run.discard(|row| row == metric::RELIABILITY);
+            return;
+        }
+
+        run.metrics
+            .set(metric::UNDELIVERED, totals.undelivered_writes + writes.count_forgotten_missing(&receivers));
+        run.metrics.set(metric::UNISSUED_WRITES, writes.count_unissued());
+        if receivers.all().iter().any(|receiver| receiver.is_new() && !receiver.up.is_empty()) {
+            run.metrics.set(metric::UNDELIVERED_NEW, totals.missed_by_new_nodes);
+        }
+    }
+}
+
+impl ConvergenceCollector {
+    pub(crate) fn new(truth: &GroundTruth) -> Self {
+        let totals = ConvergenceTotals {
+            writes: 0,
+            undelivered_writes: 0,
+            missed_by_new_nodes: 0,
+            spread: WriteSpread::new(truth),
+            missing: Vec::new(),
+        };
+        Self { totals, clock_effects: ClockEffects::default() }
+    }
+
+    /// Counts the deliveries that appear to precede their write's scheduled time.
+    pub(crate) fn negative_latencies(&self, truth: &GroundTruth) -> u64 {
+        self.all_clock_effects(truth).negative_latencies
+    }
+
+    /// For counted writes that reached all nodes, the time from the write to its last arrival.
+    pub(crate) fn completions(&self, truth: &GroundTruth) -> Vec<Range<Time>> {
+        self.all_clock_effects(truth).completions.values().cloned().collect()
+    }
+
+    fn all_clock_effects(&self, truth: &GroundTruth) -> ClockEffects {
+        let mut effects = self.clock_effects.clone();
+        truth.writes.for_each(&truth.generations.receivers(), |reach| effects.add(reach));
+        effects
+    }
+}
+
+impl ConvergenceTotals {
+    /// Adds a measured write. Outstanding deliveries are censored at `now`.
+    fn add(&mut self, reach: &WriteCoverage<'_>, is_missing: bool, now: Time, truth: &GroundTruth) {
+        self.writes += 1;
+        let is_lost_with_writer = reach.was_lost_with_writer();
+        if is_missing && !is_lost_with_writer || reach.was_lost_before_outage(now, truth) {
+            self.undelivered_writes += 1;
+        }
+
+        // A write that was lost with its writer can reach no node.
+        if is_lost_with_writer {
+            return;
+        }
+        if truth.generations.transient_nodes().next().is_some() {
+            let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_still_up());
+            let due = new.filter(|(receiver, _)| receiver.up.start <= reach.scheduled_at);
+            self.missed_by_new_nodes += due.filter(|(_, received_at)| received_at.is_none()).count() as u64;
+        }
+
+        self.spread.add(reach, now);
+        self.add_anomaly(reach, truth.measured.start);
+    }
+
+    /// Keeps a write if it is among the first missing ones. The measured phase began at `start`.
+    fn add_anomaly(&mut self, reach: &WriteCoverage<'_>, start: Time) {
+        let missing_nodes = &reach.deliveries().missing_nodes;
+        let Some(first) = missing_nodes.first() else { return };
+        let anomaly = Anomaly {
+            kind: AnomalyKind::MissingWrite,
+            at_us: micros_between(start, reach.scheduled_at),
+            node: reach.dot.writer.0,
+            first_observer: first.0,
+            nodes: missing_nodes.len() as u64,
+            write: Some(reach.number()),
+        };
+
+        self.missing.push((reach.dot, anomaly));
+        self.missing.sort_by_key(|(dot, anomaly)| (anomaly.at_us, Reverse(*dot)));
+        self.missing.truncate(MISSING_MAX);
+    }
+}
+
+impl ClockEffects {
+    fn add(&mut self, reach: &WriteCoverage<'_>) {
+        let times = &reach.deliveries().times;
+        self.negative_latencies += times.iter().filter(|&&at| at < reach.scheduled_at).count() as u64;
+        if !times.is_empty()
+            && let Some(last) = reach.completed()
+        {
+            self.completions.add(reach.number(), reach.scheduled_at..last.max(reach.scheduled_at));
+            self.completions.limit(COMPLETIONS_MAX);
+        }
+    }
+}

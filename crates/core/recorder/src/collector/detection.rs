@@ -1,0 +1,191 @@
+//! Measures the speed and accuracy of failure detection.
+
+mod failures;
+mod false_positive_pairs;
+mod false_positives;
+mod wrong_views;
+
+use std::{ops::Range, time::Duration};
+
+use rumormill_protocol::{Event, Status, Time};
+use rumormill_results::{AnomalyKind, Run, metric};
+
+use self::{
+    failures::Failures, false_positive_pairs::FalsePositivePairs, false_positives::FalsePositives,
+    wrong_views::WrongViews,
+};
+use crate::{
+    collector::{Collector, Departure, DepartureKind, End, Observation},
+    truth::{GroundTruth, Pair},
+};
+
+/// How long a run must continue after a fault to show whether the cluster recovers. Until then, an unnoticed
+/// restart is not an anomaly.
+pub const RECOVERY_WAIT_MIN: Duration = Duration::from_secs(5);
+
+/// How long a join may take to propagate before it is an anomaly.
+const JOIN_DEADLINE: Duration = Duration::from_secs(30);
+
+/// A false positive that lasts for this time without a fault is a split.
+const SPLIT_AFTER: Duration = Duration::from_secs(30);
+
+/// Measures how fast nodes detect crashes, and how often they are wrong.
+///
+/// Detection times start at the crash. Only nodes that are live for the whole run count as observers of
+/// crashes. A false suspicion counts if it exists in the measured phase. A false positive counts until the
+/// end of the run.
+#[derive(Debug, Default)]
+pub(crate) struct DetectionCollector {
+    failures: Failures,
+    false_positives: FalsePositives,
+    pairs: FalsePositivePairs,
+    wrong_views: WrongViews,
+}
+
+impl Collector for DetectionCollector {
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        match *observation {
+            Observation::Down(departure) if departure.kind == DepartureKind::Crash => {
+                self.record_crash(at, departure);
+            }
+            Observation::Reported { event: Event::Suspected(member), .. }
+                if !truth.generations.is_up(member, at) =>
+            {
+                self.failures.record_suspicion(at, member);
+            }
+            Observation::Detected(pair) => self.failures.record_declared_dead(at, pair.observer, pair.member),
+            Observation::FalsePositive(pair) => self.record_false_positive(at, pair, truth),
+            Observation::FalsePositiveEnded(pair) => self.false_positives.record_end(at, pair),
+            Observation::FinalView { pair, status, generation }
+                if truth.generations.is_up_now(pair.member) =>
+            {
+                self.check_live_member(at, pair, status, generation, truth);
+            }
+            Observation::FinalView { pair, status, .. } => self.check_gone_member(pair, status, truth),
+            Observation::FalsePositivePersists(pair) => {
+                self.pairs.record_persisting(pair, &truth.faults);
+                self.check_split(at, pair, truth);
+            }
+            _ => {}
+        }
+    }
+
+    fn is_settled(&self, truth: &GroundTruth) -> bool {
+        truth.has_partial_views || self.failures.is_settled(&truth.generations.up_throughout_by_node())
+    }
+
+    fn finish(&self, end: &End<'_>, run: &mut Run) {
+        let GroundTruth { generations, zones, measured, .. } = end.truth;
+        run.details.anomalies.extend(self.wrong_views.anomalies(measured.start));
+        run.metrics.set(metric::FAILURES, self.failures.count());
+        if end.truth.has_partial_views {
+            return;
+        }
+
+        let observers = generations.up_throughout_by_node();
+        let node_seconds = generations.seconds(&(end.traffic.before.at..end.at));
+        run.details.observed_node_seconds = node_seconds.iter().sum::<f64>().round() as u64;
+        run.metrics.set(metric::FALSE_SUSPICIONS, end.truth.false_suspicions.counted());
+
+        self.failures.report(end.at, &observers, run);
+        self.failures.by_zone(end.at, &observers, zones).report(metric::DETECTION_PER_OBSERVER, run);
+        self.pairs.report(zones, run);
+        self.false_positives.report(end.at, run);
+    }
+}
+
+impl DetectionCollector {
+    /// The time of the first crash.
+    pub(crate) fn first_crash(&self) -> Option<Time> {
+        self.failures.first_crash_at()
+    }
+
+    /// For each crash that all observers know, the time from the crash to its last detection.
+    pub(crate) fn detection_times(&self, truth: &GroundTruth) -> Vec<Range<Time>> {
+        self.failures.detection_times(&truth.generations.up_throughout_by_node())
+    }
+
+    /// Records a crash. Existing suspicions and false positives about the node become instant detections.
+    fn record_crash(&mut self, at: Time, departure: &Departure) {
+        self.failures.record_crash(departure.node, at);
+        if departure.was_suspected || !departure.declared_dead_by.is_empty() {
+            self.failures.record_suspicion(at, departure.node);
+        }
+        for &observer in &departure.declared_dead_by {
+            self.failures.record_declared_dead(at, observer, departure.node);
+        }
+    }
+
+    fn record_false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
+        let Pair { observer, member } = pair;
+        let faults = &truth.faults;
+        self.pairs.record_declaration(at, pair, faults);
+        if faults.are_partitioned(observer, member) {
+            return;
+        }
+
+        let is_healthy = !faults.ever_targets(member, observer);
+        self.false_positives.record_declaration(at, pair, is_healthy);
+        if !faults.impairs(observer, member, at) && !faults.impairs(member, observer, at) {
+            self.wrong_views.record(AnomalyKind::FalsePositive, member, at, observer);
+        }
+    }
+
+    /// Reports a split if a false positive persists although the two nodes had time to reconcile.
+    fn check_split(&mut self, end: Time, pair: Pair, truth: &GroundTruth) {
+        let Some(declared) = self.pairs.declared_at(pair) else { return };
+        let fault_ended = truth.faults.last_impaired(pair.observer, pair.member, end);
+        if declared.max(fault_ended.unwrap_or(declared)) + SPLIT_AFTER <= end {
+            self.wrong_views.record(AnomalyKind::Split, pair.member, declared, pair.observer);
+        }
+    }
+
+    /// Checks the final view of a member that is up.
+    fn check_live_member(
+        &mut self,
+        at: Time,
+        pair: Pair,
+        status: Status,
+        generation: u32,
+        truth: &GroundTruth,
+    ) {
+        let Pair { observer, member } = pair;
+        let is_gone = matches!(status, Status::Dead | Status::Left);
+        let has_old_view = status != Status::Unknown && generation < truth.generations.generation(member);
+
+        if let Some(restarted) = truth.generations.restarted(member)
+            && (has_old_view || is_gone && !truth.generations.knows_generation(observer, member))
+        {
+            if at < restarted + RECOVERY_WAIT_MIN {
+                return;
+            }
+            self.wrong_views.record(AnomalyKind::RestartUnknown, member, restarted, observer);
+        }
+
+        if status == Status::Unknown
+            && !truth.has_partial_views
+            && let Some(joined) =
+                truth.generations.joined_at(member).filter(|joined| *joined + JOIN_DEADLINE < at)
+        {
+            self.wrong_views.record(AnomalyKind::JoinUnknown, member, joined, observer);
+        }
+
+        if is_gone && !truth.faults.are_partitioned(observer, member) {
+            self.false_positives.record_persisting(member);
+        }
+    }
+
+    /// Checks the final view of a member that is down.
+    fn check_gone_member(&mut self, Pair { observer, member }: Pair, status: Status, truth: &GroundTruth) {
+        // Some protocols forget dead members after a while.
+        let has_forgotten = status == Status::Unknown && self.failures.has_declared_dead(observer, member);
+        if truth.generations.is_always_up(observer)
+            && status != Status::Dead
+            && !has_forgotten
+            && let Some(crashed) = self.failures.mark_missed(member)
+        {
+            self.wrong_views.record(AnomalyKind::UndetectedCrash, member, crashed, observer);
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! Measures throughput and decides whether the cluster kept up.
+
+mod backlog;
+mod outstanding;
+
+use std::{ops::Range, time::Duration};
+
+use rumormill_protocol::{Time, UnreportedData};
+use rumormill_results::{Run, metric};
+use rumormill_scenario::FaultKind;
+
+use self::{
+    backlog::{Backlog, WriteLatency},
+    outstanding::Outstanding,
+};
+use crate::{
+    collector::{Collector, End, Observation, write_sample::WriteSample},
+    truth::{GroundTruth, WriteCoverage, WriteRequest},
+};
+
+/// A write is late if it is issued more than this far behind schedule.
+const DELAY_MAX: Duration = Duration::from_millis(100);
+
+/// The same for programs, which start a command for each write.
+const COMMAND_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// How many writes are sampled to compute the latency trend.
+const SAMPLED_MAX: usize = 4_096;
+
+/// Below this delivery ratio, measured writes may be stuck behind those of the warm-up.
+const ARRIVED_FRACTION_MIN: f64 = 0.99;
+
+/// Counts offered, late and delivered writes.
+#[derive(Debug, Default)]
+pub(crate) struct ThroughputCollector {
+    late_writes: u64,
+    dropped_writes: u64,
+    /// Totals over finished writes. Open writes are still in the ground truth.
+    totals: ThroughputTotals,
+}
+
+/// The sums over writes. Unless a field states otherwise, only those of the measured phase count.
+#[derive(Clone, Debug, Default)]
+struct ThroughputTotals {
+    writes: u64,
+    expected_deliveries: u64,
+    deliveries: u64,
+    superseded_pairs: u64,
+    last_arrival: Time,
+    /// Deliveries during the measured phase, also of writes of the warm-up.
+    deliveries_in_phase: u64,
+    /// Includes the warm-up.
+    outstanding: Outstanding,
+    /// The times until half of the receivers had a write, and until all had it. They include the warm-up.
+    median_latencies: WriteSample<WriteLatency>,
+    last_latencies: WriteSample<WriteLatency>,
+}
+
+impl Collector for ThroughputCollector {
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        match *observation {
+            Observation::Wrote { request: Some(request), .. } if is_late(request, at, truth) => {
+                self.late_writes += 1;
+            }
+            Observation::WriteDropped => self.dropped_writes += 1,
+            Observation::WriteFinished(reach) => self.totals.add(reach, &truth.measured),
+            _ => {}
+        }
+    }
+
+    fn finish(&self, end: &End<'_>, run: &mut Run) {
+        let GroundTruth { writes, generations, measured, .. } = end.truth;
+        let offered = writes.count_offered();
+        if offered + self.dropped_writes == 0 || end.capabilities.unreported.contains(&UnreportedData::Writes)
+        {
+            return;
+        }
+
+        let mut totals = self.totals.clone();
+        writes.for_each_since(Time::ZERO, &generations.receivers(), |reach| totals.add(reach, measured));
+
+        let seconds = (end.at.min(measured.end) - measured.start).as_secs_f64();
+        let awaited = totals.expected_deliveries as f64;
+        let receivers = ratio(awaited, totals.writes as f64);
+        let arrived = totals.deliveries + totals.superseded_pairs;
+        let arrived_fraction = ratio(arrived as f64, awaited);
+        let backlog = totals.backlog(measured.start, arrived_fraction < ARRIVED_FRACTION_MIN);
+
+        // Outstanding writes also pile up during faults, and while a high-latency pipeline fills. Neither is
+        // a backlog.
+        let is_comparable = end.scenario.plan.faults.iter().all(|fault| fault.kind == FaultKind::Crash)
+            && !end.is_interrupted;
+        let is_slower_or_lossy = backlog.is_rising() || arrived_fraction < ARRIVED_FRACTION_MIN;
+        let falls_behind = is_comparable
+            && is_slower_or_lossy
+            && (totals.outstanding.falls_behind(awaited, receivers)
+                || totals.outstanding.ends_behind(awaited, receivers));
+
+        let never_issued =
+            writes.pending().filter(|request| is_late(request, end.at, end.truth)).count() as u64;
+        let has_recovered = arrived == totals.expected_deliveries && writes.pending().next().is_none();
+        let backlog_grows = (backlog.grows || falls_behind) && !totals.outstanding.is_absorbed();
+        let deliveries = totals.deliveries_in_phase as f64;
+
+        run.details.late_writes = self.late_writes + never_issued;
+        run.details.arrived_fraction = arrived_fraction;
+        run.metrics.set(metric::OFFERED, ratio(offered as f64, seconds));
+        run.metrics.set(metric::DELIVERED, ratio(deliveries, receivers * seconds));
+        run.metrics.set(metric::DROPPED_WRITES, self.dropped_writes);
+        run.metrics.set(metric::SUPERSEDED, ratio(totals.superseded_pairs as f64, awaited));
+        run.metrics.set(metric::BACKLOG_GROWS, u64::from(backlog_grows));
+        if has_recovered {
+            run.metrics.set(metric::BACKLOG_RECOVERY, totals.last_arrival - measured.end);
+        }
+        if end.capabilities.clock.is_some() {
+            run.metrics.set(metric::DELIVERIES_PER_CPU, deliveries / end.usage.cpu_seconds);
+        }
+    }
+}
+
+impl ThroughputTotals {
+    /// Adds a write of the warm-up or the measured phase.
+    fn add(&mut self, reach: &WriteCoverage<'_>, measured: &Range<Time>) {
+        if reach.was_lost_with_writer() {
+            return;
+        }
+
+        let deliveries = reach.deliveries();
+        let times = &deliveries.times;
+        let awaited = times.len() + deliveries.missing_nodes.len();
+        let superseded = deliveries.superseded_times.len() as u64;
+        let last = deliveries.last;
+
+        self.deliveries_in_phase +=
+            count_within(times, measured) - count_within(&deliveries.superseded_times, measured);
+        self.outstanding.change(awaited as i64, reach.scheduled_at, measured);
+        self.outstanding.complete(times, measured);
+
+        if reach.counts() {
+            self.writes += 1;
+            self.expected_deliveries += awaited as u64;
+            self.deliveries += times.len() as u64 - superseded;
+            self.superseded_pairs += superseded;
+            self.last_arrival = self.last_arrival.max(last);
+        }
+
+        if times.len() > awaited / 2 && self.median_latencies.includes(reach.number()) {
+            let median = *times.clone().select_nth_unstable(awaited / 2).1;
+            add_latency(&mut self.median_latencies, reach, median, measured);
+        }
+        if times.len() == awaited {
+            add_latency(&mut self.last_latencies, reach, last, measured);
+        }
+    }
+
+    /// Returns the first growing trend, falling back to that of the median receiver. The last receiver is
+    /// checked too because one saturated link doesn't move the median.
+    fn backlog(&self, start: Time, includes_warm_up: bool) -> Backlog {
+        let mut trends = Vec::new();
+        for since in [start].into_iter().chain(includes_warm_up.then_some(Time::ZERO)) {
+            for sample in [&self.median_latencies, &self.last_latencies] {
+                trends.push(Backlog::new(
+                    sample.values().copied().filter(|write| write.scheduled_at >= since).collect(),
+                ));
+            }
+        }
+        trends.iter().copied().find(|trend| trend.grows).unwrap_or(trends[0])
+    }
+}
+
+fn count_within(times: &[Time], period: &Range<Time>) -> u64 {
+    times.iter().filter(|at| period.contains(at)).count() as u64
+}
+
+/// Samples a write's latency, unless it arrived during the warm-up, when arrival times aren't recorded.
+fn add_latency(
+    sample: &mut WriteSample<WriteLatency>,
+    reach: &WriteCoverage<'_>,
+    at: Time,
+    measured: &Range<Time>,
+) {
+    if at >= measured.start {
+        sample.add(
+            reach.number(),
+            WriteLatency { scheduled_at: reach.scheduled_at, latency: at - reach.scheduled_at },
+        );
+        sample.limit(SAMPLED_MAX);
+    }
+}
+
+/// Whether a measured write issued at `at` is late. Delays are excused if a fault affects the writer.
+fn is_late(request: &WriteRequest, at: Time, truth: &GroundTruth) -> bool {
+    let delay_max = if truth.writes.measures_latency_from_issue { COMMAND_DELAY_MAX } else { DELAY_MAX };
+    let writer = request.writer;
+    truth.writes.counts(request.at)
+        && at - request.at > delay_max
+        && truth.generations.is_always_up(writer)
+        && !truth.faults.impairs(writer, writer, request.at)
+        && !truth.faults.impairs(writer, writer, at)
+}
+
+/// The quotient, or 0 if the divisor is 0.
+fn ratio(dividend: f64, divisor: f64) -> f64 {
+    if divisor > 0.0 { dividend / divisor } else { 0.0 }
+}

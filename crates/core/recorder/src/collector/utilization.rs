@@ -1,0 +1,145 @@
+//! Computes how busy the links, the simulated CPUs and the machine were.
+//!
+//! This isn't a `Collector` because it needs no observations.
+
+use rumormill_net::{LinkCapacity, TrafficCounters};
+use rumormill_protocol::{IpVersion, NodeId, NodeSet};
+use rumormill_results::{Busiest, Run, metric};
+use rumormill_scenario::Scenario;
+
+use crate::{collector::End, traffic::Traffic};
+
+/// Nodes that were up for less than this fraction of the phase are ignored because their rates are noisy.
+const UPTIME_FRACTION_MIN: f64 = 0.1;
+
+pub(super) fn finish(end: &End<'_>, run: &mut Run) {
+    let traffic = end.traffic;
+    let links = LinkRates::from_scenario(end.scenario);
+    let has_cpu = end.capabilities.clock.is_none() && !end.scenario.cluster.cpu_per_packet.is_zero();
+
+    let mut packets_per_second_max = 0.0f64;
+    for (_, counters, seconds) in long_lived_nodes(traffic) {
+        let packets = counters.packets + counters.packets_received;
+        packets_per_second_max = packets_per_second_max.max(packets as f64 / seconds);
+    }
+
+    run.details.transport.packets_per_second_max = packets_per_second_max;
+
+    for (metric, busiest) in [
+        (metric::UPLINK, busiest(traffic, |node, counters| links.uplink(node, counters))),
+        (metric::DOWNLINK, busiest(traffic, |node, counters| links.downlink(node, counters))),
+        (
+            metric::NODE_CPU,
+            busiest(traffic, |_, counters| has_cpu.then(|| counters.cpu_busy_ns as f64 / 1e9)),
+        ),
+    ] {
+        let Some(Busiest { node, fraction }) = busiest else { continue };
+        run.metrics.set(metric, fraction);
+        run.details.busiest_nodes.insert(metric.name(), node);
+    }
+
+    let node_seconds: f64 = traffic.live_seconds.iter().sum();
+    run.metrics.set_optional(metric::CPU_PER_NODE, end.usage.nodes_cpu_seconds.map(|cpu| cpu / node_seconds));
+    run.metrics.set(metric::HARNESS_CPU, end.usage.cpu_seconds);
+    run.metrics.set_optional(metric::HARNESS_MEMORY, end.usage.peak_rss_bytes);
+    run.set_distribution(metric::LAG, traffic.after.snapshot.lag.since(&traffic.before.snapshot.lag));
+}
+
+/// The nodes with enough uptime, with their counters and uptime in seconds.
+fn long_lived_nodes<'a>(
+    traffic: &'a Traffic<'_>,
+) -> impl Iterator<Item = (NodeId, &'a TrafficCounters, f64)> {
+    let shortest = traffic.seconds() * UPTIME_FRACTION_MIN;
+    let nodes = (0..).map(NodeId).zip(&traffic.counters_by_node).zip(&traffic.live_seconds);
+    nodes
+        .filter(move |&(_, &seconds)| seconds > shortest)
+        .map(|((node, counters), &seconds)| (node, counters, seconds))
+}
+
+/// Finds the node with the highest utilization, or `None` if the resource is unlimited.
+fn busiest(
+    traffic: &Traffic<'_>,
+    busy_seconds: impl Fn(NodeId, &TrafficCounters) -> Option<f64>,
+) -> Option<Busiest> {
+    let mut busiest: Option<(NodeId, f64)> = None;
+    for (node, counters, seconds) in long_lived_nodes(traffic) {
+        let Some(fraction) = busy_seconds(node, counters).map(|busy| busy / seconds) else { continue };
+        if busiest.is_none_or(|(_, largest)| fraction > largest) {
+            busiest = Some((node, fraction));
+        }
+    }
+
+    let (node, fraction) = busiest?;
+    // Utilization can exceed 1 because received bytes are counted when enqueued and modeled ACKs bypass the
+    // queue.
+    Some(Busiest { node: node.0, fraction: fraction.min(1.0) })
+}
+
+/// The limits of all links, in bits per second.
+struct LinkRates {
+    ip: IpVersion,
+    default_access: LinkCapacity,
+    groups: Vec<(NodeSet, LinkCapacity)>,
+    /// Indexed by node ID. Empty without zones.
+    zone_by_node: Vec<u8>,
+    /// Indexed by source and destination zone. Each sender has a separate link for each rate-limited path.
+    paths: Vec<Vec<Option<u64>>>,
+}
+
+impl LinkRates {
+    fn from_scenario(scenario: &Scenario) -> Self {
+        let network = &scenario.network;
+        let groups = scenario.group_link_rates().map(|(nodes, [up, down])| {
+            (nodes, LinkCapacity { up: up.bits_per_second, down: down.bits_per_second })
+        });
+
+        let zones = scenario.zones.len();
+        let mut paths = Vec::new();
+        for from in 0..zones {
+            paths
+                .push((0..zones).map(|to| scenario.network_between(from, to).rate.bits_per_second).collect());
+        }
+
+        Self {
+            ip: network.ip,
+            default_access: LinkCapacity {
+                up: network.rate.bits_per_second,
+                down: network.downlink_rate.bits_per_second,
+            },
+            groups: groups.collect(),
+            zone_by_node: if zones > 0 { scenario.zone_of_nodes() } else { Vec::new() },
+            paths,
+        }
+    }
+
+    fn access(&self, node: NodeId) -> LinkCapacity {
+        let group = self.groups.iter().find(|(nodes, _)| nodes.contains(node));
+        group.map_or(self.default_access, |(_, access)| *access)
+    }
+
+    /// How many seconds a node's busiest outgoing link was in use, or `None` if none has a limit.
+    fn uplink(&self, node: NodeId, counters: &TrafficCounters) -> Option<f64> {
+        let paths =
+            self.zone_by_node.get(node.index()).map_or(&[][..], |&zone| &self.paths[usize::from(zone)]);
+
+        let mut common_bytes = counters.wire_bytes(self.ip);
+        let mut busy_seconds = Vec::new();
+        for (zone, rate) in paths.iter().enumerate() {
+            let Some(rate) = *rate else { continue };
+            let bytes = counters.wire_bytes_to_zones.get(zone).copied().unwrap_or(0);
+            common_bytes = common_bytes.saturating_sub(bytes);
+            busy_seconds.push(seconds_on_link(bytes, rate));
+        }
+
+        busy_seconds.extend(self.access(node).up.map(|rate| seconds_on_link(common_bytes, rate)));
+        busy_seconds.into_iter().reduce(f64::max)
+    }
+
+    fn downlink(&self, node: NodeId, counters: &TrafficCounters) -> Option<f64> {
+        self.access(node).down.map(|rate| seconds_on_link(counters.wire_bytes_received, rate))
+    }
+}
+
+fn seconds_on_link(bytes: u64, bits_per_second: u64) -> f64 {
+    bytes as f64 * 8.0 / bits_per_second.max(1) as f64
+}

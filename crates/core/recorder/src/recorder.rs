@@ -1,0 +1,403 @@
+//! Turns a run's actions and events into a result.
+//!
+//! The [`Recorder`] maintains the ground truth (what actually happened) and forwards observations to the
+//! collectors, which each compute one group of metrics. This module handles the harness's actions (writes,
+//! faults, joins and leaves), `events` handles node events, `inspection` the nodes' final state, and
+//! `eviction` drops finished writes to bound memory.
+
+mod continuation;
+mod crashes;
+mod events;
+mod eviction;
+mod evidence;
+mod inspection;
+mod recent;
+mod result;
+mod suspects;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
+
+use rumormill_net::PacketLog;
+use rumormill_protocol::{Key, NodeId, NodeSet, Time};
+use rumormill_scenario::{FaultKind, MeasuredNodes, Scenario};
+
+use crate::{
+    Capabilities, ProgressSample, TimedEvent, TimedSnapshot,
+    collector::all::Collectors,
+    collector::{Collector, Departure, DepartureKind, Observation},
+    traffic::Meter,
+    truth::{ExpectedKeys, GroundTruth, Pair, WriteRequest, ZoneMap},
+};
+
+pub use continuation::EarlierRuns;
+use eviction::EvictionSchedule;
+pub use recent::RecentWriteStats;
+use recent::RecentWrites;
+pub use result::RunOutcome;
+use suspects::Suspects;
+
+/// The state of a cluster when its warm-up begins.
+#[derive(Clone, Debug, Default)]
+pub struct InitialState {
+    /// The beginning of the warm-up.
+    pub at: Time,
+    /// The number of all nodes, including those that join later.
+    pub nodes: usize,
+    /// Which clock the backend uses, and what its nodes can report.
+    pub capabilities: Capabilities,
+    /// The version of each node's last preloaded write, indexed by node ID. Initial writes are excluded from
+    /// the metrics.
+    pub initial_versions: Vec<u64>,
+    /// The keys that are preloaded before the run. Every node with initial writes uses this same set.
+    pub initial_keys: BTreeSet<Key>,
+    /// The state that earlier runs have left in the cluster. It is empty for a newly started cluster. See
+    /// [`Recorder::continued_state`].
+    pub earlier_runs: EarlierRuns,
+}
+
+/// Records a run from its warm-up on, and [computes its result](Self::finish).
+///
+/// Events and actions must arrive in chronological order. Before an action, all earlier events must have been
+/// recorded, and no later ones.
+#[derive(Debug)]
+pub struct Recorder<'a> {
+    scenario: &'a Scenario,
+    start: InitialState,
+    truth: GroundTruth,
+    collectors: Collectors,
+    /// Counter readings. `None` until the measured phase begins.
+    meter: Option<Meter>,
+    /// Writes scheduled in the measured phase.
+    scheduled_writes: u64,
+    /// Writes applied so far, summed over all nodes.
+    applied_writes: u64,
+    eviction_schedule: EvictionSchedule,
+    recent: RecentWrites,
+    suspects: Suspects,
+    leader_events: BTreeMap<NodeId, TimedEvent>,
+}
+
+impl<'a> Recorder<'a> {
+    /// Creates the recorder of a run of this scenario.
+    pub fn new(scenario: &'a Scenario, start: &InitialState) -> Self {
+        let initial_nodes = scenario.cluster.nodes.min(start.nodes);
+        let begin = start.at + scenario.phases.warm_up;
+        let measured = begin..begin + scenario.phases.measure;
+        let faults = scenario.plan.faults.clone();
+        let versions = start.initial_versions.clone();
+        let mut truth =
+            GroundTruth::new(initial_nodes, start.nodes - initial_nodes, measured, versions, faults);
+
+        truth.keys = ExpectedKeys::new(scenario, start);
+        truth.deliveries.round = scenario.round_duration();
+        truth.deliveries.has_poor_links = scenario.has_poor_links();
+        truth.zones = ZoneMap::from_scenario(scenario);
+        truth.writes.measures_latency_from_issue = start.capabilities.measures_latency_from_issue;
+        if scenario.workload.measured_nodes == MeasuredNodes::Healthy {
+            truth.writes.ignored_nodes = truth.faults.all_targets();
+        }
+        // A probe that began during a fault can fail up to one protocol period later.
+        truth.faults.grace_period = scenario.node.capabilities.period;
+        truth.has_partial_views = start.capabilities.has_partial_views(scenario);
+
+        let mut recorder = Self::with_truth(scenario, start.clone(), truth);
+        recorder.continue_after(&start.earlier_runs);
+        recorder
+    }
+
+    fn with_truth(scenario: &'a Scenario, start: InitialState, truth: GroundTruth) -> Self {
+        Self {
+            scenario,
+            collectors: Collectors::new(scenario, &truth),
+            meter: None,
+            scheduled_writes: 0,
+            applied_writes: 0,
+            eviction_schedule: EvictionSchedule::new(
+                start.capabilities.is_real_time(),
+                truth.generations.nodes(),
+            ),
+            recent: RecentWrites::new(&truth),
+            suspects: Suspects::default(),
+            leader_events: BTreeMap::new(),
+            start,
+            truth,
+        }
+    }
+
+    /// Begins the measured phase. False suspicions and false positives from the warm-up count toward the
+    /// result if they haven't been retracted yet.
+    pub fn begin_measured_phase(&mut self, snapshot: TimedSnapshot) {
+        for member in self.truth.false_suspicions.members().collect::<Vec<_>>() {
+            self.truth.false_suspicions.count(member);
+        }
+        for member in self.truth.false_positives.members().collect::<Vec<_>>() {
+            for observer in self.truth.false_positives.observers(member) {
+                self.observe(
+                    self.truth.measured.start,
+                    Observation::FalsePositive(Pair { observer, member }),
+                );
+            }
+        }
+
+        self.observe(snapshot.at, Observation::CountersSampled(&snapshot.snapshot));
+        self.meter = Some(Meter::new(self.scenario, &self.truth, snapshot, self.applied_writes));
+    }
+
+    /// When [`sample_bandwidth`](Self::sample_bandwidth) should next be called, if at all.
+    pub fn next_bandwidth_sample_at(&self) -> Option<Time> {
+        // The phase's final snapshot supplies the last sample, so don't ask for another one.
+        self.meter.as_ref().map(Meter::next_bandwidth_sample_at).filter(|&end| end < self.truth.measured.end)
+    }
+
+    /// Takes the once-per-second bandwidth sample. `sent_wire_bytes` holds each node's cumulative byte count.
+    pub fn sample_bandwidth(&mut self, sent_wire_bytes: &[u64]) {
+        if let Some(meter) = &mut self.meter {
+            meter.sample_bandwidth(&self.truth, sent_wire_bytes);
+        }
+    }
+
+    /// Ends one of the measured phase's [`SNAPSHOT_INTERVALS`](crate::SNAPSHOT_INTERVALS), which spanned
+    /// `time`.
+    pub fn end_snapshot_interval(&mut self, time: &Range<Time>, snapshot: TimedSnapshot) {
+        self.observe(snapshot.at, Observation::CountersSampled(&snapshot.snapshot));
+        if let Some(meter) = &mut self.meter {
+            meter.end_snapshot_interval(&self.truth, time, snapshot, self.applied_writes);
+        }
+    }
+
+    /// Ends the measured phase with `snapshot` if it is still in progress, so that rates exclude what follows.
+    pub fn end_measured_phase_early(&mut self, snapshot: TimedSnapshot) {
+        if let Some(meter) = self.meter.as_mut().filter(|meter| meter.is_running()) {
+            self.truth.measured.end = self.truth.measured.end.min(snapshot.at);
+            meter.end_early(snapshot);
+        }
+    }
+
+    /// Records a progress sample, ignoring those outside the measured phase.
+    pub fn sample_progress(&mut self, at: Time, sample: &ProgressSample) {
+        if self.is_measuring() {
+            self.observe(at, Observation::ProgressSampled(sample));
+        }
+    }
+
+    /// Registers a write scheduled for `at` and returns its sequence number. `value_bytes` is `None` for a
+    /// delete.
+    pub fn schedule_write(&mut self, writer: NodeId, at: Time, key: &Key, value_bytes: Option<usize>) -> u64 {
+        if self.is_measuring() {
+            self.scheduled_writes += 1;
+        }
+        self.recent.record_scheduled();
+        self.truth.writes.schedule_write(WriteRequest { writer, at, key: key.clone(), value_bytes })
+    }
+
+    /// The sequence number of the last [scheduled](Self::schedule_write) write.
+    pub const fn last_sequence_number(&self) -> u64 {
+        self.truth.writes.last_number()
+    }
+
+    /// Records a write that the load generator dropped instead of [scheduling](Self::schedule_write). Ignored
+    /// before [`begin_measured_phase`](Self::begin_measured_phase).
+    pub fn drop_write(&mut self) {
+        if self.meter.is_some() {
+            self.observe(self.truth.measured.start, Observation::WriteDropped);
+        }
+    }
+
+    /// Returns write statistics since the last call. This works in any phase and doesn't affect the result.
+    pub fn take_recent_write_stats(&mut self) -> RecentWriteStats {
+        self.recent.take()
+    }
+
+    /// Counts the nodes that some live node currently suspects, or wrongly considers dead.
+    pub fn count_suspected_nodes(&mut self) -> u64 {
+        self.suspects.count()
+    }
+
+    /// Records that `proposers` were scheduled to propose values for `slot` at `at`.
+    pub fn schedule_proposal(&mut self, slot: u64, at: Time, proposers: &[NodeId]) {
+        self.observe(at, Observation::Proposed { slot, proposers });
+    }
+
+    /// Records the start of a fault, identified by its index in the plan.
+    pub fn begin_fault(&mut self, fault: usize, at: Time) {
+        let planned = self.truth.faults.begin(fault, at).clone();
+        self.observe(at, Observation::FaultBegan(fault));
+
+        for &node in &planned.nodes {
+            match planned.kind {
+                FaultKind::JoinStorm => self.join(node, at),
+                FaultKind::Leave if planned.duration.is_none() => {
+                    self.record_node_down(node, at, DepartureKind::Leave);
+                }
+                FaultKind::Crash => self.record_node_down(node, at, DepartureKind::Crash),
+                kind if kind.stops_nodes() => self.record_node_down(node, at, DepartureKind::Restart),
+                _ => {}
+            }
+            if planned.kind == FaultKind::Leave {
+                self.record_leave(node, at);
+            }
+        }
+
+        if planned.kind == FaultKind::JoinStorm {
+            self.collectors.catch_up.begin(at, &planned.nodes, &self.truth);
+        }
+        self.check_recovery(at);
+    }
+
+    /// Records the end of a fault, identified by its index in the plan.
+    pub fn end_fault(&mut self, fault: usize, at: Time) {
+        let planned = self.truth.faults.end(fault, at);
+        if planned.kind.stops_nodes() {
+            for node in planned.nodes.clone() {
+                self.record_node_up(node, at);
+            }
+        }
+
+        self.truth.deliveries.unblocked_at = at;
+        self.observe(at, Observation::FaultEnded(fault));
+        self.check_recovery(at);
+    }
+
+    /// Records that a new node joined.
+    pub fn node_joined(&mut self, node: NodeId, at: Time) {
+        self.join(node, at);
+        self.collectors.catch_up.begin(at, &[node], &self.truth);
+        self.check_recovery(at);
+    }
+
+    /// Records that one period of a recurring pause or block has ended.
+    pub fn node_returned(&mut self, node: NodeId, at: Time) {
+        self.collectors.catch_up.begin(at, &[node], &self.truth);
+    }
+
+    /// The nodes that the packet log must watch from now on.
+    pub fn nodes_catching_up(&self) -> NodeSet {
+        self.collectors.catch_up.watched_nodes()
+    }
+
+    /// Call this once all events before `now` have been recorded, because only they show which of the logged
+    /// packets belong to a catch-up.
+    pub fn end_event_batch(&mut self, now: Time, log: Option<&PacketLog>) {
+        if let Some(log) = log {
+            self.collectors.catch_up.record_packets(&log.take_before(now));
+        }
+        self.collectors.catch_up.close_episodes(now);
+    }
+
+    /// Records a graceful leave.
+    pub fn node_left(&mut self, node: NodeId, at: Time) {
+        self.record_node_down(node, at, DepartureKind::Leave);
+        self.record_leave(node, at);
+        self.check_recovery(at);
+    }
+
+    /// Records that a node was paused or resumed.
+    pub fn set_paused(&mut self, node: NodeId, at: Time, is_paused: bool) {
+        self.observe(at, Observation::Paused { node, is_paused });
+    }
+
+    /// Whether a node should be up after all actions so far.
+    pub fn is_up(&self, node: NodeId) -> bool {
+        self.truth.generations.is_up_now(node)
+    }
+
+    /// Whether a fault ended recently enough to still cause false suspicions.
+    pub fn is_in_fault_grace_period(&self, now: Time) -> bool {
+        self.truth.faults.recently_ended(now).next().is_some()
+    }
+
+    /// Whether the cool-down can end, because no collector is still waiting for something to propagate, such
+    /// as a write, a crash or a join.
+    pub fn is_settled(&self) -> bool {
+        self.collectors.are_settled(&self.truth)
+    }
+
+    /// Whether live nodes are missing writes, and deliveries haven't stalled.
+    pub fn has_writes_in_flight(&self, now: Time) -> bool {
+        self.collectors.consistency.idle_time(now, &self.truth) < self.truth.deliveries.gap_max()
+            && !self.collectors.convergence.is_settled(&self.truth)
+    }
+
+    /// Whether a fault is in effect that is scheduled to end.
+    pub fn has_temporary_fault(&self) -> bool {
+        self.truth.faults.all().iter().any(|fault| fault.is_active() && fault.planned.duration.is_some())
+    }
+
+    fn is_measuring(&self) -> bool {
+        self.meter.as_ref().is_some_and(Meter::is_running)
+    }
+
+    fn join(&mut self, node: NodeId, at: Time) {
+        self.record_node_up(node, at);
+        self.truth.joins.record_join(at, node, &self.truth.generations);
+    }
+
+    fn record_leave(&mut self, node: NodeId, at: Time) {
+        self.truth.keys.record_leave(node);
+        if self.scenario.node.capabilities.key_expiry.after_leave.is_some() {
+            self.truth.writes.record_leave(node, at);
+            self.truth.bootstrap.record_leave(node);
+            self.collectors.catch_up.expire(at, node);
+        }
+    }
+
+    fn record_node_up(&mut self, node: NodeId, at: Time) {
+        if self.scenario.node.capabilities.key_expiry.after_restart {
+            self.collectors.catch_up.expire(at, node);
+        }
+
+        self.truth.bootstrap.begin(node);
+        self.truth.generations.begin(node, at);
+        self.truth.deliveries.unblocked_at = at;
+        self.observe(at, Observation::Up(node));
+    }
+
+    fn record_node_down(&mut self, node: NodeId, at: Time, kind: DepartureKind) {
+        let truth = &mut self.truth;
+        let departure = Departure {
+            node,
+            kind,
+            was_always_up: truth.generations.is_always_up(node),
+            was_suspected: !truth.false_suspicions.observers(node).is_empty(),
+            declared_dead_by: truth.false_positives.observers(node),
+        };
+
+        truth.joins.record_down(at, node, departure.was_always_up);
+        truth.generations.end(node, at);
+        truth.writes.record_down(node);
+        truth.keys.record_down(node, at);
+        truth.bootstrap.record_down(node);
+        truth.false_suspicions.record_down(node);
+        self.suspects.remove_observer(node);
+        self.recent.record_down(node);
+
+        // A false positive ends when either the member or the observer goes down.
+        for &observer in &departure.declared_dead_by {
+            self.suspects.resolve(Pair { observer, member: node });
+            self.retract_false_positive(at, Pair { observer, member: node });
+        }
+        for member in self.truth.false_positives.members().collect::<Vec<_>>() {
+            self.retract_false_positive(at, Pair { observer: node, member });
+        }
+        self.truth.false_positives.record_down(node);
+        self.observe(at, Observation::Down(&departure));
+    }
+
+    #[inline]
+    fn observe(&mut self, at: Time, observation: Observation<'_>) {
+        self.collectors.observe(at, &observation, &self.truth);
+    }
+
+    /// Call this after each event and each action that changes the truth.
+    fn check_recovery(&mut self, at: Time) {
+        if !self.truth.faults.all().is_empty() {
+            self.collectors.recovery.update_healed(at, &self.truth);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

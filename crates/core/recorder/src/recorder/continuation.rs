@@ -1,0 +1,54 @@
+//! Carries state over to a new recorder for the crash round, or when an overloaded warm-up starts over.
+
+use std::collections::BTreeMap;
+
+use rumormill_protocol::{Dot, Key, NodeId, Time};
+
+use super::{InitialState, Recorder};
+use crate::{TimedEvent, collector::catch_up::CatchUpCollector, truth::WriteHistory};
+
+/// The state that earlier runs have left in a cluster.
+#[derive(Clone, Debug, Default)]
+pub struct EarlierRuns {
+    writes: WriteHistory,
+    /// For each writer, the last write that a new node has to catch up with.
+    spread_writes: Vec<Dot>,
+    /// The keys that their writers have deleted, or were asked to delete.
+    deleted_keys: Vec<(NodeId, Key)>,
+    /// Each node's latest event about its leader.
+    leader_events: BTreeMap<NodeId, TimedEvent>,
+}
+
+impl Recorder<'_> {
+    /// The state with which a new recorder continues on the same cluster. Its warm-up begins at `at`.
+    ///
+    /// No fault, join or leave may have happened in this run. The new recorder ignores later events about the
+    /// writes of this run.
+    pub fn continued_state(&self, at: Time) -> InitialState {
+        let deletes = self.truth.writes.pending().filter(|request| request.value_bytes.is_none());
+        let pending_deletes = deletes.map(|request| (request.writer, request.key.clone()));
+        let earlier_runs = EarlierRuns {
+            writes: self.truth.writes.history(),
+            spread_writes: self.truth.bootstrap.spread_writes().collect(),
+            deleted_keys: self.truth.keys.deleted().chain(pending_deletes).collect(),
+            leader_events: self.leader_events.clone(),
+        };
+        InitialState { at, earlier_runs, ..self.start.clone() }
+    }
+
+    pub(super) fn continue_after(&mut self, earlier: &EarlierRuns) {
+        self.truth.writes.continue_after(&earlier.writes);
+        // Earlier writes have become initial ones, which every node starts with.
+        self.collectors.catch_up = CatchUpCollector::new(self.scenario, &self.truth);
+
+        for &dot in &earlier.spread_writes {
+            self.truth.bootstrap.mark_spread(dot);
+        }
+        for (writer, key) in &earlier.deleted_keys {
+            self.truth.keys.record_delete(*writer, key.clone());
+        }
+        for &event in earlier.leader_events.values() {
+            self.record_event(event);
+        }
+    }
+}

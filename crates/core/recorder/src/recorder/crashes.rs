@@ -1,0 +1,98 @@
+//! Records the crash round, a final phase that crashes nodes to measure detection latency, and merges its
+//! metrics into the main result.
+//!
+//! The round has its own recorder so that its crashes don't affect other metrics. Its timestamps are still
+//! relative to the main run's measured phase.
+
+use rumormill_protocol::{NodeId, Time};
+use rumormill_results::{AnomalyKind, Histogram, MetricGroup, Run, metric};
+
+use super::{Recorder, RunOutcome};
+use crate::{
+    collector::{Collector, DepartureKind},
+    validity::check_crashes,
+};
+
+impl Recorder<'_> {
+    /// Records a crash that is not part of the fault plan.
+    pub fn node_crashed(&mut self, node: NodeId, at: Time) {
+        self.record_node_down(node, at, DepartureKind::Crash);
+    }
+
+    /// Whether all nodes that never went down know of all crashes.
+    pub fn all_crashes_detected(&self) -> bool {
+        self.collectors.detection.is_settled(&self.truth)
+    }
+
+    /// The detection latency of each crash that all observers know of so far.
+    pub fn detection_latencies(&self) -> Histogram {
+        let mut latencies = Histogram::default();
+        for span in self.collectors.detection.detection_times(&self.truth) {
+            latencies.record(span.end - span.start);
+        }
+        latencies
+    }
+
+    /// Ends the crash round, and adds it to the preceding run.
+    pub fn finish_crashes(mut self, outcome: &RunOutcome, run: &mut Run) {
+        let traffic = self.end_traffic(&outcome.snapshot);
+        let (mut round, evidence) = self.measure(outcome, &traffic);
+        run.verdict.merge(check_crashes(&round, &evidence));
+
+        // An agent may have been lost during the round.
+        let agents = run.details.fleet.iter_mut().flat_map(|fleet| &mut fleet.agents);
+        for (agent, later) in
+            agents.zip(round.details.fleet.take().into_iter().flat_map(|fleet| fleet.agents))
+        {
+            agent.lost = later.lost;
+            agent.lost_at_us = later.lost_at_us;
+            agent.lost_reason = later.lost_reason;
+        }
+
+        round.details.anomalies.retain(|anomaly| {
+            use AnomalyKind::{FalsePositive, Split, UndetectedCrash};
+            matches!(anomaly.kind, Split | FalsePositive | UndetectedCrash)
+        });
+        round.details.anomalies.append(&mut run.details.anomalies);
+        run.details.anomalies = self.worst_anomalies(std::mem::take(&mut round.details.anomalies));
+
+        merge_detection(run, &mut round);
+        run.event_hash = round.event_hash;
+        run.details.packet_hash = round.details.packet_hash;
+
+        let status_changes = &mut run.recording.status_changes;
+        status_changes.omitted += round.recording.status_changes.omitted;
+        for change in round.recording.status_changes.changes {
+            status_changes.add(change);
+        }
+    }
+}
+
+/// Takes the latencies from the crash round, and adds up the false alarms. Counts of distinct nodes come from
+/// the worse phase, since summing them could count a node twice.
+fn merge_detection(run: &mut Run, round: &mut Run) {
+    run.details.observed_node_seconds += round.details.observed_node_seconds;
+    for metric in
+        [metric::FALSE_SUSPICIONS, metric::FALSE_POSITIVES_HEALTHY, metric::FALSE_POSITIVES_BOTH_HEALTHY]
+    {
+        let sum = round.metrics.number(metric).map(|count| count + run.metrics.or_zero(metric));
+        round.metrics.set_optional(metric, sum);
+    }
+
+    let is_round_worse =
+        round.metrics.count(metric::FALSE_POSITIVES) >= run.metrics.count(metric::FALSE_POSITIVES);
+    run.copy_from(round, |row| match row {
+        metric::FALSE_POSITIVES | metric::FALSE_POSITIVES_MULTI_OBSERVER => is_round_worse,
+        _ => row.group == MetricGroup::Detection,
+    });
+    if is_round_worse {
+        run.details.longest_false_positive_seconds = round.details.longest_false_positive_seconds;
+    }
+
+    for (zone, later) in run.details.zones.values_mut().zip(round.details.zones.values()) {
+        zone.metrics = zone.metrics.iter().chain(later.metrics.iter()).collect();
+        if is_round_worse {
+            zone.false_positives.clone_from(&later.false_positives);
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! Assembles a run's result.
+
+use rumormill_protocol::{NodeId, Time, UnreportedData};
+use rumormill_results::{
+    Anomaly, AnomalyKind, Conditions, Details, FleetResult, MachineUsage, MetricGroup, Optimization, Phase,
+    Run, StrategyInfo, metric,
+};
+
+use super::Recorder;
+use crate::{
+    BootResult, Capabilities, TimedSnapshot,
+    collector::{End, Observation},
+    time::micros,
+    traffic::Traffic,
+    validity::{Evidence, validate},
+};
+
+/// The facts about a run that only the harness knows.
+#[derive(Debug, Default)]
+pub struct RunOutcome {
+    /// Cluster startup metrics.
+    pub boot: BootResult,
+    /// Whether the user interrupted the run.
+    pub is_interrupted: bool,
+    /// The last snapshot. Its time is the end of the run.
+    pub snapshot: TimedSnapshot,
+    /// The backend's capabilities, read at the end of the run.
+    pub capabilities: Capabilities,
+    /// The usage of the machine in the measured phase.
+    pub usage: MachineUsage,
+    /// The agents that ran the nodes. The recorder fills in their bytes and the negative latencies.
+    pub fleet: Option<FleetResult>,
+    /// The phases that began, in order, with their start times.
+    pub timeline: Vec<(Phase, Time)>,
+}
+
+impl<'a> Recorder<'a> {
+    /// Builds the result, including its verdict.
+    ///
+    /// An interrupted run ends its measured phase now. If the interruption came before the measured phase,
+    /// that phase is empty.
+    pub fn finish(mut self, outcome: &RunOutcome) -> Run {
+        let traffic = self.end_traffic(&outcome.snapshot);
+        let (mut run, evidence) = self.measure(outcome, &traffic);
+        run.verdict = validate(&run, &evidence);
+        run
+    }
+
+    /// Ends the run with its last snapshot, and returns the traffic of the measured phase.
+    pub(super) fn end_traffic(&mut self, last: &TimedSnapshot) -> Traffic<'a> {
+        self.observe(last.at, Observation::RunEnded);
+        match self.meter.take() {
+            Some(meter) => meter.finish(self.scenario, &self.truth, last),
+            None => Traffic::between(self.scenario, &self.truth, last.clone(), last.clone()),
+        }
+    }
+
+    /// Returns the result without a verdict, and what else the verdict depends on.
+    pub(super) fn measure(&self, outcome: &RunOutcome, traffic: &Traffic<'_>) -> (Run, Evidence) {
+        let scenario = self.scenario;
+        let end = End {
+            at: outcome.snapshot.at,
+            is_interrupted: outcome.is_interrupted,
+            scenario,
+            capabilities: &outcome.capabilities,
+            truth: &self.truth,
+            traffic,
+            usage: &outcome.usage,
+        };
+
+        let mut run = self.describe(outcome, traffic);
+        self.collectors.finish(&end, &mut run);
+        run.metrics.set(metric::BOOT, outcome.boot.seconds);
+        run.metrics.set(metric::BOOT_BYTES, outcome.boot.wire_bytes_per_node);
+        run.recording.nodes = traffic.by_node();
+
+        let Run { conditions, details, metrics, .. } = &mut run;
+        let faults = details.faults.iter().map(|fault| (fault.kind, fault.nodes));
+        conditions.count_events(faults, details.joined_nodes, details.departed_nodes);
+        conditions.workload.writes_per_second = metrics.or_zero(metric::OFFERED);
+        if details.transport.offloaded_packets > 0 {
+            details.optimizations.push(Optimization::SegmentationOffload);
+        }
+
+        details.anomalies = self.worst_anomalies(std::mem::take(&mut details.anomalies));
+        // Some protocols send nothing between two writes.
+        if !outcome.capabilities.has_partial_views(scenario)
+            && let Some(silence) = silence(traffic)
+        {
+            details.anomalies.insert(0, silence);
+        }
+
+        let evidence = self.evidence(&run, traffic, outcome);
+        self.discard_unreported(&outcome.capabilities, &mut run);
+        (run, evidence)
+    }
+
+    /// A result with everything that no collector computes.
+    fn describe(&self, outcome: &RunOutcome, traffic: &Traffic<'_>) -> Run {
+        let scenario = self.scenario;
+        let last = &outcome.snapshot.snapshot;
+        let fleet = outcome.fleet.clone().map(|fleet| {
+            let negative_latencies = self.collectors.convergence.negative_latencies(&self.truth);
+            traffic.add_to_agents(FleetResult { negative_latencies, ..fleet })
+        });
+
+        Run {
+            schema_version: Run::SCHEMA_VERSION,
+            method_version: Run::METHOD_VERSION,
+            seed: scenario.run.seed,
+            event_hash: last.event_hash.clone(),
+            conditions: Conditions {
+                clock: outcome.capabilities.clock,
+                agents: fleet.as_ref().map_or(0, |fleet| fleet.agents.len() as u64),
+                limitations: scenario.node.capabilities.limitations.map(str::to_owned),
+                measured_seconds: traffic.seconds(),
+                ..Conditions::planned(scenario)
+            },
+            details: Details {
+                fleet,
+                usage: outcome.usage,
+                strategy: scenario.node.capabilities.sync.map(|sync| StrategyInfo {
+                    name: sync.strategy.to_owned(),
+                    description: sync.description.to_owned(),
+                    interval_seconds: sync.interval.map(|interval| interval.as_secs_f64()),
+                }),
+                warm_up_seconds: scenario.phases.warm_up.as_secs_f64(),
+                has_joined: outcome.boot.has_joined,
+                booted_nodes: outcome.boot.nodes_up,
+                optimizations: outcome.capabilities.optimizations.clone(),
+                packet_hash: last.packet_hash.clone(),
+                is_catch_up_unreported: !self.truth.writes.are_ordered() && !scenario.is_stable(),
+                ..Details::default()
+            },
+            ..Run::default()
+        }
+    }
+
+    /// Removes the metrics that would read as zero only because the nodes don't report their events.
+    fn discard_unreported(&self, capabilities: &Capabilities, run: &mut Run) {
+        let lacks = |data| capabilities.unreported.contains(&data);
+        let has_partial_views = capabilities.has_partial_views(self.scenario);
+        let lacks_catch_up = run.details.is_catch_up_unreported;
+
+        run.discard(|row| match (row.group, row) {
+            (MetricGroup::Detection | MetricGroup::Churn, _) if has_partial_views => true,
+            (MetricGroup::Convergence, _) => lacks(UnreportedData::Writes),
+            (MetricGroup::CatchUp, _) => lacks_catch_up,
+            (_, metric::FIRST_SUSPECT | metric::FALSE_SUSPICIONS) => lacks(UnreportedData::Suspicions),
+            (_, metric::DROPPED | metric::CONTROL_MESSAGES) => lacks(UnreportedData::MessageDetails),
+            _ => false,
+        });
+    }
+
+    /// Sorts anomalies by severity and truncates the list. False positives about healthy nodes rank first
+    /// within their kind.
+    pub(super) fn worst_anomalies(&self, mut all: Vec<Anomaly>) -> Vec<Anomaly> {
+        all.sort_by_cached_key(|anomaly| {
+            let has_fault = anomaly.kind == AnomalyKind::FalsePositive
+                && self.truth.faults.ever_targets(NodeId(anomaly.node), NodeId(anomaly.first_observer));
+            (anomaly.kind, has_fault, anomaly.at_us, anomaly.node)
+        });
+
+        let mut worst: Vec<Anomaly> = Vec::new();
+        for anomaly in all {
+            if worst.len() < Anomaly::LISTED_MAX || worst.last().is_some_and(|last| last.kind != anomaly.kind)
+            {
+                worst.push(anomaly);
+            }
+        }
+        worst
+    }
+}
+
+/// Reports an anomaly if the cluster stopped sending.
+fn silence(traffic: &Traffic<'_>) -> Option<Anomaly> {
+    let at_us = micros(traffic.silent_since()?) as i64;
+    let nodes = traffic.after.snapshot.nodes.iter().filter(|node| !node.crashed).count() as u64;
+    Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first_observer: 0, nodes, write: None })
+}

@@ -1,0 +1,215 @@
+//! Detects state size or bandwidth that trends up or down, which makes the metrics depend on the run's
+//! duration.
+
+use rumormill_protocol::{MessageCategory, NodeId};
+use rumormill_results::{Drift, mean};
+use rumormill_scenario::{Scenario, ValueFile};
+
+use crate::{
+    traffic::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic, changes_traffic},
+    truth::GroundTruth,
+};
+
+/// The smallest relative change that counts as drift.
+const CHANGE_MIN: f64 = 0.05;
+
+/// A change must exceed this number of standard errors.
+const ERRORS_MIN: f64 = 3.0;
+
+/// Like [`ERRORS_MIN`], for bandwidth noise caused by varying value sizes. It is lower because that estimate
+/// assumes that values make up all of the traffic.
+const SIZE_ERRORS_MIN: f64 = 2.0;
+
+/// Like [`ERRORS_MIN`], for noise estimated from the second half alone. It is higher because that estimate
+/// has only four degrees of freedom, with which noise exceeds it in 0.2% of runs.
+const PLATEAU_ERRORS_MIN: f64 = 6.0;
+
+/// Running sums for computing a mean and variance.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Moments {
+    count: u64,
+    sum: f64,
+    squares: f64,
+}
+
+impl Moments {
+    pub(crate) fn add(&mut self, value: f64) {
+        self.count += 1;
+        self.sum += value;
+        self.squares += value * value;
+    }
+
+    pub(crate) const fn count(&self) -> u64 {
+        self.count
+    }
+
+    pub(crate) fn mean(&self) -> Option<f64> {
+        (self.count > 0).then(|| self.sum / self.count as f64)
+    }
+
+    /// 0 without values.
+    fn variance(&self) -> f64 {
+        self.mean().map_or(0.0, |mean| (self.squares / self.count as f64 - mean * mean).max(0.0))
+    }
+}
+
+/// Detects drift in the state size of always-up nodes, given the number of writes in the phase.
+pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<Drift> {
+    let scenario = traffic.scenario;
+    if scenario.owner_count() == 0 {
+        return None;
+    }
+
+    let mut before = Moments::default();
+    let mut after = Moments::default();
+    let pairs = traffic.before.snapshot.nodes.iter().zip(&traffic.after.snapshot.nodes);
+    for (id, (first, last)) in (0..).map(NodeId).zip(pairs) {
+        if let Some((first, last)) = first.own_bytes.zip(last.own_bytes)
+            && truth.generations.is_always_up(id)
+        {
+            before.add(first as f64);
+            after.add(last as f64);
+        }
+    }
+    let from_bytes = before.mean()?;
+    let to_bytes = after.mean()?;
+
+    // Each replaced value adds the difference of two random sizes.
+    let replaced = (writes as f64).min(scenario.initial_data().keys as f64);
+    let error = (2.0 * replaced * file_sizes(scenario).variance()).sqrt();
+    let change = (after.sum - before.sum).abs();
+    (change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error))
+        .then_some(Drift::State { from_bytes, to_bytes })
+}
+
+/// Detects drift in wire bytes, unless faults, stages or a trace would explain it.
+pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> {
+    let scenario = traffic.scenario;
+    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || !scenario.trace.is_empty() {
+        return None;
+    }
+
+    let parts = traffic.parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip) as f64);
+    let bytes: Vec<f64> = parts.collect();
+    let first_half_bytes: f64 = bytes[..bytes.len() / 2].iter().sum();
+    let has_events = scenario.node.capabilities.writes_are_events && scenario.has_writes();
+    let growth = if has_events { exchange_growth_bytes(&traffic.parts) / first_half_bytes } else { 0.0 };
+
+    let has_churn = changes_traffic(scenario);
+    let trend = if has_churn {
+        change_under_churn(traffic, &bytes)
+    } else {
+        change_between_halves(&bytes, CHANGE_MIN)
+    };
+    let change = trend.or((growth > CHANGE_MIN).then_some(growth))?;
+
+    // The two halves write different values from the file. A large value affects several consecutive parts,
+    // so the variance between parts underestimates this noise.
+    let sizes = file_sizes(scenario);
+    let error =
+        sizes.mean().map_or(0.0, |mean| (4.0 * sizes.variance() / writes.max(1) as f64).sqrt() / mean);
+    let drift = if has_churn { Drift::Churn { change } } else { Drift::Bandwidth { change } };
+    (change.abs() > SIZE_ERRORS_MIN * error).then_some(drift)
+}
+
+/// The relative change in per-node bandwidth, given the cluster's bytes in each part of the phase.
+///
+/// Churn begins with the phase, so departed nodes accumulate until the first ones expire. A short run sees
+/// only the start of that ramp, and a longer one sees the ramp followed by a plateau.
+fn change_under_churn(traffic: &Traffic<'_>, bytes: &[f64]) -> Option<f64> {
+    let rates: Vec<f64> =
+        bytes.iter().zip(&traffic.parts).map(|(bytes, part)| bytes / part.node_seconds).collect();
+
+    // Growth continues for at least the retention time, so a smaller change matters in a shorter run.
+    let scenario = traffic.scenario;
+    let mut change_min = CHANGE_MIN;
+    if let Some(retention) = scenario.node.capabilities.key_expiry.after_leave
+        && !scenario.plan.leaves.is_empty()
+    {
+        change_min *= (traffic.seconds() / 2.0 / retention.as_secs_f64()).min(1.0);
+    }
+
+    change_between_halves(&rates, change_min).or_else(|| rise_to_plateau(&rates))
+}
+
+/// The relative growth between the halves, if it leaves the overall mean well below a steady second half.
+/// [`change_between_halves`] mistakes such a ramp for noise within the first half.
+fn rise_to_plateau(parts: &[f64]) -> Option<f64> {
+    if parts.len() < SNAPSHOT_INTERVALS {
+        return None;
+    }
+
+    let (first, second) = parts.split_at(parts.len() / 2);
+    let (before, _) = mean(first);
+    let (plateau, error) = mean(second);
+    let rise = plateau - before;
+    let is_material = rise / 2.0 > CHANGE_MIN * plateau;
+    let exceeds_noise = rise > PLATEAU_ERRORS_MIN * error.hypot(error);
+    (is_material && exceeds_noise && before > 0.0).then(|| rise / before)
+}
+
+/// Value sizes in the user's file. Empty without a file, since generated values have a fixed size.
+fn file_sizes(scenario: &Scenario) -> Moments {
+    let mut sizes = Moments::default();
+    for value in scenario.values.file().and_then(ValueFile::content).unwrap_or_default() {
+        sizes.add(value.len() as f64);
+    }
+    sizes
+}
+
+/// Extra bytes in the second half of the phase due to growing push-pull messages.
+///
+/// memberlist includes earlier writes in each exchange, but exchanges are so rare that timing noise hides
+/// this growth in the total bandwidth.
+fn exchange_growth_bytes(parts: &[IntervalCounts]) -> f64 {
+    let category = MessageCategory::Members.index();
+    let totals = |parts: &[IntervalCounts]| {
+        let messages: u64 = parts.iter().map(|part| part.traffic_counters.messages[category]).sum();
+        let bytes: u64 = parts.iter().map(|part| part.traffic_counters.compressed[category]).sum();
+        (messages as f64, bytes as f64)
+    };
+
+    let (first, second) = parts.split_at(parts.len() / 2);
+    let (first_messages, first_bytes) = totals(first);
+    let (second_messages, second_bytes) = totals(second);
+    if first_messages > 0.0 { second_bytes - second_messages * first_bytes / first_messages } else { 0.0 }
+}
+
+/// The relative change from the first half of the parts to the second.
+/// `None` if it is below `change_min`, or if the variation within the halves explains it.
+fn change_between_halves(parts: &[f64], change_min: f64) -> Option<f64> {
+    if parts.len() < 4 {
+        // Each half needs at least two parts for a standard error.
+        return None;
+    }
+
+    let (first, second) = parts.split_at(parts.len() / 2);
+    let (before, before_error) = mean(first);
+    let (after, after_error) = mean(second);
+    let change = after - before;
+    let threshold = (change_min * before).max(ERRORS_MIN * before_error.hypot(after_error));
+    (change.abs() > threshold && before > 0.0).then(|| change / before)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn drift_is_a_change_that_exceeds_the_noise() {
+        let change = |bytes: [u32; 8]| change_between_halves(&bytes.map(f64::from), CHANGE_MIN);
+        assert_eq!(change([100, 102, 98, 100, 150, 152, 148, 150]), Some(0.5));
+        assert_eq!(change([100, 400, 0, 100, 150, 0, 600, 150]), None);
+        assert_eq!(change([100, 100, 100, 100, 104, 104, 104, 104]), None);
+        assert_eq!((change([0; 8]), change_between_halves(&[], CHANGE_MIN)), (None, None));
+    }
+
+    #[test]
+    fn a_ramp_is_drift_until_the_plateau_dominates_the_mean() {
+        let rise = |rates: [u32; 10]| rise_to_plateau(&rates.map(f64::from));
+        assert_eq!(rise([40, 65, 95, 100, 100, 101, 99, 100, 102, 98]), Some(0.25));
+        assert_eq!(rise([70, 96, 100, 100, 100, 101, 99, 100, 102, 98]), None);
+        assert_eq!(rise([80, 60, 100, 70, 90, 120, 80, 100, 130, 70]), None);
+        assert_eq!(rise([100, 900, 100, 100, 100, 100, 100, 100, 100, 100]), None);
+    }
+}

@@ -1,0 +1,47 @@
+//! A row of the metric table is all that it takes to appear in every output.
+
+use rumormill_diff::{ComparedPoint, Comparison, Criteria, Sides};
+use rumormill_report::Detail;
+use rumormill_results::{Invocation, Metric, Report};
+
+use crate::support::{Synthetic, file, render, run};
+
+#[test]
+fn each_metric_appears_in_all_tables_and_files_of_its_level() {
+    let runs = [1.0, 2.0].map(|number| {
+        run("delta", 0.0)
+            .with(|run| run.metrics = Metric::all().map(|metric| (metric, number.into())).collect())
+    });
+    let report = Report::from(runs[0].clone());
+    let terminal = render(&report, Detail::AllMetrics).split_whitespace().collect::<Vec<_>>().join(" ");
+    let [page, prometheus, tables @ ..] =
+        ["report.html", "metrics.prom", "summary.csv", "runs.csv"].map(|name| file(&report, name));
+
+    let [old, new] = runs.map(|run| ComparedPoint::group([run]));
+    let found = Comparison::of_settings(&Sides { old, new }, &Criteria::default(), &Default::default())
+        .expect("both results are valid");
+    let diff = found.markdown(&found.report(Invocation::default()).summary, Detail::AllMetrics);
+
+    for metric in Metric::all() {
+        assert!(terminal.contains(&metric.label()), "{metric}");
+        assert!(page.contains(&format!(">{}<", metric.label())), "{metric}");
+        assert!(prometheus.contains(&format!("\nrumormill_{}", metric.name().replace('-', "_"))), "{metric}");
+        for table in &tables {
+            assert_eq!(table.contains(&format!(",{metric},")), metric.is_listed(), "{metric}");
+        }
+        if metric.is_compared() && metric.tail_quantile().is_none() {
+            assert!(diff.contains(&format!(" {metric} |")), "{metric}");
+        }
+    }
+
+    assert_eq!(prometheus.matches("# TYPE").count(), Metric::all().count() + 1);
+    for reserved in ["_count{", "_sum{", "_total{", "_bucket{"] {
+        assert!(!prometheus.contains(reserved), "a gauge ends in {reserved}");
+    }
+}
+
+#[test]
+fn csv_files_omit_columns_that_are_empty_in_every_row() {
+    let table = file(&Report::from(run("delta", 5.0)), "summary.csv");
+    assert_eq!(table, "variant,bandwidth,writes,state-changes,status\ndelta,5,30,0.02,OK\n");
+}

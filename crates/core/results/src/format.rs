@@ -1,0 +1,79 @@
+//! Compact number formats for axes, parameters and conditions, which drop trailing zeros.
+
+use rumormill_protocol::units;
+
+/// The placeholder for a value that wasn't measured.
+pub const NO_VALUE: &str = "–";
+
+/// Removes repeated items, keeping the order of first appearance.
+pub fn distinct<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut all = Vec::new();
+    for item in items {
+        if !all.contains(&item) {
+            all.push(item);
+        }
+    }
+    all
+}
+
+/// Formats up to four significant digits, or an integer from 1,000 up: `0.0167`, `2.5`, `10,000`.
+pub fn short_number(number: f64) -> String {
+    if number >= 1_000.0 {
+        return units::count(number.round() as u64);
+    }
+    format!("{number:.3e}").parse().unwrap_or(number).to_string()
+}
+
+/// Trims trailing zeros, so `2.50 kB` becomes `2.5 kB`.
+fn trim_zeros(text: &str) -> String {
+    let Some((number, unit)) = text.split_once(' ') else { return text.to_owned() };
+    let number =
+        if number.contains('.') { number.trim_end_matches('0').trim_end_matches('.') } else { number };
+    format!("{number} {unit}")
+}
+
+/// Bytes.
+pub fn bytes(value: f64) -> String {
+    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes(value)) }
+}
+
+/// Bytes per second.
+pub fn rate(value: f64) -> String {
+    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes_per_second(value)) }
+}
+
+/// Bits per second.
+pub fn bits(rate: f64) -> String {
+    if rate == 0.0 { "0".to_owned() } else { trim_zeros(&units::bits_per_second(rate / 8.0)) }
+}
+
+/// Seconds, shown in a suitable unit.
+pub fn time(seconds: f64) -> String {
+    if seconds == 0.0 {
+        "0".to_owned()
+    } else {
+        trim_zeros(&units::duration_us((seconds * 1e6).round() as u64))
+    }
+}
+
+/// A fraction as a percentage.
+pub fn percent(fraction: f64) -> String {
+    // The longest percentile axis ends at 99.9999%, which needs at least four decimals.
+    let text = format!("{:.5}", fraction * 100.0);
+    format!("{}%", text.trim_end_matches('0').trim_end_matches('.'))
+}
+
+/// A write rate without its unit: `2.5`, `1,200`.
+pub fn write_rate(per_second: f64) -> String {
+    if per_second >= 100.0 {
+        units::count(per_second.round() as u64)
+    } else {
+        let scale = if per_second < 1.0 { 100.0 } else { 10.0 };
+        ((per_second * scale).round() / scale).to_string()
+    }
+}
+
+/// A write rate with its unit: `1 write/s`, `1,200 writes/s`.
+pub fn writes_per_second(per_second: f64) -> String {
+    format!("{} {}/s", write_rate(per_second), if per_second == 1.0 { "write" } else { "writes" })
+}

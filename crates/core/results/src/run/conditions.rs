@@ -1,0 +1,203 @@
+//! A row's benchmark conditions, as measured where possible and otherwise as configured.
+
+use std::collections::BTreeMap;
+
+use rumormill_scenario::{BackendKind, Clock, FaultKind, Scenario};
+use serde::{Deserialize, Serialize};
+
+use crate::{format::distinct, redact_setting};
+
+/// The prefixes of settings that can appear in [`Conditions::settings`].
+const LISTED: [&str; 6] = ["cluster.", "group ", "network.", "node.", "price_per_gb", "workload."];
+/// The prefixes of settings that have their own field, or say little about a result.
+const UNLISTED: [&str; 14] = [
+    "cluster.age",
+    "cluster.keys_per_node",
+    "cluster.value_bytes",
+    "network.between",
+    "network.downlink_rate",
+    "network.jitter",
+    "network.latency",
+    "network.loss=",
+    "network.rate",
+    "workload.trace",
+    "workload.values",
+    "workload.write_bytes",
+    "workload.writers",
+    "workload.writes_per_second",
+];
+
+/// The nodes, network and workload of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Conditions {
+    /// The initial cluster size.
+    pub nodes: u64,
+    /// Where the nodes ran.
+    pub backend: BackendKind,
+    /// Whether the nodes used the wall clock or the stepped clock, unless they were simulated.
+    pub clock: Option<Clock>,
+    /// The fidelity of a simulation.
+    pub fidelity: Option<String>,
+    /// The number of agents that ran the nodes, or 0 if they ran in one process.
+    pub agents: u64,
+    /// The name and version of the program that ran as each node.
+    pub program: Option<String>,
+    /// The implementation that the nodes imitate, if they are our model of it.
+    pub model_of: Option<String>,
+    /// The model's known limitations.
+    pub limitations: Option<String>,
+    /// The modeled network. On a physical network, its latency and loss are added to these.
+    pub network: Network,
+    /// The measured workload.
+    pub workload: Workload,
+    /// The length of the measured phase.
+    pub measured_seconds: f64,
+    /// The number of nodes that joined, left or were targeted by each fault kind. A node counts once per
+    /// fault.
+    pub faults: BTreeMap<String, u64>,
+    /// Other settings that differ from the defaults, as `key=value`.
+    pub settings: Vec<String>,
+}
+
+/// Link properties. Each list holds the distinct values across zones and groups.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Network {
+    /// The number of zones, or 0.
+    pub zones: u64,
+    /// One-way latencies.
+    pub latency_seconds: Vec<f64>,
+    /// The maximum random latency on top of that.
+    pub jitter_seconds: Vec<f64>,
+    /// Fractions of lost packets.
+    pub loss: Vec<f64>,
+    /// Upload rates. `None` means unlimited.
+    pub up_bits_per_second: Vec<Option<u64>>,
+    /// Download rates. `None` means unlimited.
+    pub down_bits_per_second: Vec<Option<u64>>,
+}
+
+/// The writes and the state of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Workload {
+    /// The rate at which writes were offered to the whole cluster.
+    pub writes_per_second: f64,
+    /// The number of nodes that write, unless all do.
+    pub writers: Option<u64>,
+    /// The kind of values written: `json`, `random` or `file`.
+    pub values: String,
+    /// What `--values` read. Absent for generated values.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value_file: Option<ValueFileStats>,
+    /// The mean size of a written value.
+    pub write_bytes: Option<f64>,
+    /// The mean size of all values that a node owns.
+    pub state_bytes_per_node: Option<f64>,
+    /// How long the workload is assumed to have run before the boot, if the nodes start with a history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub age_seconds: Option<f64>,
+}
+
+/// The values in the file or directory passed to `--values`.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ValueFileStats {
+    /// The number of values, including duplicates.
+    pub count: u64,
+    /// Their mean size.
+    pub mean_bytes: f64,
+    /// How many times smaller zstd level 1 makes 64 KiB pages of shuffled values. At least 1.
+    pub compression_ratio: f64,
+}
+
+impl Conditions {
+    /// Describes a run that has yet to happen.
+    pub fn planned(scenario: &Scenario) -> Self {
+        let Scenario { cluster, workload, phases, plan, .. } = scenario;
+        let faults = plan.faults.iter().map(|fault| (fault.kind, fault.nodes.len() as u64));
+        let joined = scenario.total_nodes() - cluster.nodes;
+
+        let warm_up_writes = workload.writes_per_second * phases.warm_up.as_secs_f64();
+        let writes = scenario.random_write_count() - warm_up_writes + scenario.fixed_writes().count as f64;
+        let writers = scenario.writers.nodes().len();
+        let has_own_size = scenario.random_write_count() > 0.0 && scenario.values.file().is_none();
+
+        let mut conditions = Self {
+            nodes: cluster.nodes as u64,
+            backend: scenario.run.on,
+            clock: scenario.clock(),
+            fidelity: scenario.clock().is_none().then(|| scenario.run.fidelity.to_string()),
+            model_of: scenario.node.capabilities.model_of.map(str::to_owned),
+            network: Network::new(scenario),
+            workload: Workload {
+                writes_per_second: writes / phases.measure.as_secs_f64(),
+                writers: (writers < cluster.nodes).then_some(writers as u64),
+                values: scenario.values.name().to_owned(),
+                value_file: None,
+                write_bytes: has_own_size.then_some(workload.write_bytes as f64),
+                state_bytes_per_node: Some(scenario.initial_data().bytes as f64 / cluster.nodes as f64),
+                age_seconds: scenario.assumed_age().map(|age| age.as_secs_f64()),
+            },
+            measured_seconds: phases.measure.as_secs_f64(),
+            ..Self::default()
+        };
+        conditions.count_events(faults, joined as u64, plan.leaves.len() as u64);
+        conditions
+    }
+
+    /// Fills in [`faults`](Self::faults), given the kind and the number of nodes of each fault.
+    pub fn count_events(&mut self, faults: impl Iterator<Item = (FaultKind, u64)>, joined: u64, left: u64) {
+        self.faults.clear();
+        // The number of joins includes join storms.
+        for (kind, nodes) in faults.filter(|(kind, _)| *kind != FaultKind::JoinStorm) {
+            *self.faults.entry(kind.name().to_owned()).or_default() += nodes;
+        }
+        for (kind, count) in [("join", joined), ("leave", left)] {
+            if count > 0 {
+                self.faults.insert(kind.to_owned(), count);
+            }
+        }
+    }
+
+    /// Fills in [`settings`](Self::settings), given all that differ from the defaults.
+    pub fn list_settings(&mut self, changed_settings: &[String]) {
+        let settings = changed_settings.iter().filter(|setting| {
+            LISTED.iter().any(|prefix| setting.starts_with(prefix))
+                && !UNLISTED.iter().any(|key| setting.starts_with(key))
+        });
+        self.settings = settings.map(|setting| redact_setting(setting)).collect();
+    }
+}
+
+impl Network {
+    fn new(scenario: &Scenario) -> Self {
+        let zones = scenario.zones.len();
+        let mut links = Vec::from_iter((zones == 0).then(|| scenario.network.clone()));
+        for from in 0..zones {
+            links.extend((0..zones).map(|to| scenario.network_between(from, to)));
+        }
+
+        let common = &scenario.network;
+        let mut up: Vec<_> =
+            links.iter().map(|link| link.rate.bits_per_second.or(common.rate.bits_per_second)).collect();
+        let mut down = vec![common.downlink_rate.bits_per_second];
+        for (_, [uplink, downlink]) in scenario.group_link_rates() {
+            up.push(uplink.bits_per_second);
+            down.push(downlink.bits_per_second);
+        }
+
+        Self {
+            zones: zones as u64,
+            latency_seconds: distinct(links.iter().map(|link| link.latency.as_secs_f64())),
+            jitter_seconds: distinct(links.iter().map(|link| link.jitter.as_secs_f64())),
+            loss: distinct(links.iter().map(|link| link.loss)),
+            up_bits_per_second: distinct(up),
+            down_bits_per_second: distinct(down),
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! The parts of a run that aren't metrics. They feed warnings, charts and `hunt`, and are never aggregated.
+
+use std::collections::BTreeMap;
+
+use derive_more::Display;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Anomaly, FaultReport, FleetResult, MachineUsage, Metrics, Optimization, QueueDepths, TransportCounts,
+};
+
+/// The breakdowns and counters that explain a run's metrics. They cover the measured phase unless stated
+/// otherwise.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Details {
+    /// The faults that began, in order of time.
+    pub faults: Vec<FaultReport>,
+    /// The stages that began.
+    pub stages: Vec<StageResult>,
+    /// The zones by name.
+    pub zones: BTreeMap<String, ZoneResult>,
+    /// Anomalies, worst first. Beyond the first ten, only one of each remaining kind is listed.
+    pub anomalies: Vec<Anomaly>,
+    /// The agents, if the nodes ran in several processes.
+    pub fleet: Option<FleetResult>,
+    /// The load of the machine.
+    pub usage: MachineUsage,
+    /// Connections and packets.
+    pub transport: TransportCounts,
+    /// The member lists at the end.
+    pub membership: MembershipResult,
+    /// The depths of the gossip queues, if the protocol has any.
+    pub queues: Option<QueueDepths>,
+    /// The node behind each utilization metric, by the metric's name.
+    pub busiest_nodes: BTreeMap<String, u32>,
+
+    /// The sync strategy, if the protocol offers a choice.
+    pub strategy: Option<StrategyInfo>,
+    /// The duration of the warm-up.
+    pub warm_up_seconds: f64,
+    /// Whether the nodes joined through seeds, instead of starting with the member list.
+    pub has_joined: bool,
+    /// The TCP congestion control algorithm of external programs.
+    pub congestion_control: Option<String>,
+    /// What made real nodes cheaper than separate processes.
+    pub optimizations: Vec<Optimization>,
+    /// The hash of all packets, if they were simulated.
+    pub packet_hash: Option<String>,
+
+    /// Why the replicas weren't compared at the end.
+    pub not_checked: Option<NotChecked>,
+    /// Why `kernel-total` is missing.
+    pub kernel_not_checked: Option<String>,
+    /// Whether catch-up is missing because the nodes don't report versions.
+    pub is_catch_up_unreported: bool,
+    /// The fraction of the true bandwidth that may be missing because values repeat, or 0 below 10%.
+    pub repeated_values_error: f64,
+
+    /// Nodes that knew all members and had their connections at the end of the boot.
+    pub booted_nodes: u64,
+    /// Nodes that joined after the boot.
+    pub joined_nodes: u64,
+    /// Nodes that left.
+    pub departed_nodes: u64,
+    /// Live nodes that had not caught up when the run ended.
+    pub nodes_still_behind: u64,
+    /// Live nodes that did not follow a leader at the end, if they elect one.
+    pub nodes_without_leader: u64,
+    /// Slots that can't be decided, because at least half of the nodes lost their votes.
+    pub slots_without_majority: u64,
+    /// The time in which false positives were counted, summed over the live nodes.
+    pub observed_node_seconds: u64,
+    /// The longest time for which a live node was considered dead. Healthy nodes take precedence.
+    pub longest_false_positive_seconds: f64,
+    /// Applied writes, counted once per node.
+    pub writes_applied: u64,
+    /// Writes issued more than 100 ms behind schedule (1 s for programs), other than because of a fault.
+    pub late_writes: u64,
+    /// The fraction of expected deliveries that had arrived or been superseded when the run ended.
+    pub arrived_fraction: f64,
+    /// The part of `disappeared` where no fault affected the writer or the receiver.
+    pub disappeared_between_healthy: u64,
+}
+
+/// A sync strategy.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct StrategyInfo {
+    /// Its name.
+    pub name: String,
+    /// One sentence on what nodes send.
+    pub description: String,
+    /// The sync interval, unless writes are sent immediately.
+    pub interval_seconds: Option<f64>,
+}
+
+/// One stage of the measured phase.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct StageResult {
+    /// The start, relative to that of the measured phase.
+    pub start_seconds: f64,
+    /// The duration.
+    pub seconds: f64,
+    /// Whether the rate falls after this stage, and did not fall before it.
+    pub is_spike: bool,
+    /// Its throughput, convergence and bandwidth. A spike has a `backlog-recovery` if all writes arrived.
+    #[serde(flatten)]
+    pub metrics: Metrics,
+}
+
+/// What the nodes of one zone observed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ZoneResult {
+    /// The initial number of nodes.
+    pub nodes: u64,
+    /// `delivery`, `convergence` and `detection-per-observer` within the zone.
+    #[serde(flatten)]
+    pub metrics: Metrics,
+    /// The bytes that its nodes sent to each zone.
+    pub sent_bytes: BTreeMap<String, u64>,
+    /// The median delivery latency of each zone's writes.
+    pub delivery_seconds: BTreeMap<String, f64>,
+    /// Its false positives about each zone's members, counted once per observer.
+    pub false_positives: BTreeMap<String, u64>,
+}
+
+/// Why the state of the nodes was not checked.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum NotChecked {
+    /// The protocol stores no keys, or a live node didn't report them.
+    #[display("the nodes don't report their keys and values")]
+    NotReported,
+    /// A library delivered values without checksums, or delivered none.
+    #[display("the library didn't report checksums of received values")]
+    NoChecksums,
+    /// A partition, pause or block lasted until the end.
+    #[display("a partition or pause lasted until the end")]
+    FaultActive,
+    /// Writes were missing, but may still have been in flight when the run ended.
+    #[display("writes may still have been in flight")]
+    WritesMissing,
+}
+
+/// The live nodes' final membership views, counted in (observer, member) pairs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct MembershipResult {
+    /// Nodes that were up at the end.
+    pub observers: u64,
+    /// Members whose state was compared.
+    pub members: u64,
+    /// Live members that the observer considers alive.
+    pub alive_entries: u64,
+    /// Live members that the observer suspects.
+    pub suspect_entries: u64,
+    /// Live members that the observer considers dead or gone.
+    pub false_positive_entries: u64,
+    /// Live members that the observer does not know.
+    pub unknown_entries: u64,
+    /// Dead or gone members that the observer considers alive or only suspects.
+    pub undetected_dead_entries: u64,
+    /// Restarted members that the observer knows only from before their restart.
+    pub stale_generation_entries: u64,
+}

@@ -1,0 +1,276 @@
+//! The result of a command as plain data. A run, a comparison and a sweep differ only in their number of
+//! rows.
+
+mod aggregate;
+mod bottleneck;
+mod builder;
+mod differences;
+mod invocation;
+mod load;
+mod parameter;
+mod point;
+mod samples;
+mod status;
+mod stems;
+
+use rumormill_scenario::FaultKind;
+use serde::{Deserialize, Serialize};
+
+use self::stems::stems;
+use crate::{
+    Conditions, Diagnostic, Histograms, Metric, Metrics, NotChecked, Run, StageResult, Threshold,
+    ThresholdResult, VerdictStatus, Warning, metric,
+};
+
+pub use self::{
+    bottleneck::*, builder::*, differences::*, invocation::*, load::*, parameter::*, point::*, samples::*,
+    status::*,
+};
+
+/// The content of `summary.json`. Numbers are in base units: bytes, seconds and fractions from 0 to 1.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Summary {
+    /// The version of this format.
+    pub schema_version: u32,
+    /// When, how and where the command ran.
+    #[serde(flatten)]
+    pub invocation: Invocation,
+    /// The scenario's name.
+    pub scenario: String,
+    /// Whether the rows are the two sides of a `diff`, whose runs are saved elsewhere.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_diff: bool,
+    /// Whether rows were simulated because full-state gossip would be too slow on that many real nodes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_simulated_by_default: bool,
+    /// The worst status of any row.
+    pub status: Status,
+    /// What the headline and each row's `relative` compare.
+    pub ratio_metric: RatioMetric,
+    /// The main ratio, if the result has a single point and both rows are fit for comparison.
+    pub headline: Option<Headline>,
+    /// The outcome of each threshold.
+    pub thresholds: Vec<ThresholdResult>,
+    /// Present if there are thresholds, and the rows differ only in their strategy and `node.*` keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cheapest_passing: Option<CheapestPassing>,
+    /// The warnings of all runs, one per code.
+    pub warnings: Vec<Warning>,
+    /// The outcome of `load` for each variant and sweep point. Only these decide its status.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub load: Vec<LoadResult>,
+    /// One row per variant and sweep point, or per step of a load test.
+    pub rows: Vec<Row>,
+    /// Every planned run, including those that haven't finished.
+    pub runs: Vec<RunEntry>,
+}
+
+/// The measure of traffic that a summary's ratios compare.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RatioMetric {
+    /// The mean bandwidth per node.
+    #[default]
+    Bandwidth,
+    /// The median traffic that a node needs to catch up.
+    CatchUpBytes,
+}
+
+impl RatioMetric {
+    /// The row of the metric table.
+    pub const fn metric(self) -> Metric {
+        match self {
+            Self::Bandwidth => metric::BANDWIDTH,
+            Self::CatchUpBytes => metric::CATCH_UP_BYTES,
+        }
+    }
+}
+
+/// The traffic of one variant as a multiple of another's, with the workload that determines it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Headline {
+    /// The numerator's variant.
+    pub subject: String,
+    /// The denominator's variant.
+    pub baseline: String,
+    /// The mean of the per-seed ratios.
+    pub ratio: f64,
+    /// The fraction of state that changes per second.
+    pub changed_fraction_per_second: f64,
+}
+
+/// The outcome of a search for the best settings.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheapestPassing {
+    /// The name of the row with the lowest bandwidth that passes its thresholds, lost no data and missed no crash.
+    /// `None` if there is none.
+    pub row: Option<String>,
+}
+
+/// One variant at one sweep point, aggregated over its seeds.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Row {
+    /// The name of the strategy, protocol, program or backend.
+    pub variant: String,
+    /// The values of the swept parameters.
+    pub point: Point,
+    /// `INVALID` if any run is, and otherwise the outcome of the row's thresholds.
+    pub status: Status,
+    /// The warning codes of its runs.
+    pub warnings: Vec<String>,
+    /// What was measured, or `None` if no run produced a result.
+    pub conditions: Option<Conditions>,
+    /// The sample counts, summed over the runs.
+    pub samples: Samples,
+    /// The [`Summary::ratio_metric`] as a multiple of the baseline row's.
+    pub relative: Option<f64>,
+    /// Every named metric that the runs have.
+    #[serde(flatten)]
+    pub metrics: Metrics,
+    /// Why the replicas of some run weren't compared at the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_checked: Option<NotChecked>,
+    /// What a load test measured this row for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step: Option<LoadStep>,
+    /// The stages of the first seed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub stages: Vec<StageResult>,
+    /// When backends are compared, the first seed's differences from the last backend.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<Difference>,
+}
+
+/// One variant at one sweep point with one seed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RunEntry {
+    /// The subdirectory with its `result.json`.
+    pub directory: String,
+    /// The variant of its row.
+    pub variant: String,
+    /// The point of its row.
+    pub point: Point,
+    /// The 1-based repetition number.
+    pub repetition: u64,
+    /// The seed.
+    pub seed: u64,
+    /// The hash of all events, if the run was simulated.
+    pub event_hash: Option<String>,
+    /// Whether the metrics can be trusted, or `None` if the run has no result.
+    pub verdict: Option<VerdictStatus>,
+    /// Its warnings, starting with those that make it invalid.
+    pub warnings: Vec<Diagnostic>,
+    /// The metrics that are columns of `runs.csv`.
+    #[serde(flatten)]
+    pub metrics: Metrics,
+}
+
+/// A summary with the bulk data that charts need. A sweep has none, because its charts show only aggregates.
+#[derive(Clone, Debug, Default)]
+pub struct Report {
+    /// The summary.
+    pub summary: Summary,
+    /// The merged histograms of each row.
+    pub histograms: Vec<Histograms>,
+    /// The finished runs for the first seed.
+    pub first_runs: Vec<Run>,
+    /// The scenario file that reproduces all runs, if there is one.
+    pub scenario_toml: Option<String>,
+}
+
+impl Summary {
+    /// The name of the file.
+    pub const FILE: &str = "summary.json";
+    /// Incremented whenever a field is renamed, removed or changes its unit.
+    pub const SCHEMA_VERSION: u32 = 4;
+
+    /// Whether the rows have more than one point, or are the steps of a load test.
+    pub fn is_sweep(&self) -> bool {
+        !self.load.is_empty() || self.rows.iter().any(|row| row.point != self.rows[0].point)
+    }
+
+    /// Whether any row has this metric.
+    pub fn has(&self, metric: Metric) -> bool {
+        self.rows.iter().any(|row| row.metrics.get(metric).is_some())
+    }
+
+    /// Whether the scenario's faults crash nodes, which makes detection its main result. The crash round that
+    /// follows a healthy run doesn't count.
+    pub fn has_crashes(&self) -> bool {
+        self.fault_kinds().any(|kind| kind == FaultKind::Crash.name())
+    }
+
+    /// Whether the conditions change during a run, other than through crashes.
+    pub fn changes_over_time(&self) -> bool {
+        self.fault_kinds().any(|kind| kind != FaultKind::Crash.name())
+            || self.rows.iter().any(|row| !row.stages.is_empty())
+    }
+
+    fn fault_kinds(&self) -> impl Iterator<Item = &String> {
+        self.rows.iter().filter_map(Row::cluster).flat_map(|cluster| cluster.faults.keys())
+    }
+
+    /// Whether some point has several variants.
+    pub fn has_variants(&self) -> bool {
+        let mut seen = std::collections::BTreeSet::new();
+        self.rows.iter().any(|row| !seen.insert(row.point.to_string()))
+    }
+
+    /// The swept keys.
+    pub fn parameters(&self) -> Vec<Parameter> {
+        let rows = self.rows.iter().filter(|row| row.step.is_none()).map(|row| &row.point);
+        Parameter::varied_by(rows.chain(self.load.iter().map(|test| &test.point)))
+    }
+
+    /// The conditions of each row, or in a load test those at each reported rate.
+    pub fn conditions(&self) -> Vec<&Conditions> {
+        let reported = self.load.iter().filter_map(|test| self.reported_step(test));
+        self.rows.iter().filter(|row| row.step.is_none()).chain(reported).filter_map(Row::cluster).collect()
+    }
+
+    /// The absolute thresholds, for charts and tables that show their metrics.
+    pub fn parsed_thresholds(&self) -> Vec<Threshold> {
+        self.thresholds.iter().filter_map(|result| Threshold::parse(&result.threshold, false).ok()).collect()
+    }
+
+    /// The prefix of each row's run directories and histogram files.
+    pub fn file_stems(&self) -> Vec<String> {
+        stems(self.rows.iter().map(Row::name))
+    }
+}
+
+impl Row {
+    /// The name by which warnings and thresholds refer to the row, such as `delta nodes=100`.
+    pub fn name(&self) -> String {
+        self.point.row_name(&self.variant)
+    }
+
+    /// What was measured, or `None` if no run produced a result.
+    pub fn cluster(&self) -> Option<&Conditions> {
+        self.conditions.as_ref()
+    }
+}
+
+impl RunEntry {
+    /// `OK` or `INVALID`. Thresholds apply to rows, not runs.
+    pub fn status(&self) -> Status {
+        if self.verdict == Some(VerdictStatus::Valid) { Status::Ok } else { Status::Invalid }
+    }
+}
+
+impl Report {
+    /// Whether the data for all charts is present. It isn't if files of a saved result were deleted.
+    pub fn has_all_chart_data(&self) -> bool {
+        let has_series = |Run { recording, .. }: &Run| {
+            !recording.series.is_empty() && recording.histograms.iter().next().is_some()
+        };
+        let has_histograms = self.histograms.iter().all(|all| all.iter().next().is_some());
+
+        self.summary.is_sweep()
+            || has_histograms
+                && self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len()
+    }
+}

@@ -1,0 +1,147 @@
+//! What limits the write rate of a cluster in a load test.
+
+use std::fmt;
+
+use rumormill_protocol::units;
+use serde::{Deserialize, Serialize};
+
+/// The kind of a [`LimitCause`].
+#[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq, Serialize, Deserialize)]
+#[display(rename_all = "lowercase")]
+#[serde(rename_all = "lowercase")]
+pub enum Bottleneck {
+    /// The uplink or the downlink of a node.
+    Link,
+    /// The CPU of a simulated node.
+    Cpu,
+    /// A protocol limit, such as an interval, queue length or packet size.
+    Protocol,
+    /// A threshold on something other than latency.
+    Threshold,
+    /// The machine that runs the real nodes. The cluster itself may sustain more.
+    Machine,
+    /// The load generator. The cluster itself may sustain more.
+    Generator,
+    /// The process that records the events of all hosts. The cluster itself may sustain more.
+    Coordinator,
+    /// The diagnosis was inconclusive.
+    Unknown,
+    /// The test found no limit.
+    None,
+}
+
+/// A resource that each node has.
+#[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq, Serialize, Deserialize)]
+#[display(rename_all = "lowercase")]
+#[serde(rename_all = "lowercase")]
+pub enum Resource {
+    /// The outbound link.
+    Uplink,
+    /// The inbound link.
+    Downlink,
+    /// The CPU of a simulated node.
+    Cpu,
+}
+
+/// The node with the highest utilization of a link or CPU.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Busiest {
+    /// The node's ID.
+    pub node: u32,
+    /// Its utilization while it was up, from 0 to 1. Dropped packets don't count.
+    pub fraction: f64,
+}
+
+/// Why the cluster can't sustain a higher rate. Fractions range from 0 to 1.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum LimitCause {
+    /// A per-node resource was exhausted.
+    Resource {
+        /// The resource.
+        resource: Resource,
+        /// The node with the highest utilization. `None` if only cross-zone links are rate-limited.
+        busiest: Option<Busiest>,
+        /// Whether a probe confirmed that doubling the resource helps. Probes require virtual time.
+        is_confirmed: bool,
+    },
+    /// Neither faster links nor a faster CPU made the step pass.
+    Protocol,
+    /// The cluster kept up, but failed a threshold.
+    Threshold,
+    /// The cluster kept up only because writes superseded each other.
+    Superseded,
+    /// The machine running the nodes was saturated.
+    Machine {
+        /// The host name, or `None` for the local machine.
+        host: Option<String>,
+        /// The machine's CPU utilization.
+        busy_fraction: f64,
+        /// The p99 scheduler lag, in microseconds.
+        lag_us: u64,
+    },
+    /// The generator fell behind.
+    Generator {
+        /// The number of writes that were issued late or dropped.
+        late_writes: u64,
+    },
+    /// The coordinator couldn't record the hosts' events fast enough.
+    Coordinator {
+        /// Processing time per second of the run. Can exceed 1.
+        busy_fraction: f64,
+    },
+    /// Harness or machine problems invalidated the step, and no retries were left.
+    Invalidated {
+        /// A human-readable description of the problem.
+        reason: String,
+    },
+    /// The evidence fits several causes, or none.
+    Unknown,
+}
+
+impl LimitCause {
+    /// The value of `limited_by`.
+    pub const fn bottleneck(&self) -> Bottleneck {
+        match self {
+            Self::Resource { resource: Resource::Cpu, .. } => Bottleneck::Cpu,
+            Self::Resource { .. } => Bottleneck::Link,
+            Self::Protocol => Bottleneck::Protocol,
+            Self::Threshold => Bottleneck::Threshold,
+            Self::Superseded => Bottleneck::None,
+            Self::Machine { .. } => Bottleneck::Machine,
+            Self::Generator { .. } => Bottleneck::Generator,
+            Self::Coordinator { .. } => Bottleneck::Coordinator,
+            Self::Invalidated { .. } | Self::Unknown => Bottleneck::Unknown,
+        }
+    }
+}
+
+/// The bottleneck in the headline, with its evidence.
+impl fmt::Display for LimitCause {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Resource { resource, busiest: Some(Busiest { node, fraction, .. }), .. } => {
+                write!(out, "{resource} ({:.0}% used on n{node})", fraction * 100.0)
+            }
+            Self::Resource { resource, .. } => write!(out, "{resource}"),
+            Self::Protocol => out.write_str("protocol (faster links and CPUs don't help)"),
+            Self::Threshold => out.write_str("your threshold (the cluster keeps up)"),
+            Self::Superseded => out.write_str("too few keys (raise cluster.keys_per_node)"),
+            Self::Machine { host, busy_fraction, lag_us } => write!(
+                out,
+                "{} (CPU {:.0}%, scheduler lag p99 {})",
+                host.as_ref().map_or_else(|| "this machine".to_owned(), |name| format!("host {name}")),
+                busy_fraction * 100.0,
+                units::duration_us(*lag_us)
+            ),
+            Self::Generator { late_writes } => {
+                write!(out, "load generator ({} late writes)", units::count(*late_writes))
+            }
+            Self::Coordinator { busy_fraction } => {
+                write!(out, "coordinator ({busy_fraction:.1} s to record each second)")
+            }
+            Self::Invalidated { .. } => out.write_str("unknown (interference invalidated the next step)"),
+            Self::Unknown => out.write_str("unknown"),
+        }
+    }
+}

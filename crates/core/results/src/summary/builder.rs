@@ -1,0 +1,327 @@
+//! Builds a [`Summary`] from runs that finish in any order.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::aggregate::{MergedHistograms, aggregate};
+use crate::{
+    CheapestPassing, Difference, Headline, Histograms, Invocation, Metric, Metrics, Point, Problem,
+    RatioMetric, Report, Row, Run, RunEntry, Status, Summary, Threshold, Verdict, is_sync_behind, mean,
+    merge_warnings, metric, warning::SEVERE_ERROR,
+};
+
+/// The variants that ratios refer to.
+#[derive(Clone, Copy, Debug)]
+pub struct RatioVariants {
+    /// The denominator of the `relative` column. Where this variant is absent, the first row takes its place.
+    pub baseline: &'static str,
+    /// The numerator and the denominator of the headline.
+    pub headline: [&'static str; 2],
+}
+
+/// Collects runs. Create it with the plan, call [`add`](Self::add) for each result, and take a
+/// [`summary`](Self::summary) at any time. Runs that are still missing make their rows invalid.
+#[derive(Default)]
+pub struct SummaryBuilder {
+    /// The thresholds to evaluate.
+    pub thresholds: Vec<Threshold>,
+    /// The rows to compare with. Without them, the summary has no ratios.
+    pub reference: Option<RatioVariants>,
+    /// What the ratios compare. They fall back to bandwidth if no row has this metric.
+    pub ratio_metric: RatioMetric,
+    /// See [`Summary::is_simulated_by_default`].
+    pub is_simulated_by_default: bool,
+    /// The summary without aggregates and run metrics.
+    outline: Summary,
+    is_sweep: bool,
+    rows: Vec<RowData>,
+    runs: Vec<RunData>,
+}
+
+#[derive(Default)]
+struct RowData {
+    /// The indexes of its runs, in the order of their repetitions.
+    runs: Vec<usize>,
+    histograms: MergedHistograms,
+    first_run: Option<Run>,
+    /// The largest fraction of a run's traffic that may be missing because values repeat.
+    values_error: f64,
+    /// Whether the variant is a sync strategy, rather than a protocol or a backend.
+    is_strategy: bool,
+}
+
+struct RunData {
+    row: usize,
+    verdict: Verdict,
+    metrics: Option<Metrics>,
+}
+
+impl SummaryBuilder {
+    /// Starts a summary of these planned runs, each given by its point, variant and seed. Rows appear in the
+    /// order of their first runs.
+    pub fn new(
+        scenario: &str,
+        invocation: Invocation,
+        plan: impl IntoIterator<Item = (Point, String, u64)>,
+    ) -> Self {
+        let outline = Summary {
+            schema_version: Summary::SCHEMA_VERSION,
+            invocation,
+            scenario: scenario.to_owned(),
+            ..Summary::default()
+        };
+        let mut builder = Self { outline, ..Self::default() };
+        builder.plan(plan);
+        builder
+    }
+
+    /// Appends the runs of further rows to the plan.
+    pub fn plan(&mut self, plan: impl IntoIterator<Item = (Point, String, u64)>) {
+        let Self { outline, rows, runs, .. } = self;
+        let mut row_indexes = BTreeMap::new();
+        for (point, variant, seed) in plan {
+            let row = *row_indexes.entry(point.row_name(&variant)).or_insert(rows.len());
+            if row == rows.len() {
+                rows.push(RowData::default());
+                outline.rows.push(Row { variant: variant.clone(), point: point.clone(), ..Row::default() });
+            }
+
+            rows[row].runs.push(runs.len());
+            runs.push(RunData { row, verdict: Verdict::from_iter([Problem::MissingVariant]), metrics: None });
+            let repetition = rows[row].runs.len() as u64;
+            outline.runs.push(RunEntry { variant, point, seed, repetition, ..RunEntry::default() });
+        }
+
+        let stems = outline.file_stems();
+        for (run, data) in outline.runs.iter_mut().zip(runs) {
+            run.directory = format!("{}-r{}", stems[data.row], run.repetition);
+        }
+        self.is_sweep = outline.is_sweep();
+    }
+
+    /// The planned rows and runs, with their names and directories but no metrics.
+    pub const fn outline(&self) -> &Summary {
+        &self.outline
+    }
+
+    /// Keeps the start time of the earlier command whose runs this one continues.
+    pub fn continue_from(&mut self, earlier: &Summary) {
+        self.outline.invocation.started_at.clone_from(&earlier.invocation.started_at);
+    }
+
+    /// Adds the result of the planned run with this index.
+    pub fn add(&mut self, index: usize, run: &Run) {
+        let data = &mut self.runs[index];
+        data.verdict = run.verdict.clone();
+        data.metrics = Some(run.metrics.clone());
+
+        let entry = &mut self.outline.runs[index];
+        entry.verdict = Some(run.verdict.status);
+        entry.event_hash.clone_from(&run.event_hash);
+        let is_first = entry.repetition == 1;
+
+        let row = &mut self.outline.rows[data.row];
+        row.samples.add(run);
+        row.not_checked = row.not_checked.or(run.details.not_checked);
+        if is_first || row.conditions.is_none() {
+            row.conditions = Some(run.conditions.clone());
+        }
+        if is_first {
+            row.stages.clone_from(&run.details.stages);
+        }
+
+        let data = &mut self.rows[data.row];
+        data.histograms.add(run);
+        data.values_error = data.values_error.max(run.details.repeated_values_error);
+        data.is_strategy = run.details.strategy.as_ref().is_some_and(|strategy| strategy.name == row.variant);
+        if is_first && !self.is_sweep {
+            data.first_run = Some(run.clone());
+        }
+    }
+
+    /// Records that the run with this index ended with an error instead of a result.
+    pub fn add_failure(&mut self, index: usize) {
+        self.runs[index].verdict = Verdict::from_iter([Problem::RunFailed]);
+    }
+
+    /// Records how the backends at a point differ.
+    pub fn add_differences(&mut self, point: &Point, differences: &[Difference]) {
+        for row in self.outline.rows.iter_mut().filter(|row| row.point == *point) {
+            row.differences =
+                differences.iter().filter(|found| found.variant == row.variant).cloned().collect();
+        }
+    }
+
+    /// The merged histograms of each row.
+    pub fn histograms(&self) -> impl Iterator<Item = Histograms> {
+        self.rows.iter().map(|row| row.histograms.expand())
+    }
+
+    /// The summary with the data for its charts.
+    pub fn report(&self) -> Report {
+        Report {
+            summary: self.summary(),
+            histograms: if self.is_sweep { Vec::new() } else { self.histograms().collect() },
+            first_runs: self.rows.iter().filter_map(|row| row.first_run.clone()).collect(),
+            scenario_toml: None,
+        }
+    }
+
+    /// Aggregates the runs so far and evaluates the thresholds.
+    pub fn summary(&self) -> Summary {
+        let mut summary = self.outline.clone();
+        summary.is_simulated_by_default = self.is_simulated_by_default;
+
+        let mut listed: Vec<_> = Metric::all().filter(|metric| metric.is_listed()).collect();
+        listed.extend(self.thresholds.iter().map(Threshold::metric));
+        for (run, data) in summary.runs.iter_mut().zip(&self.runs) {
+            run.warnings.clone_from(&data.verdict.warnings);
+            for &metric in &listed {
+                run.metrics.replace(metric, data.metrics.as_ref().and_then(|metrics| metrics.get(metric)));
+            }
+        }
+
+        let mut verdicts = Vec::new();
+        for (row, data) in summary.rows.iter_mut().zip(&self.rows) {
+            let runs = data.runs.iter().map(|&index| &self.runs[index]);
+            let values: Vec<_> = runs.clone().filter_map(|run| run.metrics.as_ref()).collect();
+            row.status =
+                data.runs.iter().map(|&index| summary.runs[index].status()).max().unwrap_or_default();
+            row.metrics = aggregate(&values, &data.histograms, row.status == Status::Ok);
+
+            let codes: BTreeSet<_> = runs
+                .clone()
+                .flat_map(|run| &run.verdict.warnings)
+                .map(|diagnostic| &diagnostic.code)
+                .collect();
+            row.warnings = codes.into_iter().cloned().collect();
+            verdicts.extend(runs.map(|run| (row.name(), &run.verdict)));
+        }
+        summary.warnings = merge_warnings(&verdicts);
+
+        summary.thresholds = self
+            .thresholds
+            .iter()
+            .map(|threshold| crate::threshold::evaluate(threshold, &self.thresholds, &mut summary.rows))
+            .collect();
+        summary.status = summary.rows.iter().map(|row| row.status).max().unwrap_or(Status::Invalid);
+        summary.cheapest_passing = self.cheapest_passing(&summary);
+
+        if summary.rows.iter().any(|row| row.metrics.has(self.ratio_metric.metric())) {
+            summary.ratio_metric = self.ratio_metric;
+        }
+        if let Some(reference) = self.reference
+            && summary.rows.len() > 1
+        {
+            self.add_ratios(&mut summary, reference.baseline);
+            summary.headline = self.headline(&summary, reference.headline);
+        }
+        summary
+    }
+
+    fn cheapest_passing(&self, summary: &Summary) -> Option<CheapestPassing> {
+        let rows = &summary.rows;
+        let sweeps_settings = summary.parameters().iter().all(|parameter| parameter.key.starts_with("node."));
+        // A row without a result doesn't say what its variant is.
+        let mut measured = self.rows.iter().zip(rows).filter(|(_, row)| row.samples.runs > 0);
+        let varies_settings = !summary.has_variants() || measured.all(|(data, _)| data.is_strategy);
+        if self.thresholds.is_empty() || rows.len() < 2 || !sweeps_settings || !varies_settings {
+            return None;
+        }
+
+        let is_sound = |row: &Row| !row.metrics.has_lost_data() && row.metrics.count(metric::UNDETECTED) == 0;
+        let passing =
+            (0..rows.len()).filter(|&index| rows[index].status == Status::Pass && is_sound(&rows[index]));
+        let bandwidths =
+            passing.filter_map(|index| Some((rows[index].metrics.exact(metric::BANDWIDTH)?, index)));
+        let Some((_, cheapest)) = bandwidths.min_by(|left, right| left.0.total_cmp(&right.0)) else {
+            return Some(CheapestPassing { row: None });
+        };
+
+        // If that row's traffic is understated, we can't tell which one is the cheapest.
+        self.is_fit(rows, cheapest).then(|| CheapestPassing { row: Some(rows[cheapest].name()) })
+    }
+
+    /// Whether a row's traffic can be taken at face value.
+    fn is_fit(&self, rows: &[Row], index: usize) -> bool {
+        let row = &rows[index];
+        row.status != Status::Invalid
+            && self.rows[index].values_error < SEVERE_ERROR
+            && !row.warnings.iter().any(|code| is_sync_behind(code))
+            && !row.metrics.has_lost_data()
+    }
+
+    /// Compares the variants within each point. If every point has just one, compares the points with the
+    /// first.
+    fn add_ratios(&self, summary: &mut Summary, baseline: &str) {
+        let has_variants = summary.has_variants();
+        let metric = summary.ratio_metric;
+        let rows = &mut summary.rows;
+
+        let mut groups = BTreeMap::<String, Vec<usize>>::new();
+        for (index, row) in rows.iter().enumerate() {
+            // Not every protocol can catch up.
+            if metric == RatioMetric::CatchUpBytes && !row.metrics.has(metric::CATCH_UP_BYTES) {
+                continue;
+            }
+            groups
+                .entry(if has_variants { row.point.to_string() } else { String::new() })
+                .or_default()
+                .push(index);
+        }
+
+        for group in groups.into_values() {
+            let baseline =
+                group.iter().copied().find(|&index| rows[index].variant == baseline).unwrap_or(group[0]);
+            for index in group {
+                rows[index].relative = self.ratio(metric, rows, index, baseline);
+            }
+        }
+    }
+
+    fn headline(&self, summary: &Summary, [subject, baseline]: [&str; 2]) -> Option<Headline> {
+        if self.is_sweep {
+            return None;
+        }
+        let rows = &summary.rows;
+        let numerator = rows.iter().position(|row| row.variant == subject)?;
+        let denominator = rows.iter().position(|row| row.variant == baseline)?;
+
+        Some(Headline {
+            subject: subject.to_owned(),
+            baseline: baseline.to_owned(),
+            ratio: self.ratio(summary.ratio_metric, rows, numerator, denominator)?,
+            changed_fraction_per_second: rows[denominator].metrics.valid(metric::STATE_CHANGES)?.number,
+        })
+    }
+
+    /// The mean of the per-seed ratios, or `None` if either row's traffic can't be taken at face value.
+    fn ratio(&self, metric: RatioMetric, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
+        if !self.is_fit(rows, numerator) || !self.is_fit(rows, denominator) {
+            return None;
+        }
+
+        // A denominator that is a third too low already inflates the ratio by half.
+        let inflation = 1.0 / (1.0 - self.rows[denominator].values_error);
+        if inflation >= 1.0 + SEVERE_ERROR {
+            return None;
+        }
+
+        let traffic = |run: &usize| self.runs[*run].metrics.as_ref()?.exact(metric.metric());
+        let pairs = self.rows[numerator].runs.iter().zip(&self.rows[denominator].runs);
+        let ratios: Vec<f64> =
+            pairs.map(|(above, below)| Some(traffic(above)? / traffic(below)?)).collect::<Option<_>>()?;
+        Some(mean(&ratios).0).filter(|ratio| ratio.is_finite())
+    }
+}
+
+impl From<Run> for Report {
+    /// Builds a report for a single run, without a command line or thresholds.
+    fn from(run: Run) -> Self {
+        let machine = run.origin.machine.clone();
+        let invocation = Invocation { version: machine.version.clone(), machine, ..Invocation::default() };
+        let plan = [(Point::default(), run.labels.variant.clone(), run.seed)];
+        let mut builder = SummaryBuilder::new(&run.labels.scenario, invocation, plan);
+        builder.add(0, &run);
+        builder.report()
+    }
+}

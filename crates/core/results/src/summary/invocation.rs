@@ -1,0 +1,148 @@
+//! When, how and where a result was produced. Secrets and private paths are redacted, because summaries get
+//! published.
+
+use std::path::{Component, Path};
+
+use serde::{Deserialize, Serialize};
+
+use crate::Environment;
+
+const REDACTED: &str = "<redacted>";
+/// Options whose values go to other programs verbatim, so that we can't know what they contain.
+const OPAQUE_OPTIONS: [&str; 3] = ["--library", "--libraries", "--srun"];
+/// A library accepts any `node.*` key. One that contains any of these words probably holds a credential.
+const SECRET_WORDS: [&str; 10] = [
+    "apikey",
+    "auth",
+    "credential",
+    "credentials",
+    "key",
+    "passphrase",
+    "password",
+    "psk",
+    "secret",
+    "token",
+];
+
+/// The origin of a result. The time and the command are empty if they are unknown.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Invocation {
+    /// The start time in UTC, formatted as in RFC 3339.
+    pub started_at: String,
+    /// The [redacted](command_line) command line.
+    pub command: String,
+    /// The version of rumormill.
+    pub version: String,
+    /// The machine, the compiler and the commit.
+    pub machine: Environment,
+}
+
+/// Quotes a command's arguments for a shell. Secrets are redacted, paths inside `working_directory` become
+/// relative, and all other paths are reduced to their file name.
+pub fn command_line(arguments: &[String], working_directory: &Path) -> String {
+    let mut line = "rumormill".to_owned();
+    let mut previous = "";
+    for argument in arguments {
+        let word = if OPAQUE_OPTIONS.contains(&previous) {
+            REDACTED.to_owned()
+        } else if let Some(path) = argument.strip_prefix("-o") {
+            format!("-o{}", redact(path, Some(working_directory)))
+        } else {
+            redact(argument, Some(working_directory))
+        };
+        previous = argument;
+
+        if !word.is_empty() && word.chars().all(|c| c.is_alphanumeric() || "-_.,/=:%+@".contains(c)) {
+            line += &format!(" {word}");
+        } else {
+            line += &format!(" '{}'", word.replace('\'', r"'\''"));
+        }
+    }
+    line
+}
+
+/// Removes secrets and all but the last component of absolute paths from a `key=value` setting.
+pub fn redact_setting(setting: &str) -> String {
+    redact(setting, None)
+}
+
+/// Redacts an argument or a setting, which may consist of `key=value` pairs and comma-separated lists.
+fn redact(text: &str, working_directory: Option<&Path>) -> String {
+    let mut redacted = String::new();
+    for part in text.split_inclusive([',', '=']) {
+        if part.strip_suffix('=').is_some_and(is_secret) && !part.contains('/') {
+            return redacted + part + REDACTED;
+        }
+        redacted += &match part.rsplit_once('@') {
+            Some((login, host)) if login.contains(':') => format!("{REDACTED}@{host}"),
+            _ => shorten_path(part, working_directory),
+        };
+    }
+    redacted
+}
+
+/// Whether the value of this key or option may be a credential.
+pub fn is_secret(key: &str) -> bool {
+    let mut lowercase = String::new();
+    for (previous, letter) in " ".chars().chain(key.chars()).zip(key.chars()) {
+        // In camelCase, a capital letter starts a word.
+        if previous.is_lowercase() && letter.is_uppercase() {
+            lowercase.push('_');
+        }
+        lowercase.push(letter.to_ascii_lowercase());
+    }
+
+    OPAQUE_OPTIONS.contains(&key)
+        || lowercase.split(|c: char| !c.is_alphanumeric()).any(|word| SECRET_WORDS.contains(&word))
+}
+
+fn shorten_path(text: &str, working_directory: Option<&Path>) -> String {
+    let unquoted = text.trim_start_matches([' ', '"', '\'']);
+    let quotes = &text[..text.len() - unquoted.len()];
+    let path = Path::new(unquoted);
+
+    let goes_up = path.components().any(|part| part == Component::ParentDir);
+    if !goes_up && !path.has_root() && !unquoted.starts_with('~') {
+        return text.to_owned();
+    }
+    match working_directory.and_then(|directory| path.strip_prefix(directory).ok()) {
+        Some(inside) if !goes_up => format!("{quotes}./{}", inside.display()),
+        _ => format!("{quotes}.../{}", path.file_name().unwrap_or_default().to_string_lossy()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_and_outside_paths_are_redacted() {
+        for (arguments, expected) in [
+            (
+                &["--rate", "1/node", "--threshold", "bandwidth <= 2kB/s"][..],
+                "--rate 1/node --threshold 'bandwidth <= 2kB/s'",
+            ),
+            (&["--set", "cluster.keys_per_node=8,16"], "--set cluster.keys_per_node=8,16"),
+            (&["/home/ada/project/a.toml", "--values=/home/ada/data.txt"], "./a.toml --values=.../data.txt"),
+            (
+                &["-o/srv/out", "--programs", "../x/a.toml,~/b.toml"],
+                "-o.../out --programs .../a.toml,.../b.toml",
+            ),
+            (&["/home/ada/project/../private/a.toml"], ".../a.toml"),
+            (
+                &["--library", "node --token abc", "--srun=--export=A=b"],
+                "--library '<redacted>' '--srun=<redacted>'",
+            ),
+            (&["--set", "node.encrypt_key=YWJj=="], "--set 'node.encrypt_key=<redacted>'"),
+            (&["--set", "node.authToken=abc"], "--set 'node.authToken=<redacted>'"),
+            (&["--set", "node.url=https://ada:abc@host"], "--set 'node.url=<redacted>@host'"),
+        ] {
+            let arguments: Vec<_> = arguments.iter().map(ToString::to_string).collect();
+            assert_eq!(
+                command_line(&arguments, Path::new("/home/ada/project")),
+                format!("rumormill {expected}")
+            );
+        }
+    }
+}

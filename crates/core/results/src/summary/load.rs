@@ -1,0 +1,159 @@
+//! The outcome of a load test. Its steps are ordinary rows of the summary.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Bottleneck, LimitCause, Metric, Point, Row, Status, Summary, format::write_rate, metric};
+
+/// The load test of one variant at one sweep point. Rates are in writes per second.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LoadResult {
+    /// The name of the strategy, protocol or program.
+    pub variant: String,
+    /// The values of the swept parameters.
+    pub point: Point,
+    /// `INVALID` if the test ended early, and otherwise the outcome of its thresholds.
+    pub status: Status,
+    /// The rate that leaves a safety margin, or 0 if no rate passed.
+    pub sustained: f64,
+    /// The highest rate that passed below all failures, or 0.
+    #[serde(rename = "highest-passing")]
+    pub highest_passing: f64,
+    /// The p99 convergence latency that a step may have, in seconds. `None` if a threshold replaces it.
+    #[serde(rename = "convergence-limit")]
+    pub convergence_limit: Option<f64>,
+    /// The lowest rate above `highest-passing` that fails reliably, if the cluster has a limit.
+    pub lowest_failing: Option<f64>,
+    /// Whether a long step passed at the sustained rate. In virtual time, three seeds also passed at that rate
+    /// or a higher one.
+    pub confirmed: bool,
+    /// Whether the rate is confirmed, and its steps are complete, lost no data and synced on schedule.
+    pub is_comparable: bool,
+    /// The kind of `cause`.
+    pub limited_by: Bottleneck,
+    /// Why the step at the lowest failing rate failed.
+    pub cause: Option<LimitCause>,
+    /// The index in `rows` of the last step at the reported rate: the sustained one, or the lowest if none passed.
+    pub row: Option<usize>,
+    /// The nonzero error counts by metric, summed over the steps at that rate.
+    pub errors: BTreeMap<String, u64>,
+    /// The warning codes at that rate.
+    pub warnings: Vec<String>,
+    /// The user's thresholds that a step had to meet.
+    pub step_thresholds: BTreeSet<String>,
+    /// The settings that differ from the defaults and affect the rate.
+    pub changed_settings: Vec<String>,
+}
+
+/// The role of a row in a load test.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct LoadStep {
+    /// The index of its test in [`Summary::load`].
+    pub test: usize,
+    /// The rate that it asked for, in writes per second.
+    pub rate: f64,
+    /// Why it ran.
+    pub purpose: StepPurpose,
+    /// Why it failed. Empty if it passed.
+    pub problems: Vec<String>,
+    /// The utilization of the busiest link, unless links are unlimited.
+    pub link_utilization: Option<f64>,
+    /// The utilization of the busiest simulated CPU or, in real time, of the whole machine.
+    pub cpu_utilization: Option<f64>,
+}
+
+impl LoadStep {
+    /// Whether it helped the test with this index to find its rate.
+    pub const fn belongs_to_search(&self, test: usize) -> bool {
+        self.test == test && matches!(self.purpose, StepPurpose::Search | StepPurpose::Confirmation)
+    }
+
+    /// Whether the cluster kept up and met the thresholds.
+    pub const fn has_passed(&self) -> bool {
+        self.problems.is_empty()
+    }
+}
+
+/// Why a step ran.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StepPurpose {
+    /// To measure the latency at a light load.
+    LightLoad,
+    /// To find the breaking point.
+    #[default]
+    Search,
+    /// To confirm a rate for longer, and with the scenario's faults.
+    Confirmation,
+    /// To find the bottleneck, with one resource doubled.
+    Diagnosis,
+    /// It doesn't count, because something interrupted or disturbed it.
+    Discarded,
+}
+
+impl LoadResult {
+    /// The metrics that can appear in `errors`.
+    pub const ERRORS: [Metric; 4] =
+        [metric::UNDELIVERED, metric::LOST_KEYS, metric::DIVERGED, metric::FALSE_POSITIVES];
+
+    /// The name by which warnings and thresholds refer to the test.
+    pub fn name(&self) -> String {
+        self.point.row_name(&self.variant)
+    }
+
+    /// The value of a metric of the group [`Load`](crate::MetricGroup::Load), or of an error count.
+    pub fn number(&self, metric: Metric) -> Option<f64> {
+        match metric {
+            metric::SUSTAINED => Some(self.sustained),
+            metric::HIGHEST_PASSING => Some(self.highest_passing),
+            metric::CONVERGENCE_LIMIT => self.convergence_limit,
+            _ => Self::ERRORS
+                .contains(&metric)
+                .then(|| self.errors.get(&metric.name()).map_or(0.0, |count| *count as f64)),
+        }
+    }
+
+    /// Whether the sustained rate is final.
+    pub fn is_conclusive(&self) -> bool {
+        self.confirmed || self.status != Status::Invalid
+    }
+
+    /// Whether the test stopped before anything limited the rate.
+    pub const fn is_open_ended(&self) -> bool {
+        matches!(self.limited_by, Bottleneck::None)
+            || matches!(self.cause, Some(LimitCause::Invalidated { .. }))
+    }
+
+    /// Whether the cluster may sustain more than the test found.
+    pub const fn is_lower_bound(&self) -> bool {
+        self.is_open_ended()
+            || matches!(
+                self.limited_by,
+                Bottleneck::Machine | Bottleneck::Generator | Bottleneck::Coordinator
+            )
+    }
+
+    /// The sustained rate without its unit, with `≥` before a lower bound.
+    pub fn show_sustained(&self) -> String {
+        let bound = if self.sustained > 0.0 && self.is_lower_bound() { "≥ " } else { "" };
+        format!("{bound}{}", write_rate(self.sustained))
+    }
+}
+
+impl Summary {
+    /// The last step at the rate that a test reports.
+    pub fn reported_step(&self, test: &LoadResult) -> Option<&Row> {
+        self.rows.get(test.row?)
+    }
+
+    /// The last step of a test's search at each rate, in ascending order. `test` is an index into `load`.
+    pub fn steps_by_rate(&self, test: usize) -> Vec<(&LoadStep, &Row)> {
+        let mut steps: Vec<_> =
+            self.rows.iter().rev().filter_map(|row| Some((row.step.as_ref()?, row))).collect();
+        steps.retain(|(step, _)| step.belongs_to_search(test));
+        steps.sort_by(|(left, _), (right, _)| left.rate.total_cmp(&right.rate));
+        steps.dedup_by_key(|(step, _)| step.rate);
+        steps
+    }
+}

@@ -1,0 +1,173 @@
+//! The parameters of a sweep: scenario keys that have a list of values.
+
+use rumormill_scenario::Rate;
+
+use super::Point;
+use crate::format::{bits, bytes, percent, short_number, time};
+
+const NODES: &str = "cluster.nodes";
+const RATE: &str = "workload.writes_per_second";
+
+/// Display names for keys whose last segment would be unclear.
+const NOUNS: [(&str, &str); 13] = [
+    (RATE, "writes per second"),
+    ("cluster.state_bytes", "state per node"),
+    ("cluster.value_bytes", "value size"),
+    ("network.loss", "packet loss"),
+    ("network.rate", "upload rate"),
+    ("workload.write_bytes", "write size"),
+    ("fault.nodes", "faulty nodes"),
+    ("fault.loss", "fault packet loss"),
+    ("fault.at", "fault start"),
+    ("fault.for", "fault duration"),
+    ("node.suspicion_mult", "suspicion multiplier"),
+    ("node.retransmit_mult", "retransmit multiplier"),
+    ("node.sync_interval", "sync interval"),
+];
+
+/// Keys whose values are fractions from 0 to 1.
+const FRACTIONS: [&str; 6] =
+    ["loss", "duplicate", "reorder", "delete_fraction", "hot_fraction", "gossip_factor"];
+
+/// A key with at least two values.
+#[derive(Clone, Debug)]
+pub struct Parameter {
+    /// The path in a scenario, such as `cluster.nodes`.
+    pub key: String,
+    /// The values as a scenario spells them. Numbers are in ascending order.
+    pub values: Vec<String>,
+}
+
+/// A numeric parameter value.
+pub struct Quantity<'a> {
+    /// The value in base units: bytes, seconds, bits per second or a fraction.
+    pub number: f64,
+    show: fn(f64) -> String,
+    /// The suffix of a relative value, such as `%` or `/node`. Otherwise empty.
+    pub suffix: &'a str,
+}
+
+impl<'a> Quantity<'a> {
+    /// Parses a value of `key`, or returns `None` if it isn't numeric.
+    pub fn read(key: &str, value: &'a str) -> Option<Self> {
+        let (digits, suffix) = value.split_at(value.find(['%', '/']).unwrap_or(value.len()));
+        if let Some(number) = digits.parse().ok().filter(|number: &f64| number.is_finite()) {
+            let show = match last_key_segment(key) {
+                name if FRACTIONS.contains(&name) => percent,
+                name if name.ends_with("bytes") => bytes,
+                _ => short_number,
+            };
+            Some(Self { number, show, suffix })
+        } else if let Ok(duration) = humantime::parse_duration(value) {
+            Some(Self { number: duration.as_secs_f64(), show: time, suffix: "" })
+        } else {
+            Some(Self { number: value.parse::<Rate>().ok()?.bits_per_second? as f64, show: bits, suffix: "" })
+        }
+    }
+
+    /// Formats `number` in this quantity's unit.
+    fn label(&self, number: f64) -> String {
+        (self.show)(number) + self.suffix
+    }
+}
+
+impl Parameter {
+    /// The keys that have more than one value among these points.
+    pub fn varied_by<'a>(points: impl IntoIterator<Item = &'a Point>) -> Vec<Self> {
+        let mut all: Vec<Self> = Vec::new();
+        for (key, value) in points.into_iter().flat_map(Point::pairs) {
+            match all.iter_mut().find(|known| known.key == key) {
+                Some(known) if known.values.contains(&value) => {}
+                Some(known) => known.values.push(value),
+                None => all.push(Self { key: key.to_owned(), values: vec![value] }),
+            }
+        }
+
+        all.retain(|parameter| parameter.values.len() > 1);
+        for Self { key, values } in all.iter_mut().filter(|parameter| parameter.is_numeric()) {
+            let number = |value: &str| Quantity::read(key, value).map_or(0.0, |quantity| quantity.number);
+            values.sort_by(|left, right| number(left).total_cmp(&number(right)));
+        }
+        all
+    }
+
+    /// Chooses the x-axis: the numeric parameter with the most values, or the first on a tie.
+    pub fn axis(all: &[Self]) -> Option<&Self> {
+        all.iter()
+            .rev()
+            .filter(|parameter| parameter.is_numeric())
+            .max_by_key(|parameter| parameter.values.len())
+    }
+
+    /// Whether all values are numbers with the same unit.
+    pub fn is_numeric(&self) -> bool {
+        let suffix = |value| Quantity::read(&self.key, value).map(|quantity| quantity.suffix);
+        let first = suffix(&self.values[0]);
+        first.is_some() && self.values.iter().all(|value| suffix(value) == first)
+    }
+
+    /// Whether the values are sizes, which suit a log scale.
+    pub fn is_size(&self) -> bool {
+        ["nodes", "keys_per_node"].contains(&last_key_segment(&self.key)) || self.key.ends_with("bytes")
+    }
+
+    /// Whether the key is a setting of the protocol.
+    pub fn is_node_setting(&self) -> bool {
+        self.key.starts_with("node.")
+    }
+
+    /// Whether the key is the write rate.
+    pub fn is_write_rate(&self) -> bool {
+        self.key == RATE
+    }
+
+    /// The position of a point on this parameter's axis.
+    pub fn position(&self, point: &Point) -> Option<f64> {
+        self.number(&point.value(&self.key))
+    }
+
+    /// The position of a value on an axis.
+    pub fn number(&self, value: &str) -> Option<f64> {
+        Quantity::read(&self.key, value).map(|quantity| quantity.number)
+    }
+
+    /// The display name, such as `packet loss`.
+    pub fn noun(&self) -> String {
+        let known = NOUNS.iter().find(|(key, _)| *key == self.key);
+        known.map_or_else(|| last_key_segment(&self.key).replace('_', " "), |(_, noun)| (*noun).to_owned())
+    }
+
+    /// The axis title.
+    pub fn title(&self) -> String {
+        let is_cluster_wide = self.key == RATE && !self.values[0].contains('/');
+        self.noun() + if is_cluster_wide { " in the cluster" } else { "" }
+    }
+
+    /// A value with its unit, such as `5%`.
+    pub fn label(&self, value: &str) -> String {
+        Quantity::read(&self.key, value)
+            .map_or_else(|| value.to_owned(), |quantity| quantity.label(quantity.number))
+    }
+
+    /// A position on the axis with its unit.
+    pub fn label_at(&self, number: f64) -> String {
+        Quantity::read(&self.key, &self.values[0]).map(|first| first.label(number)).unwrap_or_default()
+    }
+
+    /// The value at a point with the key's name, such as `100 nodes` or `packet loss 5%`.
+    pub fn phrase(&self, point: &Point) -> String {
+        let label = self.label(&point.value(&self.key));
+        match self.key.as_str() {
+            "protocol" => label,
+            NODES => format!("{label} nodes"),
+            RATE if label.contains('/') => format!("rate {label}"),
+            RATE => format!("{label} write{}/s", if label == "1" { "" } else { "s" }),
+            _ => format!("{} {label}", self.noun()),
+        }
+    }
+}
+
+/// The last part of a key, for column headings.
+pub fn last_key_segment(key: &str) -> &str {
+    key.rsplit('.').next().unwrap_or(key)
+}

@@ -1,0 +1,108 @@
+//! A point of a parameter sweep.
+
+use std::{collections::BTreeMap, fmt};
+
+use rumormill_protocol::Unit;
+use rumormill_scenario::Matrix;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{Quantity, last_key_segment, redact_setting};
+use crate::{Selector, format::distinct};
+
+/// The value of each swept scenario key. It is empty outside a sweep.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Point(BTreeMap<String, Value>);
+
+impl<K: Into<String>> FromIterator<(K, String)> for Point {
+    fn from_iter<I: IntoIterator<Item = (K, String)>>(pairs: I) -> Self {
+        let typed = |text: String| serde_json::from_str(&text).map_or(Value::String(text), Value::Number);
+        Self(pairs.into_iter().map(|(key, text)| (key.into(), typed(text))).collect())
+    }
+}
+
+impl Point {
+    /// The points of a matrix. They appear in every output, so secrets and paths are replaced by their
+    /// position in their list, as in `#2`.
+    pub fn all(matrix: &Matrix) -> Vec<Self> {
+        let public_value = |axis: usize, key: &str, value: &String| {
+            let setting = format!("{key}={value}");
+            if redact_setting(&setting) == setting {
+                return value.clone();
+            }
+            let list = distinct(matrix.points.iter().map(|point| &point.values[axis].1));
+            format!("#{}", 1 + list.iter().take_while(|other| **other != value).count())
+        };
+
+        let points = matrix.points.iter().map(|point| point.values.iter().enumerate());
+        points
+            .map(|pairs| pairs.map(|(axis, (key, value))| (key, public_value(axis, key, value))).collect())
+            .collect()
+    }
+
+    /// The keys in alphabetical order, with their values as a scenario spells them.
+    pub fn pairs(&self) -> impl Iterator<Item = (&str, String)> {
+        self.0.keys().map(|key| (key.as_str(), self.value(key)))
+    }
+
+    /// The point without the protocol's own settings. Rows that share it face the same conditions.
+    #[must_use]
+    pub fn without_node_settings(&self) -> Self {
+        self.pairs().filter(|(key, _)| !key.starts_with("node.")).collect()
+    }
+
+    /// The value of a key, or an empty string if it isn't swept.
+    pub fn value(&self, key: &str) -> String {
+        match self.0.get(key) {
+            Some(Value::String(text)) => text.clone(),
+            other => other.map(Value::to_string).unwrap_or_default(),
+        }
+    }
+
+    /// The last segment of a key, or the whole key if another one ends the same way.
+    pub fn short_key<'a>(&self, key: &'a str) -> &'a str {
+        let last = last_key_segment(key);
+        if self.0.keys().any(|other| other != key && last_key_segment(other) == last) { key } else { last }
+    }
+
+    /// The name of a variant's row at this point, such as `delta nodes=100`.
+    pub fn row_name(&self, variant: &str) -> String {
+        let mut name = variant.to_owned();
+        name.extend(self.pairs().map(|(key, value)| format!(" {}={value}", self.short_key(key))));
+        name
+    }
+
+    /// The full key if it has this value. Accepts a short key and any spelling of a number, as in `nodes=1k`.
+    pub fn find(&self, name: &str, wanted: &str) -> Option<&str> {
+        let (key, value) = self.pairs().find(|(key, _)| *key == name || self.short_key(key) == name)?;
+        (value == wanted || is_same_number(key, &value, wanted)).then_some(key)
+    }
+
+    /// Whether a threshold with this selector applies to the variant's row at this point.
+    pub fn is_selected(&self, variant: &str, selector: &Selector) -> bool {
+        selector.0.iter().all(|(key, value)| {
+            if key == "variant" { value == variant } else { self.find(key, value).is_some() }
+        })
+    }
+}
+
+fn is_same_number(key: &str, value: &str, wanted: &str) -> bool {
+    let Some(own) = Quantity::read(key, value).filter(|own| own.suffix.is_empty()) else { return false };
+    let with_unit =
+        Quantity::read(key, wanted).filter(|other| other.suffix.is_empty()).map(|other| other.number);
+    let others = [Unit::Count, Unit::Fraction, Unit::Bytes].map(|unit| unit.parse(wanted).ok());
+    others
+        .into_iter()
+        .chain([with_unit])
+        .flatten()
+        .any(|number| (number - own.number).abs() <= own.number * 1e-12)
+}
+
+/// The full keys with their values, such as `cluster.nodes=100, node.fanout=3`.
+impl fmt::Display for Point {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let pairs: Vec<_> = self.pairs().map(|(key, value)| format!("{key}={value}")).collect();
+        out.write_str(&pairs.join(", "))
+    }
+}

@@ -1,0 +1,65 @@
+//! The sample counts behind a row.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Metric, MetricGroup, Run, Statistic, metric};
+
+/// A p99 is unreliable with fewer samples than this, because fewer than ten would exceed it.
+const P99_SAMPLES_MIN: u64 = 1_000;
+
+/// The same for a p90. It is more lenient because a run has at most a few dozen crashes.
+const P90_SAMPLES_MIN: u64 = 20;
+
+/// The numbers of independent samples behind a row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Samples {
+    /// Runs with a result.
+    pub runs: u64,
+    /// Bandwidth samples: one per node per second.
+    pub node_seconds: u64,
+    /// Measured writes.
+    pub writes: u64,
+    /// Crashed nodes.
+    pub crashes: u64,
+    /// The time in which false positives were counted, summed over the live nodes.
+    pub observed_node_seconds: u64,
+    /// The writes that have a convergence latency, or a lower bound for it.
+    pub timed_writes: u64,
+    /// Writes that arrived at a node, counted once per node.
+    pub deliveries: u64,
+}
+
+impl Samples {
+    /// Adds the samples of a cluster's run.
+    pub(super) fn add(&mut self, run: &Run) {
+        for (total, count) in [
+            (&mut self.runs, 1),
+            (&mut self.node_seconds, run.samples(metric::BANDWIDTH).total()),
+            (&mut self.writes, run.metrics.count(metric::WRITES)),
+            (&mut self.crashes, run.metrics.count(metric::FAILURES)),
+            (&mut self.observed_node_seconds, run.details.observed_node_seconds),
+            (&mut self.timed_writes, run.samples(metric::CONVERGENCE).total()),
+            (&mut self.deliveries, run.samples(metric::DELIVERY).total()),
+        ] {
+            *total = total.saturating_add(count);
+        }
+    }
+
+    /// The sample count behind a percentile, if it is too small for that percentile to be reliable.
+    pub fn too_few_for(&self, metric: Metric) -> Option<u64> {
+        let needed = match metric.statistic? {
+            Statistic::P90 => P90_SAMPLES_MIN,
+            Statistic::P99 => P99_SAMPLES_MIN,
+            Statistic::P999 => 10 * P99_SAMPLES_MIN,
+            Statistic::Mean | Statistic::P50 | Statistic::Max => return None,
+        };
+        let count = match metric.group {
+            MetricGroup::Convergence => self.writes,
+            MetricGroup::Detection => self.crashes,
+            MetricGroup::Bandwidth => self.node_seconds,
+            _ => return None,
+        };
+        (count < needed).then_some(count)
+    }
+}

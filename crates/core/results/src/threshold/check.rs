@@ -1,0 +1,169 @@
+//! The outcome of a threshold in each row that it selects.
+
+use std::fmt;
+
+use rumormill_protocol::{Unit, units};
+use serde::{Deserialize, Serialize};
+
+use crate::{Metrics, Point, Row, Selector, Status, Threshold, Value, warning::is_clock_uncertainty};
+
+/// A threshold's outcome across all rows that it applies to.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ThresholdResult {
+    /// The threshold as the user wrote it.
+    pub threshold: String,
+    /// Whether every check passed.
+    pub passed: bool,
+    /// One check per selected row.
+    pub checks: Vec<Check>,
+}
+
+impl ThresholdResult {
+    /// Combines the checks of a threshold.
+    pub fn new(threshold: &impl fmt::Display, checks: Vec<Check>) -> Self {
+        Self { threshold: threshold.to_string(), passed: checks.iter().all(|check| check.passed), checks }
+    }
+}
+
+/// One threshold in one row.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Check {
+    /// The name of the row.
+    pub row: String,
+    /// Whether the value meets the threshold.
+    pub passed: bool,
+    /// The observed value, or `None` if the metric wasn't measured.
+    pub value: Option<f64>,
+    /// The unit of the value.
+    pub unit: Unit,
+    /// Whether the true value may be larger.
+    pub is_lower_bound: bool,
+    /// Whether the value comes from an incomplete run or an overloaded machine.
+    pub is_invalid: bool,
+    /// The sample count, if the value is a percentile that has too few samples to be reliable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub insufficient_sample_count: Option<u64>,
+    /// Set if a latency threshold failed because some events never arrived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing_samples: Option<MissingSamples>,
+}
+
+/// Writes that were never delivered, or crashes that were never detected.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissingSamples {
+    /// The metric that counts them.
+    pub metric: String,
+    /// Their number, summed over the runs.
+    pub count: u64,
+}
+
+impl Check {
+    /// Records that `value`, which is in `unit`, has passed or failed.
+    pub fn new(row: String, passed: bool, value: Option<Value>, unit: Unit) -> Self {
+        Self {
+            row,
+            passed,
+            value: value.map(|value| value.number),
+            unit,
+            is_lower_bound: value.is_some_and(|value| value.is_lower_bound),
+            is_invalid: value.is_some_and(|value| value.is_invalid),
+            insufficient_sample_count: None,
+            missing_samples: None,
+        }
+    }
+
+    /// Fails this check of `threshold` if the row has [missing samples](Threshold::missing_samples), unless one
+    /// of the row's own thresholds says how many may be missing.
+    #[must_use]
+    pub fn require_all_samples<'a>(
+        mut self,
+        threshold: &Threshold,
+        values: &Metrics,
+        mut row_thresholds: impl Iterator<Item = &'a Threshold>,
+    ) -> Self {
+        let Some(metric) = threshold.missing_samples() else { return self };
+        let count = values.count(metric);
+
+        if count > 0 && !row_thresholds.any(|other| other.tolerates(metric)) {
+            self.passed = false;
+            self.missing_samples = Some(MissingSamples { metric: metric.name(), count });
+        }
+        self
+    }
+}
+
+/// Formats the observed value.
+impl fmt::Display for Check {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(number) = self.value else { return out.write_str("not measured") };
+
+        let value =
+            Value { number, stddev: None, is_lower_bound: self.is_lower_bound, is_invalid: self.is_invalid };
+        out.write_str(&value.show(self.unit))?;
+
+        if let Some(samples) = self.insufficient_sample_count {
+            write!(out, " from only {} samples", units::count(samples))?;
+        }
+        if let Some(MissingSamples { metric, count }) = &self.missing_samples {
+            write!(out, ", but {} {metric}", units::count(*count))?;
+        }
+        Ok(())
+    }
+}
+
+/// Checks each selected row's aggregate and updates its status. A missing or invalid value fails.
+pub(crate) fn evaluate(threshold: &Threshold, all: &[Threshold], rows: &mut [Row]) -> ThresholdResult {
+    let metric = threshold.metric();
+    let mut checks = Vec::new();
+    for row in rows.iter_mut().filter(|row| row.point.is_selected(&row.variant, threshold.selector())) {
+        let value = row.metrics.get(metric);
+        // A latency that is only marked for scheduling delay is still what the nodes experienced.
+        let accepts_marks =
+            row.status != Status::Invalid && !row.warnings.iter().any(|code| is_clock_uncertainty(code));
+        let passed = value.is_some_and(|value| {
+            (accepts_marks || !value.is_invalid) && threshold.accepts(value.number, value.is_lower_bound)
+        });
+
+        let row_thresholds = all.iter().filter(|other| row.point.is_selected(&row.variant, other.selector()));
+        let check = Check {
+            insufficient_sample_count: row.samples.too_few_for(metric),
+            ..Check::new(row.name(), passed, value, metric.unit)
+        };
+        let check = check.require_all_samples(threshold, &row.metrics, row_thresholds);
+
+        row.status = row.status.max(Status::from_passed(check.passed));
+        checks.push(check);
+    }
+    ThresholdResult::new(threshold, checks)
+}
+
+/// A threshold that applies to no row, and so could never fail.
+#[derive(Debug, thiserror::Error)]
+#[error("threshold `{threshold}` matches no rows\nhint: available selectors: {}", choices.join(", "))]
+pub struct UnmatchedSelector {
+    threshold: String,
+    choices: Vec<String>,
+}
+
+/// Checks that a threshold's selector matches at least one of these rows, given by their points and variants.
+///
+/// # Errors
+/// If it matches none.
+pub fn check_selector<'a>(
+    threshold: &impl fmt::Display,
+    selector: &Selector,
+    rows: impl IntoIterator<Item = (&'a Point, &'a str)>,
+) -> Result<(), UnmatchedSelector> {
+    let mut choices = Vec::new();
+    for (point, variant) in rows {
+        if point.is_selected(variant, selector) {
+            return Ok(());
+        }
+        choices.push(format!("variant={variant}"));
+        choices.extend(point.pairs().map(|(key, value)| format!("{}={value}", point.short_key(key))));
+    }
+
+    choices.sort();
+    choices.dedup();
+    Err(UnmatchedSelector { threshold: threshold.to_string(), choices })
+}

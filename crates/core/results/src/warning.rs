@@ -1,0 +1,68 @@
+//! What can go wrong in a run, whether it invalidates the metrics, and how the warnings of many runs merge.
+
+mod problem;
+mod verdict;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::{problem::*, verdict::*};
+
+/// A problem that occurred in at least one run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Warning {
+    /// The code, such as `sync-behind`.
+    pub code: String,
+    /// Whether it made some run invalid.
+    pub invalidates: bool,
+    /// The message of a run in the first of `rows`.
+    pub text: String,
+    /// Whether other runs have a different message, usually because of other figures.
+    pub text_varies: bool,
+    /// The names of the affected rows.
+    pub rows: Vec<String>,
+}
+
+/// One warning per code and severity, starting with those that invalidate a run. `runs` pairs each verdict
+/// with its row's name.
+pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
+    let mut merged: Vec<Warning> = Vec::new();
+    for (row, verdict) in runs {
+        for diagnostic in &verdict.warnings {
+            let invalidates = diagnostic.invalidates;
+
+            // A run can report a code several times, for example once per lost host.
+            let same_code = verdict.warnings.iter().filter(|other| other.is_like(diagnostic));
+            let text = same_code.map(|other| other.text.as_str()).collect::<Vec<_>>().join(" ");
+
+            let is_same =
+                |known: &&mut Warning| known.code == diagnostic.code && known.invalidates == invalidates;
+            let Some(known) = merged.iter_mut().find(is_same) else {
+                merged.push(Warning {
+                    code: diagnostic.code.clone(),
+                    invalidates,
+                    text,
+                    text_varies: false,
+                    rows: vec![row.clone()],
+                });
+                continue;
+            };
+            known.text_varies |= known.text != text;
+            if !known.rows.contains(row) {
+                known.rows.push(row.clone());
+            }
+        }
+    }
+
+    merged.sort_by_key(|warning| !warning.invalidates);
+    merged
+}
+
+/// Whether `code` reports latencies that are too short for the hosts' clocks to measure.
+pub(crate) fn is_clock_uncertainty(code: &str) -> bool {
+    code == Problem::ClockUncertainty { uncertainty_us: 0 }.code()
+}
+
+/// Whether `code` reports skipped sync rounds, which make a strategy look cheaper than it is.
+pub fn is_sync_behind(code: &str) -> bool {
+    code == Problem::SyncBehind { fraction: 0.0 }.code()
+}
