@@ -776,9 +776,7 @@ class Run:
         for variant in variants():
             verdict = variant["verdict"]
             hosts = len(variant["details"]["fleet"]["agents"])
-            print(
-                f"{hosts} hosts: {verdict} {results.reasons(variant) or ''}"
-            )
+            print(f"{hosts} hosts: {verdict} {results.reasons(variant) or ''}")
             expect(verdict in ("valid", "saturated"), f"invalid run: {variant['warnings']}")
         expect(
             code == (0 if all(map(is_valid, variants())) else 3),

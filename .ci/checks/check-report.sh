@@ -24,7 +24,7 @@ main() {
     printf '%s\n' 'name = "faults"' '[cluster]' 'nodes = 60' '[workload]' 'writes_per_second = 4.0' '[phases]' \
         'measure = "30s"' '[[fault]]' 'at = "4s"' 'kind = "partition"' 'nodes = 9' 'for = "8s"' '[[fault]]' \
         'at = "15s"' 'kind = "crash"' 'nodes = 3' >"$home/faults.toml"
-    run run "$home/faults.toml" --on sim --threshold 'convergence-p99 < 1s' --out "$home/faults"
+    run run "$home/faults.toml" --on sim --repetitions 1 --threshold 'convergence-p99 < 1s' --out "$home/faults"
     printf '%s\n' 'name = "many"' 'repetitions = 2' '[workload]' 'writes_per_second = 4.0' '[phases]' 'measure = "5s"' \
         '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
     run run "$home/many.toml" --on sim --fidelity message --out "$home/many"

@@ -86,7 +86,7 @@ def summary(scenario, entries):
         if name in scenarios.ALL[scenario]
     ]
     return {
-        "schema_version": 3,
+        "schema_version": 4,
         "scenario": scenario,
         "thresholds": thresholds,
         "warnings": warnings,

@@ -8,7 +8,7 @@ use rumormill_report::{
     layout::{Block, Fact, describe_clusters, title, with_warning_markers},
 };
 use rumormill_results::{
-    Check, LoadResult, Status, Summary, Threshold, ThresholdResult, Value, Warning,
+    Check, LoadResult, Metric, Status, Summary, Threshold, ThresholdResult, Value, Warning,
     format::{NO_VALUE, distinct, time, write_rate},
     metric,
 };
@@ -80,7 +80,7 @@ impl LoadComparison {
     /// tolerance for the rows it selects.
     ///
     /// # Errors
-    /// If a test ended early.
+    /// If a test ended early, or a disturbance may have hidden a regression.
     pub fn new(
         old: &Summary,
         new: &Summary,
@@ -99,6 +99,14 @@ impl LoadComparison {
         let is_simulated = new.conditions().iter().all(|cluster| cluster.backend.has_virtual_time());
         let min_effect =
             min_effect.unwrap_or(if is_simulated { SIMULATED_TOLERANCE } else { REAL_TOLERANCE });
+        let is_doubtful =
+            |(_, pair): &&Pair<'_>| pair.new.was_disturbed() && fails_earlier(pair.new, pair.old, min_effect);
+        if let Some((name, _)) = pairs.iter().find(is_doubtful) {
+            return Err(InvalidResults(vec![format!(
+                "The new load test of {name} was disturbed before it reached the old rate."
+            )]));
+        }
+
         let changes = pairs.iter().map(|(name, pair)| RateChange {
             name: name.clone(),
             old: pair.old.sustained,
@@ -202,8 +210,8 @@ fn finding(Sides { old, new }: Sides<&LoadResult>, min_effect: f64) -> Finding {
         return Finding::Small;
     };
 
-    // A test that found no bottleneck says nothing about higher rates.
-    if lower.is_open_ended() { Finding::NotEvaluated } else { finding }
+    // A test that stopped at `--max-rate` or was disturbed says nothing about higher rates.
+    if lower.cause.is_none() || lower.was_disturbed() { Finding::NotEvaluated } else { finding }
 }
 
 /// Whether the breaking point of `one` is clearly below that of `other`. The geometric midpoints of the two
@@ -243,21 +251,44 @@ fn evaluate(thresholds: &[Threshold], pairs: &[Pair<'_>], changes: &[RateChange]
     }
 
     for metric in [metric::SUSTAINED, metric::CONVERGENCE_LIMIT].into_iter().chain(DATA_LOSSES) {
-        let mut checks = Vec::new();
+        let (mut worse, mut vanished) = (Vec::new(), Vec::new());
         for (pair, rate) in pairs.iter().zip(changes) {
-            let Sides { old, new } = pair.1.map(|test| test.number(metric).unwrap_or(0.0));
-            let is_worse = match metric {
-                metric::SUSTAINED => rate.finding == Finding::Worse,
-                metric::CONVERGENCE_LIMIT => new > old * (1.0 + LIMIT_TOLERANCE),
-                _ => old == 0.0 && new > 0.0,
+            if thresholds.iter().any(|one| one.tolerates(metric) && selects(one, pair)) {
+                continue;
+            }
+
+            let Sides { old, new } = pair.1;
+            let regressed_value = match metric {
+                metric::SUSTAINED => (rate.finding == Finding::Worse).then_some(new.sustained),
+                metric::CONVERGENCE_LIMIT => raised_limit(pair.1),
+                _ => new.number(metric).filter(|count| *count > tolerated_losses(pair.1, metric)),
             };
-            if is_worse && !thresholds.iter().any(|one| one.tolerates(metric) && selects(one, pair)) {
-                checks.push(Check::new(rate.name.clone(), false, Some(Value::exact(new)), metric.unit));
+            let failure = |value: Option<f64>| {
+                Check::new(rate.name.clone(), false, value.map(Value::exact), metric.unit)
+            };
+            if regressed_value.is_some() {
+                worse.push(failure(regressed_value));
+            } else if old.number(metric).is_some() && new.number(metric).is_none() {
+                vanished.push(failure(None));
             }
         }
-        outcomes.add_regression(&metric.name(), checks);
+        outcomes.add_regression(&metric.name(), worse);
+        outcomes.add_vanished(&metric.name(), vanished);
     }
     outcomes
+}
+
+/// The new convergence limit, if it rose too much. The shared one alone would hide a slowdown of a fast variant.
+fn raised_limit(pair: Sides<&LoadResult>) -> Option<f64> {
+    let limits = [pair.map(|test| test.convergence_limit), pair.map(|test| test.own_convergence_limit)];
+    limits.into_iter().find_map(|Sides { old, new }| (new? > old? * (1.0 + LIMIT_TOLERANCE)).then_some(new?))
+}
+
+/// Twice the old losses per write, plus three standard deviations of a Poisson count. That is 0 if the old test lost
+/// nothing.
+fn tolerated_losses(Sides { old, new }: Sides<&LoadResult>, metric: Metric) -> f64 {
+    let expected = old.number(metric).unwrap_or(0.0) * new.writes as f64 / old.writes.max(1) as f64;
+    2.0 * expected + 3.0 * expected.sqrt()
 }
 
 fn layout(tests: Sides<&Summary>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Layout {

@@ -22,6 +22,9 @@ const BUSY_FRACTION: f64 = 0.7;
 /// Below this utilization, conflicting probe results are treated as noise.
 const IDLE_FRACTION: f64 = 0.25;
 
+/// A resource below this utilization isn't probed, because the probe could only pass by luck. This includes
+/// unlimited ones.
+const UNUSED_FRACTION: f64 = 0.01;
 /// A failing probe still counts as an improvement if median latency drops below this fraction of the
 /// original.
 const FASTER_FRACTION: f64 = 0.6;
@@ -58,7 +61,7 @@ pub(crate) enum ScaledResource {
 /// A failed step and its metrics.
 pub(crate) struct FailedStep {
     pub(crate) step: NextStep,
-    pub(crate) scenario: Scenario,
+
     pub(crate) result: Run,
     pub(crate) failures: Vec<StepFailure>,
 }
@@ -114,8 +117,7 @@ impl FailedStep {
             });
 
             match passed[..] {
-                // The resource is unlimited, so there is nothing to probe.
-                [] if with_scaled_resource(&self.scenario, scaled_resource) == self.scenario => {}
+                [] if fraction < UNUSED_FRACTION => {}
                 [] => return Diagnosis::NeedsProbe(scaled_resource, self.step.rate),
                 [true] if fraction < BUSY_FRACTION => {
                     return Diagnosis::NeedsProbe(

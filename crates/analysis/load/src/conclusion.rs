@@ -1,11 +1,11 @@
 //! Turns a summary of steps into that of a load test.
 
-use std::collections::BTreeMap;
+use std::ops::Add;
 
 use rumormill_results::{
     Bottleneck, Check, Diagnostic, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Status,
     StepPurpose, Summary, Threshold, ThresholdResult, Value, Verdict, VerdictStatus, format::distinct,
-    is_sync_behind, merge_warnings,
+    is_sync_behind, merge_warnings, metric,
 };
 
 use crate::variant_test::VariantTest;
@@ -68,29 +68,29 @@ fn outcome(
     };
     let reported: Vec<_> = (0..steps.len()).filter(|&index| is_reported(&steps[index])).collect();
 
-    let mut errors = BTreeMap::new();
     let mut is_intact = true;
     for &index in reported.iter().rev() {
         let (row, run) = (&summary.rows[index], &summary.runs[index]);
         is_intact &= run.verdict != Some(VerdictStatus::Invalid)
             && !row.metrics.has_lost_data()
             && !row.warnings.iter().any(|code| is_sync_behind(code));
-        for metric in LoadResult::ERRORS {
-            *errors.entry(metric.name()).or_default() += row.metrics.count(metric);
-        }
 
         // A load test saturates the machine on purpose, so a step doesn't invalidate it.
         let warnings =
             run.warnings.iter().map(|warning| Diagnostic { invalidates: false, ..warning.clone() });
         verdict.merge(Verdict { warnings: warnings.collect(), ..Verdict::default() });
     }
-    errors.retain(|_, count| *count > 0);
+
+    // Overload excuses errors, but only in a step that failed.
+    let has_passed = |step: &LoadStep| step.belongs_to_search(summary.load.len()) && step.has_passed();
+    let counted = summary.rows.iter().zip(steps).filter(|(_, step)| has_passed(step) || is_reported(step));
+    let total = |metric| counted.clone().filter_map(|(row, _)| row.metrics.number(metric)).reduce(f64::add);
+    let errors =
+        LoadResult::ERRORS.into_iter().filter_map(|metric| Some((metric.name(), total(metric)? as u64)));
 
     let cause = test.cause();
-    let has_limit = !matches!(
-        cause,
-        None | Some(LimitCause::Superseded | LimitCause::Coordinator { .. } | LimitCause::Invalidated { .. })
-    );
+    let has_limit =
+        !matches!(cause, None | Some(LimitCause::Coordinator { .. } | LimitCause::Invalidated { .. }));
     let breaking_point = search.breaking_point();
     LoadResult {
         variant: test.variant.name.to_owned(),
@@ -99,13 +99,15 @@ fn outcome(
         sustained: sustained.unwrap_or(0.0),
         highest_passing: sustained.map_or(0.0, |rate| breaking_point.map_or(rate, |[low, _]| low.max(rate))),
         convergence_limit: test.light_load.limit_seconds,
+        own_convergence_limit: test.light_load.own_limit_seconds,
         lowest_failing: breaking_point.filter(|_| has_limit).map(|[_, high]| high),
         confirmed: confirmed.is_some(),
         is_comparable: is_finished && confirmed.is_some() && is_intact,
         limited_by: cause.as_ref().map_or(Bottleneck::None, LimitCause::bottleneck),
         cause,
         row: reported.last().copied(),
-        errors,
+        errors: errors.collect(),
+        writes: total(metric::WRITES).unwrap_or(0.0) as u64,
         warnings: distinct(verdict.warnings.iter().map(|warning| warning.code.clone())),
         step_thresholds: test.step_thresholds.iter().map(Threshold::to_string).collect(),
         changed_settings: test.changed_settings.clone(),

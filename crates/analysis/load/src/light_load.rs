@@ -6,6 +6,7 @@ use rumormill_results::{MetricGroup, Run, Statistic, Threshold, metric};
 
 use crate::{
     defaults::FIRST_RATE,
+    plan::LATENCIES_MIN,
     search::{NextStep, StepLength, rounded},
 };
 
@@ -17,6 +18,8 @@ const LIMIT_FACTOR: f64 = 2.0;
 /// A short step with a higher p99 is too close to the minimum limit to rely on.
 const FAST: Duration = Duration::from_millis(250);
 
+/// A load isn't light if it uses more of a link or a CPU, because queueing then makes the p99 depend on the seed.
+const UTILIZATION_MAX: f64 = 0.33;
 /// A rate that fails is divided by this, until it is below 1 write/s.
 const BACKOFF_FACTOR: f64 = 4.0;
 
@@ -27,6 +30,8 @@ pub(crate) struct LightLoad {
     pub(crate) latency: Option<Duration>,
     /// The p99 that steps may have, or `None` if the user has a threshold on convergence.
     pub(crate) limit_seconds: Option<f64>,
+    /// The limit before it was shared with other variants.
+    pub(crate) own_limit_seconds: Option<f64>,
 }
 
 impl LightLoad {
@@ -37,6 +42,7 @@ impl LightLoad {
         Self {
             next: Some(NextStep { rate: FIRST_RATE.min(max_rate), length: StepLength::Short, repetition: 0 }),
             latency: None,
+            own_limit_seconds: None,
             limit_seconds: (!has_own_limit).then_some(LIMIT_MIN_SECONDS),
         }
     }
@@ -52,13 +58,30 @@ impl LightLoad {
         self.latency = Some(Duration::from_millis((p99.number * 1e3).ceil() as u64));
         self.next = None;
 
-        if step.length == StepLength::Short && Self::is_slow(run) && self.limit_seconds.is_some() {
+        // A slow protocol can seem to fall behind in a step that is too short for it.
+        let is_overloaded =
+            !has_kept_up && run.conditions.measured_seconds >= p99.number * f64::from(LATENCIES_MIN);
+        let needs_longer_step =
+            step.length == StepLength::Short && Self::is_slow(run) && self.limit_seconds.is_some();
+        let lighter =
+            (step.rate >= 1.0).then(|| NextStep { rate: rounded(step.rate / BACKOFF_FACTOR), ..step });
+        if needs_longer_step && !is_overloaded {
             self.next = Some(NextStep { length: StepLength::Medium, ..step });
-        } else if has_kept_up && !p99.is_lower_bound {
+        } else if !has_kept_up
+            || p99.is_lower_bound
+            || lighter.is_some() && self.is_raised_by_queueing(run, p99.number)
+        {
+            self.next = lighter;
+        } else {
             self.raise_limit((LIMIT_FACTOR * p99.number * 100.0).ceil() / 100.0);
-        } else if step.rate >= 1.0 {
-            self.next = Some(NextStep { rate: rounded(step.rate / BACKOFF_FACTOR), ..step });
         }
+        self.own_limit_seconds = self.limit_seconds;
+    }
+
+    fn is_raised_by_queueing(&self, run: &Run, p99_seconds: f64) -> bool {
+        let resources = [metric::UPLINK, metric::DOWNLINK, metric::NODE_CPU];
+        self.limit_seconds.is_some_and(|limit| LIMIT_FACTOR * p99_seconds > limit)
+            && resources.into_iter().any(|resource| run.metrics.or_zero(resource) > UTILIZATION_MAX)
     }
 
     pub(crate) fn raise_limit(&mut self, seconds: f64) {

@@ -19,7 +19,7 @@ const MEASURE_MIN: Duration = Duration::from_secs(3);
 /// The number of writes that even the shortest measured phase should cover.
 const WRITES_MIN: f64 = 10.0;
 /// The minimum measured phase, as a multiple of the convergence latency.
-const LATENCIES_MIN: u32 = 3;
+pub(crate) const LATENCIES_MIN: u32 = 3;
 
 /// A long step is extended until it has this number of writes.
 const LONG_WRITES: f64 = 1_000.0;

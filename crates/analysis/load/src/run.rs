@@ -103,7 +103,7 @@ impl Session<'_> {
             return false;
         };
 
-        match self.measure(index, trial) {
+        match self.measure(index, &trial) {
             Ok(()) => return true,
             Err(Error::Interrupted) => {}
             Err(error) => {
@@ -114,9 +114,9 @@ impl Session<'_> {
         false
     }
 
-    fn measure(&mut self, index: usize, trial: Trial) -> Result<(), Error> {
+    fn measure(&mut self, index: usize, trial: &Trial) -> Result<(), Error> {
         let variant = Variant { scenario: trial.scenario.clone(), ..self.tests[index].variant.clone() };
-        let label = self.announce(index, &trial);
+        let label = self.announce(index, trial);
         let row = self.add_row(index, &variant, trial.step.rate)?;
 
         let measured = variant.measure_with_origin(self.registry, self.progress);

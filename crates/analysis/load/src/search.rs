@@ -8,7 +8,7 @@
 //! a lucky pass, and failures just below it are too rare for a few steps to catch. In virtual time, the
 //! search therefore first finds a rate that passes with several seeds, and applies the margin to that.
 
-use rumormill_results::LoadStep;
+use rumormill_results::{LoadStep, format::distinct};
 
 /// Bisection stops once the lowest failing rate is within this factor of the highest passing one.
 const PRECISION: f64 = 1.1;
@@ -222,16 +222,27 @@ impl RateSearch {
         });
         let closer = passed
             .map_or_else(|| self.below(failed, 1.0 / RAMP_FACTOR_MAX), |passed| between(passed, failed));
-        let is_failure_confirmed =
-            self.failed().filter(|rate| *rate <= CONFIRMATION_FACTOR * failed).count() > 1;
+
         let unproven = passed.filter(|passed| self.at(*passed).all(is_short));
 
         match closer.or(unproven) {
             Some(rate) => Some((rate, StepLength::Medium)),
-            None if !is_failure_confirmed => Some((failed, StepLength::Medium)),
+            None if !self.is_failure_confirmed(failed) => Some((failed, StepLength::Medium)),
             None if self.is_simulated => Some((passed?, StepLength::Long)),
             None => Some((rounded(passed? * self.margin), StepLength::Long)),
         }
+    }
+
+    /// Whether an independent step failed at about this rate. A simulation with the same seed isn't independent,
+    /// because it builds the same unlucky tree again.
+    fn is_failure_confirmed(&self, failed: f64) -> bool {
+        let nearby = self.failed().filter(|rate| *rate <= CONFIRMATION_FACTOR * failed);
+        if !self.is_simulated {
+            return nearby.count() > 1;
+        }
+
+        let failures = nearby.flat_map(|rate| self.at(rate)).filter(|tried| !tried.has_passed);
+        distinct(failures.map(|tried| (tried.step.length, tried.step.repetition))).len() > 1
     }
 
     /// Backs off to `fraction` of the failed rate. Returns `None` once the search has reached its floor: 1

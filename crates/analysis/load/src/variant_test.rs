@@ -90,8 +90,8 @@ impl<'a> VariantTest<'a> {
     }
 
     /// Records the result of a trial. `index` is that of this test in the summary.
-    pub(crate) fn record(&mut self, index: usize, trial: Trial, run: &Run) -> LoadStep {
-        let Trial { step, scaled_resource, scenario } = trial;
+    pub(crate) fn record(&mut self, index: usize, trial: &Trial, run: &Run) -> LoadStep {
+        let Trial { step, scaled_resource, .. } = *trial;
         let is_light_load = self.light_load.next.is_some();
 
         // The default limit is still unknown at the light load.
@@ -130,7 +130,7 @@ impl<'a> VariantTest<'a> {
 
         if !outcome.has_passed() {
             let result = Run { recording: Recording::default(), ..run.clone() };
-            self.failed_steps.push(FailedStep { step, scenario, result, failures });
+            self.failed_steps.push(FailedStep { step, result, failures });
         }
         self.search.record(step, &outcome);
         outcome

@@ -69,7 +69,10 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
         return Ok(SavedRuns { runs: vec![run], is_complete: true });
     };
 
-    let is_complete = summary.runs.iter().all(|run| run.verdict.is_some());
+    let is_complete = summary
+        .runs
+        .iter()
+        .all(|run| run.verdict.is_some() && result_dir.join(&run.directory).join(RESULT).exists());
     let mut runs = Vec::new();
     for run in summary.runs {
         let directory = result_dir.join(run.directory);

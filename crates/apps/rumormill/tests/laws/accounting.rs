@@ -32,9 +32,8 @@ fn bytes_add_up_and_thresholds_see_every_error() {
         let row = &summary["rows"][0];
         prop_assert_eq!(items(&summary["thresholds"]).len(), counts.len());
         for (name, threshold) in counts.iter().zip(items(&summary["thresholds"])) {
-            if let Some(count) = metric(row, name) {
-                prop_assert_eq!(&threshold["passed"], count == 0.0, "{} is {}", name, count);
-            }
+            let count = metric(row, name);
+            prop_assert_eq!(&threshold["passed"], count == Some(0.0), "{} is {:?}", name, count);
         }
         bytes_add_up(row)
     });
@@ -57,8 +56,10 @@ fn making_a_result_worse_never_turns_fail_into_pass() {
         }
 
         let mut worse = scenario.with("phases.cool_down = '0s'");
-        worse.set("thresholds", failing);
-        for threshold in items(&run(&worse)?.summary()["thresholds"]) {
+        worse.set("thresholds", failing.clone());
+        let summary = run(&worse)?.summary();
+        prop_assert_eq!(items(&summary["thresholds"]).len(), failing.len());
+        for threshold in items(&summary["thresholds"]) {
             prop_assert_eq!(&threshold["passed"], false, "without a cool-down: {}", threshold);
         }
         Ok(())

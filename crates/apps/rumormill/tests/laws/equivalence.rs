@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, env, fs, path::Path};
 
-use proptest::{prelude::*, test_runner::TestCaseResult};
+use proptest::prelude::*;
 
 use crate::{
     generator::{BASE, NETWORK, NODE, WORKLOAD, harsh_scenarios, scenarios},
@@ -28,10 +28,16 @@ fn short_scenarios() -> impl Strategy<Value = Scenario> {
     scenarios(fixed, &[NODE, NETWORK, WORKLOAD, &[("repetitions", 0.3, "2")]])
 }
 
-fn matches(expected: &BTreeSet<String>, outcome: &Outcome, how: &str) -> TestCaseResult {
+fn matches(
+    expected: &BTreeSet<String>,
+    outcome: Result<Outcome, TestCaseError>,
+    how: &str,
+) -> Result<Outcome, TestCaseError> {
+    // The scenario was accepted before, so a rejection is a failure too.
+    let outcome = outcome.map_err(|error| TestCaseError::fail(error.to_string()))?;
     let differences = expected ^ &outcome.fingerprint();
     prop_assert!(differences.is_empty(), "the result differs {how}: {differences:?}");
-    Ok(())
+    Ok(outcome)
 }
 
 #[test]
@@ -39,9 +45,10 @@ fn threads_do_not_change_the_result() {
     check("threads", 6, prop_oneof![harsh_scenarios(), recoverable_scenarios()], |scenario| {
         matches(
             &run(scenario)?.fingerprint(),
-            &run_command(scenario, &["run", "--threads=2"])?,
+            run_command(scenario, &["run", "--threads=2"]),
             "on two threads",
         )
+        .map(drop)
     });
 }
 
@@ -59,7 +66,7 @@ fn flags_give_the_same_result_as_a_file() {
 
         let expected = run(scenario)?.fingerprint();
         let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
-        matches(&expected, &run_command(&Scenario::default(), &arguments)?, "with flags")
+        matches(&expected, run_command(&Scenario::default(), &arguments), "with flags").map(drop)
     });
 }
 
@@ -67,11 +74,14 @@ fn flags_give_the_same_result_as_a_file() {
 fn a_point_is_the_same_alone_in_a_sweep_and_resumed() {
     check("sweeps", 6, short_scenarios(), |scenario| {
         let expected = run(scenario)?.fingerprint();
-        let swept = run_command(scenario, &["run", "--nodes=6,8"])?;
-        matches(&expected, &swept, "in a sweep")?;
+        let swept = matches(&expected, run_command(scenario, &["run", "--nodes=6,8"]), "in a sweep")?;
+        let first_run = swept.summary()["runs"][0].take();
+        let saved = swept.result(&first_run);
 
-        let resumed = run_in(swept.dir, BINARY, scenario, &["run", "--nodes=5,6,8", "--resume"])?;
-        matches(&expected, &resumed, "after resuming")
+        let resumed = run_in(swept.dir, BINARY, scenario, &["run", "--nodes=5,6,8", "--resume"]);
+        let resumed = matches(&expected, resumed, "after resuming")?;
+        prop_assert!(resumed.result(&first_run) == saved, "a finished run was changed or repeated");
+        Ok(())
     });
 }
 

@@ -36,12 +36,18 @@ pub(crate) fn csv_matches(outcome: &Outcome, name: &str, entries: &[Value]) -> T
 
     for (line, entry) in lines.iter().zip(entries) {
         let inexact = [items(&entry["lower_bounds"]), items(&entry["invalid"])].concat();
+        for (column, _) in HEADINGS {
+            let is_exact = metric(entry, column).is_some() && !inexact.iter().any(|name| name == column);
+            prop_assert!(line.contains_key(column) || !is_exact, "{name} lacks {column}");
+        }
+
         for (column, cell) in line {
             match (column.as_str(), entry.get(column).or(entry["point"].get(column))) {
                 ("warnings", _) => {
                     prop_assert_eq!(BTreeSet::from_iter(cell.split_whitespace()), warnings(entry));
                 }
                 ("variant" | "event_hash" | "status", Some(label)) => prop_assert_eq!(label, cell),
+                ("seed" | "cluster.nodes", Some(number)) => prop_assert_eq!(&number.to_string(), cell),
                 (_, Some(_)) => {}
                 _ => {
                     let exact = metric(entry, column).filter(|_| !inexact.iter().any(|name| name == column));

@@ -115,6 +115,9 @@ fn recovers(scenario: &Scenario) -> TestCaseResult {
     let count = |name| metric(&row, name).unwrap_or(0.0);
     prop_assert_eq!(outcome.exit_code, 0, "{}", outcome.stdout);
     replicas_are_equal(&row)?;
+    for name in ["undelivered", "undetected", "false-suspicions", "dropped"] {
+        prop_assert!(metric(&row, name).is_some(), "{name} is missing");
+    }
     for name in must_be_zero(scenario) {
         prop_assert_eq!(count(name), 0.0, "{}", name);
     }

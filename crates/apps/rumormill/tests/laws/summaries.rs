@@ -69,7 +69,7 @@ fn a_summary_agrees_with_its_runs() {
 fn all_outputs_of_a_load_test_agree() {
     let menu = [
         ("node.sync", 1.0, ANY),
-        ("thresholds", 1.0, "['convergence-p99 <= 20s'], ['convergence-p99 <= 1s']"),
+        ("thresholds", 0.5, "['convergence-p99 <= 20s'], ['convergence-p99 <= 1s']"),
         ("matrix.nodes", 0.3, "[3, 4]"),
         ("network.latency", 0.5, "'400ms'"),
         ("network.rate", 0.3, "'50kbit'"),
@@ -87,6 +87,15 @@ fn all_outputs_of_a_load_test_agree() {
                 "{code} is missing"
             );
         }
+        for test in items(&load["load"]).iter().filter(|test| test["sustained"] != 0.0) {
+            let step = &load["rows"][test["row"].as_u64().expect("an index") as usize];
+            prop_assert_eq!(&step["step"]["rate"], &test["sustained"]);
+            prop_assert!(test["sustained"].as_f64() <= test["highest-passing"].as_f64());
+            prop_assert!(
+                metric(step, "convergence-p99") <= test["convergence-limit"].as_f64().or(Some(20.0))
+            );
+        }
+
         csv_matches(&outcome, "summary.csv", items(&load["rows"]))?;
         outputs_agree(&outcome, &load)
     });

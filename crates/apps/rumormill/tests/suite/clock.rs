@@ -171,6 +171,9 @@ fn parallel_runs_match_kernel_counters() {
     let runs = results(&dir.path().join("out"));
     assert_eq!(runs.len(), 12);
     for run in runs {
-        assert_eq!(run["metrics"]["kernel-total"], run["details"]["transport"]["submitted_wire_bytes"]);
+        assert_eq!(
+            count(&run["metrics"]["kernel-total"]),
+            run["details"]["transport"]["submitted_wire_bytes"]
+        );
     }
 }

@@ -191,6 +191,13 @@ fn thresholds_apply_to_measured_values() {
 
 /// Only one of the two variants has the metric.
 #[test]
+fn a_missing_run_makes_a_result_invalid() {
+    let directory = with_seeds(1);
+    fs::remove_dir_all(&run_directories(&directory.path().join("seed-1"))[2]).expect("it is saved");
+    assert_eq!(diff(directory.path(), "seed-1 seed-1").0, 3);
+}
+
+#[test]
 fn a_threshold_applies_to_each_variant() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();

@@ -8,7 +8,7 @@ use std::{
 };
 
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     process::ChildGuard,
@@ -128,6 +128,33 @@ fn a_higher_convergence_limit_is_a_regression() {
     assert_eq!(old["sustained"], new["sustained"]);
     assert_eq!(output(dir.path(), "diff old out").status.code(), Some(1));
     assert_eq!(output(dir.path(), "diff out old").status.code(), Some(0));
+}
+
+#[test]
+fn diff_fails_on_each_kind_of_worse_load_test() {
+    let dir = dir();
+    load(dir.path(), "--on sim --fidelity message -n 3 -d 5s --sync delta --set cluster.keys_per_node=20", 0);
+    let mut old = summary(&dir.path().join("out"));
+    assert_eq!(old["load"][0]["cause"]["kind"], "superseded");
+    old["load"][0]["errors"]["undelivered"] = 3.into();
+    fs::write(dir.path().join("out/summary.json"), old.to_string()).expect("writable");
+    fs::create_dir(dir.path().join("new")).expect("writable");
+
+    for (changes, exit_code) in [
+        (json!({"errors": {"undelivered": 5, "diverged": 0, "lost-keys": 0}}), 0),
+        (json!({"errors": {"undelivered": 24, "diverged": 0, "lost-keys": 0}}), 1),
+        (json!({"errors": {"undelivered": 3, "diverged": 1, "lost-keys": 0}}), 1),
+        (json!({"errors": {"undelivered": 3}}), 1),
+        (json!({"own_convergence_limit": 60}), 1),
+        (json!({"sustained": 0.1, "highest-passing": 0.11, "lowest_failing": 0.12}), 1),
+    ] {
+        let mut new = old.clone();
+        for (key, value) in changes.as_object().expect("an object") {
+            new["load"][0][key] = value.clone();
+        }
+        fs::write(dir.path().join("new/summary.json"), new.to_string()).expect("writable");
+        assert_eq!(output(dir.path(), "diff out new").status.code(), Some(exit_code), "{changes}");
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use serde_json::Value;
 
-use crate::support::{assert_errors, command, normalized_stdout, output, summary};
+use crate::support::{assert_errors, command, items, normalized_stdout, number, output, summary};
 
 /// The output of a short simulated sweep as one line. Its files are in `out`.
 fn sweep(dir: &Path, arguments: &str, code: i32) -> String {
@@ -167,7 +167,9 @@ fn diff_checks_node_settings_but_only_reports_a_different_workload() {
 fn a_load_test_with_a_list_draws_a_curve() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     sweep(dir.path(), "load -n 5 -d 10s --set network.rate=250kbit,1mbit", 0);
-    let rates = column(dir.path(), "sustained");
+    let rates = Vec::from_iter(
+        items(&summary(&dir.path().join("out"))["load"]).iter().map(|test| number(&test["sustained"])),
+    );
     assert!((3.0..5.5).contains(&(rates[1] / rates[0])), "{rates:?}");
     assert!(plot(dir.path()).contains(">Sustained writes per second<"));
 }

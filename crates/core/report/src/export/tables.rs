@@ -11,6 +11,7 @@ pub(crate) fn rows(summary: &Summary) -> String {
     let columns = metric_columns(summary);
     let lines = summary.rows.iter().map(|row| {
         let mut line = labels(&row.point, &row.variant);
+        line.text("purpose", row.step.as_ref().map(|step| step.purpose.to_string()).unwrap_or_default());
         add_metrics(&mut line, &row.metrics, &columns);
         line.text("status", row.status);
         line.text("warnings", row.warnings.join(" "));

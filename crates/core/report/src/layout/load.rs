@@ -38,11 +38,12 @@ pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
         }
     }
     for (index, test) in summary.load.iter().enumerate() {
-        if !test.errors.is_empty() {
-            let counts: Vec<_> = test.errors.iter().map(|(name, count)| format!("{name} {count}")).collect();
+        let errors = test.errors.iter().filter(|(_, count)| **count > 0);
+        let counts: Vec<_> = errors.map(|(name, count)| format!("{name} {count}")).collect();
+        if !counts.is_empty() {
             facts.push(Fact::new(
                 test.name(),
-                format!("errors in all steps at the reported rate: {}", counts.join(", ")),
+                format!("errors in {} writes: {}", units::count(test.writes), counts.join(", ")),
             ));
         }
         facts.extend(first_failure(summary, index).filter(|_| summary.parameters().is_empty()));
@@ -110,7 +111,9 @@ pub(crate) fn step_table(summary: &Summary, test: usize) -> Table {
 /// The key figures of a single test, or `None` if they need the table's caveats.
 pub(super) fn cards(summary: &Summary) -> Option<Vec<Card>> {
     let [test] = &summary.load[..] else { return None };
-    let row = summary.reported_step(test).filter(|_| test.is_comparable && test.errors.is_empty())?;
+    let row = summary
+        .reported_step(test)
+        .filter(|_| test.is_comparable && test.errors.values().all(|count| *count == 0))?;
     Some(vec![
         Card::new(
             "sustained writes/s",

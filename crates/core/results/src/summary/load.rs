@@ -23,6 +23,8 @@ pub struct LoadResult {
     /// The p99 convergence latency that a step may have, in seconds. `None` if a threshold replaces it.
     #[serde(rename = "convergence-limit")]
     pub convergence_limit: Option<f64>,
+    /// What that limit would be if it weren't shared with slower variants.
+    pub own_convergence_limit: Option<f64>,
     /// The lowest rate above `highest-passing` that fails reliably, if the cluster has a limit.
     pub lowest_failing: Option<f64>,
     /// Whether a long step passed at the sustained rate. In virtual time, three seeds also passed at that rate
@@ -36,9 +38,11 @@ pub struct LoadResult {
     pub cause: Option<LimitCause>,
     /// The index in `rows` of the last step at the reported rate: the sustained one, or the lowest if none passed.
     pub row: Option<usize>,
-    /// The nonzero error counts by metric, summed over the steps at that rate.
+    /// The error counts that were measured, summed over the passing steps, or over the reported ones if none passed.
     pub errors: BTreeMap<String, u64>,
-    /// The warning codes at that rate.
+    /// The writes of those steps.
+    pub writes: u64,
+    /// The warning codes at the reported rate.
     pub warnings: Vec<String>,
     /// The user's thresholds that a step had to meet.
     pub step_thresholds: BTreeSet<String>,
@@ -76,7 +80,8 @@ impl LoadStep {
 }
 
 /// Why a step ran.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, derive_more::Display, Serialize, Deserialize)]
+#[display(rename_all = "kebab-case")]
 #[serde(rename_all = "kebab-case")]
 pub enum StepPurpose {
     /// To measure the latency at a light load.
@@ -108,9 +113,7 @@ impl LoadResult {
             metric::SUSTAINED => Some(self.sustained),
             metric::HIGHEST_PASSING => Some(self.highest_passing),
             metric::CONVERGENCE_LIMIT => self.convergence_limit,
-            _ => Self::ERRORS
-                .contains(&metric)
-                .then(|| self.errors.get(&metric.name()).map_or(0.0, |count| *count as f64)),
+            _ => self.errors.get(&metric.name()).map(|count| *count as f64),
         }
     }
 
@@ -119,18 +122,17 @@ impl LoadResult {
         self.confirmed || self.status != Status::Invalid
     }
 
-    /// Whether the test stopped before anything limited the rate.
-    pub const fn is_open_ended(&self) -> bool {
-        matches!(self.limited_by, Bottleneck::None)
-            || matches!(self.cause, Some(LimitCause::Invalidated { .. }))
+    /// Whether the search ended at a step that failed because something disturbed it.
+    pub const fn was_disturbed(&self) -> bool {
+        matches!(self.cause, Some(LimitCause::Invalidated { .. }))
     }
 
     /// Whether the cluster may sustain more than the test found.
     pub const fn is_lower_bound(&self) -> bool {
-        self.is_open_ended()
+        self.was_disturbed()
             || matches!(
                 self.limited_by,
-                Bottleneck::Machine | Bottleneck::Generator | Bottleneck::Coordinator
+                Bottleneck::None | Bottleneck::Machine | Bottleneck::Generator | Bottleneck::Coordinator
             )
     }
 
