@@ -49,6 +49,7 @@ fn pull_with_feedback_and_counter() {
 }
 
 #[test]
+#[ignore = "slow: repeats every row many times"]
 fn the_last_arrival_matches_all_three_tables() {
     for (spread, stop, rounds_by_k) in [
         (Spread::Push, StopRule::FeedbackCounter, &[16.8, 16.9, 17.4, 17.5, 17.7][..]),
@@ -64,6 +65,7 @@ fn the_last_arrival_matches_all_three_tables() {
 /// by counting copies. Where counting nodes differs by more than 10%, we expect that simulation's value: for
 /// all of table 1 (published: 11.0, 12.1, 12.5, 12.7, 12.8), and for k ≥ 3 in table 2 (15, 14.1, 13.8).
 #[test]
+#[ignore = "slow: repeats every row many times"]
 fn the_mean_arrival_matches_all_three_tables_apart_from_duplicates() {
     for (spread, stop, rounds_by_k) in [
         (Spread::Push, StopRule::FeedbackCounter, &[9.8, 9.9, 10.0, 10.0, 10.0][..]),

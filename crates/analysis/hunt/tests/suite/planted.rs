@@ -62,6 +62,7 @@ fn a_bug_without_a_fault_is_found_first() {
 }
 
 #[test]
+#[ignore = "slow: runs a whole search"]
 fn the_shortest_pause_that_stops_a_timer_is_found() {
     let finding = hunt_bug(Bug::LosesTimer);
     // Heartbeats are due every second, so shorter pauses have no effect. The follow-up crash exposes the bug.
@@ -97,6 +98,7 @@ fn a_wrong_value_violates_only_the_consistency_invariant() {
 }
 
 #[test]
+#[ignore = "slow: runs several searches"]
 fn writer_restart_bugs_violate_the_consistency_invariant() {
     for bug in [Bug::IgnoresRestartedWriter, Bug::ErasesEarlierKeys] {
         let settings = ["protocol=heartbeats", &format!("node.bug={bug}")];

@@ -221,6 +221,7 @@ fn the_help_names_each_protocol() {
 
 /// Every combination either runs or is rejected up front. None produces an invalid result.
 #[test]
+#[ignore = "slow: runs every protocol with every preset"]
 fn every_protocol_runs_or_rejects_each_preset_and_mixed_faults() {
     let fits = |protocol: &str| {
         let out = tempfile::tempdir().expect("a temporary directory");

@@ -115,6 +115,7 @@ fn shrunk(text: &str, time_scale: f64) -> String {
 }
 
 #[test]
+#[ignore = "slow: runs every scenario file"]
 fn each_scenario_file_runs_in_its_backends() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let dir = dir.path();

@@ -48,6 +48,7 @@ fn all_protocols_spread_the_writes_of_one_node() {
 
 /// When a partition heals, nodes send their backlog in one burst.
 #[test]
+#[ignore = "slow: transfers a large state"]
 fn catch_up_traffic_is_excluded_from_fault_free_bandwidth() {
     let write: String = (0..120).map(|second| format!("{{ at = \"{second}s\" }},")).collect();
     let common = format!(

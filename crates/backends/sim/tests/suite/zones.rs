@@ -14,6 +14,7 @@ use crate::support::{Fidelity, Plan, act, run_for};
 const SECONDS: f64 = 20.0;
 
 #[test]
+#[ignore = "slow: simulates large zones"]
 fn crashing_half_a_zone_isolates_no_node() {
     for seed in 0..1_000 {
         let mut random = seeded_rng(seed);

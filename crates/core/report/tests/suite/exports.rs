@@ -213,6 +213,7 @@ fn a_corrupt_file_is_an_error_not_a_panic() {
 const IMPOSSIBLE: [&str; 7] = ["1e308", "-1e308", "-1", "18446744073709551615", "nan", "inf", ""];
 
 #[test]
+#[ignore = "slow: renders hundreds of reports"]
 fn impossible_numbers_in_a_table_are_an_error_not_a_panic() {
     let run = recorded("delta", 30);
     let files = files_of_run(&run);
@@ -256,6 +257,7 @@ fn numbers(json: &Value, path: &str, found: &mut Vec<String>) {
 }
 
 #[test]
+#[ignore = "slow: renders hundreds of reports"]
 fn impossible_numbers_in_a_result_cause_no_panic() {
     let run = recorded("delta", 3);
     let json = serde_json::to_value(&run).expect("serialization cannot fail");

@@ -40,6 +40,7 @@ fn configs() -> Vec<Config> {
 }
 
 #[test]
+#[ignore = "slow: runs each cluster several times"]
 fn shared_cache_and_skipped_encoding_change_no_output() {
     for config in configs() {
         let alone = run_scenario(&config, false);

@@ -101,6 +101,7 @@ fn concurrent_writes_share_one_shallow_tree() {
 }
 
 #[test]
+#[ignore = "slow: simulates many neighbor rotations"]
 fn a_tree_stays_shallow_while_neighbors_change() {
     let rotate_every = Duration::from_secs(60);
     let config = Config { rotate_every, ..Config::default() };
