@@ -13,6 +13,8 @@ use crate::{
 const WARM_UP_MIN: Duration = Duration::from_secs(1);
 const WARM_UP_MAX: Duration = Duration::from_secs(30);
 
+/// Agents can't restart a warm-up that the first writes overloaded, so theirs has to outlast the backlog.
+const AGENT_WARM_UP: Duration = Duration::from_secs(10);
 /// The shortest measured phase of a step, unless the long step is shorter.
 const MEASURE_MIN: Duration = Duration::from_secs(3);
 
@@ -50,6 +52,7 @@ pub(crate) struct StepPlan {
     /// The scenario for a long step at the starting rate.
     pub(crate) scenario: Scenario,
     pub(crate) is_simulated: bool,
+    pub(crate) has_agents: bool,
 }
 
 impl StepPlan {
@@ -69,13 +72,17 @@ impl StepPlan {
             step.phases.cool_down = recovery.max(latency * LATENCIES_MIN).min(step.phases.cool_down);
         }
 
-        // A tree floods every link with its first writes, which would overload them at the full rate. Slower
-        // protocols need that rate to reach their steady state.
+        // A tree floods every link with its first writes, so simulated links get those at a low rate. Slower protocols
+        // need the full rate to reach their steady state, and so does the batching of real nodes.
         let is_periodic = step.node.capabilities.sync.is_some_and(|sync| sync.interval.is_some());
         step.workload.writes_per_second = next_step.rate;
         if next_step.rate > FIRST_RATE && settling == WARM_UP_MIN && !is_periodic {
-            step.workload.writes_per_second = FIRST_RATE;
-            step.stages = vec![WriteStage::constant(step.phases.measure, next_step.rate)];
+            if self.is_simulated {
+                step.workload.writes_per_second = FIRST_RATE;
+                step.stages = vec![WriteStage::constant(step.phases.measure, next_step.rate)];
+            } else if self.has_agents {
+                step.phases.warm_up = step.phases.warm_up.max(AGENT_WARM_UP);
+            }
         }
 
         // With some seeds, more nodes would leave than exist.

@@ -53,6 +53,7 @@ impl<'a> VariantTest<'a> {
         let (rate_thresholds, step_thresholds): (Vec<_>, Vec<_>) =
             selected.cloned().partition(|one| one.metric().group == MetricGroup::Load);
         let is_simulated = variant.backend.name().has_virtual_time();
+        let has_agents = variant.backend.recordable_writes_per_second(&variant.scenario).is_some();
         let first_rate = test.experiment.scenario.workload.writes_per_second;
 
         Self {
@@ -64,7 +65,7 @@ impl<'a> VariantTest<'a> {
             rate_thresholds,
             search: RateSearch::new(first_rate, test.last_rate(), is_simulated),
             has_failed: false,
-            plan: StepPlan { scenario: variant.scenario.clone(), is_simulated },
+            plan: StepPlan { scenario: variant.scenario.clone(), is_simulated, has_agents },
             unused_settings: test.experiment.unused_settings_warning(registry, &test.defaulted_keys),
             failed_steps: Vec::new(),
             probes: Vec::new(),
