@@ -31,7 +31,7 @@ hosts-10000 3 10,000 idle nodes on four test hosts vs. the simulation (needs roo
 hosts-compare 7 compare with 40 nodes on four test hosts vs. one process (needs root and sshd)
 cassandra 1 simulated Cassandra nodes
 cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
-real-load 2 a load test of 100 real nodes
+real-load 4 a load test of 100 real nodes
 machine-limit 15 real nodes vs. the floor benchmark
 criterion 16 all criterion benchmarks, with their default measurement times
 library 3 simulated and real memberlist (needs Go and golang-github-hashicorp-memberlist-dev)

@@ -114,7 +114,7 @@ impl Collector for ThroughputCollector {
             run.metrics.set(metric::BACKLOG_RECOVERY, totals.last_arrival - measured.end);
         }
         if end.capabilities.clock.is_some() {
-            run.metrics.set(metric::DELIVERIES_PER_CPU, deliveries / end.usage.cpu_seconds);
+            run.metrics.set(metric::DELIVERIES_PER_CPU, (deliveries / end.usage.cpu_seconds).round());
         }
     }
 }

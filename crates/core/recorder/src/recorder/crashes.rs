@@ -4,8 +4,8 @@
 //! The round has its own recorder so that its crashes don't affect other metrics. Its timestamps are still
 //! relative to the main run's measured phase.
 
-use rumormill_protocol::{NodeId, Time};
-use rumormill_results::{AnomalyKind, Histogram, MetricGroup, Run, metric};
+use rumormill_protocol::{NodeId, Time, Unit};
+use rumormill_results::{AnomalyKind, Histogram, Metric, MetricGroup, Run, metric};
 
 use super::{Recorder, RunOutcome};
 use crate::{
@@ -68,22 +68,22 @@ impl Recorder<'_> {
     }
 }
 
-/// Takes the latencies from the crash round, and adds up the false alarms. Counts of distinct nodes come from
+/// Takes the latencies from the crash round, and adds up the counts. Counts of distinct nodes come from
 /// the worse phase, since summing them could count a node twice.
 fn merge_detection(run: &mut Run, round: &mut Run) {
+    const DISTINCT_NODES: [Metric; 2] = [metric::FALSE_POSITIVES, metric::FALSE_POSITIVES_MULTI_OBSERVER];
+
     run.details.observed_node_seconds += round.details.observed_node_seconds;
-    for metric in
-        [metric::FALSE_SUSPICIONS, metric::FALSE_POSITIVES_HEALTHY, metric::FALSE_POSITIVES_BOTH_HEALTHY]
-    {
+    let counts = Metric::all().filter(|row| row.group == MetricGroup::Detection && row.unit == Unit::Count);
+    for metric in counts.filter(|row| !DISTINCT_NODES.contains(row)) {
         let sum = round.metrics.number(metric).map(|count| count + run.metrics.or_zero(metric));
         round.metrics.set_optional(metric, sum);
     }
 
     let is_round_worse =
         round.metrics.count(metric::FALSE_POSITIVES) >= run.metrics.count(metric::FALSE_POSITIVES);
-    run.copy_from(round, |row| match row {
-        metric::FALSE_POSITIVES | metric::FALSE_POSITIVES_MULTI_OBSERVER => is_round_worse,
-        _ => row.group == MetricGroup::Detection,
+    run.copy_from(round, |row| {
+        row.group == MetricGroup::Detection && (is_round_worse || !DISTINCT_NODES.contains(&row))
     });
     if is_round_worse {
         run.details.longest_false_positive_seconds = round.details.longest_false_positive_seconds;
