@@ -15,15 +15,12 @@ use rumormill_harness::Error;
 use rumormill_report::summary_file_names;
 use rumormill_results::{Recording, Run, Summary};
 
-use crate::{
-    files::{
-        RunDirectory,
-        inventory::{self, UNUSED_RUNS_DIR},
-        read_text_inside,
-        result::{self, RESULT, SCENARIO},
-        summary,
-    },
-    schedule::Task,
+use crate::files::{
+    RunDirectory,
+    inventory::{self, UNUSED_RUNS_DIR},
+    read_text_inside,
+    result::{self, RESULT, SCENARIO},
+    summary,
 };
 
 /// The directory to continue: the latest unfinished `--overwrite` that has a reusable run or the same
@@ -55,10 +52,10 @@ pub(crate) fn latest_directory(
 pub(crate) fn clear(
     out_dir: &RunDirectory,
     earlier: &Summary,
-    tasks: &[Task<'_>],
+    directories: &[PathBuf],
     fingerprints: &[Hash],
 ) -> Result<(), Error> {
-    let planned: HashMap<_, _> = tasks.iter().map(|task| &task.directory).zip(fingerprints).collect();
+    let planned: HashMap<_, _> = directories.iter().zip(fingerprints).collect();
     for run in &earlier.runs {
         let directory = out_dir.path().join(&run.directory);
         if saved_fingerprint(&directory).is_some_and(|found| planned.get(&directory) == Some(&&found)) {
@@ -91,10 +88,9 @@ fn may_be_finished(directory: &Path) -> bool {
 /// Brings back the runs that were set aside and are now planned. Returns how many others remain.
 pub(crate) fn restore(
     out_dir: &RunDirectory,
-    tasks: &[Task<'_>],
+    directories: &[PathBuf],
     fingerprints: &[Hash],
 ) -> Result<usize, Error> {
-    let directories = tasks.iter().map(|task| &task.directory);
     let mut missing: HashMap<_, _> = fingerprints
         .iter()
         .zip(directories)

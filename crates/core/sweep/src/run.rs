@@ -95,12 +95,13 @@ impl<'a> Sweep<'a> {
     ) -> Result<Vec<Task<'a>>, Error> {
         let Ok(Some(earlier)) = summary::read(self.draft.directory.path()) else { return Ok(tasks) };
         self.builder.continue_from(&earlier);
+        let directories: Vec<_> = tasks.iter().map(|task| task.directory.clone()).collect();
 
         // The summary lists the files that we may delete. Remove the old runs before rewriting it, and add
         // the new ones afterward, so that a crash leaves no unlisted files.
-        resume::clear(&self.draft.directory, &earlier, &tasks, &self.fingerprints)?;
+        resume::clear(&self.draft.directory, &earlier, &directories, &self.fingerprints)?;
         self.draft.checkpoint(&self.builder.summary())?;
-        let unused = resume::restore(&self.draft.directory, &tasks, &self.fingerprints)?;
+        let unused = resume::restore(&self.draft.directory, &directories, &self.fingerprints)?;
 
         let mut waiting = Vec::new();
         for task in tasks {

@@ -84,7 +84,7 @@ impl Dashboard {
                 conditions,
                 ..Layout::default()
             },
-            thresholds: crate::options::thresholds(&scenario.thresholds, false).unwrap_or_default(),
+            thresholds: scenario.thresholds.iter().flat_map(|text| Threshold::parse(text, false)).collect(),
             has_joined: scenario.cluster.boot == Boot::Join,
             variants: names,
             runs: Mutex::default(),
