@@ -98,12 +98,14 @@ compare_10000() {
 sizes() {
     local nodes=10,100,1k,10k
     [[ -z $quick ]] || nodes=10,20
-    run compare --on sim --nodes "$nodes" --rate 10,1/min/node
+    run compare --on sim --nodes "$nodes" --rate 10,1/min/node \
+        --set phases.crash_rounds=0
     save summary.json scenario.toml
 }
 
 rates() {
-    run compare --on sim --sync full,delta,delta-tree --state-size 1024B,128B --rate 1,10,100,1k ${quick:+--nodes 10}
+    run compare --on sim --sync full,delta,delta-tree --state-size 1024B,128B --rate 1,10,100,1k ${quick:+--nodes 10} \
+        --set phases.crash_rounds=0
     save summary.json scenario.toml
 }
 
@@ -115,12 +117,14 @@ regions() {
 compression() {
     local nodes=1k
     [[ -z $quick ]] || nodes=20
-    run compare --on sim --nodes "$nodes" --sync full,digest,delta --set node.compression=zstd,none
+    run compare --on sim --nodes "$nodes" --sync full,digest,delta --set node.compression=zstd,none \
+        --set phases.crash_rounds=0
     save summary.json scenario.toml
 }
 
 intervals() {
-    run compare --on sim --sync full,delta,delta-push --set node.sync_interval=500ms,1s,2s ${quick:+--nodes 10}
+    run compare --on sim --sync full,delta,delta-push --set node.sync_interval=500ms,1s,2s ${quick:+--nodes 10} \
+        --set phases.crash_rounds=0
     save summary.json scenario.toml
 }
 
@@ -150,7 +154,7 @@ papers() {
 }
 
 backends() {
-    run compare "$directory/scenario.toml" --backends sim,local --clock real --fidelity quic ${quick:+--nodes 40 --duration 115s}
+    run compare "$directory/scenario.toml" --on sim,local --clock real --fidelity quic ${quick:+--nodes 40 --duration 115s}
     save summary.json
 }
 
@@ -246,7 +250,7 @@ library() {
     GO111MODULE=off GOPATH=$debian examples/library/go/build.sh "$debian/src/github.com/hashicorp/memberlist" "$scratch/ml"
     for nodes in 100 1000; do
         [[ -z $quick ]] || nodes=20
-        PATH=$scratch:$PATH run compare "$scenarios/crash.toml" --protocols memberlist --libraries ml --nodes "$nodes" --repetitions 1
+        PATH=$scratch:$PATH run compare "$scenarios/crash.toml" --protocol memberlist --library ml --nodes "$nodes" --repetitions 1
         directory=$scenarios/$nodes
         save_all
     done

@@ -52,7 +52,8 @@ BURSTS = [
 ]  # fmt: skip
 # The pause outlasts the run.
 FAULTS = """cluster.nodes = 24
-phases.warm_up = "1s"
+phases = { warm_up = "1s", measure = "30s", cool_down = "30s" }
+workload = { values = "random", writes_per_second = 0 }
 network = { loss = 0.05, duplicate = 0.02, latency = "10ms" }
 fault = [
     { at = "1s", kind = "crash", nodes = 3 },

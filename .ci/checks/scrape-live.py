@@ -28,6 +28,7 @@ SCENARIO = f"""
 cluster.nodes = 10
 network.latency = "50ms"
 phases.warm_up = "3s"
+workload.writes_per_second = 0
 stage = [
     {{ duration = "15s", writes_per_second = {WRITES_PER_SECOND} }},
     {{ duration = "10s", writes_per_second = 0 }},

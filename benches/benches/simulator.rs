@@ -8,7 +8,7 @@ use criterion::{
     measurement::{Measurement, ValueFormatter, WallTime},
 };
 use rumormill_benches::{registry, scenario};
-use rumormill_harness::{Experiment, NoProgress, Registry};
+use rumormill_harness::{NoProgress, Registry, Variant};
 use rustix::time::{ClockId, clock_gettime};
 
 /// Each benchmark group, with the settings that select its protocol.
@@ -59,27 +59,25 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
         group.sampling_mode(SamplingMode::Flat).sample_size(10);
 
         for preset in PRESETS {
-            let experiment = experiment(&registry, settings, preset);
-            let run = experiment.measure(0, &registry, &mut NoProgress).expect("the scenario is valid");
+            let variant = variant(&registry, settings, preset);
+            let run = variant.measure_with_origin(&registry, &mut NoProgress).expect("the scenario is valid");
             let seconds = run.recording.series.last().map_or(0.0, |last| last.run_seconds);
-            let nodes = experiment.scenario.cluster.nodes as f64;
+            let nodes = variant.scenario.cluster.nodes as f64;
 
             group.throughput(Throughput::Elements((nodes * seconds) as u64));
             group.bench_function(preset, |bencher| {
-                bencher.iter(|| experiment.measure(0, &registry, &mut NoProgress).expect("it ran before"));
+                bencher
+                    .iter(|| variant.measure_with_origin(&registry, &mut NoProgress).expect("it ran before"));
             });
         }
     }
 }
 
 /// A cluster of 500 nodes. With the preset `crash`, 5 of them crash.
-fn experiment(registry: &Registry, settings: &[&str], preset: &str) -> Experiment {
+fn variant(registry: &Registry, settings: &[&str], preset: &str) -> Variant {
     let scenario = scenario(preset, &[settings, &["cluster.nodes=500"]].concat());
-    let experiment = rumormill_sim::build_experiment(scenario, registry).expect("the protocol can run it");
-    Experiment {
-        variants: experiment.variants.iter().map(|variant| variant.with_threads(1)).collect(),
-        ..experiment
-    }
+    let variant = rumormill_sim::build_variant(scenario, registry).expect("the protocol can run it");
+    variant.with_threads(1)
 }
 
 criterion_group! {

@@ -8,14 +8,14 @@ pub fn registry() -> Registry {
     Registry::new([rumormill_node::all(), rumormill_models::all()])
 }
 
-/// Builds a preset with overrides such as `cluster.nodes=100`.
+/// Builds a preset without latency, and with overrides such as `cluster.nodes=100`.
 ///
 /// # Panics
 /// Panics if the scenario is invalid.
 pub fn scenario(preset: &str, settings: &[&str]) -> Scenario {
     let mut builder = registry().builder();
     builder.apply_preset(preset).expect("the preset exists");
-    for setting in settings {
+    for setting in ["clock=real"].iter().chain(settings) {
         builder.set(setting).expect("the setting exists");
     }
     builder.finish().expect("the scenario is valid")

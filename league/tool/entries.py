@@ -65,15 +65,10 @@ class Point:
     def options(self):
         """The rumormill options that determine the result."""
         entry = self.entry
+        nodes = f"--library={entry.command}" if entry.command else f"--protocol={entry.protocol}"
         if self.scenario == scenarios.LOAD_TEST:
-            nodes = (
-                [f"--libraries={entry.command}"]
-                if entry.command
-                else ["--on=sim", f"--protocol={entry.protocol}"]
-            )
-            options = [f"--threshold={scenarios.LOAD_THRESHOLD}", *nodes]
+            options = ["--on=sim", f"--threshold={scenarios.LOAD_THRESHOLD}", nodes]
         else:
-            nodes = f"--library={entry.command}" if entry.command else f"--protocol={entry.protocol}"
             options = ["--on=sim", f"--repetitions={scenarios.SEEDS}", nodes]
         if entry.fidelity:
             options.append(f"--set=fidelity={entry.fidelity}")

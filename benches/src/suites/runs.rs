@@ -46,7 +46,7 @@ fn scenario_with(setting: &str) -> Scenario {
 
 fn run(scenario: Scenario, backend: Arc<dyn Backend>) -> impl FnMut() {
     let registry = registry();
-    let factory = registry.named("protocol", &scenario.protocol).expect("the protocol exists");
+    let factory = registry.named(&scenario.protocol).expect("the protocol exists");
     let variant = Variant::new(scenario, factory, backend).with_threads(1);
     move || {
         let result = variant.measure(&mut NoProgress).expect("the scenario can run");

@@ -2,13 +2,15 @@
 //! peer. A peer is suspected after three silent periods and declared dead after three more. For brevity,
 //! there are no joins, leaves or restarts; see `crates/protocols/models` for those.
 //!
-//!     cargo run --release -p own-protocol -- compare --protocols rumormill,mine --nodes 50 --on sim
+//!     cargo run --release -p own-protocol -- compare --protocol rumormill,mine --nodes 50 --on sim
 //!     cargo run --release -p own-protocol -- run --preset crash --protocol mine --nodes 20 --on local
 
 use std::{collections::BTreeMap, collections::VecDeque, mem, process::ExitCode, time::Duration};
 
 use rumormill::{Registry, protocol::*};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 fn main() -> ExitCode {
     rumormill::run_command_line(&registry())
@@ -21,12 +23,14 @@ fn registry() -> Registry {
     registry
 }
 
-settings! {
-    /// This protocol's `[node]` settings, available to scenario files, `--set` and `rumormill keys`.
-    pub struct MySettings {
-        /// Interval between a node's heartbeats.
-        heartbeat_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-    }
+/// This protocol's `[node]` settings, available to scenario files, `--set` and `rumormill keys`.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct MySettings {
+    /// Interval between a node's heartbeats.
+    #[default(Duration::from_secs(1))]
+    #[serde(with = "settings::Interval")]
+    pub heartbeat_interval: Duration,
 }
 
 impl Settings for MySettings {

@@ -1,7 +1,7 @@
 //! `diff --across KEY=A,B`: compares two settings within one result.
 
 use anyhow::{bail, ensure};
-use rumormill_results::format::distinct;
+use rumormill_results::{Labels, format::distinct};
 
 use crate::{ComparedPoint, Sides};
 
@@ -54,8 +54,13 @@ fn side(
     for point in points {
         side.extend(match point.point.find(key, value) {
             Some(key) => Some(without_key(point, key, both_values)),
-            // Sync strategies are variants rather than sweep points.
-            None if [VARIANT, "node.sync", "sync"].contains(&key) => variant(point, value),
+            // Protocols and sync strategies are variants rather than sweep points.
+            None if [VARIANT, "protocol", "node.sync", "sync"].contains(&key) => {
+                // The rows of our own node are named after their strategy.
+                variant(point, |labels| {
+                    labels.variant == value || key == "protocol" && labels.protocol == value
+                })
+            }
             None => None,
         });
     }
@@ -68,9 +73,9 @@ fn side(
     Ok(side)
 }
 
-/// Copies the point, keeping only the named variant.
-fn variant(point: &ComparedPoint, name: &str) -> Option<ComparedPoint> {
-    let runs: Vec<_> = point.runs_of(name).into_iter().cloned().collect();
+/// Copies the point, keeping only the selected variants.
+fn variant(point: &ComparedPoint, is_selected: impl Fn(&Labels) -> bool) -> Option<ComparedPoint> {
+    let runs: Vec<_> = point.runs.iter().filter(|run| is_selected(&run.labels)).cloned().collect();
     (!runs.is_empty()).then(|| ComparedPoint { runs, ..point.clone() })
 }
 

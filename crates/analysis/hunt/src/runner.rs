@@ -10,7 +10,7 @@ use std::{
     },
 };
 
-use rumormill_harness::{Error, Experiment, Interrupted, Registry, SpecialNodes};
+use rumormill_harness::{Error, Interrupted, Registry, SpecialNodes, Variant};
 use rumormill_protocol::{ProtocolCapabilities, RuntimeFailure, RuntimeFailureKind, Time};
 use rumormill_results::Run;
 use rumormill_scenario::ScenarioBuilder;
@@ -98,7 +98,7 @@ impl RunId {
 pub(crate) struct TestedCase {
     pub(crate) case: TestCase,
     /// `None` if the protocol or the cluster does not allow these faults.
-    experiment: Option<Experiment>,
+    variant: Option<Variant>,
     pub(crate) runs: BTreeMap<RunId, TestedRun>,
 }
 
@@ -123,7 +123,7 @@ impl TrialRunner<'_> {
         let mut wanted = Vec::new();
         for case in cases {
             let case_index = self.get_or_insert_index(case);
-            if self.tested[case_index].experiment.is_some() {
+            if self.tested[case_index].variant.is_some() {
                 wanted.extend((0..count).map(|number| RunId { case_index, purpose, number }));
             }
         }
@@ -156,9 +156,8 @@ impl TrialRunner<'_> {
     fn simulate(&mut self, ids: &[RunId]) -> Result<(), StopReason> {
         let mut variants = Vec::new();
         for id in ids {
-            let experiment =
-                self.tested[id.case_index].experiment.as_ref().expect("only valid cases are run");
-            variants.extend(experiment.repetition(id.repetition())?.variants);
+            let variant = self.tested[id.case_index].variant.as_ref().expect("only valid cases are run");
+            variants.push(variant.repetition(id.repetition())?);
         }
 
         let has_hung = Arc::new(AtomicBool::new(false));
@@ -243,13 +242,13 @@ impl TrialRunner<'_> {
             return case_index;
         }
 
-        let experiment = match case.scenario(self.base, &self.capabilities) {
+        let variant = match case.scenario(self.base, &self.capabilities) {
             Ok(scenario) if case.keeps_two_nodes_up() => {
-                rumormill_sim::build_experiment(scenario, self.registry).ok()
+                rumormill_sim::build_variant(scenario, self.registry).ok()
             }
             _ => None,
         };
-        self.tested.push(TestedCase { case: case.clone(), experiment, runs: BTreeMap::new() });
+        self.tested.push(TestedCase { case: case.clone(), variant, runs: BTreeMap::new() });
         self.tested.len() - 1
     }
 
@@ -276,8 +275,7 @@ impl TrialRunner<'_> {
 
     /// The number of screening runs that a case still needs, or 0 if it is known to be invalid.
     pub(crate) fn missing_runs(&self, case: &TestCase, wanted: u64) -> u64 {
-        let is_impossible =
-            self.tested.iter().any(|tested| tested.case == *case && tested.experiment.is_none());
+        let is_impossible = self.tested.iter().any(|tested| tested.case == *case && tested.variant.is_none());
         if is_impossible {
             0
         } else {

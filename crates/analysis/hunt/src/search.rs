@@ -103,7 +103,7 @@ impl Hunt<'_> {
     /// # Errors
     /// If the cluster cannot run without a fault, or if none of the invariants applies to it.
     pub fn run(&self, on_event: &mut dyn FnMut(SearchEvent<'_>)) -> Result<HuntReport, Error> {
-        let scenario = self.conditions.clone().finish()?;
+        let scenario = self.quiet_conditions()?.finish()?;
         let started = Instant::now();
         let is_over = interrupt_at(started + self.budget, &self.interrupted);
         let mut base = self.base(&scenario)?;
@@ -116,11 +116,11 @@ impl Hunt<'_> {
             Some(Ok(run)) => {
                 invariants.retain(|invariant| invariant.applies(&run));
                 if invariants.is_empty() {
-                    let problem = format!(
-                        "none of the `--invariants` apply to `{}`\nhint: omit the option to test all that do",
+                    return Err(Error::input(format!(
+                        "none of the `--invariants` apply to `{}`",
                         scenario.protocol
-                    );
-                    return Err(Error::BadInput(problem));
+                    ))
+                    .hint("omit the option to test all that do"));
                 }
             }
             Some(Err(Error::Library(first))) if is_finding(&first) => {
@@ -174,9 +174,9 @@ impl Hunt<'_> {
     fn smoke_test(&self, base: &ScenarioBuilder, is_over: &Interrupted) -> Result<FirstRun, Error> {
         let mut sizes = self.nodes.map_or_else(|| NODES.to_vec(), |nodes| vec![nodes]);
         let capabilities = base.clone().finish()?.node.capabilities;
-        let experiment = loop {
+        let variant = loop {
             let fault_free = TestCase::new(sizes[0], Vec::new());
-            match rumormill_sim::build_experiment(fault_free.scenario(base, &capabilities)?, self.registry) {
+            match rumormill_sim::build_variant(fault_free.scenario(base, &capabilities)?, self.registry) {
                 // Some protocols need more nodes than others.
                 Err(_) if sizes.len() > 1 => sizes.remove(0),
                 checked => break checked?,
@@ -184,13 +184,25 @@ impl Hunt<'_> {
         };
 
         let mut outcome = None;
-        simulate_each(&experiment.variants, is_over, |_, run| outcome = Some(run));
+        simulate_each(&[variant], is_over, |_, run| outcome = Some(run));
         Ok(FirstRun { sizes, outcome })
+    }
+
+    /// The user's scenario, without the default workload and crash round. Test cases bring their own checks.
+    fn quiet_conditions(&self) -> Result<ScenarioBuilder, Error> {
+        let mut builder = self.conditions.clone();
+        builder.set_defaults(&[
+            "workload.writes_per_second=0",
+            "workload.values=random",
+            "cluster.age=1h",
+            "phases.crash_rounds=0",
+        ])?;
+        Ok(builder)
     }
 
     /// The base scenario with its faults removed.
     fn base(&self, scenario: &Scenario) -> Result<ScenarioBuilder, Error> {
-        let mut base = self.conditions.clone();
+        let mut base = self.quiet_conditions()?;
         base.set("on=sim")?;
         base.set_faults(&[])?;
 

@@ -30,15 +30,17 @@ pub(crate) const REAL_TIME_LONG_STEP: Duration = Duration::from_secs(15);
 /// The simulated uplink rate. A faster link takes more writes to saturate, which slows the simulation.
 const SIMULATED_UPLINK: &str = "10mbit";
 
-/// Fills in load test defaults for the keys that are still unset. Pass `has_full_state` if any variant uses
-/// full-state sync. Returns the keys that it set but that protocols without state ignore.
+/// The keys that [`with_defaults`] may set although protocols without state ignore them.
+pub const STATE_KEYS: [&str; 2] = ["cluster.owners", "cluster.keys_per_node"];
+
+/// Resolves a case with the load test's defaults. Pass `has_full_state` if any case uses full-state sync.
 ///
 /// # Errors
 /// If the scenario is not valid.
-pub fn add_defaults(
-    builder: &mut ScenarioBuilder,
-    has_full_state: bool,
-) -> Result<Vec<&'static str>, ScenarioError> {
+pub fn with_defaults(mut builder: ScenarioBuilder, has_full_state: bool) -> Result<Scenario, ScenarioError> {
+    // Compressible values would hide the limit of a link.
+    builder.set_defaults(&["workload.values=random", "cluster.age=1h"])?;
+    builder.set_defaults(&["phases.cool_down=30s", "phases.crash_rounds=0"])?;
     if !builder.has_value_size() {
         builder.set_default_size(WRITE_BYTES)?;
     }
@@ -49,7 +51,6 @@ pub fn add_defaults(
         builder.set(&format!("workload.writes_per_second={FIRST_RATE}"))?;
     }
 
-    let mut state_keys = Vec::new();
     if !builder.has_state_size() {
         let cluster_keys = if has_full_state {
             FULL_STATE_KEYS
@@ -62,50 +63,38 @@ pub fn add_defaults(
             KEYS
         };
 
-        let writers = scenario.writers.nodes().len();
+        let writers = scenario.workload.writers.nodes().len();
         let keys = cluster_keys.div_ceil(writers).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
-        if writers < scenario.cluster.nodes && builder.get("cluster.owners").is_none() {
-            builder.set("cluster.owners=writers")?;
-            state_keys.push("cluster.owners");
+        if writers < scenario.cluster.nodes {
+            builder.set_defaults(&["cluster.owners=writers"])?;
         }
         builder.set(&format!("cluster.keys_per_node={keys}"))?;
-        state_keys.push("cluster.keys_per_node");
     }
 
-    if builder.get("phases.warm_up").is_none() {
-        builder.set("phases.warm_up=2s")?;
-    }
-    // Scheduled faults, joins and writes must fit in the long step, so don't shorten scenarios that have
-    // them.
-    if builder.get("phases.measure").is_none()
-        && scenario.stages.is_empty()
-        && !crate::plan::has_events(&scenario)
-    {
-        builder.set(&format!(
-            "phases.measure={}s",
-            if is_simulated { SIMULATED_LONG_STEP } else { REAL_TIME_LONG_STEP }.as_secs()
-        ))?;
-    }
-
-    if !is_simulated || has_limited_resource(&scenario) {
-        return Ok(state_keys);
+    // Scheduled faults, joins and writes must fit in the long step, so don't shorten it if there are any.
+    if scenario.stages.is_empty() {
+        let is_short = !is_simulated && !crate::plan::has_events(&scenario);
+        let seconds = if is_short { REAL_TIME_LONG_STEP } else { SIMULATED_LONG_STEP }.as_secs();
+        builder.set_defaults(&[&format!("phases.measure={seconds}s")])?;
     }
 
     // With unlimited links and CPUs, a simulated cluster would have no resource to saturate.
-    let cpu_us = TYPICAL_CPU_PER_PACKET.as_micros() as u64;
-    builder.set(&format!("network.rate={SIMULATED_UPLINK}"))?;
-    builder.set(&format!("cluster.cpu_per_packet={cpu_us}us"))?;
-    Ok(state_keys)
+    if is_simulated && !has_limited_resource(&scenario) {
+        builder.set(&format!("network.rate={SIMULATED_UPLINK}"))?;
+        builder.set(&format!("cluster.cpu_per_packet={}us", TYPICAL_CPU_PER_PACKET.as_micros()))?;
+    }
+
+    // The default warm-up is only a minimum.
+    builder.set_defaults(&["phases.warm_up=2s"])?;
+    Ok(Scenario { has_fixed_warm_up: scenario.has_fixed_warm_up, ..builder.finish()? })
 }
 
 /// Whether the scenario limits a link or the CPU of a node.
 fn has_limited_resource(scenario: &Scenario) -> bool {
     let network = &scenario.network;
-    let zones = 0..scenario.zones.len();
+
     network.rate.bits_per_second.or(network.downlink_rate.bits_per_second).is_some()
         || scenario.group_link_rates().next().is_some()
-        || zones.clone().any(|from| {
-            zones.clone().any(|to| scenario.network_between(from, to).rate.bits_per_second.is_some())
-        })
+        || scenario.network_paths().any(|path| path.rate.bits_per_second.is_some())
         || !scenario.cluster.cpu_per_packet.is_zero()
 }

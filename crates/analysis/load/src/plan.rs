@@ -68,7 +68,7 @@ impl StepPlan {
         step.phases.measure = self.measured_time(next_step, settling);
         if let Some(latency) = latency.filter(|_| !has_events(&step)) {
             // Waiting for a backlog wouldn't make an overloaded step pass.
-            let recovery = if self.is_simulated { Phases::default().cool_down / 2 } else { RECOVERY };
+            let recovery = if self.is_simulated { Phases::FULL_COOL_DOWN_MIN / 2 } else { RECOVERY };
             step.phases.cool_down = recovery.max(latency * LATENCIES_MIN).min(step.phases.cool_down);
         }
 
@@ -144,7 +144,7 @@ fn without_events(scenario: &Scenario) -> Scenario {
     let mut quiet = scenario.clone();
     quiet.faults.clear();
     quiet.writes.clear();
-    quiet.trace.clear();
+    quiet.workload.trace.clear();
     quiet.workload.joins_per_second = 0.0;
     quiet.workload.leaves_per_second = 0.0;
     quiet.workload.proposals_per_second = 0.0;

@@ -15,22 +15,20 @@ use crate::{
     variant_test::{Trial, VariantTest},
 };
 
-/// Runs the tests of a sweep, which must not be empty, one step at a time. `scenario_toml` reproduces them.
+/// Runs the test of each variant, one step at a time. `scenario_toml` reproduces them.
 ///
 /// # Errors
 /// If no step has finished. Later errors are part of the outcome, so that finished steps aren't lost.
 pub fn measure_and_save(
-    tests: &[LoadTest],
+    test: &LoadTest<'_>,
     scenario_toml: &str,
     invocation: Invocation,
     destination: &Destination,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
 ) -> Result<Outcome, Error> {
-    let name = &tests[0].experiment.scenario.name;
-    let variants = tests.iter().flat_map(|test| {
-        test.experiment.variants.iter().map(|variant| VariantTest::new(test, variant, registry))
-    });
+    let name = &test.variants[0].scenario.name;
+    let variants = test.variants.iter().map(|variant| VariantTest::new(test, variant, registry));
     let mut session = Session {
         tests: variants.collect(),
         steps: Vec::new(),
@@ -73,7 +71,7 @@ fn share_limits(tests: &mut [VariantTest<'_>]) {
         .collect();
     for test in tests {
         let own = test.point.without_node_settings();
-        for (_, limit) in limits.iter().filter(|(point, _)| *point == own) {
+        for (_, limit) in limits.iter().filter(|(point, _)| point.agrees_with(&own)) {
             test.light_load.raise_limit(*limit);
         }
     }

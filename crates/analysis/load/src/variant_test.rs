@@ -32,7 +32,7 @@ pub(crate) struct VariantTest<'a> {
     /// Whether a step ended with an error instead of a result.
     pub(crate) has_failed: bool,
     plan: StepPlan,
-    unused_settings: Option<Problem>,
+
     failed_steps: Vec<FailedStep>,
     probes: Vec<Probe>,
     /// One reason for each failed step that a problem of the harness or the machine disturbed.
@@ -47,26 +47,26 @@ pub(crate) struct Trial {
 }
 
 impl<'a> VariantTest<'a> {
-    pub(crate) fn new(test: &'a LoadTest, variant: &'a Variant, registry: &Registry) -> Self {
+    pub(crate) fn new(test: &LoadTest<'_>, variant: &'a Variant, registry: &Registry) -> Self {
         let selected =
-            test.thresholds.iter().filter(|one| test.point.is_selected(variant.name, one.selector()));
+            test.thresholds.iter().filter(|one| variant.point.is_selected(variant.name, one.selector()));
         let (rate_thresholds, step_thresholds): (Vec<_>, Vec<_>) =
             selected.cloned().partition(|one| one.metric().group == MetricGroup::Load);
         let is_simulated = variant.backend.name().has_virtual_time();
         let has_agents = variant.backend.recordable_writes_per_second(&variant.scenario).is_some();
-        let first_rate = test.experiment.scenario.workload.writes_per_second;
+        let first_rate = variant.scenario.workload.writes_per_second;
 
         Self {
             variant,
-            point: &test.point,
-            changed_settings: test.changed_settings(registry),
+            point: &variant.point,
+            changed_settings: LoadTest::changed_settings(variant, registry),
             light_load: LightLoad::new(test.last_rate(), &step_thresholds),
             step_thresholds,
             rate_thresholds,
             search: RateSearch::new(first_rate, test.last_rate(), is_simulated),
             has_failed: false,
             plan: StepPlan { scenario: variant.scenario.clone(), is_simulated, has_agents },
-            unused_settings: test.experiment.unused_settings_warning(registry, &test.defaulted_keys),
+
             failed_steps: Vec::new(),
             probes: Vec::new(),
             disturbances: Vec::new(),
@@ -171,9 +171,6 @@ impl<'a> VariantTest<'a> {
             repeated: steps.min(RETRIES_MAX) as u64,
             reason: reason.clone(),
         });
-        [self.next_trial().map(|_| ending), self.unused_settings.clone(), disturbed]
-            .into_iter()
-            .flatten()
-            .collect()
+        [self.next_trial().map(|_| ending), disturbed].into_iter().flatten().collect()
     }
 }

@@ -1,7 +1,7 @@
 //! Selects and configures each variant's backend from the command-line options.
 
 pub(crate) mod fleet;
-pub(crate) mod large_clusters;
+
 #[cfg(all(feature = "programs", target_os = "linux"))]
 pub(crate) mod programs;
 #[cfg(not(all(feature = "programs", target_os = "linux")))]
@@ -10,143 +10,88 @@ pub(crate) mod programs;
 
 use std::sync::Arc;
 
+use fleet::{FleetOptions, VERSION};
 use rumormill_fleet::Processes;
-use rumormill_harness::{Backend, Error, Registry, Variant, cores};
+use rumormill_harness::{Backend, Error, Variant, cores};
 use rumormill_local::{Capacity, Local};
-use rumormill_scenario::{BackendKind, Fidelity, Scenario};
+use rumormill_node::NodeSettings;
+use rumormill_results::Point;
+use rumormill_scenario::{BackendKind, Matrix, REAL_FULL_STATE_NODES_MAX, Scenario};
 use rumormill_sim::Sim;
 
 use crate::{
-    options::{BackendOptions, RunOptions},
+    options::BackendOptions,
     terminal::{log, output},
 };
-use fleet::{FleetOptions, VERSION};
 
-/// The options that affect how many real nodes fit on this machine.
-fn capacity(options: &BackendOptions) -> Capacity {
-    Capacity { processes: options.processes.unwrap_or(1), force: options.force }
+/// Creates the scenario's backend, for any protocol other than an external program.
+pub(crate) fn create(
+    scenario: &Scenario,
+    options: &BackendOptions,
+    fleet: &FleetOptions,
+) -> Result<Arc<dyn Backend>, Error> {
+    let BackendOptions { threads, force, processes, .. } = *options;
+    // Simulator threads spin while they wait for each other, so each one needs its own core.
+    let shards = threads.map(|threads| threads.min(cores()));
+
+    Ok(match (scenario.run.on, processes.unwrap_or(1)) {
+        (BackendKind::Sim, _) => Arc::new(Sim { shards, force, ..Sim::from_settings(&scenario.run) }),
+        (BackendKind::Local, 1) => Arc::new(Local { force, threads: None }),
+        (BackendKind::Local, processes) => Arc::new(Processes::new(
+            Capacity { processes, force },
+            VERSION,
+            output::print_note,
+            log::active_filter(),
+        )),
+        (BackendKind::Fleet, _) => Arc::new(fleet.fleet(&scenario.name, force)?),
+        (BackendKind::Programs, _) => {
+            let problem = format!("`{}` cannot run on the `programs` backend", scenario.protocol);
+            return Err(
+                Error::input(problem).hint("choose another with `--on`, or name a recipe with `--program`")
+            );
+        }
+    })
 }
 
-/// Selects the `programs` backend and applies its scenario defaults.
-pub(crate) fn select_programs(options: &mut RunOptions) {
-    options.backend.on = Some(BackendKind::Programs.to_string());
-    // A program joins through one seed node, unless the user sets others.
-    options.scenario.set_defaults(&["cluster.boot=join", "cluster.seeds=1"]);
+/// Moves each point at which `full` runs on too many real nodes to the simulator, and returns whether there
+/// is one. The rule is a fixed cluster size, so that a command measures the same thing on every machine.
+pub(crate) fn simulate_large_clusters(matrix: &mut Matrix) -> bool {
+    let is_too_large = |scenario: &Scenario| {
+        scenario.total_nodes() > REAL_FULL_STATE_NODES_MAX
+            && scenario.node.get::<NodeSettings>().is_some_and(|node| node.sync.sends_full_state())
+    };
+    let points = Point::all(matrix);
+    let large = matrix.cases.iter().zip(&points).filter(|(case, _)| is_too_large(&case.scenario));
+    let large: Vec<_> = large.map(|(_, point)| point).collect();
+
+    for (case, point) in matrix.cases.iter_mut().zip(&points) {
+        if large.iter().any(|other| other.agrees_with(point)) {
+            case.scenario.run.on = BackendKind::Sim;
+        }
+    }
+    !large.is_empty()
 }
 
-/// Creates backends from the command-line options.
-#[derive(Clone, Copy)]
-pub(crate) struct Backends<'a> {
-    pub(crate) options: &'a BackendOptions,
-    pub(crate) fleet: &'a FleetOptions,
-}
+/// Rejects options for a backend that none of the variants use.
+pub(crate) fn reject_unused_options(
+    variants: &[Variant],
+    options: &BackendOptions,
+    fleet: &FleetOptions,
+) -> Result<(), Error> {
+    let used: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
+    let unless_used = |backend, option: Option<&'static str>| option.filter(|_| !used.contains(&backend));
 
-impl Backends<'_> {
-    /// Creates a variant that runs `scenario` on its configured backend.
-    pub(crate) fn variant(self, scenario: &Scenario, registry: &Registry) -> Result<Variant, Error> {
-        if scenario.run.on == BackendKind::Programs {
-            self.reject_untrusted_recipe(scenario)?;
-            return programs::variant(scenario);
-        }
-        let factory = registry.named("protocol", &scenario.protocol)?;
-        Ok(Variant::new(scenario.clone(), factory, self.backend(scenario)?))
-    }
-
-    /// Rejects a recipe that wasn't named on the command line, because recipes contain shell commands
-    /// and scenarios may be untrusted.
-    fn reject_untrusted_recipe(self, scenario: &Scenario) -> Result<(), Error> {
-        let recipe = &scenario.protocol;
-        if self.options.recipe.as_ref() == Some(recipe) {
-            return Ok(());
-        }
-
-        Err(Error::BadInput(format!(
-            "a scenario cannot run the recipe `{recipe}`\n\
-             hint: recipes contain shell commands, so name one that you trust with `run --program` \
-             or `compare --programs`"
-        )))
-    }
-
-    /// Creates the scenario's backend, for any protocol other than an external program.
-    pub(crate) fn backend(self, scenario: &Scenario) -> Result<Arc<dyn Backend>, Error> {
-        let BackendOptions { threads, force, .. } = *self.options;
-        // Simulator threads spin while they wait for each other, so each one needs its own core.
-        let shards = threads.map(|threads| threads.min(cores()));
-        Ok(match scenario.run.on {
-            BackendKind::Sim => Arc::new(Sim { shards, force, ..Sim::from_settings(&scenario.run) }),
-            BackendKind::Local | BackendKind::Programs => match capacity(self.options) {
-                Capacity { processes: 1, force } => Arc::new(Local { force, threads: None }),
-                capacity => {
-                    Arc::new(Processes::new(capacity, VERSION, output::print_note, log::active_filter()))
-                }
-            },
-            BackendKind::Fleet => Arc::new(self.fleet.fleet(&scenario.name, force)?),
-        })
-    }
-
-    /// Rejects options for a backend that none of the variants use.
-    pub(crate) fn reject_unused_options(self, variants: &[Variant]) -> Result<(), Error> {
-        let used: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
-        if !used.contains(&BackendKind::Sim)
-            && let Some(option) = self.options.first_sim_option()
-        {
-            return Err(Error::BadInput(format!(
-                "`{option}` only applies to simulations\nhint: add `--on sim`"
-            )));
-        }
-
-        if self.options.processes.is_some() && !used.contains(&BackendKind::Local) {
-            let problem = "`--processes` only applies to the `local` backend\nhint: use `--on local`";
-            return Err(Error::BadInput(problem.into()));
-        }
-        Ok(())
-    }
-}
-
-/// Rejects fleet options unless the backend is `fleet`.
-pub(crate) fn reject_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
-    if backend != BackendKind::Fleet
-        && let Some(option) = fleet.first_given()
-    {
-        return Err(Error::BadInput(format!(
-            "`{option}` only applies to the `fleet` backend, not to `{backend}`\n\
-             hint: remove `{option}`, or use `--on fleet` with `--hosts` or `--engine`"
-        )));
-    }
-    Ok(())
-}
-
-/// A value of `compare --backends`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum BackendChoice {
-    /// Simulator, at the scenario's fidelity
-    Sim,
-    /// Simulator, with --fidelity message
-    SimMessage,
-    /// Simulator, with --fidelity quic
-    SimQuic,
-    /// Real nodes in this process
-    Local,
-}
-
-impl BackendChoice {
-    /// The label of the variant that runs on this backend.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Sim => "sim",
-            Self::SimMessage => "sim-message",
-            Self::SimQuic => "sim-quic",
-            Self::Local => "local",
-        }
-    }
-
-    /// Moves a scenario to this backend.
-    pub(crate) const fn apply(self, scenario: &mut Scenario) {
-        scenario.run.on = if matches!(self, Self::Local) { BackendKind::Local } else { BackendKind::Sim };
-        match self {
-            Self::SimMessage => scenario.run.fidelity = Fidelity::Message,
-            Self::SimQuic => scenario.run.fidelity = Fidelity::Quic,
-            Self::Sim | Self::Local => {}
-        }
-    }
+    Err(if let Some(option) = unless_used(BackendKind::Fleet, fleet.first_given()) {
+        Error::input(format!("`{option}` only applies to the `fleet` backend, not to `{}`", used[0]))
+            .hint(format!("remove `{option}`, or use `--on fleet` with `--hosts` or `--engine`"))
+    } else if let Some(option) = unless_used(BackendKind::Sim, options.first_sim_option()) {
+        Error::input(format!("`{option}` only applies to simulations")).hint("add `--on sim`")
+    } else if options.processes.is_some() && !used.contains(&BackendKind::Local) {
+        Error::input("`--processes` only applies to the `local` backend").hint("use `--on local`")
+    } else if options.clock.is_some() && used.iter().all(|backend| backend.has_virtual_time()) {
+        Error::input("`--clock` only applies to real nodes, not to simulations")
+            .hint("remove `--clock`, or use `--on local`")
+    } else {
+        return Ok(());
+    })
 }

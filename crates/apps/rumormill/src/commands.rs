@@ -21,6 +21,7 @@ use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, 
 use rumormill_harness::{Error, Registry};
 
 use crate::{
+    cases::CaseOptions,
     exit_code::SUCCESS,
     terminal::{interruption, log, output},
 };
@@ -107,7 +108,7 @@ pub(crate) enum CliCommand {
         after_help = compare::EXAMPLES,
         after_long_help = long_help(compare::EXAMPLES, compare::DETAILS)
     )]
-    Compare(compare::CompareArgs),
+    Compare(CaseOptions),
     /// Run a scenario and measure it
     #[command(after_help = run::EXAMPLES, after_long_help = long_help(run::EXAMPLES, run::DETAILS))]
     Run(run::RunArgs),
@@ -171,17 +172,16 @@ pub(crate) struct CompletionsArgs {
 }
 
 impl CliCommand {
-    /// The commands passed to `--library` or `--libraries`. Scenarios are untrusted and can't add any.
-    fn libraries(&self) -> Vec<String> {
-        let library = match self {
-            Self::Compare(args) => return args.variants.libraries.clone(),
-            Self::Load(args) => return args.variants.libraries.clone(),
-            Self::Run(args) => args.library.clone(),
-            Self::Hunt(args) => args.library.clone(),
-            Self::Check(args) => args.library.clone(),
-            _ => None,
-        };
-        library.into_iter().collect()
+    /// The commands passed to `--library` . Scenarios are untrusted and can't add any.
+    fn libraries(&self) -> &[String] {
+        match self {
+            Self::Compare(args) => &args.library,
+            Self::Load(args) => &args.cases.library,
+            Self::Run(args) => &args.cases.library,
+            Self::Hunt(args) => args.library.as_slice(),
+            Self::Check(args) => args.library.as_slice(),
+            _ => &[],
+        }
     }
 }
 
@@ -200,13 +200,13 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
     tracing::info!(version = VERSION, arguments = ?&line[1..], "starting");
 
     let mut registry = registry.clone();
-    registry.extend(rumormill_external::all(&command.libraries(), &interruption::flag()));
+    registry.extend(rumormill_external::all(command.libraries(), &interruption::flag()));
     let registry = &registry;
 
     match command {
         CliCommand::Compare(args) => compare::run(args, registry),
         CliCommand::Run(args) => run::run(args, registry),
-        CliCommand::Load(args) => load::run(args, registry),
+        CliCommand::Load(args) => load::run(&args, registry),
         CliCommand::Diff(args) => diff::run(&args, registry),
         CliCommand::Hunt(args) => hunt::run(&args, registry),
         CliCommand::Check(args) => check::run(args, registry),
@@ -241,7 +241,7 @@ fn read(line: &[OsString], registry: &Registry) -> Result<Request, Error> {
             ErrorKind::MissingSubcommand | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
                 Ok(Request::Text(parser.render_help().to_string()))
             }
-            _ => Err(Error::BadInput(suggestions::explain(&error, line, &parser, registry))),
+            _ => Err(Error::input(suggestions::explain(&error, line, &parser, registry))),
         },
     }
 }

@@ -1,14 +1,12 @@
 //! `--dry-run`: shows what a command would run and what that needs.
 
-use std::collections::BTreeSet;
-
-use rumormill_harness::{Error, Registry, ResourceNeeds, Variant};
+use rumormill_harness::{Error, Registry, ResourceNeeds, Variant, comparison};
 use rumormill_protocol::units;
 use rumormill_report::{
     layout::{Fact, describe_clusters},
     terminal,
 };
-use rumormill_results::{Conditions, Problem};
+use rumormill_results::Conditions;
 use rumormill_scenario::{Clock, changed_settings};
 
 use crate::{backends::fleet::FleetOptions, exit_code::SUCCESS, terminal::output};
@@ -16,16 +14,14 @@ use crate::{backends::fleet::FleetOptions, exit_code::SUCCESS, terminal::output}
 const UNKNOWN: &str = "depends on the program; measure a small cluster first";
 
 /// Everything that a command would run.
-pub(crate) struct DryRun {
+pub(crate) struct DryRun<'a> {
     /// The variants of all sweep points. Never empty.
-    pub(crate) variants: Vec<Variant>,
+    pub(crate) variants: &'a [Variant],
     /// The number of runs, in words.
     pub(crate) runs: String,
-    /// The problems that are known in advance, other than those of a variant.
-    pub(crate) warnings: Vec<Problem>,
 }
 
-impl DryRun {
+impl DryRun<'_> {
     /// Prints the plan, and then fails if the command itself would not fit on this machine.
     pub(crate) fn print(&self, fleet: &FleetOptions, registry: &Registry) -> Result<u8, Error> {
         let parts = [self.conditions(registry), self.resources()];
@@ -35,11 +31,10 @@ impl DryRun {
         }
         output::print(&parts.join("\n"))?;
 
-        let warnings = self.warnings.iter().chain(self.variants.iter().flat_map(|variant| &variant.warnings));
-        for warning in warnings.map(Problem::to_string).collect::<BTreeSet<_>>() {
+        for warning in comparison::warnings(self.variants) {
             output::print_warning(&warning);
         }
-        for variant in &self.variants {
+        for variant in self.variants {
             variant.backend.check_capacity(variant)?;
         }
         Ok(SUCCESS)
@@ -48,8 +43,8 @@ impl DryRun {
     fn conditions(&self, registry: &Registry) -> Vec<Fact> {
         let mut clusters = Vec::new();
         let mut names = Vec::new();
-        for variant in &self.variants {
-            let changed = changed_settings(&variant.scenario.to_toml(), registry.protocols());
+        for variant in self.variants {
+            let changed = changed_settings(&variant.scenario, registry.protocols());
             let mut cluster = Conditions {
                 agents: variant.needs().agents as u64,
                 ..Conditions::planned(&variant.scenario)

@@ -19,7 +19,7 @@ pub(crate) const FAILED: u8 = 5;
 
 pub(crate) const fn for_error(failure: &Error) -> u8 {
     match failure {
-        Error::BadInput(_) => BAD_INPUT,
+        Error::Input { .. } | Error::Scenario { .. } => BAD_INPUT,
         Error::Interrupted => NOT_VALID,
         Error::Failed(_) | Error::Library(_) => FAILED,
     }

@@ -15,11 +15,8 @@ pub(crate) fn check(option: &str, file: &Path, extensions: &[&str]) -> Result<St
     let is_below_file = file.ancestors().skip(1).any(Path::is_file);
 
     if !extensions.contains(&found.as_str()) || is_redirected || is_below_file || file.is_dir() {
-        return Err(Error::BadInput(format!(
-            "invalid value `{}` for `{option}`\nhint: expected the path of a file ending in .{}",
-            file.display(),
-            extensions.join(" or .")
-        )));
+        return Err(Error::input(format!("invalid value `{}` for `{option}`", file.display()))
+            .hint(format!("expected the path of a file ending in .{}", extensions.join(" or ."))));
     }
     Ok(found)
 }

@@ -3,7 +3,7 @@
 //! To benchmark your own protocol, add it to a [`Registry`] and call [`run_command_line`].
 //!
 //! Each subcommand has a module in `commands`, with shared flags in `options`. A command validates its input,
-//! builds `rumormill-harness` experiments on one of the `backends`, and hands them to `sweep`, which runs
+//! expands it into `cases` on the `backends`, and hands them to `sweep`, which runs
 //! them and prints the summary.
 
 use std::{
@@ -12,9 +12,8 @@ use std::{
 };
 
 mod backends;
-mod clock;
+mod cases;
 mod commands;
-mod default_experiment;
 mod dry_run;
 mod exit_code;
 mod export_path;
@@ -27,8 +26,6 @@ mod results;
 mod server;
 mod sweep;
 mod terminal;
-mod variants;
-mod warm_up;
 mod watch;
 
 use rumormill_protocol::LIBRARY;
@@ -52,6 +49,9 @@ pub fn standard_registry() -> Registry {
         format!("choose one of the SWIM implementations: `{RUMORMILL}`, `memberlist` or `foca`"),
     );
     registry.add_unavailable_hint(LIBRARY, "start your library with `--library COMMAND`".to_owned());
+    for name in rumormill_node::SyncStrategy::all().map(rumormill_node::SyncStrategy::name) {
+        registry.add_unavailable_hint(name, format!("`{name}` is a sync strategy, so use `--sync {name}`"));
+    }
     for program in backends::programs::built_in() {
         registry.add_unavailable_hint(program, format!("use `run --program {program}`, without `--on`"));
     }

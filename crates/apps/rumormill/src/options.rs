@@ -12,10 +12,10 @@ pub(crate) mod values;
 use std::path::PathBuf;
 
 use clap::Args;
-use rumormill_harness::{Error, Experiment, Registry, Variant};
+use rumormill_harness::{Error, Registry};
 use rumormill_node::SyncStrategy;
 use rumormill_results::{Metric, Threshold};
-use rumormill_scenario::{Matrix, RUMORMILL, Scenario, ScenarioBuilder};
+use rumormill_scenario::ScenarioBuilder;
 use rumormill_sweep::files::OverwritePolicy;
 use values::count_up_to;
 
@@ -38,15 +38,10 @@ pub(crate) struct BackendOptions {
     ///
     /// `local` runs real nodes on this machine, `sim` simulates them in virtual time, and `fleet` spreads
     /// real nodes over many hosts. --hosts and --engine imply `fleet`. `run` and `compare` default to `sim`
-    /// where the `full` strategy runs on more than 300 nodes.
-    #[arg(long, alias = "backend", value_name = "BACKEND")]
+    /// where the `full` strategy runs on more than 300 nodes. A list such as sim,local compares backends.
+    #[arg(long, alias = "backend", value_name = "BACKEND,...")]
     pub(crate) on: Option<String>,
-    /// The `protocol` value of the recipe passed to `run --program`.
-    #[arg(skip)]
-    pub(crate) recipe: Option<String>,
-    /// Whether the command chose the simulator for some point, because real nodes would be too slow.
-    #[arg(skip)]
-    pub(crate) is_simulated_by_default: bool,
+
     /// Clock for real nodes
     ///
     /// The stepped clock advances only when all nodes are idle, so a slow machine doesn't distort latencies.
@@ -190,72 +185,45 @@ pub(crate) struct RunOptions {
 }
 
 impl RunOptions {
-    /// Loads the scenario and applies all options to it. `protocols` are those selected by the user.
+    /// Loads the scenario and applies all options to it. `protocols` and `on` override those of the scenario.
     pub(crate) fn builder(
         &self,
         protocols: &[String],
+        on: Option<&str>,
         registry: &Registry,
     ) -> Result<ScenarioBuilder, Error> {
         self.reject_misplaced_values()?;
 
         let mut builder = new_builder(registry);
         self.source.apply(&mut builder)?;
-        builder.compare(protocols)?;
+        match &Vec::from_iter(protocols.iter().map(String::as_str))[..] {
+            [] => {}
+            [only] => builder.set_value("protocol", (*only).into())?,
+            several => builder.set_axis("protocol", several)?,
+        }
 
         for (option, key, value) in [
-            ("--on", "on", &self.backend.on),
-            ("--fidelity", "fidelity", &self.backend.fidelity),
-            ("--clock", "clock", &self.backend.clock),
-            ("--price-per-gb", "price_per_gb", &self.price_per_gb),
-            ("--repetitions", "repetitions", &self.repetitions),
+            ("--on", "on", on),
+            ("--fidelity", "fidelity", self.backend.fidelity.as_deref()),
+            ("--clock", "clock", self.backend.clock.as_deref()),
+            ("--price-per-gb", "price_per_gb", self.price_per_gb.as_deref()),
+            ("--repetitions", "repetitions", self.repetitions.as_deref()),
         ] {
-            set_if_given(&mut builder, option, key, value.as_deref())?;
+            if let Some(value) = value {
+                scenario::set_value_or_list(
+                    &mut builder,
+                    &format!("{option} {value}"),
+                    &format!("{key}={value}"),
+                )?;
+            }
         }
 
         self.scenario.apply_with_lists(&mut builder)?;
-        self.apply_sync(&mut builder)?;
+        self.scenario.apply_sync(&mut builder, &self.sync)?;
         for threshold in &self.thresholds {
             builder.add_threshold(threshold.trim())?;
         }
         Ok(builder)
-    }
-
-    /// Creates an experiment. A dry run shows what it needs even if this machine can't provide it.
-    pub(crate) fn experiment(&self, scenario: Scenario, variants: Vec<Variant>) -> Result<Experiment, Error> {
-        if self.dry_run {
-            Experiment::without_preflight(scenario, variants)
-        } else {
-            Experiment::new(scenario, variants)
-        }
-    }
-
-    /// Turns a list of `node.sync` values into variants, as if `--sync` had named them.
-    pub(crate) fn adopt_sync_list(&mut self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
-        let names = builder.take_axis("node.sync");
-        self.sync.extend(names.iter().filter_map(|name| SyncStrategy::named(name)));
-        set_if_given(builder, "--sync", "node.sync", names.first().map(String::as_str))
-    }
-
-    /// Records the compared strategies in a matrix, so that its saved scenario repeats all of them.
-    pub(crate) fn save_sync_list(&self, matrix: &mut Matrix) {
-        if self.sync.len() > 1 {
-            matrix.restore_axis("node.sync", &self.sync.iter().map(|sync| sync.name()).collect::<Vec<_>>());
-        }
-    }
-
-    /// Gives the scenario the first strategy of `--sync`. Each further one becomes a variant of that
-    /// scenario.
-    fn apply_sync(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
-        let Some(first) = self.sync.first() else { return Ok(()) };
-        let protocols = builder.protocol_names();
-        if !protocols.is_empty() && protocols.iter().all(|name| name != RUMORMILL) {
-            return Err(Error::BadInput(format!(
-                "`--sync` doesn't apply to the `{}` protocol\n\
-                 hint: remove `--sync`, or use `--protocol {RUMORMILL}`",
-                protocols[0]
-            )));
-        }
-        self.scenario.apply_sync(builder, *first)
     }
 
     /// Catches values that were meant for another option, which scenario validation couldn't point to.
@@ -264,16 +232,10 @@ impl RunOptions {
         if self.watch.watch.is_some()
             && let Some(port) = port
         {
-            return Err(Error::BadInput(format!(
-                "`--watch` requires an equals sign before its port\nhint: use `--watch={port}`"
-            )));
+            return Err(Error::input("`--watch` requires an equals sign before its port")
+                .hint(format!("use `--watch={port}`")));
         }
 
-        if let Some(backends) = self.backend.on.as_ref().filter(|on| on.contains(',')) {
-            return Err(Error::BadInput(format!(
-                "`--on` accepts only one backend\nhint: use `compare --backends {backends}`"
-            )));
-        }
         Ok(())
     }
 
@@ -289,7 +251,7 @@ impl RunOptions {
 
 /// Parses thresholds. A relative one such as `+10%` needs `allows_change`.
 pub(crate) fn thresholds(texts: &[String], allows_change: bool) -> Result<Vec<Threshold>, Error> {
-    texts.iter().map(|text| Threshold::parse(text, allows_change).map_err(Error::bad_input)).collect()
+    texts.iter().map(|text| Threshold::parse(text, allows_change).map_err(Error::input)).collect()
 }
 
 /// Looks up the metric names passed to `option`.
@@ -297,10 +259,8 @@ pub(crate) fn metrics(option: &str, names: &[String]) -> Result<Vec<Metric>, Err
     let mut metrics = Vec::new();
     for name in names {
         let Some(metric) = Metric::find(name) else {
-            return Err(Error::BadInput(format!(
-                "unknown metric `{name}` for `{option}`\n\
-                 hint: expected a name such as `bandwidth`; `rumormill keys metrics` lists them"
-            )));
+            return Err(Error::input(format!("unknown metric `{name}` for `{option}`"))
+                .hint("expected a name such as `bandwidth`; `rumormill keys metrics` lists them"));
         };
         metrics.push(metric);
     }
@@ -309,7 +269,5 @@ pub(crate) fn metrics(option: &str, names: &[String]) -> Result<Vec<Metric>, Err
 
 /// Rejects a shared option that the command doesn't support, if it was passed.
 pub(crate) fn reject_option<T>(option: &str, value: Option<T>, hint: &str) -> Result<(), Error> {
-    value.map_or(Ok(()), |_| {
-        Err(Error::BadInput(format!("this command doesn't support `{option}`\nhint: {hint}")))
-    })
+    value.map_or(Ok(()), |_| Err(Error::input(format!("this command doesn't support `{option}`")).hint(hint)))
 }

@@ -32,10 +32,8 @@ fn convert_svg(svg: &str, format: &str) -> Result<Vec<u8>, Error> {
         .stderr(Stdio::null())
         .spawn();
     let mut converter = started.map_err(|_| {
-        Error::BadInput(format!(
-            "saving a .{format} plot requires `{CONVERTER}`\n\
-             hint: install it (`apt install librsvg2-bin`), or save the plot as .svg"
-        ))
+        Error::input(format!("saving a .{format} plot requires `{CONVERTER}`"))
+            .hint("install it (`apt install librsvg2-bin`), or save the plot as .svg")
     })?;
 
     // This can't deadlock, because the converter reads all of its input before writing.

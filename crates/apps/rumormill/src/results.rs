@@ -22,10 +22,8 @@ pub(crate) fn directory(path: &Path) -> Result<&Path, Error> {
         return Ok(path);
     }
     if !path.exists() {
-        return Err(Error::BadInput(format!(
-            "`{name}` does not exist\n\
-             hint: `report` expects a result directory; `rumormill report` lists those in runs/"
-        )));
+        return Err(Error::input(format!("`{name}` does not exist"))
+            .hint("`report` expects a result directory; `rumormill report` lists those in runs/"));
     }
 
     let parent = path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
@@ -41,7 +39,7 @@ pub(crate) fn directory(path: &Path) -> Result<&Path, Error> {
     if path.extension().is_some_and(|extension| extension == "html") {
         hint += ", or open the file in a browser";
     }
-    Err(Error::BadInput(format!("`{name}` is a file, but `report` expects a result directory\nhint: {hint}")))
+    Err(Error::input(format!("`{name}` is a file, but `report` expects a result directory")).hint(hint))
 }
 
 /// The runs of a saved result, without their histograms and time series.
@@ -85,10 +83,8 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
     }
 
     if runs.is_empty() {
-        return Err(Error::BadInput(format!(
-            "`{}` contains no finished runs\nhint: rerun the original command with `--resume`",
-            path.display()
-        )));
+        return Err(Error::input(format!("`{}` contains no finished runs", path.display()))
+            .hint("rerun the original command with `--resume`"));
     }
     Ok(SavedRuns { runs, is_complete })
 }
@@ -130,7 +126,7 @@ fn read_run(file: &Path) -> Result<Run, Error> {
             message +=
                 "expected a result directory or one of its runs; `rumormill report` lists those in runs/";
         }
-        Error::BadInput(message)
+        Error::input(message)
     })
 }
 
@@ -141,5 +137,5 @@ fn read_recorded_run(directory: &Path) -> Result<Run, Error> {
 }
 
 fn unreadable(directory: &Path, error: &dyn std::error::Error) -> Error {
-    Error::BadInput(format!("in {}: {error}", directory.display()))
+    Error::input(format!("in {}: {error}", directory.display()))
 }

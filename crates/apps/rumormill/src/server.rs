@@ -38,10 +38,8 @@ impl Server {
     /// Serves `routes`. Port 0 means any free port.
     pub(crate) fn open(port: u16, routes: Router) -> Result<Self, Error> {
         Self::start(port, routes).map_err(|error| {
-            Error::BadInput(format!(
-                "failed to listen on port {port}: {error}\n\
-                 hint: choose another port, or pass `--watch` without one to use any free port"
-            ))
+            Error::input(format!("failed to listen on port {port}: {error}"))
+                .hint("choose another port, or pass `--watch` without one to use any free port")
         })
     }
 

@@ -2,13 +2,15 @@
 
 use std::path::Path;
 
-use rumormill_harness::{Error, Progress, Registry, Variant};
+use rumormill_harness::{Error, Progress, Registry, Variant, comparison};
 use rumormill_report::{Detail, HTML, Layout, export, html};
 use rumormill_results::{MetricGroup, Problem, RatioVariants, Summary, Threshold};
+use rumormill_scenario::{Clock, Scenario, ScenarioBuilder};
 use rumormill_sweep::{Destination, Outcome, Plan, counted};
 
 use crate::{
-    backends::{fleet::FleetOptions, programs},
+    backends::{self, programs},
+    cases::{self, CaseOptions},
     dry_run::DryRun,
     exit_code, invocation,
     monitor::Monitor,
@@ -19,26 +21,43 @@ use crate::{
 /// Ratios use delta gossip as their baseline, and the headline compares full-state gossip with it.
 const REFERENCE: RatioVariants = RatioVariants { baseline: "delta", headline: ["full", "delta"] };
 
-/// Runs everything that hasn't finished yet, prints the summary, and returns the exit code.
-pub(crate) fn measure_and_print(
+/// Runs all cases of a scenario, and returns the exit code. All input is validated before any side effects.
+pub(crate) fn run(builder: ScenarioBuilder, mut args: CaseOptions, registry: &Registry) -> Result<u8, Error> {
+    let options = &mut args.options;
+    let is_backend_open = options.backend.processes.is_none()
+        && ["on", "clock"].iter().all(|key| builder.values_of(key).is_empty());
+    let mut matrix = builder.into_matrix(ScenarioBuilder::finish)?;
+    let is_simulated_by_default = is_backend_open && backends::simulate_large_clusters(&mut matrix);
+    if options.preview.print {
+        return output::print(&matrix.to_toml()).map(|()| exit_code::SUCCESS);
+    }
+
+    options.backend.force |= matrix.cases.iter().all(|case| was_sustained(options, &case.scenario));
+    let variants = args.variants(&matrix, &[], registry)?;
+    let mut plan = Plan::new(&variants, comparison::header(&variants) + &matrix.to_toml(), registry);
+    plan.is_simulated_by_default = is_simulated_by_default;
+    measure_and_print(plan, &variants, &args, registry)
+}
+
+/// Runs everything that hasn't finished yet, and prints the summary.
+fn measure_and_print(
     mut plan: Plan<'_>,
-    options: &RunOptions,
-    fleet: &FleetOptions,
+    variants: &[Variant],
+    args: &CaseOptions,
     registry: &Registry,
 ) -> Result<u8, Error> {
+    let CaseOptions { options, fleet, .. } = args;
     // A load test's saved scenario also works with `run`, which has no sustained rate to check.
     let is_for_load = |threshold: &Threshold| threshold.metric().group == MetricGroup::Load;
     if let Some(threshold) = thresholds(&options.thresholds, false)?.into_iter().find(is_for_load) {
-        return Err(Error::BadInput(format!(
-            "threshold `{threshold}` only applies to `load`\nhint: remove it, or use `rumormill load`"
-        )));
+        return Err(Error::input(format!("threshold `{threshold}` only applies to `load`"))
+            .hint("remove it, or use `rumormill load`"));
     }
-    let (ignored, own): (Vec<_>, _) =
-        thresholds(&plan.scenario().thresholds, false)?.into_iter().partition(is_for_load);
-    plan.set_thresholds(own)?;
+    let (ignored, own): (Vec<_>, _) = cases::thresholds(variants)?.into_iter().partition(is_for_load);
+    plan.thresholds = own;
     plan.invocation = invocation::current();
     plan.reference = Some(REFERENCE);
-    plan.is_simulated_by_default = options.backend.is_simulated_by_default;
+
     plan.jobs = options.backend.parallel.jobs;
 
     options.junit.check()?;
@@ -46,17 +65,11 @@ pub(crate) fn measure_and_print(
         if let Some(out) = options.output.out.as_deref().filter(|out| out.exists()) {
             plan.claim(Some(out), options.existing_policy())?;
         }
-        let warnings =
-            plan.experiments().filter_map(|experiment| experiment.unused_settings_warning(registry, &[]));
-        let dry_run = DryRun {
-            variants: plan.variants().cloned().collect(),
-            runs: counted(plan.run_count(), "run"),
-            warnings: warnings.collect(),
-        };
+        let dry_run = DryRun { variants, runs: counted(plan.run_count(), "run") };
         return dry_run.print(fleet, registry);
     }
 
-    if plan.variants().any(Variant::has_programs)
+    if variants.iter().any(Variant::has_programs)
         && let Some(code) = programs::enter_sandbox()?
     {
         return Ok(code);
@@ -70,7 +83,7 @@ pub(crate) fn measure_and_print(
     monitor.estimate_time_left();
     let destination = plan.claim(options.output.out.as_deref(), options.existing_policy())?;
     if let Some(port) = options.watch.watch {
-        monitor.watch(port, plan.scenario(), &plan.variants().collect::<Vec<_>>())?;
+        monitor.watch(port, plan.scenario(), &Vec::from_iter(variants))?;
     }
     let outcome = rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)?;
     print(outcome, &destination, options, monitor)
@@ -130,4 +143,17 @@ fn resume_hint(summary: &Summary, directory: &Path) -> Option<String> {
     (is_interrupted && !summary.is_diff && summary.load.is_empty()).then(|| {
         format!("to skip finished runs, repeat run or compare with --resume --out {}", directory.display())
     })
+}
+
+/// Whether the scenario was saved by a real-time load test that sustained its write rate. If so, that
+/// measurement overrides the CPU estimate.
+fn was_sustained(options: &RunOptions, scenario: &Scenario) -> bool {
+    let directory = options.source.file.as_deref().and_then(|file| file.parent());
+    let Some(Ok(Some(summary))) = directory.map(crate::results::read_summary) else { return false };
+
+    let rate = scenario.peak_writes_per_second();
+    scenario.clock() == Some(Clock::Real)
+        && options.scenario.nodes.is_none()
+        && summary.conditions().iter().all(|cluster| cluster.backend == scenario.run.on)
+        && summary.load.iter().any(|test| rate <= test.sustained)
 }

@@ -81,10 +81,7 @@ impl Fleet {
         if self.host.force || scenario.peak_writes_per_second() <= recordable_writes_per_second(scenario) {
             return Ok(());
         }
-        Err(Error::BadInput(format!(
-            "{}\nhint: lower `--rate`, or pass `--force` to run anyway",
-            recording_limit(scenario)
-        )))
+        Err(Error::input(recording_limit(scenario)).hint("lower `--rate`, or pass `--force` to run anyway"))
     }
 
     /// Threads per agent, or 0 to let each agent decide. Local agents split the threads that a single process
@@ -113,10 +110,10 @@ impl Fleet {
         let Some(limit) = Resources::current().descriptors.filter(|&limit| limit < needed) else {
             return Ok(());
         };
-        Err(Error::BadInput(format!(
-            "{agents} agent processes need {needed} file descriptors, but the limit is {limit}\n\
-             hint: raise the hard limit (`ulimit -n`), or use fewer processes"
-        )))
+        Err(Error::input(format!(
+            "{agents} agent processes need {needed} file descriptors, but the limit is {limit}"
+        ))
+        .hint("raise the hard limit (`ulimit -n`), or use fewer processes"))
     }
 
     /// Returns this executable if hosts may request an upload.
@@ -159,7 +156,7 @@ impl Fleet {
             version: self.version.to_owned(),
             protocol: variant.protocol.to_owned(),
             scenario: variant.scenario.to_toml(),
-            values: variant.scenario.values.clone(),
+            values: variant.scenario.workload.values.clone(),
             shards: self.shards(nodes, cores()),
             nodes,
             host: (!self.is_local()).then(|| self.host.clone()),
@@ -240,13 +237,12 @@ impl Backend for Fleet {
 
         let needed = variant.scenario.total_nodes().div_ceil(agents.max(1)) + SpareSockets::COUNT;
         match self.host.ports.filter(|ports| ports.count() < needed) {
-            Some(ports) => Err(Error::BadInput(format!(
-                "`--ports {ports}` has {} ports, but each agent needs {needed} (one per node plus \
-                 {})\n\
-                 hint: use a wider port range",
+            Some(ports) => Err(Error::input(format!(
+                "`--ports {ports}` has {} ports, but each agent needs {needed} (one per node plus {})",
                 ports.count(),
                 SpareSockets::COUNT
-            ))),
+            ))
+            .hint("use a wider port range")),
             None => Ok(()),
         }
     }

@@ -51,7 +51,7 @@ pub enum Launcher {
         options: Vec<String>,
     },
     /// Kubernetes starts each agent in its own pod.
-    Kubernetes(Pods),
+    Kubernetes(Box<Pods>),
 }
 
 impl Launcher {

@@ -84,10 +84,10 @@ pub fn check_processes(processes: usize, nodes: usize) -> Result<(), Error> {
     if processes <= nodes {
         return Ok(());
     }
-    Err(Error::BadInput(format!(
-        "`cluster.nodes` is {nodes}, but each of the {processes} processes needs at least one node\n\
-         hint: use more nodes or fewer processes"
-    )))
+    Err(Error::input(format!(
+        "`cluster.nodes` is {nodes}, but each of the {processes} processes needs at least one node"
+    ))
+    .hint("use more nodes or fewer processes"))
 }
 
 fn check_descriptors(scenario: &Scenario, processes: usize, machine: &Resources) -> Result<(), Error> {
@@ -106,37 +106,32 @@ fn check_descriptors(scenario: &Scenario, processes: usize, machine: &Resources)
     };
     let per_process = if processes > 1 { "per process " } else { "" };
 
-    Err(Error::BadInput(format!(
-        "{}, which needs {} file descriptors {per_process}(one per node plus {overhead}), but the limit is {}, \
-         so at most {} nodes fit\n\
-         hint: {spread}raise this shell's limit with `{fix}`, or use `--on sim`",
-        describe_size(scenario),
-        units::count(needed),
-        units::count(limit),
-        units::count(fits),
-    )))
+    Err(Error::input(format!("{}, which needs {} file descriptors {per_process}(one per node plus {overhead}), but the limit is {}, \
+         so at most {} nodes fit", describe_size(scenario), units::count(needed), units::count(limit), units::count(fits))).hint(format!("{spread}raise this shell's limit with `{fix}`, or use `--on sim`")))
 }
 
 /// Checks that every node can get a port of the configured IP version. IPv4 is always available.
 fn check_addresses(scenario: &Scenario, machine: &Resources) -> Result<(), Error> {
     if scenario.network.ip == IpVersion::V6 && machine.ipv6 == Some(false) {
-        let problem = "`network.ip` is 6, but IPv6 is disabled on the loopback interface\n\
-            hint: enable it with `sudo sysctl -w net.ipv6.conf.lo.disable_ipv6=0`, \
-            or use `--set network.ip=4` or `--on sim`";
-        return Err(Error::BadInput(problem.to_owned()));
+        return Err(Error::input("`network.ip` is 6, but IPv6 is disabled on the loopback interface").hint(
+            "enable it with `sudo sysctl -w net.ipv6.conf.lo.disable_ipv6=0`, \
+            or use `--set network.ip=4` or `--on sim`",
+        ));
     }
 
     let addresses = addresses(scenario.network.ip);
     let ports = machine.ports.map(|ports| ports * u64::from(addresses));
     let Some(ports) = ports.filter(|&ports| ports < scenario.total_nodes() as u64) else { return Ok(()) };
-    Err(Error::BadInput(format!(
-        "{}, which needs one UDP port per node, but there are only {} on {addresses} address{}\n\
-         hint: widen the port range with `sudo sysctl -w net.ipv4.ip_local_port_range=\"1024 65535\"`, \
-         or use `--on sim`",
+    Err(Error::input(format!(
+        "{}, which needs one UDP port per node, but there are only {} on {addresses} address{}",
         describe_size(scenario),
         units::count(ports),
-        if addresses == 1 { "" } else { "es" },
-    )))
+        if addresses == 1 { "" } else { "es" }
+    ))
+    .hint(
+        "widen the port range with `sudo sysctl -w net.ipv4.ip_local_port_range=\"1024 65535\"`, \
+         or use `--on sim`",
+    ))
 }
 
 fn check_memory(scenario: &Scenario, needed_bytes: f64, machine: &Resources) -> Result<(), Error> {
@@ -151,29 +146,29 @@ fn check_memory(scenario: &Scenario, needed_bytes: f64, machine: &Resources) -> 
         Some(_) => "free some memory",
         None => "that figure is assumed, so pass `--force` if there is more",
     };
-    Err(Error::BadInput(format!(
-        "{}, which needs about {} of memory, but only {} is usable\n\
-         hint: {remedy}, or use `--nodes {fits}` or `--on sim`",
+    Err(Error::input(format!(
+        "{}, which needs about {} of memory, but only {} is usable",
         describe_size(scenario),
         units::bytes(needed_bytes),
-        units::bytes(usable_bytes),
-    )))
+        units::bytes(usable_bytes)
+    ))
+    .hint(format!("{remedy}, or use `--nodes {fits}` or `--on sim`")))
 }
 
 fn check_cores(scenario: &Scenario, needed: f64, machine: &Resources) -> Result<(), Error> {
     if needed <= machine.cores * BUSY_SATURATED_FRACTION {
         return Ok(());
     }
-    Err(Error::BadInput(format!(
+    Err(Error::input(format!(
         "{}, which needs about {} cores in real time, but this machine has {} and should stay below {} \
-         utilization\n\
-         hint: use fewer nodes, a lower `--rate` or less state, or pass `--force` to run anyway\n\
-         hint: `--on sim` and the stepped clock work on any number of cores",
+         utilization",
         describe_size(scenario),
         units::significant(needed),
         machine.cores,
-        units::percent(BUSY_WARNING_FRACTION),
-    )))
+        units::percent(BUSY_WARNING_FRACTION)
+    ))
+    .hint("use fewer nodes, a lower `--rate` or less state, or pass `--force` to run anyway")
+    .hint("`--on sim` and the stepped clock work on any number of cores"))
 }
 
 /// `count` × `fraction`, rounded down to two significant digits.

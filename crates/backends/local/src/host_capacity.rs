@@ -23,7 +23,7 @@ impl HostCapacityCheck {
     /// Fails if a resource is insufficient. The message is meant to follow the agent's name.
     pub fn check(self, scenario: &Scenario, footprint: &Footprint) -> Result<(), Error> {
         self.rejection(scenario, footprint, &Resources::current(), PacketCost::current())
-            .map_or(Ok(()), |why| Err(Error::BadInput(why)))
+            .map_or(Ok(()), |why| Err(Error::input(why)))
     }
 
     /// Estimates what each host needs, assuming that it resembles this machine.

@@ -13,15 +13,13 @@ pub(crate) const SLOW_MACHINE: PacketCost =
 pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
     let mut builder = Registry::new([rumormill_node::all()]).builder();
     builder.apply_preset(preset).expect("a preset");
+    builder.set("clock=real").expect("a clock");
     builder
 }
 
 pub(crate) fn footprint(scenario: &Scenario) -> Footprint {
     let registry = Registry::new([rumormill_node::all()]);
-    registry
-        .named("protocol", &scenario.protocol)
-        .expect("built-in protocol should exist")
-        .footprint(scenario)
+    registry.named(&scenario.protocol).expect("built-in protocol should exist").footprint(scenario)
 }
 
 /// An idle cluster with these settings.

@@ -46,10 +46,6 @@ impl Backend for ProgramsBackend {
         BackendKind::Programs
     }
 
-    fn needs_cli_options(&self) -> bool {
-        true
-    }
-
     /// Each node has its own network namespace, so it takes none of this machine's ports.
     fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
         Ok(ResourceNeeds {
@@ -211,13 +207,22 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     Ok(Variant { name, ..Variant::without_factory(scenario, name, Arc::new(backend)) })
 }
 
+/// Whether the recipe that `protocol` names can pass JSON values to its program.
+///
+/// # Errors
+/// Fails if the recipe cannot be read.
+pub fn carries_json(protocol: &str) -> Result<bool, Error> {
+    let (_, recipe) = Recipe::load(protocol)?;
+    Ok(recipe.write.is_none_or(|command| write_template::can_pass_unchanged(&command, b"{}")))
+}
+
 /// Whether the scenario writes values that the recipe can't pass through unchanged.
 fn replaces_values(scenario: &Scenario, recipe: &Recipe) -> bool {
     if !scenario.has_writes() {
         return false;
     }
     let Some(command) = &recipe.write else { return false };
-    match &scenario.values {
+    match &scenario.workload.values {
         Values::Random => true,
         Values::Json => !write_template::can_pass_unchanged(command, b"{}"),
         Values::File(file) => !file
@@ -258,8 +263,8 @@ fn remove_unsupported(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupport
     let has_partial_view = recipe.dials_random_members();
     let can_join = has_partial_view || events.alive.is_some() && recipe.view.is_none();
     let joins = remove_faults(&mut scenario.faults, !can_join, |kind| *kind == FaultKind::JoinStorm);
-    let traced_joins = scenario.trace.iter().any(|event| event.joins);
-    let traced_leaves = scenario.trace.iter().any(|event| !event.joins);
+    let traced_joins = workload.trace.iter().any(|event| event.joins);
+    let traced_leaves = workload.trace.iter().any(|event| !event.joins);
     if joins || !can_join && (workload.joins_per_second > 0.0 || traced_joins) {
         unsupported.push(UnsupportedSetting::Joins);
         workload.joins_per_second = 0.0;
@@ -275,7 +280,7 @@ fn remove_unsupported(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupport
     // The joins and leaves of a trace depend on each other. If either kind is unsupported, drop the whole
     // trace.
     if !can_join && traced_joins || !can_leave && traced_leaves {
-        scenario.trace.clear();
+        workload.trace.clear();
     }
 
     if remove_faults(&mut scenario.faults, true, |kind| kind.affects_clocks()) {
@@ -311,48 +316,44 @@ fn remove_faults(faults: &mut Vec<Fault>, is_unsupported: bool, is_kind: fn(&Fau
 /// Returns the largest value that the program accepts. Text values need extra space for the write's name,
 /// whereas filler already accounts for it.
 fn value_bytes_max(scenario: &Scenario, recipe: &Recipe) -> Option<usize> {
-    let name_bytes = if scenario.values == Values::Random { 0 } else { write_template::NAME_BYTES_MAX };
+    let name_bytes =
+        if scenario.workload.values == Values::Random { 0 } else { write_template::NAME_BYTES_MAX };
     Some(recipe.write_bytes_max?.saturating_sub(name_bytes))
 }
 
 fn validate(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error> {
     let nodes = scenario.total_nodes();
-    let problem = if scenario.network.ip == IpVersion::V6 {
-        "`network.ip` is 6, but programs support only IPv4\nhint: use `--set network.ip=4`".to_owned()
+    Err(if scenario.network.ip == IpVersion::V6 {
+        Error::input("`network.ip` is 6, but programs support only IPv4").hint("use `--set network.ip=4`")
     } else if scenario.cluster.boot != Boot::Join {
-        "`cluster.boot` is `warm`, but programs can only boot by joining\n\
-         hint: use `--set cluster.boot=join`"
-            .to_owned()
+        Error::input("`cluster.boot` is `warm`, but programs can only boot by joining")
+            .hint("use `--set cluster.boot=join`")
     } else if nodes > NODES_MAX {
-        format!(
-            "`cluster.nodes` is {nodes}, but there are addresses for only {NODES_MAX} programs\n\
-             hint: lower `--nodes`"
-        )
+        Error::input(format!(
+            "`cluster.nodes` is {nodes}, but there are addresses for only {NODES_MAX} programs"
+        ))
+        .hint("lower `--nodes`")
     } else if let Some((key, bytes)) = scenario.longest_write()
         && let Some(max) = value_bytes_max(scenario, recipe)
         && bytes > max
     {
-        match scenario.values.file() {
-            Some(_) => format!(
-                "`{key}` has values of up to {bytes} bytes, but {name} accepts at most {max}\n\
-                 hint: remove the larger values from the file"
-            ),
-            None => format!(
-                "`{key}` is {bytes}, but {name} accepts at most {max}\n\
-                 hint: use `--set {key}={max}`"
-            ),
+        match scenario.workload.values.file() {
+            Some(_) => Error::input(format!(
+                "`{key}` has values of up to {bytes} bytes, but {name} accepts at most {max}"
+            ))
+            .hint("remove the larger values from the file"),
+            None => Error::input(format!("`{key}` is {bytes}, but {name} accepts at most {max}"))
+                .hint(format!("use `--set {key}={max}`")),
         }
     } else if let Some(writes) = scenario.writes.iter().find(|writes| writes.count > CONCURRENT_WRITES_MAX) {
-        format!(
-            "`write.count` is {}, but programs support at most {CONCURRENT_WRITES_MAX} concurrent writes\n\
-             hint: lower `write.count`",
+        Error::input(format!(
+            "`write.count` is {}, but programs support at most {CONCURRENT_WRITES_MAX} concurrent writes",
             writes.count
-        )
+        ))
+        .hint("lower `write.count`")
     } else {
         return Ok(());
-    };
-
-    Err(Error::BadInput(problem))
+    })
 }
 
 #[cfg(test)]

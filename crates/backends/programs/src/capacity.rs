@@ -24,15 +24,15 @@ pub(crate) fn check(scenario: &Scenario, available: &Resources) -> Result<(), Er
     };
 
     let needed = descriptors(scenario);
-    Err(Error::BadInput(format!(
+    Err(Error::input(format!(
         "{}, which needs {} file descriptors ({DESCRIPTORS_PER_NODE} per program plus \
-         {SPARE_DESCRIPTORS}), but the limit is {}, so at most {} programs fit\n\
-         hint: raise this shell's limit with `sudo prlimit --pid $$ --nofile={needed}:{needed}`",
+         {SPARE_DESCRIPTORS}), but the limit is {}, so at most {} programs fit",
         describe_size(scenario),
         units::count(needed),
         units::count(limit),
-        units::count(nodes_by_descriptors(limit)),
-    )))
+        units::count(nodes_by_descriptors(limit))
+    ))
+    .hint(format!("raise this shell's limit with `sudo prlimit --pid $$ --nofile={needed}:{needed}`")))
 }
 
 #[cfg(test)]
@@ -55,7 +55,7 @@ mod tests {
             let mut builder = builder("idle");
             builder.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
             let failure = check(&builder.finish().expect("a valid scenario"), &machine()).err()?;
-            assert!(matches!(failure, Error::BadInput(_)));
+            assert!(matches!(failure, Error::Input { .. }));
             Some(failure.to_string())
         };
 

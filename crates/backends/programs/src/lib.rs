@@ -41,7 +41,7 @@ mod work_dir;
 mod write_template;
 
 pub use address::NODES_MAX;
-pub use backend::{protocol, variant};
+pub use backend::{carries_json, protocol, variant};
 pub use check::{CheckReport, check};
 pub use cluster::{BOOT_TIMEOUT, launch};
 pub use error::ProgramError;

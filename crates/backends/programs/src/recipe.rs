@@ -125,7 +125,7 @@ impl Recipe {
     /// # Errors
     /// Fails if the recipe doesn't exist or is invalid.
     pub fn load(given: &str) -> Result<(String, Self), Error> {
-        Self::find(given).map_err(Error::bad_input)
+        Self::find(given).map_err(Error::input)
     }
 
     fn find(given: &str) -> anyhow::Result<(String, Self)> {
@@ -246,7 +246,7 @@ impl Recipe {
     pub fn query_version(&self) -> Result<Option<String>, Error> {
         let Some(command) = &self.version else { return Ok(None) };
         let output = shell(command, Path::new("."), &[]).output();
-        let output = output.with_context(|| format!("cannot run `{command}`")).map_err(Error::bad_input)?;
+        let output = output.with_context(|| format!("cannot run `{command}`")).map_err(Error::input)?;
         debug!(command, %output.status, "queried the program's version");
 
         if output.status.success() {
@@ -258,7 +258,7 @@ impl Recipe {
         let errors = String::from_utf8_lossy(&output.stderr);
         let fix =
             self.install.as_ref().map(|install| format!("\nhint: install the program with `{install}`"));
-        Err(Error::BadInput(format!("`{command}` failed: {}{}", errors.trim(), fix.unwrap_or_default())))
+        Err(Error::input(format!("`{command}` failed: {}{}", errors.trim(), fix.unwrap_or_default())))
     }
 
     fn check(&self) -> anyhow::Result<()> {

@@ -81,10 +81,9 @@ impl Backend for Sim {
         let problem =
             self.check_memory(&variant.scenario, factory, Resources::current().usable_memory_bytes());
         problem.map_err(|why| {
-            Error::BadInput(format!(
-                "{why}\nhint: lower `cluster.nodes`, the state size or the write rate, or free some memory\n\
-                 hint: `run`, `compare` and `load` skip this check with `--force`"
-            ))
+            Error::input(why)
+                .hint("lower `cluster.nodes`, the state size or the write rate, or free some memory")
+                .hint("`run`, `compare` and `load` skip this check with `--force`")
         })
     }
 

@@ -51,4 +51,4 @@ mod windows;
 pub use backend::Sim;
 pub use cluster::{NODES_MAX, Threads, address, cluster, node_at, quic_cluster};
 pub use message::Template;
-pub use simulate::{build_experiment, simulate, simulate_each};
+pub use simulate::{build_variant, simulate, simulate_each};

@@ -59,7 +59,7 @@ impl Sim {
         let recent_writes = scenario.peak_writes_per_second() * DELIVERY_KEPT_SECONDS;
         let kept_writes = scenario
             .random_write_count()
-            .min(recent_writes + scenario.writers.nodes().len().min(nodes) as f64);
+            .min(recent_writes + scenario.workload.writers.nodes().len().min(nodes) as f64);
         bytes_per_node += kept_writes * DELIVERY_BYTES;
 
         PROCESS_BYTES + nodes as f64 * (bytes_per_node + nodes as f64 * footprint.member_bytes)
@@ -73,7 +73,7 @@ impl Sim {
     /// Checks that a scenario fits in `usable_bytes` of memory.
     ///
     /// # Errors
-    /// Returns [`Error::BadInput`] if it doesn't, with an estimate of how many nodes would fit.
+    /// Returns [`Error::input`] if it doesn't, with an estimate of how many nodes would fit.
     pub fn check_memory(
         &self,
         scenario: &Scenario,
@@ -99,7 +99,7 @@ impl Sim {
 
         // Round to two significant digits.
         let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
-        Err(Error::BadInput(format!(
+        Err(Error::input(format!(
             "{}, which needs about {} of memory, but only {} is usable (about {} nodes fit)",
             describe_size(scenario),
             units::bytes(needed),

@@ -1,23 +1,29 @@
 //! Convenience functions for simulating a scenario.
 
-use std::sync::Arc;
+use std::{slice, sync::Arc};
 
 use rumormill_harness::{
-    Error, Experiment, Interrupted, NoProgress, Progress, Registry, Variant, max_parallel_runs, pool,
+    Error, Interrupted, NoProgress, Progress, Registry, Variant, comparison, max_parallel_runs, pool,
 };
 use rumormill_results::Run;
 use rumormill_scenario::Scenario;
 
 use crate::Sim;
 
-/// Creates an experiment with one variant in virtual time.
+/// Creates a variant that runs in virtual time.
 ///
 /// # Errors
 /// Fails if the scenario's protocol is unknown or doesn't support it.
-pub fn build_experiment(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
-    let factory = registry.named("protocol", &scenario.protocol)?;
-    let variant = Variant::new(scenario.clone(), factory, Arc::new(Sim::from_settings(&scenario.run)));
-    Experiment::new(scenario, vec![variant])
+pub fn build_variant(scenario: Scenario, registry: &Registry) -> Result<Variant, Error> {
+    let factory = registry.named(&scenario.protocol)?;
+    let backend = Arc::new(Sim::from_settings(&scenario.run));
+    let mut variant = Variant::new(scenario, factory, backend);
+
+    comparison::check(slice::from_ref(&variant))?;
+    variant.preflight()?;
+    let unused = variant.unused_settings(registry);
+    comparison::add_unused_warnings(slice::from_mut(&mut variant), &[unused]);
+    Ok(variant)
 }
 
 /// Simulates a preset with overrides such as `cluster.nodes=100`. Mainly useful in tests.
@@ -30,8 +36,7 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
     for setting in settings {
         builder.set(setting)?;
     }
-    let experiment = build_experiment(builder.finish()?, registry)?;
-    experiment.measure(0, registry, &mut NoProgress)
+    build_variant(builder.finish()?, registry)?.measure_with_origin(registry, &mut NoProgress)
 }
 
 /// Simulates variants in parallel, one thread each.

@@ -50,7 +50,7 @@ pub(crate) fn boot(
     contacts.truncate(scenario.cluster.nodes);
 
     report.has_joined = scenario.cluster.boot == Boot::Join;
-    let warm = if report.has_joined { scenario.cluster.seeds } else { contacts.len() };
+    let warm = if report.has_joined { scenario.cluster.seeds.count() } else { contacts.len() };
     let (seeds, others) = contacts.split_at(warm.min(contacts.len()));
     let warm_state = Arc::new(warm_boot(scenario, &contacts));
     let mut progress = BootProgress::new(cluster.now(), contacts.len(), scenario, report);
@@ -95,7 +95,7 @@ pub(crate) fn boot(
 pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
     let warm = match scenario.cluster.boot {
         Boot::Warm => scenario.cluster.nodes,
-        Boot::Join => scenario.cluster.seeds,
+        Boot::Join => scenario.cluster.seeds.count(),
     };
     let seeds = &contacts[..warm.min(contacts.len())];
     let seed_entries = seeds.iter().flat_map(|seed| warm_entries(scenario, seed.id)).collect();

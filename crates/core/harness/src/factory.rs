@@ -54,19 +54,21 @@ impl NodeFactory {
         let handles_address_changes =
             transport == Transport::Quic || scenario.node.capabilities.handles_address_changes;
         if changes_address && !(backend.has_virtual_time() && handles_address_changes) {
-            return Err(Error::BadInput(format!(
-                "`fault.address` is \"new\", but {protocol} cannot change addresses on `{backend}`\n\
-                 hint: simulate {RUMORMILL} or memberlist, as in `run --on sim --protocol memberlist`"
+            return Err(Error::input(format!(
+                "`fault.address` is \"new\", but {protocol} cannot change addresses on `{backend}`"
+            ))
+            .hint(format!(
+                "simulate {RUMORMILL} or memberlist, as in `run --on sim --protocol memberlist`"
             )));
         }
 
         let filters = scenario.faults.iter().any(|fault| fault.kind == FaultKind::Filter);
         let has_packets = transport == Transport::UdpAndTcp || self.fidelity(scenario) == Fidelity::Quic;
         if filters && backend.has_virtual_time() && !has_packets {
-            return Err(Error::BadInput(format!(
-                "`fault.kind` is \"filter\", but {protocol} has no packets to filter at message fidelity\n\
-                 hint: set `fidelity` to \"quic\""
-            )));
+            return Err(Error::input(format!(
+                "`fault.kind` is \"filter\", but {protocol} has no packets to filter at message fidelity"
+            ))
+            .hint("set `fidelity` to \"quic\""));
         }
 
         self.limits(scenario, backend).map(drop)
@@ -77,7 +79,7 @@ impl NodeFactory {
     /// # Errors
     /// Fails if the protocol rejects the scenario.
     pub fn limits(&self, scenario: &Scenario, backend: BackendKind) -> Result<PoolConfig, Error> {
-        self.spec.limits(&setup(scenario, backend)).map_err(|Unsupported(reason)| Error::BadInput(reason))
+        self.spec.limits(&setup(scenario, backend)).map_err(|Unsupported(reason)| Error::input(reason))
     }
 
     /// Estimates a node's resource use.
@@ -102,11 +104,7 @@ impl NodeFactory {
     /// Keys that the user set but that do not affect this protocol.
     pub(crate) fn unused_settings(&self, scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
         let cluster = shape(scenario, scenario.run.on);
-        let setup = |node: &ProtocolSettings| NodeSetup {
-            values: node.values().to_vec(),
-            texts: node.explicit_strings(),
-            cluster: cluster.clone(),
-        };
+        let setup = |node: &ProtocolSettings| node.setup(cluster.clone());
         let mut keys = unused_keys(scenario, protocols, |one, other| {
             self.spec.has_same_config(&setup(one), &setup(other))
         });
@@ -129,12 +127,7 @@ pub fn describe_size(scenario: &Scenario) -> String {
 }
 
 fn setup(scenario: &Scenario, backend: BackendKind) -> NodeSetup {
-    let node = &scenario.node;
-    NodeSetup {
-        values: node.values().to_vec(),
-        texts: node.explicit_strings(),
-        cluster: shape(scenario, backend),
-    }
+    scenario.node.setup(shape(scenario, backend))
 }
 
 fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {

@@ -73,7 +73,7 @@ impl<'a> FaultInjector<'a> {
         if seeds.is_empty() {
             // A rolling restart of the whole cluster leaves no fixed seeds, so use the first live nodes.
             let others = self.members(at).into_iter().map(|contact| contact.id).filter(|id| *id != node);
-            seeds = others.take(self.scenario.cluster.seeds).collect();
+            seeds = others.take(self.scenario.cluster.seeds.count()).collect();
         }
 
         let mut contacts = Vec::new();

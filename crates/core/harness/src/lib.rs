@@ -1,17 +1,18 @@
 //! Runs a scenario and produces a result, independently of any particular protocol or backend.
 //!
-//! Start with [`Experiment`], which holds one [`Variant`] for each thing being compared. A variant pairs a
-//! [`NodeFactory`] from the protocol [`Registry`] with a [`Backend`]. The backend starts the nodes as a
-//! [`Cluster`], and [`BootedCluster`] drives them through the scenario's phases, workload and faults.
+//! Start with [`Variant`], which binds one case of a matrix to a [`NodeFactory`] from the protocol
+//! [`Registry`] and to a [`Backend`]. The backend starts the nodes as a [`Cluster`], and [`BootedCluster`]
+//! drives them through the scenario's phases, workload and faults.
 //!
 //! This crate prints nothing. Implement [`Progress`] to receive status updates.
 
 mod backend;
 mod boot;
 mod cluster;
+pub mod comparison;
 mod dispatch;
 mod exits;
-mod experiment;
+
 mod factory;
 mod failure;
 mod faults;
@@ -36,7 +37,7 @@ mod workload;
 pub use backend::{Backend, ResourceNeeds};
 pub use boot::warm_boot;
 pub use cluster::{Cluster, ClusterError, Interrupted, contacts};
-pub use experiment::Experiment;
+
 pub use factory::{NodeFactory, describe_size};
 pub use failure::Error;
 pub use live_run::LiveRun;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rumormill_net::{LinkCapacity, NetworkConfig, Path, Zones};
-use rumormill_scenario::{NetworkSettings, Scenario};
+use rumormill_scenario::{NetworkPath, NetworkSettings, Scenario};
 
 /// Returns the network model configuration for `scenario`.
 pub fn network(scenario: &Scenario) -> NetworkConfig {
@@ -49,6 +49,6 @@ pub fn network(scenario: &Scenario) -> NetworkConfig {
 
 /// The network between two zones.
 fn path(scenario: &Scenario, from: usize, to: usize) -> Path {
-    let NetworkSettings { latency, jitter, loss, rate, .. } = scenario.network_between(from, to);
+    let NetworkPath { latency, jitter, loss, rate } = scenario.network_between(from, to);
     Path { latency, jitter, loss, rate_bits_per_second: rate.bits_per_second }
 }

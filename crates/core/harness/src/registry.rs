@@ -75,25 +75,22 @@ impl Registry {
         self.factories.iter().filter(|factory| factory.command().is_some()).map(NodeFactory::name)
     }
 
-    /// Looks up a protocol. `option` is the option or key that named it, for use in error messages.
+    /// Looks up a protocol.
     ///
     /// # Errors
     /// Fails if the protocol is unknown or the name refers to a program recipe.
-    pub fn named(&self, option: &str, protocol: &str) -> Result<&NodeFactory, Error> {
-        let found =
-            self.protocols.find(protocol).map_err(|error| Error::BadInput(format!("{option}: {error}")))?;
+    pub fn named(&self, protocol: &str) -> Result<&NodeFactory, Error> {
+        let found = self.protocols.find(protocol)?;
         // `find` also accepts recipes, which have no factory.
         self.factories.iter().find(|factory| factory.name() == found.name).ok_or_else(|| {
-            Error::BadInput(format!(
-                "invalid value `{protocol}` for `{option}`: this is a program recipe, not a protocol\n\
-                 hint: pass it to `run --program` or `compare --programs`"
-            ))
+            Error::input(format!("`{protocol}` is a program recipe, not a protocol"))
+                .hint("recipes contain shell commands, so pass one that you trust to `--program`")
         })
     }
 
     /// Returns the nodes with a special role: the protocol's server, if any, and the seeds.
     pub fn special_nodes(&self, scenario: &Scenario) -> Vec<SpecialNodes> {
-        let factory = self.named("protocol", &scenario.protocol).ok();
+        let factory = self.named(&scenario.protocol).ok();
         let role = factory.and_then(|factory| factory.spec.first_node_role());
         let first = role.map(|name| SpecialNodes { name, nodes: vec![NodeId(0)], are_seeds: false });
         let seeds = scenario.plan.seeds.clone();

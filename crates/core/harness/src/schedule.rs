@@ -282,7 +282,7 @@ mod tests {
         for node in [None, Some(NodeId(3))] {
             let mut scenario = scenario();
             let at = Duration::from_secs(30);
-            let blobs = FixedWrites { at, node, zone: None, count: 12, bytes: Some(700) };
+            let blobs = FixedWrites { at, node, writer: None, count: 12, bytes: Some(700) };
             scenario.writes = vec![blobs.clone(), FixedWrites { count: 1, bytes: None, ..blobs }];
 
             let all = steps_of(&scenario, &scenario.plan, Time::ZERO);

@@ -6,5 +6,8 @@ use rumormill_scenario::{Protocols, RUMORMILL, ScenarioBuilder};
 pub(crate) fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
-    ScenarioBuilder::new(protocols)
+    let mut builder = ScenarioBuilder::new(protocols);
+    builder.apply_preset("idle").expect("a preset");
+    builder.set("clock=real").expect("a clock");
+    builder
 }

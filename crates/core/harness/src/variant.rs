@@ -1,13 +1,13 @@
-//! Variants, the things that an experiment compares.
+//! A case that is ready to run.
 
-use std::{sync::Arc, time::Duration};
+use std::{slice, sync::Arc, time::Duration};
 
 use rumormill_protocol::NodeKind;
 use rumormill_results::{Environment, Labels, Point, Problem, Run};
 use rumormill_scenario::{Scenario, changed_settings, unused_keys};
 
 use crate::{
-    Backend, BootedCluster, Cluster, Error, Experiment, NodeFactory, Progress, Registry, ResourceNeeds,
+    Backend, BootedCluster, Cluster, Error, NodeFactory, Progress, Registry, ResourceNeeds, comparison,
     machine::environment,
 };
 
@@ -16,6 +16,8 @@ use crate::{
 pub struct Variant {
     /// The variant's label in results.
     pub name: &'static str,
+    /// The values of the swept keys.
+    pub point: Point,
     /// The protocol's name in results.
     pub protocol: &'static str,
     /// Creates the nodes, or `None` for external programs.
@@ -46,12 +48,37 @@ impl Variant {
 
     /// Creates a variant whose backend supplies its own nodes, such as external programs.
     pub fn without_factory(scenario: Scenario, protocol: &'static str, backend: Arc<dyn Backend>) -> Self {
-        Self { name: protocol, protocol, factory: None, scenario, backend, warnings: Vec::new() }
+        Self {
+            name: protocol,
+            point: Point::default(),
+            protocol,
+            factory: None,
+            scenario,
+            backend,
+            warnings: Vec::new(),
+        }
     }
 
-    /// Whether another variant runs on the same kind of backend.
-    pub(crate) fn shares_backend(&self, other: &Self) -> bool {
-        (self.backend.name(), self.backend.fidelity()) == (other.backend.name(), other.backend.fidelity())
+    /// Checks that this machine can run the variant, without starting it.
+    ///
+    /// # Errors
+    /// If a program is missing or a resource is short.
+    pub fn preflight(&self) -> Result<(), Error> {
+        self.backend.check_installation()?;
+        self.backend.check_capacity(self).map_err(|error| error.at(&self.point))
+    }
+
+    /// Returns a copy with the seed of repetition `number`, counting from 0.
+    ///
+    /// # Errors
+    /// Fails if the new seed makes more nodes leave than the cluster has.
+    pub fn repetition(&self, number: u64) -> Result<Self, Error> {
+        Ok(Self { scenario: self.scenario.repetition(number)?, ..self.clone() })
+    }
+
+    /// Those of `all` that run at the same sweep point, including this one.
+    pub fn peers<'a>(&self, all: &'a [Self]) -> impl Iterator<Item = &'a Self> {
+        all.iter().filter(|other| self.point.agrees_with(&other.point))
     }
 
     /// Returns a copy limited to `threads` threads, unless the backend's thread count is fixed.
@@ -77,11 +104,11 @@ impl Variant {
     /// Fails if the variant has no factory.
     pub fn require_factory(&self) -> Result<&NodeFactory, Error> {
         let missing = || {
-            Error::BadInput(format!(
-                "`{}` is not a built-in protocol or library, so it cannot run with `{}`\n\
-                 hint: run external programs with `--program`",
+            Error::input(format!(
+                "`{}` is not a built-in protocol or library, so it cannot run with `{}`",
                 self.name, self.backend
             ))
+            .hint("run external programs with `--program`")
         };
         self.factory.as_ref().ok_or_else(missing)
     }
@@ -104,9 +131,6 @@ impl Variant {
     /// # Errors
     /// If its cluster cannot start or continue.
     pub fn measure(&self, progress: &mut dyn Progress) -> Result<Run, Error> {
-        for problem in &self.warnings {
-            progress.notify(&format!("{}: {problem}", self.name));
-        }
         let mut run = self.backend.run(self, progress)?;
         run.mark_invalid_metrics();
         Ok(run)
@@ -123,11 +147,11 @@ impl Variant {
     ) -> Result<Run, Error> {
         let mut run = self.measure(progress)?;
 
-        // Thresholds apply to the aggregate of all runs, so they stay out of a single run's scenario.
-        let scenario = Scenario { thresholds: Vec::new(), ..self.scenario.clone() };
+        // These apply to all runs together, so they stay out of a single run's scenario.
+        let scenario = Scenario { thresholds: Vec::new(), repetitions: None, ..self.scenario.clone() };
         let origin = &mut run.origin;
-        origin.scenario_toml = Experiment { scenario, variants: vec![self.clone()] }.scenario_toml();
-        origin.changed_settings = changed_settings(&origin.scenario_toml, registry.protocols());
+        origin.scenario_toml = comparison::header(slice::from_ref(self)) + &scenario.to_toml();
+        origin.changed_settings = changed_settings(&scenario, registry.protocols());
         origin.machine = Environment {
             socket_receive_buffer_bytes: origin.machine.socket_receive_buffer_bytes,
             socket_send_buffer_bytes: origin.machine.socket_send_buffer_bytes,
@@ -169,7 +193,7 @@ impl Variant {
             scenario: self.scenario.name.clone(),
             variant: self.name.to_owned(),
             protocol: self.protocol.to_owned(),
-            point: Point::default(),
+            point: self.point.clone(),
         };
         run.conditions.backend = self.backend.name();
         run.conditions.fidelity =

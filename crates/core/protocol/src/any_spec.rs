@@ -1,17 +1,17 @@
 //! A type-erased [`ProtocolSpec`], for use in protocol registries.
 
-use std::{marker::PhantomData, sync::Arc};
+use std::{any::Any, marker::PhantomData, sync::Arc};
 
 use crate::{
-    ClusterShape, Configs, Declaration, DeclaredSettings, Footprint, MakeNode, PoolConfig, ProtocolSpec,
-    SettingValue, Transport, Unsupported, make_nodes,
+    ClusterShape, Configs, Declaration, Footprint, MakeNode, PoolConfig, ProtocolSpec, Transport,
+    Unsupported, make_nodes,
 };
 
 /// Everything a protocol needs to configure a node.
 #[derive(Clone, Debug)]
 pub struct NodeSetup {
-    /// The resolved value of every declared setting.
-    pub values: Vec<(&'static str, SettingValue)>,
+    /// The protocol's [`Settings`](ProtocolSpec::Settings).
+    pub settings: Arc<dyn Any + Send + Sync>,
     /// The `[node]` keys that the scenario sets explicitly, with their unparsed values.
     pub texts: Vec<(String, String)>,
     /// The cluster that the node belongs to.
@@ -65,8 +65,12 @@ pub fn spec<P: ProtocolSpec>() -> Arc<dyn AnySpec> {
 
 struct Typed<P>(PhantomData<fn() -> P>);
 
+fn settings<P: ProtocolSpec>(setup: &NodeSetup) -> &P::Settings {
+    setup.settings.downcast_ref().expect("the scenario was resolved for this protocol")
+}
+
 fn config<P: ProtocolSpec>(setup: &NodeSetup) -> P::Config {
-    P::config(&P::Settings::from_values(&setup.values), &setup.cluster)
+    P::config(settings::<P>(setup), &setup.cluster)
 }
 
 impl<P: ProtocolSpec> AnySpec for Typed<P> {
@@ -87,11 +91,11 @@ impl<P: ProtocolSpec> AnySpec for Typed<P> {
     }
 
     fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Unsupported> {
-        P::limits(&P::Settings::from_values(&setup.values), &setup.cluster)
+        P::limits(settings::<P>(setup), &setup.cluster)
     }
 
     fn footprint(&self, setup: &NodeSetup) -> Footprint {
-        P::footprint(&P::Settings::from_values(&setup.values), &setup.cluster)
+        P::footprint(settings::<P>(setup), &setup.cluster)
     }
 
     fn has_same_config(&self, setup: &NodeSetup, other: &NodeSetup) -> bool {

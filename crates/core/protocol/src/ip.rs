@@ -5,14 +5,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-use crate::{SettingType, SettingValue};
-
 /// The IP version that nodes use, serialized as the number 4 or 6.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Display, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Display, Serialize, Deserialize, schemars::JsonSchema,
+)]
 #[display("IPv{}", u8::from(*self))]
 #[serde(try_from = "u8", into = "u8")]
-#[cfg_attr(feature = "schema", schemars(extend("enum" = [4, 6])))]
+#[schemars(extend("enum" = [4, 6]))]
 pub enum IpVersion {
     /// IPv4, which is assumed for results that don't specify a version.
     #[default]
@@ -78,17 +77,6 @@ impl From<IpVersion> for u8 {
             IpVersion::V4 => 4,
             IpVersion::V6 => 6,
         }
-    }
-}
-
-impl SettingType for IpVersion {
-    fn to_value(self) -> SettingValue {
-        SettingValue::Integer(u8::from(self).into())
-    }
-
-    fn from_value(value: SettingValue) -> Option<Self> {
-        let SettingValue::Integer(number) = value else { return None };
-        u8::try_from(number).ok()?.try_into().ok()
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod any_node;
 mod any_spec;
+mod capabilities;
 mod category;
 mod command;
 mod configs;
@@ -24,7 +25,7 @@ mod printable;
 mod protocol;
 mod random;
 mod serde_message;
-mod settings;
+pub mod settings;
 mod spec;
 mod stored;
 mod sync;
@@ -38,6 +39,7 @@ mod wire;
 
 pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, MakeNode, make_nodes};
 pub use any_spec::{AnySpec, NodeSetup, spec};
+pub use capabilities::ProtocolCapabilities;
 pub use category::MessageCategory;
 pub use command::{
     Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX,
@@ -64,10 +66,7 @@ pub use protocol::{ExternalRuntime, Protocol, RuntimeFailure, RuntimeFailureKind
 pub use rand::RngExt;
 pub use random::{Random, RandomStream, derive_seed, seeded_rng};
 pub use serde_message::{Identity, SerdeMessage};
-pub use settings::{
-    Declaration, DeclaredSettings, Preset, ProtocolCapabilities, Range, ResolvedSettings, Scope, Setting,
-    SettingConflict, SettingType, SettingValue, Settings,
-};
+pub use settings::{Declaration, Preset, SettingConflict, Settings};
 pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};
 pub use stored::{KeyExpiry, StoredState};
 pub use sync::SyncStrategyInfo;

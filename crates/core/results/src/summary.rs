@@ -215,8 +215,10 @@ impl Summary {
 
     /// Whether some point has several variants.
     pub fn has_variants(&self) -> bool {
-        let mut seen = std::collections::BTreeSet::new();
-        self.rows.iter().any(|row| !seen.insert(row.point.to_string()))
+        let has_peer = |row: &Row| {
+            self.rows.iter().any(|other| other.variant != row.variant && other.point.agrees_with(&row.point))
+        };
+        self.rows.iter().any(has_peer)
     }
 
     /// The swept keys.

@@ -1,4 +1,10 @@
-//! Merges presets, scenario files and `key=value` overrides into a [`Scenario`].
+//! Merges presets, scenario files and `key=value` overrides into a [`Scenario`](crate::Scenario).
+
+mod check;
+#[cfg(test)]
+mod fuzz;
+mod location;
+mod resolve;
 
 use std::{
     path::{Path, PathBuf},
@@ -6,21 +12,20 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_protocol::{LIBRARY, NodeKind};
+use rumormill_protocol::{LIBRARY, ProtocolCapabilities, settings::Syntax};
 use toml::{Table, Value};
 
 use crate::{
-    Fault, Protocols, Scenario, ScenarioError, ValueFile,
-    clock::REMOVED_KEY,
-    fault, keys, lists, location,
-    matrix::{self, Axis},
-    preset,
-    protocols::PRESET,
-    regions, rules, stages,
+    Fault, Protocols, RUMORMILL, ScenarioError, Shape, ValueFile,
+    keys::{self, search::unknown_key_error},
+    matrix::axis::{self, Axis},
+    paths, preset, regions, stages,
     table::TextFile,
-    topology, trace,
+    topology,
+    trace::{self, Trace},
+    window,
     workload::{named, sizes},
-    writes, zones,
+    zones,
 };
 
 /// Maximum number of segments in a key path. Deeply nested tables would overflow the stack.
@@ -32,8 +37,8 @@ const DEPTH_MAX: usize = 8;
 #[derive(Clone, Debug)]
 pub struct ScenarioBuilder {
     pub(crate) protocols: Protocols,
-    /// The protocols to compare. Empty if there is only one.
-    pub(crate) compared_protocols: Vec<String>,
+    /// While a case is being resolved, the axes of its matrix.
+    pub(crate) expanded_axes: Vec<Axis>,
     /// The keys set so far, without defaults.
     pub(crate) explicit: Table,
     /// The swept keys from `[matrix]`.
@@ -65,7 +70,7 @@ impl ScenarioBuilder {
     pub fn new(protocols: Protocols) -> Self {
         Self {
             protocols,
-            compared_protocols: Vec::new(),
+            expanded_axes: Vec::new(),
             explicit: Table::new(),
             axes: Vec::new(),
             has_default_size: false,
@@ -83,7 +88,7 @@ impl ScenarioBuilder {
     /// inline contents.
     fn file(&self, key: &str, value: &Value) -> Result<(String, String), ScenarioError> {
         let Some(text) = value.as_str() else {
-            return Err(ScenarioError::invalid_value(key, value, keys::FILE));
+            return Err(ScenarioError::invalid_value(key, value, TextFile::EXPECTED));
         };
 
         if text.contains('\n') {
@@ -119,34 +124,18 @@ impl ScenarioBuilder {
 
     /// Returns warnings about settings that are valid but probably unintended.
     pub fn warnings(&self) -> Vec<String> {
-        let Some(node) = self.explicit.get("node").and_then(Value::as_table) else {
-            return Vec::from_iter(self.size_warning());
-        };
-
-        let names = self.protocol_names();
-        let settings = names.iter().filter_map(|name| self.protocols.find(name).ok()?.settings(node).ok());
-        let mut warnings: Vec<_> = settings.filter_map(|settings| settings.warning()).collect();
-        warnings.dedup();
+        let mut warnings = Vec::new();
+        for (_, ProtocolCapabilities { period, probe_timeout, .. }) in self.capabilities() {
+            if let Some(timeout) = probe_timeout.filter(|timeout| *timeout > period) {
+                warnings.push(format!(
+                    "`node.probe_timeout` ({timeout:?}) exceeds `node.probe_interval` ({period:?}), which \
+                     leaves no time for indirect probes, so one lost packet can cause a suspicion. Lower \
+                     the timeout or raise the interval."
+                ));
+            }
+        }
         warnings.extend(self.size_warning());
         warnings
-    }
-
-    /// Rejects downlink limits outside the simulator, because a real receiver can't throttle packets that
-    /// have already arrived.
-    fn reject_real_downlinks(scenario: &Scenario) -> Result<(), ScenarioError> {
-        let key = if scenario.network.downlink_rate.bits_per_second.is_some() {
-            "network.downlink_rate"
-        } else if scenario.group_link_rates().any(|(_, [_, down])| down.bits_per_second.is_some()) {
-            "group.downlink_rate"
-        } else {
-            return Ok(());
-        };
-
-        if scenario.run.on.has_virtual_time() {
-            return Ok(());
-        }
-        let hint = "remove the key, or simulate the scenario, as in `run --on sim`";
-        Err(ScenarioError::conflict(key, "is only supported in simulation".to_owned(), hint))
     }
 
     /// Applies a TOML scenario on top of the current layers. Its keys override earlier values, and lists such
@@ -155,11 +144,26 @@ impl ScenarioBuilder {
     /// # Errors
     /// If `text` is not valid TOML, or contains an unknown key or invalid value.
     pub fn overlay(&mut self, text: &str) -> Result<(), ScenarioError> {
-        let layer: Table = toml::from_str(text).map_err(|error| syntax_error(text, &error))?;
-        self.merge(layer).map_err(|error| location::with_location(text, error, &self.protocols))
+        let layer: Table = toml::from_str(text).map_err(|error| location::syntax_error(text, &error))?;
+        let mut entry = None;
+        self.merge(layer, &mut entry).map_err(|error| location::with_location(text, error, entry))
     }
 
-    fn merge(&mut self, mut layer: Table) -> Result<(), ScenarioError> {
+    /// Sets those of the keys that are neither set nor swept, so that a command can have its own defaults.
+    ///
+    /// # Errors
+    /// As for [`set`](Self::set).
+    pub fn set_defaults(&mut self, settings: &[&str]) -> Result<(), ScenarioError> {
+        for setting in settings {
+            if self.values_of(setting.split('=').next().unwrap_or_default()).is_empty() {
+                self.set(setting)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies a layer. After an error in a list, `entry` is the index of the offending table.
+    fn merge(&mut self, mut layer: Table, entry: &mut Option<usize>) -> Result<(), ScenarioError> {
         // Scenarios are untrusted input, so they must never specify a command.
         if layer.contains_key(LIBRARY) {
             let problem = "is not allowed, because a scenario must not run commands".to_owned();
@@ -167,56 +171,52 @@ impl ScenarioBuilder {
             return Err(ScenarioError::conflict("library.command", problem, hint));
         }
 
-        layer.remove(REMOVED_KEY);
+        if let Some(trace) = paths::get(&layer, trace::KEY) {
+            let (name, text) = self.file(trace::KEY, trace)?;
+            let events = trace::read(TextFile { name: &name, text: &text })?;
+            paths::merge(&mut layer, paths::nest(trace::KEY, Trace::write(events)));
+        }
+        check::table("", &mut layer, &self.protocols, entry)?;
 
-        // Expand files and built-in names first, so that the layer's other keys can override them.
-        let matrix = layer.remove("matrix");
-        let mut topology = layer.get("topology").map(topology::keys).transpose()?;
-        if let Some(matrix) = take_value(&mut layer, regions::KEY) {
-            let (name, text) = self.file(regions::KEY, &matrix)?;
-            topology = Some(Some(regions::read(TextFile { name: &name, text: &text })?));
-        }
-        if let Some(trace) = take_value(&mut layer, trace::KEY) {
-            let (name, text) = self.file(trace::KEY, &trace)?;
-            let trace = trace::to_toml_value(&trace::read(TextFile { name: &name, text: &text })?);
-            merge("", &mut self.explicit, nest_value(trace::KEY, trace), &self.protocols)?;
-        }
-        if let Some(name) = take_value(&mut layer, named::KEY.path) {
+        // Expand built-in names first, so that the layer's other keys can override them.
+        if let Some(name) = paths::take(&mut layer, named::KEY) {
             self.apply_workload(&name)?;
         }
-
         self.remove_replaced_sizes(&layer)?;
-        if layer.contains_key(stages::KEY) {
+        if layer.get(stages::KEY).is_some_and(|stages| stages.get(0).is_some()) {
             // Stages override a duration set by an earlier layer.
-            self.remove("phases.measure");
+            self.remove(window::KEY);
         }
 
         // Setting a key to a single value stops sweeping it.
-        self.axes.retain(|axis| !axis.is_in(&layer));
-        if let Some(matrix) = matrix {
-            matrix::merge(&mut self.axes, matrix, &self.protocols)?;
+        self.axes.retain(|axis| paths::get(&layer, &axis.key).is_none());
+        if let Some(Value::Table(matrix)) = layer.remove("matrix") {
+            axis::merge(&mut self.axes, matrix, &self.protocols)?;
         }
 
-        if let Some(mut topology) = topology {
-            layer.remove("topology");
-            if let Some(topology) = &mut topology
-                && let Some(own) = layer.get("zones")
-            {
-                zones::keep(topology, own)?;
-            }
-            self.set_topology(topology)?;
-        }
-
-        merge("", &mut self.explicit, layer, &self.protocols)
+        self.apply_topology(&mut layer)?;
+        paths::merge(&mut self.explicit, layer);
+        Ok(())
     }
 
-    /// Replaces all zones and the links between them.
-    fn set_topology(&mut self, topology: Option<Table>) -> Result<(), ScenarioError> {
-        self.explicit.remove("zones");
-        if let Some(Value::Table(network)) = self.explicit.get_mut("network") {
-            network.remove("between");
+    /// Replaces all zones and the links between them, if `layer` has a topology or a latency matrix.
+    fn apply_topology(&mut self, layer: &mut Table) -> Result<(), ScenarioError> {
+        let mut topology = match (paths::take(layer, regions::KEY), layer.remove("topology")) {
+            (Some(matrix), _) => {
+                let (name, text) = self.file(regions::KEY, &matrix)?;
+                regions::read(TextFile { name: &name, text: &text })?
+            }
+            (None, Some(name)) => topology::expand(&name),
+            (None, None) => return Ok(()),
+        };
+        if let Some(own) = layer.get("zones").filter(|_| !topology.is_empty()) {
+            zones::keep(&mut topology, own)?;
         }
-        topology.map_or(Ok(()), |topology| merge("", &mut self.explicit, topology, &self.protocols))
+
+        self.remove("zones");
+        self.remove("network.between");
+        paths::merge(&mut self.explicit, topology);
+        Ok(())
     }
 
     /// Applies an override such as `node.fanout=4`.
@@ -235,8 +235,7 @@ impl ScenarioBuilder {
             return Err(ScenarioError::NotASetting(setting.escape_debug().to_string()));
         }
         if path.split('.').count() > DEPTH_MAX {
-            let nearest = keys::nearest(path, &self.protocols);
-            return Err(keys::unknown_key_error(path.to_owned(), nearest));
+            return Err(unknown_key_error(path, path, &self.protocols));
         }
 
         self.set_value(path, parse_value(text))
@@ -250,7 +249,7 @@ impl ScenarioBuilder {
         let path = path.strip_prefix("matrix.").unwrap_or(path).to_owned();
         let values = Value::Array(texts.iter().map(|text| parse_value(text)).collect());
         // Checked here first, so that errors name the key as the user typed it.
-        matrix::axis(&path, path.clone(), values.clone(), &self.protocols)?;
+        Axis::new(&path, &path, &values, &self.protocols)?;
         self.set_value("matrix", Table::from_iter([(path, values)]).into())
     }
 
@@ -259,10 +258,10 @@ impl ScenarioBuilder {
     /// # Errors
     /// If the key is unknown or the value is invalid.
     pub fn set_value(&mut self, path: &str, value: Value) -> Result<(), ScenarioError> {
-        if let Some((list, number, name)) = keys::in_list(path) {
+        if let Some((list, number, name)) = paths::in_list(path) {
             return self.change_table(path, (list, number, name), value);
         }
-        self.merge(nest_value(path, value))
+        self.merge(paths::nest(path, value), &mut None)
     }
 
     /// Replaces all faults.
@@ -307,8 +306,11 @@ impl ScenarioBuilder {
         let Some(Value::Table(table)) = chosen else {
             let which =
                 number.map_or_else(|| format!("a single {list}"), |number| format!("{list} {number}"));
+            let Some(Shape::List(example)) = keys::fixed(list).map(|key| &key.shape) else {
+                unreachable!("`{list}` is a list")
+            };
             let hint = match count {
-                0 => format!("define the list first, as in `{list}={}`", example(list)),
+                0 => format!("define the list first, as in `{list}={example}`"),
                 _ => format!("select a {list} by its index from 1 to {count}, as in `{list}.1.{name}`"),
             };
             return Err(ScenarioError::conflict(
@@ -324,116 +326,69 @@ impl ScenarioBuilder {
         }
 
         self.axes.retain(|axis| !axis.has_key(path));
-        let tables = Table::from_iter([(list.to_owned(), Value::Array(tables))]);
-        merge("", &mut self.explicit, tables, &self.protocols)
-    }
-
-    /// Sets the protocols to compare, which lets `[node]` contain settings for any of them.
-    ///
-    /// # Errors
-    /// If a protocol does not exist.
-    pub fn compare(&mut self, names: &[String]) -> Result<(), ScenarioError> {
-        if let Some(first) = names.first() {
-            self.set(&format!("protocol={first}"))?;
-        }
-        names.clone_into(&mut self.compared_protocols);
-        for name in names {
-            self.protocols.find(name)?;
-        }
+        let mut layer = paths::nest(list, tables.into());
+        check::table("", &mut layer, &self.protocols, &mut None)?;
+        paths::merge(&mut self.explicit, layer);
         Ok(())
     }
 
     /// The value of a key such as `cluster.value_bytes`, if a layer sets it.
     pub fn get(&self, path: &str) -> Option<&Value> {
-        value_at(&self.explicit, path)
+        paths::get(&self.explicit, path)
     }
 
     /// Resets a key such as `cluster.value_bytes` to its default.
     pub fn remove(&mut self, path: &str) {
-        take_value(&mut self.explicit, path);
+        paths::take(&mut self.explicit, path);
     }
 
     /// The number of nodes, if a layer sets it.
     pub fn nodes(&self) -> Option<usize> {
-        let nodes = self.explicit.get("cluster")?.get("nodes")?.as_integer()?;
+        let nodes = self.get("cluster.nodes")?.as_integer()?;
         usize::try_from(nodes).ok()
     }
 
-    /// The explicitly selected protocols, whether swept, compared or set by `protocol`.
-    pub fn protocol_names(&self) -> Vec<String> {
-        let mut names = self.axes.iter().find_map(Axis::protocols).unwrap_or_default();
-        names.extend(self.compared_protocols.iter().cloned());
-        names.extend(self.explicit.get("protocol").and_then(Value::as_str).map(str::to_owned));
-        names
+    /// The values that a key has across the whole matrix, as the command line spells them. Empty if it is
+    /// neither set nor swept.
+    pub fn values_of(&self, path: &str) -> Vec<String> {
+        match self.axes.iter().chain(&self.expanded_axes).find(|axis| axis.has_key(path)) {
+            Some(axis) => axis.values.iter().map(paths::unquoted).collect(),
+            None => Vec::from_iter(self.get(path).map(paths::unquoted)),
+        }
     }
 
-    /// Rejects node settings and presets that none of the selected protocols supports.
-    fn reject_unsupported_keys(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
-        let single_protocol = std::slice::from_ref(&scenario.protocol);
-        let names =
-            if self.compared_protocols.is_empty() { single_protocol } else { &self.compared_protocols };
-        let protocols = names.iter().map(|name| self.protocols.find(name)).collect::<Result<Vec<_>, _>>()?;
+    /// The protocols across the whole matrix. Never empty.
+    pub fn protocol_names(&self) -> Vec<String> {
+        let names = self.values_of("protocol");
+        if names.is_empty() { vec![RUMORMILL.to_owned()] } else { names }
+    }
 
-        let presets: Vec<_> = protocols.iter().filter_map(|protocol| protocol.value_range(PRESET)).collect();
-        let tables = scenario.groups.iter().map(|group| &group.set).chain([&scenario.node.explicit]);
-        for value in tables.filter_map(|table| table.get(PRESET)) {
-            if !presets.is_empty() && presets.iter().all(|presets| presets.accept(value).is_none()) {
-                let expected = presets[0].expected_text();
-                return Err(ScenarioError::InvalidValue {
-                    key: format!("node.{PRESET}"),
-                    found: value.to_string(),
-                    expected,
-                });
-            }
+    /// What each of those protocols does with the current `[node]` table. Protocols that reject it are
+    /// skipped.
+    pub fn capabilities(&self) -> Vec<(String, ProtocolCapabilities)> {
+        let node = self.get("node").and_then(Value::as_table).cloned().unwrap_or_default();
+        let resolved = self.protocol_names().into_iter().filter_map(|name| {
+            let settings = self.protocols.find(&name).ok()?.settings(&node).ok()?;
+            Some((name, settings.capabilities))
+        });
+        resolved.collect()
+    }
+
+    /// Appends a threshold, unless the scenario already has it.
+    ///
+    /// # Errors
+    /// If the list becomes too long.
+    pub fn add_threshold(&mut self, text: &str) -> Result<(), ScenarioError> {
+        let mut all = self.get("thresholds").and_then(Value::as_array).cloned().unwrap_or_default();
+        if !all.contains(&text.into()) {
+            all.push(text.into());
         }
-
-        // A library accepts arbitrary settings.
-        if protocols.iter().any(|protocol| protocol.kind == NodeKind::Library) {
-            return Ok(());
-        }
-
-        let common = scenario.node.explicit.keys().map(|name| ("node", name));
-        let in_groups = scenario.groups.iter().flat_map(|group| group.set.keys());
-        let mut names_set = common.chain(in_groups.map(|name| ("group.node", name)));
-        let unsupported =
-            names_set.find(|(_, name)| protocols.iter().all(|protocol| protocol.value_range(name).is_none()));
-        let Some((table, name)) = unsupported else { return Ok(()) };
-
-        let settings: Vec<_> = protocols[0].settings.iter().map(|setting| setting.name).collect();
-        let problem = format!("is not supported by {}", names.join(" or "));
-        let hint = match settings.as_slice() {
-            [] => "remove it".to_owned(),
-            _ => format!("remove it, or use one of: {}", settings.join(", ")),
-        };
-        Err(ScenarioError::conflict(&format!("{table}.{name}"), problem, &hint))
+        self.set_value("thresholds", all.into())
     }
 
     /// The available protocols.
     pub const fn protocols(&self) -> &Protocols {
         &self.protocols
-    }
-
-    /// Validates the combined layers and builds the scenario, ignoring `[matrix]`.
-    ///
-    /// # Errors
-    /// If two settings contradict each other.
-    pub fn finish(mut self) -> Result<Scenario, ScenarioError> {
-        self.take_repetitions();
-        self.clamp_default_size()?;
-
-        let mut scenario = Scenario::read(&self.explicit, self.values(), &self.protocols)?;
-        self.reject_unsupported_keys(&scenario)?;
-        self.complete_sizes(&mut scenario)?;
-        Self::reject_real_downlinks(&scenario)?;
-
-        rules::check(&mut scenario)?;
-        Ok(scenario)
-    }
-
-    /// Removes and returns `repetitions`.
-    pub(crate) fn take_repetitions(&mut self) -> Option<u64> {
-        let repetitions = self.explicit.remove("repetitions").and_then(|value| value.as_integer());
-        repetitions.map(i64::unsigned_abs)
     }
 }
 
@@ -442,134 +397,5 @@ fn parse_value(text: &str) -> Value {
     text.parse().unwrap_or_else(|_| Value::String(text.to_owned()))
 }
 
-/// Wraps `value` in nested tables along a dotted path.
-fn nest_value(path: &str, value: Value) -> Table {
-    let (rest, last) = path.rsplit_once('.').unwrap_or(("", path));
-    let table = Table::from_iter([(last.to_owned(), value)]);
-    if rest.is_empty() { table } else { nest_value(rest, Value::Table(table)) }
-}
-
-/// The value of a key such as `cluster.nodes`.
-pub(crate) fn value_at<'a>(layer: &'a Table, path: &str) -> Option<&'a Value> {
-    match path.split_once('.') {
-        Some((table, key)) => layer.get(table)?.get(key),
-        None => layer.get(path),
-    }
-}
-
-/// Removes the value of a key such as `network.matrix`.
-fn take_value(layer: &mut Table, path: &str) -> Option<Value> {
-    let (table, key) = path.split_once('.')?;
-    layer.get_mut(table)?.as_table_mut()?.remove(key)
-}
-
-fn syntax_error(text: &str, error: &toml::de::Error) -> ScenarioError {
-    let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-    let line = 1 + before.matches('\n').count();
-    let mut problem = error.message().replace('\n', ", ");
-
-    let assignment = text.lines().nth(line - 1).and_then(|line| line.split_once('='));
-    if let Some((key, value)) = assignment.filter(|(_, value)| is_unquoted_word(value.trim())) {
-        problem = format!("unquoted string\nhint: add quotes: `{} = \"{}\"`", key.trim(), value.trim());
-    }
-
-    ScenarioError::Syntax { line, problem }
-}
-
-/// Whether `value` looks like a string that is missing its quotes, such as `5s`.
-fn is_unquoted_word(value: &str) -> bool {
-    let is_word =
-        !value.is_empty() && value.chars().all(|letter| letter.is_alphanumeric() || ".%-_".contains(letter));
-    is_word && value.parse::<Value>().is_err()
-}
-
-fn merge(prefix: &str, base: &mut Table, layer: Table, protocols: &Protocols) -> Result<(), ScenarioError> {
-    for (name, value) in layer {
-        let path = join(prefix, &name);
-        let value = if keys::is_key(&path, protocols) {
-            keys::accept(&path, &path, value, protocols)?
-        } else if keys::TABLE_LISTS.contains(&path.as_str()) {
-            tables(&path, value, protocols)?
-        } else if path == "zones" {
-            zones::accept(value)?
-        } else if path == "network.between" {
-            lists::pairs(value, protocols)?
-        } else if path == "group" {
-            lists::groups(value, protocols)?
-        } else if keys::is_table(&path) {
-            let Value::Table(layer) = value else {
-                return Err(ScenarioError::invalid_value(&path, &value, "a table".to_owned()));
-            };
-            let inner = base.entry(name).or_insert_with(|| Value::Table(Table::new()));
-            let inner = inner.as_table_mut().expect("this path only has tables");
-            merge(&path, inner, layer, protocols)?;
-            continue;
-        } else {
-            return Err(unknown_path_error(path, &value, protocols));
-        };
-
-        base.insert(name, value);
-    }
-
-    Ok(())
-}
-
-/// Checks a list of faults, stages or writes.
-fn tables(list: &str, value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
-    let invalid = |value: &Value| {
-        let mut expected = format!("a list of tables such as {}", example(list));
-        if value.is_table() {
-            expected = format!("{expected}\nhint: in a file, write `[[{list}]]` instead of `[{list}]`");
-        }
-        ScenarioError::invalid_value(list, value, expected)
-    };
-    let Value::Array(values) = value else { return Err(invalid(&value)) };
-
-    let mut tables = Vec::new();
-    for value in values {
-        let Value::Table(layer) = value else { return Err(invalid(&value)) };
-        tables.push(Value::Table(check_entry(list, layer, protocols)?));
-    }
-    Ok(Value::Array(tables))
-}
-
-/// Checks one fault, stage or write.
-pub(crate) fn check_entry(list: &str, layer: Table, protocols: &Protocols) -> Result<Table, ScenarioError> {
-    let mut table = Table::new();
-    merge(list, &mut table, layer, protocols)?;
-    match list {
-        "fault" => fault::check(&table)?,
-        stages::KEY => stages::check(&table)?,
-        _ => writes::check(&table)?,
-    }
-    Ok(table)
-}
-
-/// An example value for `list`, used in hints.
-fn example(list: &str) -> &'static str {
-    match list {
-        "fault" => "[{at = \"5s\", kind = \"crash\", nodes = 1}]",
-        stages::KEY => "[{duration = \"30s\", writes_per_second = 100}]",
-        _ => "[{at = \"5s\"}]",
-    }
-}
-
-/// Appends a name to a dotted path. Names with special characters are quoted, so that `"node.fanout"` differs
-/// from a path.
-pub(crate) fn join(prefix: &str, name: &str) -> String {
-    let bare = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');
-    let name = if bare && !name.is_empty() { name.to_owned() } else { format!("{name:?}") };
-    if prefix.is_empty() { name } else { format!("{prefix}.{name}") }
-}
-
-/// Builds an unknown-key error, descending through single-entry tables to report the full dotted key.
-fn unknown_path_error(path: String, value: &Value, protocols: &Protocols) -> ScenarioError {
-    match value.as_table().map(|table| (table.len(), table.iter().next())) {
-        Some((1, Some((name, inner)))) => unknown_path_error(join(&path, name), inner, protocols),
-        _ => keys::unknown_key_error(path.clone(), keys::nearest_at_top(&path, protocols)),
-    }
-}
-
 #[cfg(test)]
-#[path = "builder_tests.rs"]
 mod tests;

@@ -2,19 +2,11 @@
 //! clock that advances only when all nodes are idle.
 
 use rumormill_protocol::choices;
-use serde::{Deserialize, Serialize};
 
 use crate::{Scenario, ScenarioError};
 
-/// An obsolete key that is ignored so that old scenarios still load. It enabled real TLS in simulations,
-/// which never affected results.
-pub(crate) const REMOVED_KEY: &str = "crypto";
-
 choices! {
     /// The clock that drives real nodes.
-    #[derive(Serialize, Deserialize)]
-    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-    #[serde(rename_all = "lowercase")]
     pub enum Clock {
         /// Wall-clock time. Latencies include the machine's scheduling delays.
         Real = "real",

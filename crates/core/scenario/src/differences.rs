@@ -5,15 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml::{Table, Value};
 
 use crate::{
-    Protocols, Scenario, ScenarioBuilder, clock::REMOVED_KEY, error::shortened, keys, protocols::PRESET,
+    Clock, Protocols, Scenario, error::shortened, keys, paths, protocols::PRESET,
+    settings::network::SIMULATED_LATENCY,
 };
 
 /// Keys that every report shows in its title.
-const TITLE_KEYS: [&str; 8] =
-    ["name", "seed", "on", "clock", "fidelity", "protocol", "node.sync", "cluster.nodes"];
+const TITLE_KEYS: [&str; 7] = ["seed", "on", "clock", "fidelity", "protocol", "node.sync", "cluster.nodes"];
 
 /// Above this many zone links, [`changed_settings`] reports their count instead of listing them.
 const LISTED_LINKS_MAX: usize = 6;
+
+/// Keys that don't affect a single run.
+const UNMEASURED_KEYS: [&str; 3] = ["name", "repetitions", "thresholds"];
 
 type Pairs = Vec<(String, String)>;
 
@@ -44,23 +47,22 @@ impl KeyDifference {
     }
 }
 
-/// Lists the non-default settings in a saved scenario, such as `network.latency=300ms`.
+/// Lists the non-default settings of a scenario, such as `network.latency=300ms`.
 ///
 /// Node settings are compared with their preset. Each fault is a single entry, such as
 /// `crash at=5s nodes=1%`.
-pub fn changed_settings(text: &str, protocols: &Protocols) -> Vec<String> {
-    let mut table: Table = toml::from_str(text).unwrap_or_default();
-    table.remove(crate::thresholds::KEY);
+pub fn changed_settings(scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
+    let mut table = scenario.to_table();
+    table.retain(|name, _| !UNMEASURED_KEYS.contains(&name));
 
     // Lists have no defaults and are formatted separately.
     let faults = table.remove("fault");
     let writes = table.remove("write");
     let stages = table.remove("stage");
     let zones = table.remove("zones");
-    let between =
-        table.get_mut("network").and_then(Value::as_table_mut).and_then(|network| network.remove("between"));
+    let between = paths::take(&mut table, "network.between");
 
-    let defaults = pairs(&defaults(&table, protocols));
+    let defaults = pairs(&defaults(scenario, protocols));
     let mut changed = pairs(&table);
     let default_preset = ("node.preset".to_owned(), "\"lan\"".to_owned());
     changed.retain(|pair| {
@@ -85,32 +87,20 @@ pub fn changed_settings(text: &str, protocols: &Protocols) -> Vec<String> {
     changed.chain(tables(faults).into_iter().map(|fault| list_item_text(fault, "kind"))).collect()
 }
 
-/// The default scenario for the backend, protocol and node preset of `table`.
-fn defaults(table: &Table, protocols: &Protocols) -> Table {
-    let node = table.get("node").and_then(|node| node.get(PRESET)).map(|preset| ("node.preset", preset));
-    let identifying_keys =
-        ["on", "clock", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
-
-    let mut builder = ScenarioBuilder::new(protocols.clone());
-    builder.apply_preset("idle").expect("the preset exists");
-    // When protocols are compared, the node preset may belong to any of them.
-    builder.compared_protocols = protocols.iter().map(|protocol| protocol.name.to_owned()).collect();
-    for (key, value) in identifying_keys.chain(node) {
-        // The protocol may not be registered (a library, for example), in which case it has no defaults.
-        let _ = builder.set_value(key, value.clone());
+/// The default scenario for the same backend, protocol and node preset.
+pub(crate) fn defaults(scenario: &Scenario, protocols: &Protocols) -> Table {
+    let mut defaults = Scenario { has_fixed_warm_up: true, ..Scenario::default() };
+    defaults.phases.measure = defaults.auto_window();
+    defaults.phases.crash_rounds = usize::from(scenario.is_stable());
+    if scenario.clock() != Some(Clock::Real) {
+        defaults.network.latency = SIMULATED_LATENCY;
     }
-
-    let scenario = builder
-        .finish()
-        .map(|scenario| Scenario { has_fixed_warm_up: true, ..scenario }.to_toml())
-        .unwrap_or_default();
-    let mut defaults: Table = toml::from_str(&scenario).expect("printed by to_toml");
 
     // Drop the preset's name but keep its values, so that only the name is reported as a change.
-    if let Some(Value::Table(node)) = defaults.get_mut("node") {
-        node.remove(PRESET);
+    if let Ok(protocol) = protocols.find(&scenario.protocol) {
+        defaults.node.values = protocol.defaults(scenario.node.explicit.get(PRESET));
     }
-    defaults
+    defaults.to_table()
 }
 
 /// Lists the keys that differ between two scenario files, which the descriptions refer to by `labels`.
@@ -130,9 +120,7 @@ pub fn differences(
 
     let mut differences = Vec::new();
     for path in paths {
-        if ["name", crate::thresholds::KEY, REMOVED_KEY].contains(&path.as_str())
-            || path == "seed" && !with_seed
-        {
+        if UNMEASURED_KEYS.contains(&path.as_str()) || path == "seed" && !with_seed {
             continue;
         }
 
@@ -161,7 +149,7 @@ fn is_same_value(old: &str, new: &str) -> bool {
 }
 
 /// Flattens a table into `(path, value)` pairs. List entries are numbered from 1.
-fn pairs(table: &Table) -> Pairs {
+pub(crate) fn pairs(table: &Table) -> Pairs {
     let mut pairs = Vec::new();
     for (name, value) in table {
         add_pairs(name, value, &mut pairs);
@@ -207,26 +195,26 @@ mod tests {
     use rumormill_models::FocaSettings;
 
     use super::*;
-    use crate::testing;
+    use crate::{ScenarioBuilder, testing};
 
-    fn changed_keys(preset: &str, settings: &[&str]) -> Vec<String> {
-        let mut builder = testing::preset(preset);
+    fn changed_keys(settings: &[&str]) -> Vec<String> {
+        let mut builder = ScenarioBuilder::new(testing::protocols());
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
-        changed_settings(&builder.finish().expect("a valid scenario").to_toml(), &testing::protocols())
+        changed_settings(&builder.finish().expect("a valid scenario"), &testing::protocols())
     }
 
     #[test]
     fn only_changed_keys_are_listed() {
-        assert_eq!(changed_keys("idle", &["seed=7", "cluster.nodes=20", "on=sim"]), [""; 0]);
+        assert_eq!(changed_keys(&["seed=7", "cluster.nodes=20", "on=sim"]), [""; 0]);
         assert_eq!(
-            changed_keys("crash", &["network.latency=300ms", "phases.measure=90s"]),
-            ["network.latency=300ms", "phases.cool_down=2m", "phases.measure=1m30s", "crash at=5s nodes=1%"]
+            changed_keys(&[
+                "fault=[{at='5s', kind='crash', nodes='1%'}]",
+                "network.latency=300ms",
+                "phases.measure=90s"
+            ]),
+            ["network.latency=300ms", "phases.measure=1m30s", "crash at=5s nodes=1%"]
         );
-        assert_eq!(
-            changed_keys("idle", &["protocol=foca", "node.gossip_members=5"]),
-            ["node.gossip_members=5"]
-        );
-        assert_eq!(changed_settings("no scenario", &testing::protocols()), [""; 0]);
+        assert_eq!(changed_keys(&["protocol=foca", "node.gossip_members=5"]), ["node.gossip_members=5"]);
     }
 
     #[test]
@@ -235,16 +223,15 @@ mod tests {
         protocols.add::<FocaSettings>("mine");
         let mut builder = ScenarioBuilder::new(protocols.clone());
         builder.set("protocol=mine").expect("a protocol");
-        let text = builder.finish().expect("a valid scenario").to_toml();
-        assert_eq!(changed_settings(&text, &protocols), [""; 0]);
+        let scenario = builder.finish().expect("a valid scenario");
+        assert_eq!(changed_settings(&scenario, &protocols), [""; 0]);
     }
 
     #[test]
     fn node_preset_is_listed_instead_of_its_values() {
         let settings = ["node.preset=memberlist-wan", "node.fanout=5"];
-        assert_eq!(changed_keys("idle", &settings), ["node.fanout=5", "node.preset=memberlist-wan"]);
-        let compared = "protocol = \"foca\"\nseed = 1\nprice_per_gb = 0.0\n[node]\npreset = \"wan\"";
-        assert_eq!(changed_settings(compared, &testing::protocols()), ["node.preset=wan"]);
+        assert_eq!(changed_keys(&settings), ["node.fanout=5", "node.preset=memberlist-wan"]);
+        assert_eq!(changed_keys(&["protocol=foca", "node.preset=wan"]), ["node.preset=wan"]);
     }
 
     /// Both scenarios have the same [`changed_settings`] settings, which list zones without their sizes.
@@ -261,7 +248,7 @@ mod tests {
 
         let old = file("6", "neighbors = 8");
         let new = file("\"50%\"", "neighbors = 9").replace("fanout = 5", "fanout = 6");
-        let set = changed_settings(&file("6", "neighbors = 8"), &testing::protocols());
+        let set = changed_keys(&["node.fanout=5"]);
         let found: Vec<_> = differences(&old, &new, false, ["there", "here"], &testing::protocols())
             .into_iter()
             .map(|difference| (difference.is_changed_default([&set, &set]), difference.path))

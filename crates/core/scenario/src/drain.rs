@@ -14,10 +14,9 @@ const DRAIN_MAX: Duration = Duration::from_secs(60 * 60);
 const HEAVY_LOSS: f64 = 0.3;
 
 impl Scenario {
-    /// How long a run may continue past `phases.cool_down`. A cool-down shorter than the default is a
-    /// deliberate cutoff, so it is never extended.
+    /// How long a run may continue past `phases.cool_down`.
     pub fn drain_duration_max(&self) -> Duration {
-        if self.phases.cool_down < Phases::default().cool_down {
+        if self.phases.cool_down < Phases::FULL_COOL_DOWN_MIN {
             return Duration::ZERO;
         }
         (self.round_duration() * DRAIN_ROUNDS_MAX).min(DRAIN_MAX)
@@ -51,9 +50,7 @@ impl Scenario {
     fn transfer_duration(&self) -> Duration {
         let mut rates = vec![self.network.rate, self.network.downlink_rate];
         rates.extend(self.groups.iter().flat_map(|group| [group.uplink_rate, group.downlink_rate]).flatten());
-        for from in 0..self.zones.len() {
-            rates.extend((0..self.zones.len()).map(|to| self.network_between(from, to).rate));
-        }
+        rates.extend(self.network_paths().map(|path| path.rate));
         let Some(bits_per_second) = rates.iter().filter_map(|rate| rate.bits_per_second).min() else {
             return Duration::ZERO;
         };

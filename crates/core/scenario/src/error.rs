@@ -55,16 +55,7 @@ pub enum ScenarioError {
         /// The allowed values.
         expected: String,
     },
-    /// The parameter sweep or repetition count is invalid.
-    #[error("`{key}` {problem}\nhint: {hint}")]
-    InMatrix {
-        /// Dotted path of the key.
-        key: String,
-        /// What is wrong, phrased to follow the key.
-        problem: String,
-        /// How to fix it.
-        hint: String,
-    },
+
     /// One sweep point is not a valid scenario.
     #[error("at sweep point {point}: {error}")]
     AtPoint {

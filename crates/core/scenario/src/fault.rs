@@ -1,107 +1,91 @@
 //! Fault injection settings (`[[fault]]`). See [`FaultKind`] for the available faults.
 
-mod keys;
 mod kind;
 
 use std::time::Duration;
 
-use humantime::{format_duration, parse_duration};
-use rumormill_protocol::{DeclaredSettings, NodeId};
+use rumormill_protocol::{
+    NodeId,
+    settings::{As, DAY, HOUR, Interval, Span, Syntax, value_schema},
+};
+use schemars::{JsonSchema, Schema};
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use toml::{Table, Value};
 
-use crate::{NodeSelector, ScenarioError, values};
+use crate::{NodeSelector, ScenarioError, keys};
 
-use kind::{Requirement, keys_of};
-
-pub(crate) use keys::{FaultKey, FaultValueRange, key, keys, kinds_with};
 pub use kind::{Direction, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
+pub(crate) use kind::{Requirement, keys_of};
 
 /// A `[[fault]]` entry as configured, before random nodes are selected.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(extend("required" = ["at", "kind"]))]
 pub struct Fault {
-    /// Start time, relative to `phases.fault_lead_time` before the measured phase.
+    /// Start time, relative to the start of the measured phase. `phases.fault_lead_time` shifts it.
+    #[serde(with = "Span::<0, DAY>")]
     pub at: Duration,
-    /// What happens to the nodes.
+    /// Type of fault to inject.
     pub kind: FaultKind,
-    /// The target nodes.
+    /// Target nodes. A count or percentage selects nodes at random, while a list or range selects the same
+    /// ones for every seed. For example, "0-7" models an 8-node rack.
+    #[serde(with = "As::<NodeSelector>")]
+    #[schemars(extend("default" = null))]
     pub nodes: NodeSelector,
-    /// The second group in `between`. If `None`, a network fault applies between `nodes` and all other nodes.
+    /// Two groups of nodes, as an alternative to `nodes`. Only traffic between the groups is affected, so
+    /// both can still reach all other nodes.
+    #[serde(with = "As::<Sides>")]
+    pub between: Option<[NodeSelector; 2]>,
+    /// The builder moves the second group of `between` here, and the first to `nodes`. If `None`, a network
+    /// fault applies between `nodes` and all other nodes.
+    #[serde(skip)]
     pub other_side: Option<NodeSelector>,
-    /// The period over which the nodes' start times are evenly spread. Zero affects all of them at once.
+    /// Roll the fault out one node at a time, evenly spread over this duration. By default, all nodes are
+    /// affected at once. Required for `rekey`.
+    #[serde(with = "Interval", skip_serializing_if = "Duration::is_zero")]
     pub over: Duration,
-    /// How long each occurrence lasts, or `None` if the fault is permanent.
+    /// Duration of the fault. If omitted, a `leave` is permanent.
+    #[serde(rename = "for", with = "Span::<1, HOUR>")]
     pub duration: Option<Duration>,
     /// Kind-specific settings.
+    #[serde(flatten)]
     pub settings: FaultSettings,
 }
 
 impl Fault {
     /// Creates a fault that crashes `nodes` random nodes.
     pub fn crash(at: Duration, nodes: usize) -> Self {
-        Self {
-            at,
-            kind: FaultKind::Crash,
-            nodes: NodeSelector::Count(nodes),
-            other_side: None,
-            over: Duration::ZERO,
-            duration: None,
-            settings: FaultSettings::default(),
+        Self { at, kind: FaultKind::Crash, nodes: NodeSelector::Count(nodes), ..Self::default() }
+    }
+
+    /// Expands `between`, and applies the default duration of the kind.
+    pub(crate) fn resolve(&mut self) {
+        if let Some([first, second]) = self.between.take() {
+            self.nodes = first;
+            self.other_side = Some(second);
+        }
+        for key in keys_of(self.kind) {
+            if let ("for", Requirement::Default(duration)) = key {
+                self.duration.get_or_insert(duration);
+            }
         }
     }
 
-    /// Reads an already validated table.
-    pub(crate) fn read(value: &Value) -> Self {
-        let table = value.as_table().expect("a fault is a table");
-        let kind = kind_of(table);
-        let (nodes, other_side) = match table.get("between").and_then(sides) {
-            Some([first, second]) => (first, Some(second)),
-            None => (NodeSelector::try_from(table["nodes"].clone()).expect("the key was checked"), None),
-        };
-
-        let default = keys_of(kind).into_iter().find_map(|(name, requirement)| match requirement {
-            Requirement::Default(text) if name == "for" => parse_duration(text).ok(),
-            _ => None,
-        });
-
-        Self {
-            at: duration(table, "at").unwrap_or_default(),
-            kind,
-            nodes,
-            other_side,
-            over: duration(table, "over").unwrap_or_default(),
-            duration: duration(table, "for").or(default),
-            settings: values::declared(Some(table)),
-        }
-    }
-
-    /// Converts the fault back to TOML.
+    /// Serializes the keys that apply to this fault.
     pub(crate) fn to_table(&self) -> Table {
-        let mut table = Table::new();
-        let durations = [("at", Some(self.at)), ("over", Some(self.over)), ("for", self.duration)];
-        for (name, duration) in durations {
-            if let Some(duration) = duration.filter(|duration| name != "over" || !duration.is_zero()) {
-                table.insert(name.to_owned(), format_duration(duration).to_string().into());
-            }
-        }
-
-        table.insert("kind".to_owned(), self.kind.name().into());
-        match self.other_side.clone() {
-            Some(other) => {
-                table.insert("between".to_owned(), vec![Value::from(self.nodes.clone()), other.into()].into())
-            }
-            None => table.insert("nodes".to_owned(), self.nodes.clone().into()),
-        };
-
+        let between = self.other_side.clone().map(|other| [self.nodes.clone(), other]);
+        let mut table = Table::try_from(Self { between, ..self.clone() }).expect("a fault is a struct");
         let keys = keys_of(self.kind);
-        for (setting, value) in FaultSettings::SETTINGS.iter().zip(self.settings.values()) {
-            let is_used = self.recurs() || !RECURRENCE.contains(&setting.name);
-            // Omit the default `host` to keep the common case, a plain crash, short.
-            let is_implied = setting.name == "host" && self.settings.host == HostState::Down;
-            if is_used && !is_implied && keys.iter().any(|(name, _)| *name == setting.name) {
-                table.insert(setting.name.to_owned(), values::to_toml_value(value));
-            }
-        }
 
+        table.retain(|name, _| match name {
+            "at" | "kind" | "over" | "for" | "between" => true,
+            "nodes" => self.other_side.is_none(),
+            // Omit the default `host` to keep the common case, a plain crash, short.
+            "host" if self.settings.host == HostState::Down => false,
+            _ if RECURRENCE.contains(&name) && !self.recurs() => false,
+            _ => keys.iter().any(|(key, _)| *key == name),
+        });
         table
     }
 
@@ -129,21 +113,25 @@ impl Fault {
     }
 }
 
-fn kind_of(fault: &Table) -> FaultKind {
-    let name = fault["kind"].as_str().unwrap_or_default();
-    *FaultKind::ALL.iter().find(|kind| kind.name() == name).expect("the key was checked")
-}
+/// The syntax of `between`. Both groups must list nodes or zones, because random groups could overlap.
+struct Sides;
 
-fn duration(fault: &Table, key: &str) -> Option<Duration> {
-    parse_duration(fault.get(key)?.as_str()?).ok()
-}
+impl Syntax for Sides {
+    type Parsed = [NodeSelector; 2];
 
-/// Parses the two groups in `between`. Both must list nodes or zones, because random groups could overlap.
-fn sides(value: &Value) -> Option<[NodeSelector; 2]> {
-    let sides = value.as_array()?.iter().map(|side| NodeSelector::try_from(side.clone()).ok());
-    let sides: Vec<_> =
-        sides.map(|side| side.filter(|side| side.listed_ids().is_some())).collect::<Option<_>>()?;
-    sides.try_into().ok()
+    fn read(value: &Value) -> Option<[NodeSelector; 2]> {
+        let [first, second] = &value.as_array()?[..] else { return None };
+        let side = |value| NodeSelector::read(value).filter(|side| side.listed_ids().is_some());
+        Some([side(first)?, side(second)?])
+    }
+
+    fn write(sides: [NodeSelector; 2]) -> Value {
+        Value::Array(sides.map(NodeSelector::write).into())
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["array"], r#"two groups of zones and node IDs, such as ["zone:a", ["zone:b", 17]]"#)
+    }
 }
 
 /// Keys of a recurring fault.
@@ -151,13 +139,7 @@ const RECURRENCE: [&str; 3] = ["every", "repeat_for", "timing"];
 
 /// Checks for missing and incompatible keys. Each value must already have been validated.
 pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
-    for name in ["at", "kind"] {
-        if !fault.contains_key(name) {
-            return Err(missing_key_error(name));
-        }
-    }
-
-    let kind = kind_of(fault);
+    let kind: FaultKind = fault["kind"].clone().try_into().expect("the key was checked");
     let keys = keys_of(kind);
     let has_sides = fault.contains_key("between") && kind.affects_links();
     if !has_sides && !fault.contains_key("nodes") {
@@ -196,6 +178,5 @@ pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
 }
 
 fn missing_key_error(name: &str) -> ScenarioError {
-    let expected = key(name).as_ref().map(FaultKey::expected_text).unwrap_or_default();
-    ScenarioError::Missing { key: format!("fault.{name}"), expected }
+    keys::fixed(&format!("fault.{name}")).expect("it is a field of `Fault`").missing_error()
 }

@@ -66,11 +66,7 @@ impl Scenario {
         let has_queues = network.rate.bits_per_second.or(network.downlink_rate.bits_per_second).is_some()
             || self.group_link_rates().next().is_some()
             || !self.cluster.cpu_per_packet.is_zero();
-        let has_special_paths = self
-            .between
-            .iter()
-            .flat_map(|pair| pair.set.keys())
-            .any(|key| key != "latency" && key != "jitter");
+        let has_special_paths = network.between.iter().any(|link| link.loss.is_some() || link.rate.is_some());
 
         network.loss == 0.0 && !has_queues && !has_special_paths && self.delay_max() <= LAN_DELAY_MAX
     }

@@ -1,98 +1,61 @@
 //! Per-group overrides (`[[group]]`), for modeling a partial upgrade or nodes on slower links.
 
-use rumormill_protocol::{NodeId, Scope};
-use toml::{Table, Value};
+use rumormill_protocol::{
+    NodeId, NodeSet,
+    settings::{As, Integer},
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
+use toml::Table;
 
-use crate::{DeclaredProtocol, NodeSelector, ProtocolSettings, Rate, ScenarioError};
-
-/// The maximum number of groups in a scenario.
-pub(crate) const GROUPS_MAX: usize = 16;
-
-/// Each group key, paired with the cluster-wide key that it overrides.
-pub(crate) const KEYS: [(&str, &str); 3] = [
-    ("uplink_rate", "network.rate"),
-    ("downlink_rate", "network.downlink_rate"),
-    ("connections", "cluster.connections"),
-];
+use crate::{
+    DeclaredProtocol, NodeSelector, ProtocolSettings, Rate, Scenario, ScenarioError, ScenarioKey, keys,
+};
 
 /// A set of nodes that overrides cluster-wide settings.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(extend("required" = ["nodes"]))]
 pub struct Group {
+    /// Group members. A count or percentage is allocated from the highest node ID down.
+    #[serde(with = "As::<NodeSelector>")]
+    #[schemars(extend("x-expected" = "a count, a percentage or a list of node IDs"))]
     pub(crate) nodes: NodeSelector,
-    /// The `[node]` overrides.
+    /// Overrides of `[node]` settings for this group, such as `node = { fanout = 4 }`.
+    #[serde(rename = "node")]
+    #[schemars(with = "As<ProtocolSettings>")]
     pub(crate) set: Table,
     /// The effective protocol settings, with overrides applied.
+    #[serde(skip)]
     pub node: ProtocolSettings,
-    /// Overrides `network.rate`.
+    /// Per-node upload bandwidth limit for this group. Defaults to `network.rate`.
+    #[serde(with = "As::<Rate>")]
     pub uplink_rate: Option<Rate>,
-    /// Overrides `network.downlink_rate`.
+    /// Per-node download bandwidth limit for this group. Defaults to `network.downlink_rate`.
+    #[serde(with = "As::<Rate>")]
     pub downlink_rate: Option<Rate>,
-    /// Overrides `cluster.connections`.
+    /// Number of random peers that each group member dials. Defaults to `cluster.connections`.
+    #[serde(with = "Integer::<1, 64>")]
     pub connections: Option<usize>,
 }
 
-fn read_rate(group: &Value, key: &str) -> Option<Rate> {
-    group.get(key)?.as_str()?.parse().ok()
-}
-
 impl Group {
-    /// Reads already validated groups, which inherit from the `[node]` table in `common`.
-    pub(crate) fn read(
-        list: Option<&Value>,
-        common: &Table,
+    /// Resolves the group's protocol settings by applying its overrides to `common`.
+    pub(crate) fn resolve(
+        &mut self,
+        common: &ProtocolSettings,
         protocol: &DeclaredProtocol,
-    ) -> Result<Vec<Self>, ScenarioError> {
-        let mut groups = Vec::new();
-        for value in list.and_then(Value::as_array).into_iter().flatten() {
-            let nodes =
-                NodeSelector::try_from(value["nodes"].clone()).expect("the keys of a group are valid");
-            let set = value["node"].as_table().cloned().unwrap_or_default();
-            let connections = value.get("connections").and_then(Value::as_integer);
-
-            let group = Self {
-                nodes,
-                set,
-                node: ProtocolSettings::default(),
-                uplink_rate: read_rate(value, "uplink_rate"),
-                downlink_rate: read_rate(value, "downlink_rate"),
-                connections: connections.and_then(|count| usize::try_from(count).ok()),
-            };
-            groups.push(group.for_protocol(common, protocol)?);
+    ) -> Result<(), ScenarioError> {
+        if self.nodes == NodeSelector::Leader {
+            let key = keys::fixed("group.nodes").expect("it is a field");
+            return Err(ScenarioError::invalid_value(&key.path, &"leader".into(), &key.takes));
         }
-        Ok(groups)
-    }
 
-    /// Resolves the group's settings for `protocol` by applying its overrides to `common`.
-    pub(crate) fn for_protocol(
-        &self,
-        common: &Table,
-        protocol: &DeclaredProtocol,
-    ) -> Result<Self, ScenarioError> {
-        let mut all = common.clone();
+        let mut all = common.explicit.clone();
         all.extend(self.set.clone());
-        let node = protocol.settings(&all)?;
-        reject_cluster_wide_overrides(protocol, &protocol.settings(common)?, &node)?;
-        Ok(Self { node, ..self.clone() })
-    }
-
-    pub(crate) fn to_toml(&self) -> String {
-        let rate = |rate: Rate| Value::from(rate.to_string());
-        let group_keys = [
-            self.uplink_rate.map(rate),
-            self.downlink_rate.map(rate),
-            self.connections.map(|count| Value::Integer(count as i64)),
-        ];
-
-        let mut text = format!("\n[[group]]\nnodes = {}\n", Value::from(self.nodes.clone()));
-        for ((name, _), value) in KEYS.into_iter().zip(&group_keys) {
-            text.extend(value.iter().map(|value| format!("{name} = {value}\n")));
-        }
-
-        if !self.set.is_empty() || group_keys.iter().all(Option::is_none) {
-            text += "\n[group.node]\n";
-            text.extend(self.set.iter().map(|(name, value)| format!("{name} = {value}\n")));
-        }
-        text
+        self.node = protocol.settings(&all)?;
+        reject_cluster_wide_overrides(protocol, common, &self.node)
     }
 }
 
@@ -102,16 +65,10 @@ fn reject_cluster_wide_overrides(
     common: &ProtocolSettings,
     group: &ProtocolSettings,
 ) -> Result<(), ScenarioError> {
-    for setting in protocol.settings.iter().filter(|setting| setting.scope == Scope::Cluster) {
-        let Some(default) = common.value(setting.name) else {
-            continue;
-        };
-        let Some(own) = group.value(setting.name) else {
-            continue;
-        };
-
-        if default != own {
-            let name = setting.name;
+    for name in protocol.keys.iter().filter(|key| key.is_cluster_wide).map(ScenarioKey::name) {
+        if let Some((default, own)) = common.values.get(name).zip(group.values.get(name))
+            && default != own
+        {
             let problem = format!("is {own}, but must match `node.{name}` ({default}) on all nodes");
             let hint = format!("set `node.{name}` instead");
             return Err(ScenarioError::conflict(&format!("group.node.{name}"), problem, &hint));
@@ -135,4 +92,41 @@ pub(crate) fn members(groups: &[Group], nodes: usize) -> Vec<Vec<NodeId>> {
         });
     }
     members
+}
+
+impl Scenario {
+    /// Yields each group's members, and a copy of the scenario with that group's settings.
+    pub fn groups(&self) -> impl Iterator<Item = (NodeSet, Self)> {
+        let members = members(&self.groups, self.cluster.nodes);
+        members.into_iter().zip(&self.groups).map(|(nodes, group)| {
+            let group_scenario = Self { node: group.node.clone(), ..self.clone() };
+            (nodes.into_iter().collect(), group_scenario)
+        })
+    }
+
+    /// The number of random peers that `node` dials.
+    pub fn connections_of(&self, node: NodeId) -> usize {
+        let common = self.cluster.connections;
+        if self.groups.iter().all(|group| group.connections.is_none()) {
+            return common;
+        }
+        let members = members(&self.groups, self.cluster.nodes);
+        let node_group = members.iter().zip(&self.groups).find(|(nodes, _)| nodes.contains(&node));
+        node_group.and_then(|(_, group)| group.connections).unwrap_or(common)
+    }
+
+    /// Yields the members and `[uplink, downlink]` rates of each group that overrides either rate.
+    pub fn group_link_rates(&self) -> impl Iterator<Item = (NodeSet, [Rate; 2])> {
+        let members = members(&self.groups, self.cluster.nodes);
+        let groups = members.into_iter().zip(&self.groups);
+        groups.filter(|(_, group)| group.uplink_rate.or(group.downlink_rate).is_some()).map(
+            |(nodes, group)| {
+                let rates = [
+                    group.uplink_rate.unwrap_or(self.network.rate),
+                    group.downlink_rate.unwrap_or(self.network.downlink_rate),
+                ];
+                (nodes.into_iter().collect(), rates)
+            },
+        )
+    }
 }

@@ -2,7 +2,7 @@
 //!
 //! [`ScenarioBuilder`] layers presets, TOML files and `key=value` overrides, validating each key as it goes.
 //! [`ScenarioBuilder::finish`] then checks constraints between keys and returns a [`Scenario`], while
-//! [`ScenarioBuilder::into_matrix`] expands a parameter sweep into one scenario per point.
+//! [`ScenarioBuilder::into_matrix`] expands a parameter sweep into one scenario per case.
 //!
 //! Each protocol declares its own `[node]` settings and is registered in [`Protocols`].
 
@@ -18,10 +18,10 @@ mod fidelity;
 mod group;
 mod keys;
 mod limits;
-mod lists;
-mod location;
 mod matrix;
+mod name;
 mod node_selector;
+mod paths;
 mod plan;
 mod planned_fault;
 mod preset;
@@ -31,7 +31,6 @@ mod recurrence;
 mod regions;
 mod repetitions;
 mod rules;
-mod search;
 mod seeds;
 mod selection;
 mod settings;
@@ -39,11 +38,9 @@ mod stages;
 mod table;
 #[cfg(test)]
 mod testing;
-mod thresholds;
 mod topology;
 mod trace;
 mod unused_keys;
-mod values;
 mod window;
 mod workload;
 mod writes;
@@ -57,29 +54,32 @@ pub use error::{ScenarioError, shortened};
 pub use fault::{Direction, Fault, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
 pub use fidelity::{AUTO_QUIC_NODES_MAX, Fidelity};
 pub use group::Group;
-pub use keys::{ScenarioKey, keys};
+pub use keys::{ScenarioKey, Shape, keys, schema::json_schema, search::search};
 pub use limits::REAL_FULL_STATE_NODES_MAX;
-pub use matrix::{Matrix, MatrixPoint};
-pub use node_selector::{NodeSelector, ParseNodeSelectorError};
+pub use matrix::{Case, Matrix};
+pub use node_selector::NodeSelector;
 pub use plan::FaultPlan;
 pub use planned_fault::PlannedFault;
-pub use preset::{PRESETS, presets};
-pub use protocols::{DeclaredProtocol, NodeValueRange, ProtocolSettings, Protocols, RUMORMILL};
+pub use preset::{PRESETS, description, presets};
+pub use protocols::{DeclaredProtocol, ProtocolSettings, Protocols, RUMORMILL};
 pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;
-pub use search::{MatchingKeys, NoMatchingKey, search};
+pub use seeds::Seeds;
 pub use settings::{
-    Boot, ClusterSettings, CongestionControl, MeasuredNodes, NetworkSettings, Owners, Phases, RunSettings,
-    Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
+    RunSettings, Scenario,
+    cluster::{Boot, ClusterSettings, Owners, TYPICAL_CPU_PER_PACKET},
+    network::{CongestionControl, NetworkSettings},
+    phases::Phases,
+    workload::{MeasuredNodes, WRITES_PER_SECOND_MAX, WorkloadSettings},
 };
 pub use stages::WriteStage;
 pub use topology::topologies;
 pub use trace::ChurnEvent;
-pub use unused_keys::unused_keys;
+pub use unused_keys::{is_used, unused_keys};
 pub use workload::{
     sizes::InitialData,
     values::{ValueFile, Values},
     writers::Writers,
 };
-pub use writes::{FixedWrites, WriteTotals};
-pub use zones::{Zone, ZoneLink};
+pub use writes::{FixedWrites, WriteTotals, Writer};
+pub use zones::{NetworkPath, Zone, ZoneLink};

@@ -1,396 +1,204 @@
-//! Parameter sweeps: expands `[matrix]` into one scenario per combination of values.
+//! Expands `[matrix]` into one case per combination of values.
 
+pub(crate) mod axis;
+
+use rumormill_protocol::NodeKind;
 use toml::{Table, Value};
 
 use crate::{
-    Protocols, Scenario, ScenarioBuilder, ScenarioError,
-    builder::join,
-    keys, regions, trace, window,
-    workload::{named, rate, sizes},
+    DeclaredProtocol, Scenario, ScenarioBuilder, ScenarioError, keys,
+    matrix::axis::Axis,
+    paths,
+    workload::{rate, sizes},
 };
 
-/// The maximum number of values per key.
-const VALUES_MAX: usize = 100;
+pub(crate) const EXPECTED: &str = r#"a table of lists such as {"node.fanout" = [2, 3]}"#;
 
-const POINTS_MAX: usize = 1_000;
-
-/// Limit on sweep points × repetitions.
+const CASES_MAX: usize = 1_000;
+/// Limit on cases × repetitions.
 const RUNS_MAX: u64 = 10_000;
 
-/// Keys that may be derived from others, and so can differ between points without being swept.
-const DERIVED: [&str; 7] = [
-    window::KEY,
-    "phases.warm_up",
-    sizes::VALUE_BYTES,
-    sizes::WRITE_BYTES,
-    sizes::KEYS_PER_NODE,
-    sizes::STATE_KEY.path,
-    rate::KEY,
-];
+const PROTOCOL: &str = "protocol";
+const SYNC: &str = "node.sync";
 
-/// A swept key and its values.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Axis {
-    key: String,
-    values: Vec<Value>,
-}
-
-/// An expanded parameter sweep. A scenario without `[matrix]` has a single point.
-#[derive(Clone, Debug, PartialEq)]
+/// All cases of a command. A scenario without `[matrix]` has a single one.
+#[derive(Clone, Debug)]
 pub struct Matrix {
-    /// The sweep points, with the last key varying fastest. Never empty.
-    pub points: Vec<MatrixPoint>,
-    /// The number of runs per point, if set explicitly.
-    pub repetitions: Option<u64>,
-    matrix: Table,
-    /// The explicit values of the [`DERIVED`] keys.
-    given: [Option<Value>; DERIVED.len()],
-    /// Whether each point runs several protocols.
-    compares_protocols: bool,
+    /// The cases, with the protocol and then the strategy varying fastest. Never empty.
+    pub cases: Vec<Case>,
+    layers: ScenarioBuilder,
 }
 
 /// One combination of values in a matrix.
 #[derive(Clone, Debug, PartialEq)]
-pub struct MatrixPoint {
-    /// The swept keys and their values at this point. Empty without a sweep.
-    pub values: Vec<(String, String)>,
+pub struct Case {
+    /// The values of the axes that apply to this case. The protocol and the strategy are left out, because
+    /// they name its variant.
+    pub point: Vec<(String, String)>,
     /// The scenario with the seed of the first repetition.
     pub scenario: Scenario,
 }
 
-impl Axis {
-    /// Whether this axis sweeps `key`, treating `fault.nodes` and `fault.1.nodes` as equal.
-    pub(crate) fn has_key(&self, key: &str) -> bool {
-        self.key == key || in_list(&self.key).is_some_and(|axis_key| Some(axis_key) == in_list(key))
-    }
-
-    /// Whether a table contains this key.
-    pub(crate) fn is_in(&self, table: &Table) -> bool {
-        if let Some((list, index, name)) = in_list(&self.key) {
-            let tables = table.get(list).and_then(Value::as_array);
-            return tables.and_then(|tables| tables.get(index)?.get(name)).is_some();
-        }
-        let mut path = self.key.split('.');
-        let first = path.next().and_then(|name| table.get(name));
-        path.try_fold(first, |at, name| Some(at?.get(name))).flatten().is_some()
-    }
-
-    /// The protocols, if this key is `protocol`.
-    pub(crate) fn protocols(&self) -> Option<Vec<String>> {
-        let names = self.values.iter().filter_map(Value::as_str).map(str::to_owned);
-        (self.key == "protocol").then(|| names.collect())
-    }
-}
-
-impl MatrixPoint {
-    /// The name, such as `cluster.nodes=100, node.fanout=3`. Empty without a matrix.
-    pub fn name(&self) -> String {
-        let pairs: Vec<_> = self.values.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        pairs.join(", ")
-    }
-}
-
-impl Matrix {
-    /// Adds an axis back to the saved scenario without changing the points. This is the inverse of
-    /// [`ScenarioBuilder::take_axis`].
-    pub fn restore_axis(&mut self, key: &str, values: &[&str]) {
-        self.matrix.insert(key.to_owned(), values.to_vec().into());
-    }
-
-    /// Serializes just the `[matrix]` table. Empty without a sweep.
-    pub fn axes_toml(&self) -> String {
-        if self.matrix.is_empty() { String::new() } else { format!("\n[matrix]\n{}", self.matrix) }
-    }
-
-    /// Serializes a scenario file that reproduces the whole sweep.
-    pub fn to_toml(&self) -> String {
-        let first = &self.points[0].scenario;
-        // The `[node]` defaults depend on the protocol and preset, so omit them if those can vary.
-        let differ = self.compares_protocols
-            || self.matrix.keys().any(|key| key.starts_with("node.") || key == "protocol");
-        let mut text = if differ { first.to_common_toml() } else { first.to_toml() };
-
-        if let [.., Some(per_node @ Value::String(_))] = &self.given {
-            // Keep the rate in per-node form so that it still scales with the cluster size.
-            let line = |rate: &Value| format!("\nwrites_per_second = {rate}\n");
-            text = text.replacen(&line(&first.workload.writes_per_second.into()), &line(per_node), 1);
-        }
-        if self.matrix.is_empty() && self.repetitions.is_none() {
-            return text;
-        }
-
-        let mut table: Table = toml::from_str(&text).expect("printed by to_toml");
-        if let Some(repetitions) = self.repetitions {
-            table.insert("repetitions".to_owned(), Value::Integer(repetitions as i64));
-        }
-        if self.points.iter().any(|point| point.scenario.run.on != first.run.on) {
-            // The command chose a backend for each point, and will choose the same ones again.
-            table.remove("on");
-            table.remove("clock");
-        }
-        if !self.matrix.is_empty() {
-            self.restore_given(&mut table);
-            table.insert("matrix".to_owned(), Value::Table(self.matrix.clone()));
-        }
-
-        toml::to_string(&table).expect("a scenario is representable as TOML")
-    }
-
-    /// Replaces the first point's derived values with the explicit ones, so that each point derives its own
-    /// when the file is loaded.
-    fn restore_given(&self, scenario: &mut Table) {
-        for (path, given) in DERIVED.into_iter().zip(&self.given) {
-            let (table, key) = path.split_once('.').expect("each of these keys is in a table");
-            let Some(Value::Table(table)) = scenario.get_mut(table) else { continue };
-            table.remove(key);
-            table.extend(given.clone().map(|value| (key.to_owned(), value)));
-        }
-    }
-}
-
-/// Adds the keys of a `[matrix]` table. A key can be a quoted dotted path, a nested table, or the last part
-/// of a path if that is unique.
-pub(crate) fn merge(axes: &mut Vec<Axis>, matrix: Value, protocols: &Protocols) -> Result<(), ScenarioError> {
-    let Value::Table(table) = matrix else {
-        return Err(ScenarioError::invalid_value("matrix", &matrix, EXPECTED.to_owned()));
-    };
-
-    let mut added = Vec::new();
-    add_axes(&mut added, "", table, protocols)?;
-    axes.retain(|axis| !added.iter().any(|other| other.has_key(&axis.key)));
-    axes.append(&mut added);
-    axes.sort_by(|a, b| a.key.cmp(&b.key));
-    Ok(())
-}
-
-const EXPECTED: &str = "a table of lists such as {\"node.fanout\" = [2, 3]}";
-
-fn add_axes(
-    added: &mut Vec<Axis>,
-    prefix: &str,
-    table: Table,
-    protocols: &Protocols,
-) -> Result<(), ScenarioError> {
-    for (name, value) in table {
-        let path = if prefix.is_empty() { name } else { format!("{prefix}.{name}") };
-        if let Value::Table(inner) = value {
-            add_axes(added, &path, inner, protocols)?;
-            continue;
-        }
-
-        let axis = axis(&path, join("matrix", &path), value, protocols)?;
-        if added.iter().any(|other| other.has_key(&axis.key)) {
-            let key = join("matrix", &path);
-            let problem = format!("is a duplicate of `{}`", axis.key);
-            return Err(ScenarioError::InMatrix { key, problem, hint: "list each key only once".into() });
-        }
-        added.push(axis);
-    }
-    Ok(())
-}
-
-/// Checks one key's list of values. Errors call the key `shown`.
-pub(crate) fn axis(
-    path: &str,
-    shown: String,
-    value: Value,
-    protocols: &Protocols,
-) -> Result<Axis, ScenarioError> {
-    let key = key(path, shown.clone(), protocols)?;
-    if [
-        "name",
-        "seed",
-        "repetitions",
-        "on",
-        crate::thresholds::KEY,
-        regions::KEY,
-        trace::KEY,
-        named::KEY.path,
-    ]
-    .contains(&key.as_str())
-    {
-        let hint = match key.as_str() {
-            "seed" | "repetitions" => "to run several seeds, set `repetitions` to a single number such as 5",
-            "on" => "use `compare --backends`",
-            regions::KEY => "sweep `topology` instead, or use a separate scenario for each file",
-            key if key == named::KEY.path => "run a separate command for each workload",
-            _ => "set it to a single value",
-        };
-        return Err(ScenarioError::InMatrix {
-            key: shown,
-            problem: "cannot be swept".into(),
-            hint: hint.into(),
-        });
-    }
-
-    let list = match value {
-        Value::Array(list) if (1..=VALUES_MAX).contains(&list.len()) => list,
-        value => {
-            let expected = format!(
-                "a list of 1 to {VALUES_MAX} values, each {}",
-                keys::expected_text(&path_without_index(&key), protocols)
-            );
-            return Err(ScenarioError::invalid_value(&shown, &value, expected));
-        }
-    };
-
-    let mut values: Vec<Value> = Vec::with_capacity(list.len());
-    for value in list {
-        let value = keys::accept(&path_without_index(&key), &shown, value, protocols)?;
-        if value.is_array() {
-            // Commas in a value would make point names ambiguous.
-            let problem = format!("contains the nested list {value}");
-            let hint = "use counts, percentages or ranges instead";
-            return Err(ScenarioError::InMatrix { key: shown, problem, hint: hint.into() });
-        }
-        if values.contains(&value) {
-            let problem = format!("contains {value} twice");
-            return Err(ScenarioError::InMatrix { key: shown, problem, hint: "remove the duplicate".into() });
-        }
-        values.push(value);
-    }
-
-    Ok(Axis { key, values })
-}
-
-/// Strips the list index, so `fault.2.nodes` becomes `fault.nodes`.
-fn path_without_index(key: &str) -> String {
-    in_list(key).map_or_else(|| key.to_owned(), |(list, _, name)| format!("{list}.{name}"))
-}
-
-/// Like [`keys::in_list`], but with a 0-based index that defaults to the first entry.
-fn in_list(key: &str) -> Option<(&'static str, usize, &str)> {
-    let (list, number, name) = keys::in_list(key)?;
-    Some((list, number.unwrap_or(1).saturating_sub(1), name))
-}
-
-/// Resolves a possibly abbreviated key, such as `nodes`, to its full path.
-fn key(path: &str, shown: String, protocols: &Protocols) -> Result<String, ScenarioError> {
-    if keys::is_key(&path_without_index(path), protocols) {
-        return Ok(path.to_owned());
-    }
-
-    let mut candidates = keys::paths(protocols);
-    candidates.retain(|key| {
-        keys::in_list(key).is_none() && key.rsplit_once('.').is_some_and(|(_, last)| last == path)
-    });
-    // Keys such as `zones.nodes` are documented but can't be swept.
-    candidates.retain(|key| keys::is_key(key, protocols));
-    candidates.sort();
-    candidates.dedup();
-
-    match candidates.as_slice() {
-        [] => Err(keys::unknown_key_error(shown, keys::nearest(path, protocols))),
-        [only] => Ok(only.clone()),
-        [first, second, ..] => Err(ScenarioError::InMatrix {
-            key: shown,
-            problem: format!("is ambiguous between `{first}` and `{second}`"),
-            hint: "use the full dotted path, in quotes".into(),
-        }),
-    }
-}
-
 impl ScenarioBuilder {
-    /// Removes an axis and returns its string values, so that the caller can compare them as variants at each
-    /// point.
-    pub fn take_axis(&mut self, key: &str) -> Vec<String> {
-        let Some(position) = self.axes.iter().position(|axis| axis.has_key(key)) else { return Vec::new() };
-        self.axes.remove(position).values.iter().filter_map(Value::as_str).map(str::to_owned).collect()
-    }
-
-    /// Expands the parameter sweep into one scenario per point.
+    /// Expands the matrix. `finish` resolves each case, and is usually [`Self::finish`].
     ///
     /// # Errors
-    /// If the sweep is too large, or any point is invalid.
-    pub fn into_matrix(mut self) -> Result<Matrix, ScenarioError> {
-        let repetitions = self.take_repetitions();
-
-        // Clamp before expanding, so that every protocol in the sweep gets the same write size.
+    /// If the matrix is too large, or any case is invalid.
+    pub fn into_matrix(
+        mut self,
+        finish: impl Fn(Self) -> Result<Scenario, ScenarioError>,
+    ) -> Result<Matrix, ScenarioError> {
+        // Clamp before expanding, so that the saved scenario has the size that was used.
         self.clamp_default_size()?;
         if self.has_default_size && self.axes.iter().any(|axis| axis.has_key(sizes::VALUE_BYTES)) {
             self.remove(sizes::WRITE_BYTES);
         }
+        self.expanded_axes = std::mem::take(&mut self.axes);
+        self.expanded_axes.sort_by_key(|axis| (axis.key == SYNC, axis.key == PROTOCOL, axis.key.clone()));
 
-        // As in a comparison, `[node]` may contain settings that only some of the protocols support.
-        if let Some(protocols) = self.axes.iter().find_map(Axis::protocols) {
-            self.compared_protocols = protocols;
+        let mut cases = Vec::new();
+        for number in 0..self.combination_count()? {
+            cases.extend(self.case(number, &finish)?);
         }
-
-        let given = DERIVED.map(|path| self.get(path).cloned());
-        let axes = std::mem::take(&mut self.axes);
-        let count = axes.iter().map(|axis| axis.values.len()).try_fold(1, usize::checked_mul);
-        let Some(count) = count.filter(|count| *count <= POINTS_MAX) else {
-            let lengths: Vec<_> = axes.iter().map(|axis| axis.values.len().to_string()).collect();
-            return Err(ScenarioError::InMatrix {
-                key: "matrix".into(),
-                problem: format!(
-                    "expands to {} sweep points (the maximum is {POINTS_MAX})",
-                    lengths.join(" × ")
-                ),
-                hint: "sweep fewer values".into(),
-            });
-        };
-
-        if let Some(repetitions) = repetitions
-            && count as u64 * repetitions > RUNS_MAX
-        {
-            return Err(ScenarioError::InMatrix {
-                key: "repetitions".into(),
-                problem: format!(
-                    "is {repetitions}, which results in {count} × {repetitions} runs (the maximum is \
-                     {RUNS_MAX})"
-                ),
-                hint: "lower it, or sweep fewer values".into(),
-            });
-        }
-
-        let points =
-            (0..count).map(|number| self.point(&axes, number, repetitions)).collect::<Result<_, _>>()?;
-        let matrix = axes.into_iter().map(|axis| (axis.key, Value::Array(axis.values))).collect();
-        Ok(Matrix {
-            points,
-            repetitions,
-            matrix,
-            given,
-            compares_protocols: self.compared_protocols.len() > 1,
-        })
+        Ok(Matrix { cases, layers: self })
     }
 
-    /// Builds the point at index `number`, with the last axis varying fastest.
-    fn point(
-        &self,
-        axes: &[Axis],
-        mut number: usize,
-        repetitions: Option<u64>,
-    ) -> Result<MatrixPoint, ScenarioError> {
-        let mut builder = self.clone();
-        let mut values = Vec::with_capacity(axes.len());
-        for axis in axes.iter().rev() {
-            let value = &axis.values[number % axis.values.len()];
-            number /= axis.values.len();
-            builder.set_value(&axis.key, value.clone())?;
-            let shown = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            values.push((axis.key.clone(), shown));
+    fn combination_count(&self) -> Result<usize, ScenarioError> {
+        let lengths = self.expanded_axes.iter().map(|axis| axis.values.len());
+        let count = lengths.clone().fold(1, usize::saturating_mul);
+        if count > CASES_MAX {
+            let product = Vec::from_iter(lengths.map(|length| length.to_string())).join(" × ");
+            let problem = format!("expands to {product} cases (the maximum is {CASES_MAX})");
+            return Err(ScenarioError::conflict("matrix", problem, "sweep fewer values"));
         }
-        values.reverse();
 
-        match builder.finish().and_then(|scenario| check_repetitions(scenario, repetitions)) {
-            Ok(scenario) => Ok(MatrixPoint { values, scenario }),
-            Err(error) if values.is_empty() => Err(error),
-            Err(error) => {
-                let point: Vec<_> = values.iter().map(|(key, value)| format!("{key}={value}")).collect();
-                Err(ScenarioError::AtPoint { point: point.join(", "), error: Box::new(error) })
+        let repetitions = self.get("repetitions").and_then(Value::as_integer).map_or(1, i64::unsigned_abs);
+        if count as u64 * repetitions > RUNS_MAX {
+            let problem = format!(
+                "is {repetitions}, which results in {count} × {repetitions} runs (the maximum is {RUNS_MAX})"
+            );
+            return Err(ScenarioError::conflict("repetitions", problem, "lower it, or sweep fewer values"));
+        }
+        Ok(count)
+    }
+
+    /// Builds the combination with this number, or returns `None` if it collapses into an earlier one.
+    fn case(
+        &self,
+        mut number: usize,
+        finish: impl Fn(Self) -> Result<Scenario, ScenarioError>,
+    ) -> Result<Option<Case>, ScenarioError> {
+        let mut builder = self.clone();
+        let mut choices = Vec::new();
+        for axis in self.expanded_axes.iter().rev() {
+            let index = number % axis.values.len();
+            number /= axis.values.len();
+            builder.set_value(&axis.key, axis.values[index].clone())?;
+            choices.push((axis, index));
+        }
+
+        let mut point = Vec::new();
+        for (axis, index) in choices.into_iter().rev() {
+            if !builder.lacks(&axis.key) {
+                point.push((axis.key.clone(), paths::unquoted(&axis.values[index])));
+            } else if index > 0 {
+                return Ok(None);
+            } else if axis.key != "on" {
+                builder.remove(&axis.key);
             }
         }
+        if builder.lacks("fidelity") {
+            builder.remove("fidelity");
+        }
+
+        let scenario =
+            finish(builder).and_then(check_repetitions).map_err(|error| at_point(&point, error))?;
+        let has_strategy = scenario.node.capabilities.sync.is_some();
+        point.retain(|(key, _)| key != PROTOCOL && !(key == SYNC && has_strategy));
+        Ok(Some(Case { point, scenario }))
+    }
+
+    /// Whether a key applies to other cases of the matrix, but not to this one.
+    fn lacks(&self, key: &str) -> bool {
+        let (deciding_key, has_key): (_, &dyn Fn(&str) -> bool) = match key {
+            "fidelity" => ("on", &|backend| backend == "sim"),
+            "clock" => ("on", &|backend| backend != "sim"),
+            _ => (PROTOCOL, &|name| self.protocols.find(name).is_ok_and(|protocol| has_key(protocol, key))),
+        };
+        self.get(deciding_key).and_then(Value::as_str).is_some_and(|own| !has_key(own))
+            && self.values_of(deciding_key).iter().any(|other| has_key(other))
+    }
+}
+
+fn has_key(protocol: &DeclaredProtocol, key: &str) -> bool {
+    match keys::node_setting(key) {
+        // A library takes any key, but has none of our strategies.
+        Some(name) if key == SYNC => protocol.key(name).is_some(),
+        Some(name) => protocol.accepts_key(name),
+        // Programs have their own backend.
+        None => key != "on" || protocol.kind != NodeKind::Program,
     }
 }
 
 /// Plans every repetition up front, because churn may run out of nodes with only some seeds.
-fn check_repetitions(scenario: Scenario, repetitions: Option<u64>) -> Result<Scenario, ScenarioError> {
-    for number in 1..repetitions.unwrap_or_else(|| scenario.default_repetitions()) {
+fn check_repetitions(scenario: Scenario) -> Result<Scenario, ScenarioError> {
+    for number in 1..scenario.repetition_count() {
         scenario.repetition(number)?;
     }
     Ok(scenario)
+}
+
+fn at_point(point: &[(String, String)], error: ScenarioError) -> ScenarioError {
+    // An error that depends on the strategy names it.
+    let pairs = point.iter().filter(|(key, _)| key != SYNC).map(|(key, value)| format!("{key}={value}"));
+    let point = Vec::from_iter(pairs).join(", ");
+    if point.is_empty() { error } else { ScenarioError::AtPoint { point, error: Box::new(error) } }
+}
+
+impl Matrix {
+    /// Serializes a scenario file that reproduces all cases: the resolved values that they share, and the
+    /// other keys as they were written.
+    pub fn to_toml(&self) -> String {
+        let mut shared = self.cases[0].scenario.to_table();
+        for case in &self.cases[1..] {
+            keep_shared(&mut shared, &case.scenario.to_table());
+            // Spelled-out defaults would override a swept `node.preset`.
+            shared.remove("node");
+        }
+        // Keep the rate in per-node form so that it still scales with the cluster size.
+        if self.layers.get(rate::KEY).is_some_and(rate::is_per_node) {
+            paths::take(&mut shared, rate::KEY);
+        }
+
+        let mut file = self.layers.explicit.clone();
+        if paths::get(&shared, sizes::KEYS_PER_NODE).is_some() {
+            paths::take(&mut file, sizes::STATE_BYTES);
+        }
+        paths::merge(&mut file, shared);
+
+        let mut matrix = Table::new();
+        let is_command = |name: &Value| NodeKind::from_name(&paths::unquoted(name)) != NodeKind::Protocol;
+        for Axis { key, values } in &self.layers.expanded_axes {
+            // Only the command line can list programs and libraries. Naming one makes a bare rerun fail.
+            match values.iter().find(|name| key == PROTOCOL && is_command(name)) {
+                Some(first) => file.insert(key.clone(), first.clone()),
+                None => matrix.insert(key.clone(), values.clone().into()),
+            };
+        }
+        file.extend((!matrix.is_empty()).then(|| ("matrix".to_owned(), matrix.into())));
+        file.to_string()
+    }
+}
+
+/// Removes the keys that have another value in `other`.
+fn keep_shared(table: &mut Table, other: &Table) {
+    table.retain(|name, value| match (value, other.get(name)) {
+        (Value::Table(table), Some(Value::Table(other))) => {
+            keep_shared(table, other);
+            true
+        }
+        (value, other) => Some(&*value) == other,
+    });
 }
 
 #[cfg(test)]
@@ -403,7 +211,7 @@ mod tests {
     fn expand(text: &str) -> Result<Matrix, ScenarioError> {
         let mut builder = testing::builder();
         builder.overlay(text)?;
-        builder.into_matrix()
+        builder.into_matrix(ScenarioBuilder::finish)
     }
 
     fn rejection(text: &str) -> ScenarioError {
@@ -415,7 +223,17 @@ mod tests {
         let text = "repetitions = 2\n[matrix]\nnodes = [10, 20]\n\"node.sync\" = [\"full\", \"delta\"]";
         let matrix = expand(text).expect("a matrix");
 
-        let names: Vec<_> = matrix.points.iter().map(MatrixPoint::name).collect();
+        let names: Vec<_> = matrix
+            .cases
+            .iter()
+            .map(|case| {
+                format!(
+                    "{}, node.sync={}",
+                    testing::name(case),
+                    paths::unquoted(&case.scenario.node.values["sync"])
+                )
+            })
+            .collect();
         assert_eq!(
             names,
             [
@@ -425,8 +243,8 @@ mod tests {
                 "cluster.nodes=20, node.sync=delta",
             ]
         );
-        assert_eq!(matrix.points[2].scenario.cluster.nodes, 20);
-        assert_eq!(matrix.repetitions, Some(2));
+        assert_eq!(matrix.cases[2].scenario.cluster.nodes, 20);
+        assert_eq!(matrix.cases[0].scenario.repetitions, Some(2));
     }
 
     #[test]
@@ -444,17 +262,21 @@ mod tests {
             let matrix = expand(text).expect("a matrix");
             let mut reloaded = testing::builder();
             reloaded.overlay(&matrix.to_toml()).expect("printed by to_toml");
-            assert_eq!(reloaded.into_matrix().map(|reloaded| reloaded.points), Ok(matrix.points), "{text}");
+            assert_eq!(
+                reloaded.into_matrix(ScenarioBuilder::finish).map(|reloaded| reloaded.cases),
+                Ok(matrix.cases),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn a_comparison_keeps_the_settings_of_all_its_protocols() {
         let mut builder = testing::builder();
-        builder.compare(&["rumormill", "memberlist"].map(str::to_owned)).expect("two protocols");
+        builder.set_axis("protocol", &["rumormill", "memberlist"]).expect("two protocols");
         builder.set("node.probe_interval=5s").expect("a setting of memberlist");
         builder.set("node.preset=consul").expect("a preset of memberlist");
-        let text = builder.into_matrix().expect("a valid scenario").to_toml();
+        let text = builder.into_matrix(ScenarioBuilder::finish).expect("a valid scenario").to_toml();
         assert!(text.contains("probe_interval = \"5s\""), "{text}");
         assert!(text.contains("preset = \"consul\""), "{text}");
     }
@@ -465,7 +287,14 @@ mod tests {
         builder.overlay("[matrix]\nnodes = [10, 20]\n\"node.fanout\" = [2, 3]").expect("a matrix");
         builder.set("cluster.nodes=50").expect("a valid size");
         let names = |builder: &ScenarioBuilder| -> Vec<String> {
-            builder.clone().into_matrix().expect("a matrix").points.iter().map(MatrixPoint::name).collect()
+            builder
+                .clone()
+                .into_matrix(ScenarioBuilder::finish)
+                .expect("a matrix")
+                .cases
+                .iter()
+                .map(testing::name)
+                .collect()
         };
         assert_eq!(names(&builder), ["node.fanout=2", "node.fanout=3"]);
         builder.set("node.fanout=4").expect("a valid fanout");
@@ -478,17 +307,17 @@ mod tests {
                       [[fault]]\nat = \"2s\"\nkind = \"loss\"\nnodes = 3\nfor = \"5s\"\nloss = 0.1\n";
         let matrix = "[matrix]\n\"fault.2.loss\" = [0.2, 0.5]\n\"fault.1.at\" = [\"3s\"]";
         let matrix = expand(&format!("{faults}{matrix}")).expect("a matrix");
-        let faults = matrix.points.iter().map(|point| &point.scenario.faults);
+        let faults = matrix.cases.iter().map(|point| &point.scenario.faults);
         let varied: Vec<_> = faults.map(|faults| (faults[0].at.as_secs(), faults[1].settings.loss)).collect();
         assert_eq!(varied, [(3, 0.2), (3, 0.5)]);
-        assert_eq!(matrix.points[1].name(), "fault.1.at=3s, fault.2.loss=0.5");
+        assert_eq!(testing::name(&matrix.cases[1]), "fault.1.at=3s, fault.2.loss=0.5");
     }
 
     #[test]
     fn seeds_vary_by_repetition_but_not_by_sweep_point() {
         let matrix = expand("seed = 5\nrepetitions = 3\n[matrix]\nnodes = [10, 20]").expect("a matrix");
         let seeds =
-            |point: usize| [0, 1, 2].map(|number| matrix.points[point].scenario.seed_of_repetition(number));
+            |point: usize| [0, 1, 2].map(|number| matrix.cases[point].scenario.seed_of_repetition(number));
         assert_eq!(seeds(0), seeds(1));
         assert_eq!(seeds(0)[0], 5);
         assert!(seeds(0)[1] != seeds(0)[2]);
@@ -533,7 +362,7 @@ mod tests {
         let text = format!("[matrix]\nnodes = [{many}]\nfanout_ = 1")
             .replace("fanout_ = 1", &format!("\"node.fanout\" = [{many}]"));
         expect![[r#"
-            `matrix` expands to 40 × 40 sweep points (the maximum is 1000)
+            `matrix` expands to 40 × 40 cases (the maximum is 1000)
             hint: sweep fewer values"#]]
         .assert_eq(&rejection(&text).to_string());
     }

@@ -2,18 +2,21 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use rumormill_protocol::{NodeId, parse_count};
-use serde::{Deserialize, Serialize};
-use thiserror::Error;
+use rumormill_protocol::{
+    NodeId, parse_count,
+    settings::{Syntax, value_schema},
+};
+use schemars::Schema;
+use smart_default::SmartDefault;
 use toml::Value;
 
 use crate::limits::NODES_MAX;
 
 /// A selection of nodes, such as a fault's targets or a group's members.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(try_from = "Value", into = "Value")]
+#[derive(Clone, Debug, PartialEq, SmartDefault)]
 pub enum NodeSelector {
     /// A number of nodes.
+    #[default]
     Count(usize),
     /// A percentage of the cluster. Any nonzero percentage selects at least one node.
     Percent(f64),
@@ -79,31 +82,67 @@ impl NodeSelector {
 #[derive(Debug)]
 pub(crate) struct UnknownZone(pub(crate) String);
 
-/// The error returned when a value is not a valid [`NodeSelector`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("expected {}", NodeSelector::EXPECTED)]
-pub struct ParseNodeSelectorError;
+impl Syntax for NodeSelector {
+    type Parsed = Self;
 
-impl TryFrom<Value> for NodeSelector {
-    type Error = ParseNodeSelectorError;
+    fn read(value: &Value) -> Option<Self> {
+        match value {
+            Value::Integer(count) => Some(Self::Count(usize::try_from(*count).ok()?)),
+            Value::String(text) if text == "leader" => Some(Self::Leader),
+            Value::String(_) if is_zone_or_range(value) => {
+                Some(Self::ZonesOrRanges { names: vec![value.clone()], nodes: Vec::new() })
+            }
+            Value::String(text) => {
+                let Some(percent) = text.strip_suffix('%') else {
+                    return Some(Self::Count(usize::try_from(parse_count(text).ok()?).ok()?));
+                };
+                let percent: f64 = percent.trim().parse().ok()?;
+                (0.0..=100.0).contains(&percent).then_some(Self::Percent(percent))
+            }
+            Value::Array(list) if list.iter().any(is_zone_or_range) => {
+                let is_valid = list.iter().all(|value| is_zone_or_range(value) || node(value).is_some());
+                is_valid.then(|| Self::ZonesOrRanges { names: list.clone(), nodes: Vec::new() })
+            }
+            Value::Array(list) => Some(Self::Nodes(list.iter().map(node).collect::<Option<_>>()?)),
+            _ => None,
+        }
+    }
 
-    fn try_from(value: Value) -> Result<Self, ParseNodeSelectorError> {
-        read(&value).ok_or(ParseNodeSelectorError)
+    fn write(selector: Self) -> Value {
+        match selector {
+            Self::Count(count) => Value::Integer(i64::try_from(count).unwrap_or(i64::MAX)),
+            Self::Percent(percent) => Value::String(format!("{percent}%")),
+            Self::Leader => Value::String("leader".to_owned()),
+            Self::ZonesOrRanges { mut names, .. } if names.len() == 1 => names.remove(0),
+            Self::ZonesOrRanges { names, .. } => Value::Array(names),
+            Self::Nodes(list) => {
+                Value::Array(list.iter().map(|id| Value::Integer(i64::from(id.0))).collect())
+            }
+        }
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["integer", "string", "array"], Self::EXPECTED)
     }
 }
 
-impl From<NodeSelector> for Value {
-    fn from(selector: NodeSelector) -> Self {
-        match selector {
-            NodeSelector::Count(count) => Self::Integer(i64::try_from(count).unwrap_or(i64::MAX)),
-            NodeSelector::Percent(percent) => Self::String(format!("{percent}%")),
-            NodeSelector::Leader => Self::String("leader".to_owned()),
-            NodeSelector::ZonesOrRanges { mut names, .. } if names.len() == 1 => names.remove(0),
-            NodeSelector::ZonesOrRanges { names, .. } => Self::Array(names),
-            NodeSelector::Nodes(list) => {
-                Self::Array(list.iter().map(|id| Self::Integer(i64::from(id.0))).collect())
-            }
-        }
+/// The syntax of a number of nodes.
+pub(crate) struct Amount;
+
+impl Syntax for Amount {
+    type Parsed = NodeSelector;
+
+    fn read(value: &Value) -> Option<NodeSelector> {
+        NodeSelector::read(value)
+            .filter(|nodes| matches!(nodes, NodeSelector::Count(_) | NodeSelector::Percent(_)))
+    }
+
+    fn write(amount: NodeSelector) -> Value {
+        NodeSelector::write(amount)
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["integer", "string"], "a count or a percentage")
     }
 }
 
@@ -126,29 +165,6 @@ fn is_zone_or_range(value: &Value) -> bool {
     value.as_str().is_some_and(|text| text.starts_with(ZONE)) || range(value).is_some()
 }
 
-fn read(value: &Value) -> Option<NodeSelector> {
-    match value {
-        Value::Integer(count) => Some(NodeSelector::Count(usize::try_from(*count).ok()?)),
-        Value::String(text) if text == "leader" => Some(NodeSelector::Leader),
-        Value::String(_) if is_zone_or_range(value) => {
-            Some(NodeSelector::ZonesOrRanges { names: vec![value.clone()], nodes: Vec::new() })
-        }
-        Value::String(text) => {
-            let Some(percent) = text.strip_suffix('%') else {
-                return Some(NodeSelector::Count(usize::try_from(parse_count(text).ok()?).ok()?));
-            };
-            let percent: f64 = percent.trim().parse().ok()?;
-            (0.0..=100.0).contains(&percent).then_some(NodeSelector::Percent(percent))
-        }
-        Value::Array(list) if list.iter().any(is_zone_or_range) => {
-            let is_valid = list.iter().all(|value| is_zone_or_range(value) || node(value).is_some());
-            is_valid.then(|| NodeSelector::ZonesOrRanges { names: list.clone(), nodes: Vec::new() })
-        }
-        Value::Array(list) => Some(NodeSelector::Nodes(list.iter().map(node).collect::<Option<_>>()?)),
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -164,11 +180,11 @@ mod tests {
     fn a_range_has_all_its_nodes_and_round_trips() {
         for (text, nodes) in [("\"3-5\"", &[3, 4, 5][..]), ("[9, \"1-2\"]", &[1, 2, 9])] {
             let value: Value = text.parse().expect("a TOML value");
-            let mut selector = NodeSelector::try_from(value.clone()).expect("a range");
+            let mut selector = NodeSelector::read(&value).expect("a range");
             selector.resolve(&BTreeMap::new()).expect("no zones");
             let named: Vec<u32> = selector.listed_ids().expect("listed").iter().map(|node| node.0).collect();
             assert_eq!(named, nodes);
-            assert_eq!(Value::from(selector), value);
+            assert_eq!(NodeSelector::write(selector), value);
         }
     }
 
@@ -181,7 +197,7 @@ mod tests {
             NodeSelector::Nodes(vec![NodeId(7)]),
             NodeSelector::Leader,
         ] {
-            assert_eq!(NodeSelector::try_from(Value::from(selector.clone())), Ok(selector));
+            assert_eq!(NodeSelector::read(&NodeSelector::write(selector.clone())), Some(selector));
         }
 
         for text in [
@@ -197,7 +213,7 @@ mod tests {
             "\"5-3\"",
         ] {
             let value: Value = text.parse().expect("a TOML value");
-            assert!(NodeSelector::try_from(value).is_err(), "{text}");
+            assert!(NodeSelector::read(&value).is_none(), "{text}");
         }
     }
 }

@@ -80,10 +80,10 @@ impl FaultPlan {
             }
         }
 
-        plan.seeds.clone_from(&scenario.seeds);
+        plan.seeds = scenario.cluster.seeds.listed().to_vec();
         if plan.seeds.is_empty() {
             let survivors = initial_nodes.clone().filter(|id| !stopped.contains(id));
-            plan.seeds = survivors.take(scenario.cluster.seeds).collect();
+            plan.seeds = survivors.take(scenario.cluster.seeds.count()).collect();
         }
 
         let workload = &scenario.workload;
@@ -96,7 +96,7 @@ impl FaultPlan {
         let mut leave_candidates: Vec<_> =
             initial_nodes.filter(|id| !protected.contains(id) && !plan.seeds.contains(id)).collect();
 
-        if !scenario.trace.is_empty() {
+        if !scenario.workload.trace.is_empty() {
             plan.replay_trace(scenario, leave_candidates, &mut random)?;
             return Ok(plan);
         }

@@ -34,7 +34,7 @@ pub fn presets() -> impl Iterator<Item = &'static str> {
     all().map(|(name, _)| *name)
 }
 
-fn all() -> impl Iterator<Item = &'static BuiltInScenario> {
+pub(crate) fn all() -> impl Iterator<Item = &'static BuiltInScenario> {
     PRESETS.iter().flat_map(|(_, presets)| *presets)
 }
 
@@ -47,4 +47,9 @@ pub(crate) fn text(name: &str) -> Result<&'static str, ScenarioError> {
     let nearest = nearest.expect("there are presets");
     let presets = presets().collect::<Vec<_>>().join(", ");
     Err(ScenarioError::UnknownPreset { name: name.escape_debug().to_string(), nearest, presets })
+}
+
+/// The comment on the first line of a built-in file, which describes it.
+pub fn description(file: &str) -> &str {
+    file.lines().next().unwrap_or_default().trim_start_matches("# ")
 }

@@ -1,14 +1,23 @@
 //! The protocol registry, and the protocol-specific settings in `[node]`.
 
-use std::time::Duration;
+use std::{
+    any::Any,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use rumormill_protocol::{
-    AnySpec, Declaration, DeclaredSettings, NodeKind, Preset, ProtocolCapabilities, ResolvedSettings,
-    Setting, SettingConflict, SettingValue, Settings,
+    AnySpec, ClusterShape, Declaration, NodeKind, NodeSetup, Preset, ProtocolCapabilities, SettingConflict,
+    Settings,
+    settings::{ResolvedSettings, Syntax, choice_schema},
 };
+use schemars::{JsonSchema, Schema, json_schema};
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use smart_default::SmartDefault;
 use toml::{Table, Value};
 
-use crate::{ScenarioError, limits::WRITE_BYTES_MAX, shortened, values};
+use crate::{ScenarioError, ScenarioKey, keys, limits::WRITE_BYTES_MAX, paths, shortened};
 
 /// Maximum edit distance at which an unknown name is treated as a typo.
 const TYPO_DISTANCE_MAX: usize = 2;
@@ -28,14 +37,12 @@ pub struct Protocols {
 }
 
 /// A protocol and its settings.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct DeclaredProtocol {
     /// Name of the protocol.
     pub name: &'static str,
-    /// The settings, in declaration order.
-    pub settings: &'static [Setting],
-    /// The configurations that `node.preset` can select.
-    pub presets: &'static [Preset],
+    /// The keys of `[node]`, in declaration order.
+    pub keys: Arc<[ScenarioKey]>,
     /// How the nodes are implemented. A library accepts arbitrary `[node]` keys and receives them as strings.
     pub kind: NodeKind,
     declaration: Declaration,
@@ -99,10 +106,6 @@ impl Protocols {
 
     /// What the user probably meant by an unknown protocol name.
     fn suggestion(&self, name: &str) -> Option<String> {
-        if name.contains(',') {
-            return Some("to run several protocols, use `compare --protocols`".to_owned());
-        }
-
         let name = name.to_lowercase();
         if let Some(intended) = self.iter().find(|protocol| protocol.name == name) {
             return Some(format!("did you mean `{}`?", intended.name));
@@ -116,7 +119,7 @@ impl Protocols {
         }
 
         for protocol in self.iter() {
-            if protocol.presets.iter().any(|preset| preset.name == name) {
+            if protocol.declaration.presets.iter().any(|preset| preset.name == name) {
                 return Some(format!("use `--protocol {} --set node.preset={name}`", protocol.name));
             }
         }
@@ -126,45 +129,33 @@ impl Protocols {
         Some(format!("did you mean `{}`?", intended.name))
     }
 
-    /// Whether at least one protocol has this setting.
-    pub(crate) fn declares(&self, name: &str) -> bool {
-        self.iter().any(|protocol| protocol.kind == NodeKind::Library || protocol.value_range(name).is_some())
+    /// Looks up a `[node]` key in the first protocol that has it.
+    pub(crate) fn key(&self, name: &str) -> Option<&ScenarioKey> {
+        let declared = self.iter().find_map(|protocol| protocol.key(name));
+        declared.or_else(|| self.iter().any(|protocol| protocol.accepts_key(name)).then(|| &*LIBRARY_KEY))
     }
 
     /// Validates and normalizes a `[node]` value. Returns `None` if no protocol accepts it.
-    pub(crate) fn accept(&self, name: &str, value: &Value) -> Option<Value> {
-        let mut ranges = self.iter().filter_map(|protocol| protocol.value_range(name)).peekable();
-        if ranges.peek().is_none() && self.iter().any(|protocol| protocol.kind == NodeKind::Library) {
+    pub(crate) fn normalize(&self, name: &str, value: &Value) -> Option<Value> {
+        let mut owners = self.iter().filter(|protocol| protocol.key(name).is_some()).peekable();
+        if owners.peek().is_none() {
             return (!value.is_table() && !value.is_array()).then(|| value.clone());
         }
-        ranges.find_map(|range| range.accept(value))
-    }
-
-    /// Describes the valid values according to the first protocol that declares the setting.
-    pub(crate) fn expected_text(&self, name: &str) -> String {
-        let range = self.iter().find_map(|protocol| protocol.value_range(name));
-        range.map_or_else(|| "a single value".to_owned(), |range| range.expected_text())
+        owners.find_map(|protocol| protocol.normalize(name, value))
     }
 }
 
 /// An empty placeholder, because external programs are configured outside the scenario.
-#[derive(Clone, Debug, Default, PartialEq)]
-struct ProgramSettings;
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct ProgramSettings {}
 
-static PROGRAM: DeclaredProtocol =
-    DeclaredProtocol::new("program", NodeKind::Program, Declaration::new::<ProgramSettings>());
+static PROGRAM: LazyLock<DeclaredProtocol> = LazyLock::new(|| {
+    DeclaredProtocol::new("program", NodeKind::Program, Declaration::new::<ProgramSettings>())
+});
 
-impl DeclaredSettings for ProgramSettings {
-    const SETTINGS: &'static [Setting] = &[];
-
-    fn read(_: impl FnMut(&Setting) -> SettingValue) -> Self {
-        Self
-    }
-
-    fn values(&self) -> Vec<SettingValue> {
-        Vec::new()
-    }
-}
+/// Stands for the keys that a library accepts without declaring them.
+static LIBRARY_KEY: LazyLock<ScenarioKey> =
+    LazyLock::new(|| ScenarioKey { takes: "a single value".to_owned(), ..ScenarioKey::default() });
 
 impl Settings for ProgramSettings {
     /// Assumes the typical probe interval of one second. The recipe enforces the actual write size limit.
@@ -179,55 +170,59 @@ impl Settings for ProgramSettings {
     }
 }
 
-/// The values that a `[node]` key accepts.
-pub enum NodeValueRange {
-    /// The range of a setting.
-    Setting(&'static Setting),
-    /// The names of the presets.
-    Preset(&'static [Preset]),
-}
-
-impl NodeValueRange {
-    /// Validates a value. Strings such as `"1kB"` are converted to numbers, because libraries receive values
-    /// untyped.
-    pub fn accept(&self, value: &Value) -> Option<Value> {
-        match self {
-            Self::Setting(setting) => match values::read(&setting.range, value)? {
-                number @ (SettingValue::Integer(_) | SettingValue::Number(_)) if value.is_str() => {
-                    Some(values::to_toml_value(number))
-                }
-                _ => Some(value.clone()),
-            },
-            Self::Preset(presets) => {
-                presets.iter().any(|preset| value.as_str() == Some(preset.name)).then(|| value.clone())
-            }
-        }
-    }
-
-    /// Describes the valid values, phrased to follow "expected".
-    pub fn expected_text(&self) -> String {
-        match self {
-            Self::Setting(setting) => values::expected_text(&setting.range),
-            Self::Preset(presets) => {
-                let names: Vec<_> = presets.iter().map(|preset| format!("\"{}\"", preset.name)).collect();
-                crate::keys::list(&names, "or")
-            }
-        }
-    }
-}
-
 impl DeclaredProtocol {
-    const fn new(name: &'static str, kind: NodeKind, declaration: Declaration) -> Self {
-        let Declaration { settings, presets, .. } = declaration;
-        Self { name, settings, presets, kind, declaration }
+    fn new(name: &'static str, kind: NodeKind, declaration: Declaration) -> Self {
+        let protocol = Self { name, keys: Arc::default(), kind, declaration };
+        Self { keys: keys::from_schema("node", protocol.schema().as_value()).into(), ..protocol }
     }
 
-    /// The valid values for a `[node]` key, or `None` if this protocol doesn't support it.
-    pub fn value_range(&self, name: &str) -> Option<NodeValueRange> {
-        if name == PRESET && !self.presets.is_empty() {
-            return Some(NodeValueRange::Preset(self.presets));
+    /// The schema of `[node]`, including its `preset` key.
+    pub(crate) fn schema(&self) -> Schema {
+        let mut schema = (self.declaration.schema)();
+        if let presets @ [first, ..] = self.declaration.presets
+            && let Some(Json::Object(keys)) = schema.get_mut("properties")
+        {
+            let mut key =
+                choice_schema(presets.iter().map(|preset| (preset.name, preset.description))).to_value();
+            key["description"] =
+                "Named configuration that supplies the defaults for the other settings.".into();
+            key["default"] = first.name.into();
+            keys.shift_insert(0, PRESET.to_owned(), key);
         }
-        self.settings.iter().find(|setting| setting.name == name).map(NodeValueRange::Setting)
+        schema
+    }
+
+    pub(crate) fn key(&self, name: &str) -> Option<&ScenarioKey> {
+        self.keys.iter().find(|key| key.path.strip_prefix("node.") == Some(name))
+    }
+
+    /// Whether the protocol declares a `[node]` key, or takes any.
+    pub(crate) fn accepts_key(&self, name: &str) -> bool {
+        self.kind == NodeKind::Library || self.key(name).is_some()
+    }
+
+    pub(crate) fn preset(&self, name: &Value) -> Option<&'static Preset> {
+        self.declaration.presets.iter().find(|preset| name.as_str() == Some(preset.name))
+    }
+
+    /// The value of every setting under a preset, or without one.
+    pub(crate) fn defaults(&self, preset: Option<&Value>) -> Table {
+        let node = Table::from_iter(preset.map(|name| (PRESET.to_owned(), name.clone())));
+        let mut values = self.settings(&node).expect("a preset is valid").values;
+        values.remove(PRESET);
+        values
+    }
+
+    /// Validates the value of a declared key. Only strings such as `"1kB"` are converted, to numbers, because
+    /// the value may also go to a library or to a protocol with another type for the key.
+    fn normalize(&self, name: &str, value: &Value) -> Option<Value> {
+        if name == PRESET {
+            return self.preset(value).map(|_| value.clone());
+        }
+        match (self.declaration.round_trip)(paths::nest(name, value.clone()))?.remove(name) {
+            number @ Some(Value::Integer(_) | Value::Float(_)) if value.is_str() => number,
+            _ => Some(value.clone()),
+        }
     }
 
     /// Resolves this protocol's settings from a `[node]` table, ignoring other protocols' keys and presets.
@@ -235,46 +230,34 @@ impl DeclaredProtocol {
     /// # Errors
     /// If two settings contradict each other, or a value is allowed only for another protocol.
     pub fn settings(&self, node: &Table) -> Result<ProtocolSettings, ScenarioError> {
-        let explicit = node.clone();
-        for (name, value) in explicit.iter().filter(|(name, _)| *name != PRESET) {
-            if let Some(range) = self.value_range(name)
-                && range.accept(value).is_none()
-            {
-                let key = format!("node.{name}");
-                let found = value.to_string();
-                return Err(ScenarioError::InvalidValue { key, found, expected: range.expected_text() });
-            }
+        let mut own = Table::new();
+        for (name, value) in node.iter().filter(|(name, _)| *name != PRESET) {
+            let Some(key) = self.key(name) else { continue };
+            let invalid = || ScenarioError::invalid_value(&key.path, value, &key.takes);
+            own.insert(name.clone(), self.normalize(name, value).ok_or_else(invalid)?);
         }
 
-        let preset = explicit.get(PRESET).and_then(Value::as_str);
-        let preset =
-            self.presets.iter().find(|candidate| Some(candidate.name) == preset).or(self.presets.first());
-        let set = |setting: &Setting| values::read(&setting.range, explicit.get(setting.name)?);
-        let resolved = self.declaration.resolve(&set, preset.map_or(&[], |preset| preset.values));
-        let ResolvedSettings { values, capabilities } =
-            resolved.map_err(|SettingConflict { setting, problem, fix: hint }| ScenarioError::Conflict {
-                key: format!("node.{setting}"),
-                problem,
-                hint: hint.to_owned(),
-            })?;
+        let preset = node.get(PRESET).and_then(|name| self.preset(name)).or(self.declaration.presets.first());
+        let preset_values = preset.map_or("", |preset| preset.values).parse().expect("a preset is TOML");
+        let ResolvedSettings { typed, mut values, capabilities } =
+            (self.declaration.resolve)(&own, preset_values).map_err(
+                |SettingConflict { setting, problem, fix }| {
+                    ScenarioError::conflict(&format!("node.{setting}"), problem, fix)
+                },
+            )?;
 
-        let names = self.settings.iter().map(|setting| setting.name);
-        Ok(ProtocolSettings {
-            preset: preset.map(|preset| preset.name),
-            values: names.zip(values).collect(),
-            explicit,
-            kind: self.kind,
-            capabilities,
-        })
+        values.extend(preset.map(|preset| (PRESET.to_owned(), preset.name.into())));
+        Ok(ProtocolSettings { typed, values, explicit: node.clone(), kind: self.kind, capabilities })
     }
 }
 
 /// The resolved `[node]` settings for one protocol.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, SmartDefault)]
 pub struct ProtocolSettings {
-    /// The preset. `None` if the protocol has none.
-    pub preset: Option<&'static str>,
-    values: Vec<(&'static str, SettingValue)>,
+    #[default(Arc::new(()))]
+    typed: Arc<dyn Any + Send + Sync>,
+    /// The effective value of every declared key.
+    pub(crate) values: Table,
     /// The `[node]` table as written, including other protocols' keys.
     pub(crate) explicit: Table,
     /// How the nodes are implemented.
@@ -283,74 +266,41 @@ pub struct ProtocolSettings {
     pub capabilities: ProtocolCapabilities,
 }
 
-impl ProtocolSettings {
-    /// Warns if the probe timeout leaves no time for indirect probes.
-    pub(crate) fn warning(&self) -> Option<String> {
-        let duration = |name: &str| match self.values.iter().find(|(entry, _)| *entry == name) {
-            Some((_, SettingValue::Duration(duration))) => Some(*duration),
-            _ => None,
-        };
-        let timeout = duration("probe_timeout")?;
-        let interval = duration("probe_interval")?;
-
-        (timeout > interval).then(|| {
-            format!(
-                "`node.probe_timeout` ({timeout:?}) exceeds `node.probe_interval` ({interval:?}), which \
-                 leaves no time for indirect probes, so one lost packet can cause a suspicion. Lower \
-                 the timeout or raise the interval."
-            )
-        })
-    }
-
-    /// The explicit `[node]` settings as unquoted strings.
-    pub fn explicit_strings(&self) -> Vec<(String, String)> {
-        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        self.explicit.iter().map(|(name, value)| (name.clone(), text(value))).collect()
-    }
-}
-
 impl PartialEq for ProtocolSettings {
     /// Compares effective values, whether they were set explicitly or not.
     fn eq(&self, other: &Self) -> bool {
-        (self.preset, &self.values) == (other.preset, &other.values)
+        self.values == other.values
     }
 }
 
 impl ProtocolSettings {
-    /// Converts to a protocol's typed settings. Missing or mistyped values fall back to their defaults.
-    pub fn read<S: DeclaredSettings>(&self) -> S {
-        S::from_values(&self.values)
+    /// The protocol's own struct, or `None` if that isn't an `S`.
+    pub fn get<S: Settings>(&self) -> Option<&S> {
+        self.typed.downcast_ref()
     }
 
-    /// Whether the protocol declares exactly the settings in `S`.
-    pub fn is<S: DeclaredSettings>(&self) -> bool {
-        self.values.iter().map(|(name, _)| *name).eq(S::SETTINGS.iter().map(|setting| setting.name))
+    /// What the protocol needs to configure a node of this cluster.
+    pub fn setup(&self, cluster: ClusterShape) -> NodeSetup {
+        let texts = self.explicit.iter().map(|(name, value)| (name.clone(), paths::unquoted(value)));
+        NodeSetup { settings: Arc::clone(&self.typed), texts: texts.collect(), cluster }
+    }
+}
+
+/// `[node]` stays a table until the builder hands it to the protocol.
+impl Syntax for ProtocolSettings {
+    type Parsed = Self;
+
+    fn read(value: &Value) -> Option<Self> {
+        Some(Self { explicit: value.as_table()?.clone(), ..Self::default() })
     }
 
-    /// Overwrites the values that also appear in `settings`.
-    pub fn write<S: DeclaredSettings>(&mut self, settings: &S) {
-        for (setting, value) in S::SETTINGS.iter().zip(settings.values()) {
-            if let Some((_, entry)) = self.values.iter_mut().find(|(name, _)| *name == setting.name) {
-                *entry = value;
-            }
-        }
+    fn write(node: Self) -> Value {
+        // A library's settings aren't declared, so only the explicit ones are known.
+        Value::Table(if node.kind == NodeKind::Library { node.explicit } else { node.values })
     }
 
-    /// All settings with their values.
-    pub fn values(&self) -> &[(&'static str, SettingValue)] {
-        &self.values
-    }
-
-    pub(crate) fn value(&self, name: &str) -> Option<Value> {
-        self.values.iter().find(|(entry, _)| *entry == name).map(|(_, value)| values::to_toml_value(*value))
-    }
-
-    /// All keys with their values.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = (&str, Value)> {
-        let preset = self.preset.map(|preset| (PRESET, preset.into()));
-        preset
-            .into_iter()
-            .chain(self.values.iter().map(|(name, value)| (*name, values::to_toml_value(*value))))
+    fn schema() -> Schema {
+        json_schema!({ "type": "object" })
     }
 }
 
@@ -388,7 +338,11 @@ mod tests {
             builder.set("protocol=memberlist").expect("a protocol");
             settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
             let scenario = builder.finish().expect("a valid scenario");
-            assert_eq!(scenario.node.read::<MemberlistSettings>().tags, tags, "{settings:?}");
+            assert_eq!(
+                scenario.node.get::<MemberlistSettings>().cloned().expect("this protocol").tags,
+                tags,
+                "{settings:?}"
+            );
 
             let mut reloaded = testing::builder();
             reloaded.overlay(&scenario.to_toml()).expect("printed by to_toml");
@@ -409,7 +363,13 @@ mod tests {
             let mut builder = testing::builder();
             builder.set("protocol=memberlist").expect("a protocol");
             builder.set(&format!("node.preset={preset}")).expect("a preset");
-            let settings = builder.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
+            let settings = builder
+                .finish()
+                .expect("a valid scenario")
+                .node
+                .get::<MemberlistSettings>()
+                .cloned()
+                .expect("this protocol");
 
             assert_eq!((settings.serf, settings.coordinates), (serf, coordinates), "{preset}");
             let intervals = [settings.push_pull_interval, settings.reconnect_interval];

@@ -2,8 +2,14 @@
 
 use std::{fmt, str::FromStr};
 
-use rumormill_protocol::{SettingType, SettingValue, parse_bytes_per_second, to_integer};
+use rumormill_protocol::{
+    parse_bytes_per_second,
+    settings::{Syntax, value_schema},
+    to_integer,
+};
+use schemars::Schema;
 use thiserror::Error;
+use toml::Value;
 
 /// A bandwidth limit, written as `"none"` or with a unit, such as `"512kbit"` or `"2.4 kB/s"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -50,14 +56,19 @@ impl FromStr for Rate {
     }
 }
 
-impl SettingType for Rate {
-    fn to_value(self) -> SettingValue {
-        SettingValue::Rate(self.bits_per_second)
+impl Syntax for Rate {
+    type Parsed = Self;
+
+    fn read(value: &Value) -> Option<Self> {
+        value.as_str()?.parse().ok()
     }
 
-    fn from_value(value: SettingValue) -> Option<Self> {
-        let SettingValue::Rate(bits_per_second) = value else { return None };
-        Some(Self { bits_per_second })
+    fn write(rate: Self) -> Value {
+        rate.to_string().into()
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["string"], Self::EXPECTED)
     }
 }
 

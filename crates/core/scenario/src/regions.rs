@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{DeclaredSettings, ZONES_MAX};
+use rumormill_protocol::{ZONES_MAX, settings::Syntax};
 use toml::{Table, Value};
 
 use crate::{
-    NetworkSettings, Rate, ScenarioError,
+    ScenarioError, keys,
+    name::is_name,
     table::{CsvCell, TextFile},
-    values,
 };
 
 pub(crate) const KEY: &str = "network.matrix";
@@ -135,18 +135,15 @@ impl Quantity {
 
     /// Converts a cell to a validated TOML value.
     fn value(&self, file: TextFile<'_>, cell: &CsvCell) -> Result<Value, ScenarioError> {
-        let setting = NetworkSettings::SETTINGS.iter().find(|setting| setting.name == self.key);
-        let range = &setting.expect("it is a key of [network]").range;
+        let path = format!("network.between.{}", self.key);
         let value = cell.number(&self.unit).map(|number| match self.key {
             "loss" => Value::Float((number * self.factor * 1e9).round() / 1e9),
             "rate" => format!("{}kbit", (number * self.factor / 1e3).round()).into(),
             _ => format!("{}us", (number * self.factor * 1e6).round()).into(),
         });
 
-        let accepted = value.and_then(|value| values::read(range, &value));
-        accepted.map(values::to_toml_value).ok_or_else(|| {
-            let expected =
-                if self.key == "rate" { Rate::EXPECTED.to_owned() } else { values::expected_text(range) };
+        value.filter(|value| keys::is_valid(&path, value)).ok_or_else(|| {
+            let expected = &keys::fixed(&path).expect("it is a field of `ZoneLink`").takes;
             let unit = if self.unit.is_empty() { String::new() } else { format!(" in {}", self.unit) };
             file.error(
                 cell,
@@ -184,7 +181,7 @@ impl Regions {
         if name.to_lowercase().split('-').any(|word| SIZES.contains(&word)) {
             return Ok(Line::Sizes);
         }
-        if !values::is_name(&name) {
+        if !is_name(&name) {
             let problem = format!("invalid region name {:?}\nhint: use ASCII letters or digits", cell.text);
             return Err(file.error(cell, problem));
         }
@@ -351,7 +348,7 @@ mod tests {
             scenario(&published.replace("Average latency (ms)", "Round trip (ms)")).expect("a valid table");
         assert_eq!(latency(&scenario, "Dallas", "Sao-Paulo"), 72.5);
         assert_eq!(latency(&scenario, "Sao-Paulo", "Dallas"), 73.0, "each direction has its own value");
-        assert_eq!(latency(&scenario, "Toronto", "Toronto"), 0.0, "as without the table");
+        assert_eq!(latency(&scenario, "Toronto", "Toronto"), 1.0, "as without the table");
     }
 
     #[test]
@@ -368,7 +365,11 @@ mod tests {
             "ms,a,b,c,Share of nodes\na,,20,30,7\nb,,,40.5,7\nc,,,,7\n",
         ] {
             let scenario = scenario(text).expect(text);
-            assert_eq!((&scenario.zones, &scenario.between), (&expected.zones, &expected.between), "{text}");
+            assert_eq!(
+                (&scenario.zones, &scenario.network.between),
+                (&expected.zones, &expected.network.between),
+                "{text}"
+            );
         }
     }
 

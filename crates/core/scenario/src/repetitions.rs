@@ -2,15 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{Range, mix};
+use rumormill_protocol::mix;
 
 use crate::{Clock, Scenario, ScenarioError};
-
-pub(crate) const KEY: &str = "repetitions";
-pub(crate) const RANGE: Range = Range::integer(1, 1_000_000);
-pub(crate) const DESCRIPTION: &str = "Number of runs, each with a different seed. Simulated and stepped \
-    clusters default to three if they have at most 300 nodes and measure for at most five minutes. Other \
-    clusters run once.";
 
 /// The fewest runs that give a useful standard deviation.
 const REPETITIONS: u64 = 3;
@@ -20,12 +14,12 @@ const REPEATED_NODES_MAX: usize = 300;
 const REPEATED_DURATION_MAX: Duration = Duration::from_secs(300);
 
 impl Scenario {
-    /// The default number of runs: three for a small simulated or stepped cluster, otherwise one.
-    pub fn default_repetitions(&self) -> u64 {
+    /// The number of runs. The default is three for a small simulated or stepped cluster, otherwise one.
+    pub fn repetition_count(&self) -> u64 {
         let is_cheap = self.clock() != Some(Clock::Real)
             && self.cluster.nodes <= REPEATED_NODES_MAX
             && self.phases.measure <= REPEATED_DURATION_MAX;
-        if is_cheap { REPETITIONS } else { 1 }
+        self.repetitions.unwrap_or(if is_cheap { REPETITIONS } else { 1 })
     }
 
     /// The seed for a 0-based repetition. All sweep points share the same sequence of seeds.

@@ -6,7 +6,7 @@ use humantime::format_duration;
 
 use crate::{
     Boot, FaultKind, NodeSelector, Scenario, ScenarioError, group, limits::JOINING_NODES_MAX,
-    settings::KEYS_PER_NODE_MAX,
+    settings::cluster::KEYS_PER_NODE_MAX,
 };
 
 /// The maximum size of all values in a cluster, 1 GiB. Each value is stored once per process.
@@ -22,6 +22,7 @@ const HOT_KEY_WRITES_MAX: f64 = 20_000.0;
 
 /// Checks the scenario and plans its faults, joins and leaves.
 pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
+    reject_real_downlinks(scenario)?;
     cluster(scenario)?;
     scenario.check_zones()?;
     scenario.check_clock()?;
@@ -45,8 +46,8 @@ fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
         return conflict("group.nodes", problem, &format!("node IDs range from 0 to {}", cluster.nodes - 1));
     }
 
-    if cluster.boot == Boot::Join && cluster.seeds > cluster.nodes {
-        let problem = format!("is {}, but there are only {} nodes", cluster.seeds, cluster.nodes);
+    if cluster.boot == Boot::Join && cluster.seeds.count() > cluster.nodes {
+        let problem = format!("is {}, but there are only {} nodes", cluster.seeds.count(), cluster.nodes);
         return conflict("cluster.seeds", problem, "lower it, or raise `cluster.nodes`");
     }
     scenario.check_seeds()
@@ -120,7 +121,7 @@ fn churn(scenario: &Scenario) -> Result<(), ScenarioError> {
         ("workload.joins_per_second", scenario.workload.joins_per_second),
         ("workload.leaves_per_second", scenario.workload.leaves_per_second),
     ] {
-        if rate > 0.0 && !scenario.trace.is_empty() {
+        if rate > 0.0 && !scenario.workload.trace.is_empty() {
             let problem = format!("is {rate}, but `workload.trace` already defines all joins and leaves");
             return conflict(key, problem, "remove one of them");
         }
@@ -229,4 +230,22 @@ fn fixed_writes(scenario: &Scenario) -> Result<(), ScenarioError> {
 
 fn conflict(key: &str, problem: String, hint: &str) -> Result<(), ScenarioError> {
     Err(ScenarioError::conflict(key, problem, hint))
+}
+
+/// Rejects downlink limits outside the simulator, because a real receiver can't throttle packets that
+/// have already arrived.
+fn reject_real_downlinks(scenario: &Scenario) -> Result<(), ScenarioError> {
+    let key = if scenario.network.downlink_rate.bits_per_second.is_some() {
+        "network.downlink_rate"
+    } else if scenario.group_link_rates().any(|(_, [_, down])| down.bits_per_second.is_some()) {
+        "group.downlink_rate"
+    } else {
+        return Ok(());
+    };
+
+    if scenario.run.on.has_virtual_time() {
+        return Ok(());
+    }
+    let hint = "remove the key, or simulate the scenario, as in `run --on sim`";
+    Err(ScenarioError::conflict(key, "is only supported in simulation".to_owned(), hint))
 }

@@ -2,28 +2,65 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{
+    NodeId,
+    settings::{Syntax, value_schema},
+};
+use schemars::Schema;
 use toml::Value;
 
-use crate::{Boot, Scenario, ScenarioError};
+use crate::{Boot, NodeSelector, Scenario, ScenarioError};
 
 pub(crate) const KEY: &str = "cluster.seeds";
 
 pub(crate) const SEEDS_MAX: usize = 64;
 
-/// The allowed values.
-pub(crate) const EXPECTED: &str = "an integer from 1 to 64, or a list of up to 64 node IDs such as [0, 1, 2]";
-
-/// Parses a list into sorted, distinct node IDs. Returns `None` if it is malformed, empty or too long.
-pub(crate) fn parse_list(value: &Value) -> Option<Vec<NodeId>> {
-    let numbers = value.as_array()?.iter().map(|number| u32::try_from(number.as_integer()?).ok().map(NodeId));
-    let nodes: BTreeSet<NodeId> = numbers.collect::<Option<_>>()?;
-    (1..=SEEDS_MAX).contains(&nodes.len()).then(|| nodes.into_iter().collect())
+/// The nodes that others join through.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Seeds {
+    /// This many of the lowest IDs that no fault stops.
+    Count(usize),
+    /// These nodes, in ascending order.
+    Listed(Vec<NodeId>),
 }
 
-/// Formats a list for a scenario file.
-pub(crate) fn to_toml_value(nodes: &[NodeId]) -> Value {
-    nodes.iter().map(|node| i64::from(node.0)).collect::<Vec<_>>().into()
+impl Seeds {
+    /// The number of seed nodes.
+    pub const fn count(&self) -> usize {
+        match self {
+            Self::Count(count) => *count,
+            Self::Listed(nodes) => nodes.len(),
+        }
+    }
+
+    pub(crate) fn listed(&self) -> &[NodeId] {
+        if let Self::Listed(nodes) = self { nodes } else { &[] }
+    }
+}
+
+impl Syntax for Seeds {
+    type Parsed = Self;
+
+    fn read(value: &Value) -> Option<Self> {
+        let seeds = match NodeSelector::read(value)? {
+            NodeSelector::Count(count) => Self::Count(count),
+            NodeSelector::Nodes(nodes) => Self::Listed(BTreeSet::from_iter(nodes).into_iter().collect()),
+            _ => return None,
+        };
+        (1..=SEEDS_MAX).contains(&seeds.count()).then_some(seeds)
+    }
+
+    fn write(seeds: Self) -> Value {
+        NodeSelector::write(match seeds {
+            Self::Count(count) => NodeSelector::Count(count),
+            Self::Listed(nodes) => NodeSelector::Nodes(nodes),
+        })
+    }
+
+    fn schema() -> Schema {
+        let expected = "an integer from 1 to 64, or a list of up to 64 node IDs such as [0, 1, 2]";
+        value_schema(&["integer", "array"], expected)
+    }
 }
 
 impl Scenario {
@@ -31,16 +68,18 @@ impl Scenario {
     pub(crate) fn check_seeds(&self) -> Result<(), ScenarioError> {
         let nodes = self.cluster.nodes;
         let boot = self.cluster.boot;
-        if let Some(id) = self.seeds.iter().find(|id| id.index() >= nodes) {
+        if let Some(id) = self.cluster.seeds.listed().iter().find(|id| id.index() >= nodes) {
             let problem = format!("contains node {}, which does not exist", id.0);
             let hint = format!("node IDs range from 0 to {}", nodes - 1);
             return Err(ScenarioError::conflict(KEY, problem, &hint));
         }
 
-        if boot == Boot::Join && self.seeds.iter().enumerate().any(|(index, id)| id.index() != index) {
+        if boot == Boot::Join
+            && self.cluster.seeds.listed().iter().enumerate().any(|(index, id)| id.index() != index)
+        {
             let problem = format!(
                 "is {}, but with `cluster.boot = \"join\"` the seeds must be the first nodes",
-                to_toml_value(&self.seeds)
+                Seeds::write(self.cluster.seeds.clone())
             );
             let hint = "list consecutive IDs starting at 0, or use a warm boot";
             return Err(ScenarioError::conflict(KEY, problem, hint));
@@ -50,20 +89,23 @@ impl Scenario {
 
     /// Whether `node` is a configured seed, before faults are taken into account.
     pub(crate) fn is_seed(&self, node: NodeId) -> bool {
-        if self.seeds.is_empty() { node.index() < self.cluster.seeds } else { self.seeds.contains(&node) }
+        match &self.cluster.seeds {
+            Seeds::Count(count) => node.index() < *count,
+            Seeds::Listed(nodes) => nodes.contains(&node),
+        }
     }
 
     /// The number of default seeds, if one fault restarts them all so that other nodes take over their role.
     /// Explicitly listed seeds are never replaced.
     pub fn replaced_seeds(&self) -> Option<u64> {
-        let default_seeds = (0..self.cluster.seeds as u32).map(NodeId);
+        let Seeds::Count(count) = self.cluster.seeds else { return None };
+        let default_seeds = (0..count as u32).map(NodeId);
         let restarts =
             self.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.duration.is_some());
         let all_stop =
             restarts.into_iter().any(|fault| default_seeds.clone().all(|node| fault.nodes.contains(&node)));
         let has_seeds = !self.node.capabilities.dials_random_members;
-        (self.cluster.seeds > 1 && all_stop && has_seeds && self.seeds.is_empty())
-            .then_some(self.cluster.seeds as u64)
+        (count > 1 && all_stop && has_seeds).then_some(count as u64)
     }
 }
 
@@ -98,7 +140,7 @@ mod tests {
         let scenario = builder(&["cluster.seeds=[7, 3]"]).finish().expect("a valid scenario");
         let mut reloaded = testing::builder();
         reloaded.overlay(&scenario.to_toml()).expect("printed by to_toml");
-        assert_eq!((reloaded.finish(), scenario.cluster.seeds), (Ok(scenario.clone()), 2));
+        assert_eq!((reloaded.finish(), scenario.cluster.seeds.count()), (Ok(scenario.clone()), 2));
     }
 
     #[test]
@@ -127,7 +169,7 @@ mod tests {
         for value in ["[]", "[-1]", "[\"a\"]", "0", "65", "three"] {
             let error = testing::builder().set(&format!("cluster.seeds={value}")).expect_err(value);
             assert!(
-                matches!(&error, ScenarioError::InvalidValue { expected, .. } if expected == EXPECTED),
+                matches!(&error, ScenarioError::InvalidValue { expected, .. } if expected.contains("from 1 to 64")),
                 "{error}"
             );
         }

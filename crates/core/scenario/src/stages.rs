@@ -3,35 +3,33 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_protocol::{DeclaredSettings, Range, Setting, settings};
-use toml::{Table, Value};
+use rumormill_protocol::settings::{DAY, Interval, Number};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
-use crate::{
-    Scenario, ScenarioBuilder, ScenarioError,
-    builder::value_at,
-    settings::{DAY, WRITE_RATE, read_table},
-    values, window,
-};
+use crate::{Scenario, ScenarioBuilder, ScenarioError, WRITES_PER_SECOND_MAX};
 
 pub(crate) const KEY: &str = "stage";
 
 const STAGES_MAX: usize = 1_000;
 
-/// The keys that each stage must have.
-pub(crate) const REQUIRED: [&str; 2] = ["duration", "writes_per_second"];
-
-settings! {
-    /// `[[stage]]`: a segment of the measured phase with its own write rate.
-    pub struct WriteStage {
-        /// Duration of the stage. Stages run in order and together make up the measured phase. The warm-up
-        /// runs at `workload.writes_per_second`. A final stage without writes stretches or shrinks to fit
-        /// `phases.measure`.
-        duration: Duration = Duration::ZERO, Range::INTERVAL;
-        /// Cluster-wide write rate. With `ramp`, this is the target rate at the end of the stage.
-        writes_per_second: f64 = 0.0, WRITE_RATE;
-        /// Ramp linearly from the previous rate instead of switching immediately.
-        ramp: bool = false, Range::Flag;
-    }
+/// `[[stage]]`: a segment of the measured phase with its own write rate.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(extend("required" = ["duration", "writes_per_second"]))]
+pub struct WriteStage {
+    /// Duration of the stage. Stages run in order and together make up the measured phase. The warm-up
+    /// runs at `workload.writes_per_second`. A final stage without writes stretches or shrinks to fit
+    /// `phases.measure`.
+    #[serde(with = "Interval")]
+    pub duration: Duration,
+    /// Cluster-wide write rate. With `ramp`, this is the target rate at the end of the stage.
+    #[serde(with = "Number::<0, { WRITES_PER_SECOND_MAX as u32 }>")]
+    pub writes_per_second: f64,
+    /// Ramp linearly from the previous rate instead of switching immediately.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ramp: bool,
 }
 
 impl WriteStage {
@@ -46,37 +44,13 @@ impl WriteStage {
     pub(crate) fn is_idle(&self) -> bool {
         self.writes_per_second == 0.0 && !self.ramp
     }
-
-    pub(crate) fn to_toml(&self) -> String {
-        let duration = format_duration(self.duration);
-        let rate = Value::from(self.writes_per_second);
-        let ramp = if self.ramp { "ramp = true\n" } else { "" };
-        format!("\n[[{KEY}]]\nduration = \"{duration}\"\nwrites_per_second = {rate}\n{ramp}")
-    }
-}
-
-pub(crate) fn setting(name: &str) -> Option<&'static Setting> {
-    WriteStage::SETTINGS.iter().find(|setting| setting.name == name)
-}
-
-/// Checks that a stage has all required keys.
-pub(crate) fn check(stage: &Table) -> Result<(), ScenarioError> {
-    let mut required = REQUIRED.into_iter().filter_map(setting);
-    match required.find(|setting| !stage.contains_key(setting.name)) {
-        Some(Setting { name, range, .. }) => Err(ScenarioError::Missing {
-            key: format!("{KEY}.{name}"),
-            expected: values::expected_text(range),
-        }),
-        None => Ok(()),
-    }
 }
 
 impl ScenarioBuilder {
     /// The key for the write rate of the only stage that has writes, unless it is a ramp.
     pub fn single_stage_rate_key(&self) -> Option<String> {
-        let tables = self.explicit.get(KEY)?.as_array()?.iter();
-        let stages = (1..).zip(tables.map(|table| read_table::<WriteStage>(Some(table))));
-        match &stages.filter(|(_, stage)| !stage.is_idle()).collect::<Vec<_>>()[..] {
+        let stages: Vec<WriteStage> = self.get(KEY)?.clone().try_into().ok()?;
+        match &(1..).zip(stages).filter(|(_, stage)| !stage.is_idle()).collect::<Vec<_>>()[..] {
             [(number, stage)] if !stage.ramp => Some(format!("{KEY}.{number}.writes_per_second")),
             _ => None,
         }
@@ -84,14 +58,12 @@ impl ScenarioBuilder {
 }
 
 impl Scenario {
-    /// Reads the validated stages and sets the measured phase to their total duration.
-    pub(crate) fn read_stages(&mut self, scenario: &Table) -> Result<(), ScenarioError> {
-        let tables = scenario.get(KEY).and_then(Value::as_array).into_iter().flatten();
-        self.stages = tables.map(|table| read_table(Some(table))).collect();
+    /// Sets the measured phase to the total duration of the stages, if there are any.
+    pub(crate) fn resolve_stages(&mut self) -> Result<(), ScenarioError> {
         let Some((last, earlier)) = self.stages.split_last_mut() else { return Ok(()) };
 
         // Resizing an idle final stage doesn't change the writes, so `--duration` may do that.
-        let sets_measure = value_at(scenario, window::KEY).is_some_and(|value| !window::is_auto(value));
+        let sets_measure = !self.phases.measure.is_zero();
         let last_start: Duration = earlier.iter().map(|stage| stage.duration).sum();
         let remaining = self.phases.measure.saturating_sub(last_start);
         if sets_measure && last.is_idle() && remaining >= Duration::from_millis(1) {
@@ -99,7 +71,7 @@ impl Scenario {
         }
 
         let total: Duration = self.stages.iter().map(|stage| stage.duration).sum();
-        if self.stages.len() > STAGES_MAX || total > DAY {
+        if self.stages.len() > STAGES_MAX || total > Duration::from_millis(DAY) {
             let problem = format!(
                 "has {} entries lasting {} in total (the maximum is {STAGES_MAX} entries and one day)",
                 self.stages.len(),

@@ -23,6 +23,10 @@ pub(crate) struct CsvCell {
 }
 
 impl TextFile<'_> {
+    /// The allowed values of keys that name a file.
+    pub(crate) const EXPECTED: &'static str =
+        "a path relative to the scenario file, or an inline table as a multi-line string";
+
     /// Parses the rows, skipping blank lines and `#` comments. Every row has at least one cell.
     pub(crate) fn rows(self) -> Vec<Vec<CsvCell>> {
         let lines = (1..).zip(self.text.trim_start_matches('\u{feff}').lines());

@@ -17,12 +17,13 @@ pub(crate) fn protocols() -> Protocols {
     protocols
 }
 
+/// An idle cluster.
 pub(crate) fn builder() -> ScenarioBuilder {
-    ScenarioBuilder::new(protocols())
+    preset("idle")
 }
 
 pub(crate) fn preset(name: &str) -> ScenarioBuilder {
-    let mut builder = builder();
+    let mut builder = ScenarioBuilder::new(protocols());
     builder.apply_preset(name).expect("a preset");
     builder
 }
@@ -40,7 +41,7 @@ pub(crate) fn errors<T: Copy + Debug>(
 #[track_caller]
 pub(crate) fn conflict_key(error: &ScenarioError) -> &str {
     match error {
-        ScenarioError::AtLine { error, .. } => conflict_key(error),
+        ScenarioError::AtLine { error, .. } | ScenarioError::AtPoint { error, .. } => conflict_key(error),
         ScenarioError::Conflict { key, .. } => key,
         other => panic!("expected a conflict, got {other:?}"),
     }
@@ -54,4 +55,9 @@ pub(crate) fn unknown_key(error: &ScenarioError) -> (&str, &str) {
         ScenarioError::UnknownKey { key, nearest, .. } => (key, nearest),
         other => panic!("expected an unknown key, got {other:?}"),
     }
+}
+
+/// The point of a case, such as `cluster.nodes=100, node.fanout=3`.
+pub(crate) fn name(case: &crate::Case) -> String {
+    Vec::from_iter(case.point.iter().map(|(key, value)| format!("{key}={value}"))).join(", ")
 }

@@ -1,9 +1,10 @@
 //! Built-in network topologies, selected by the `topology` key.
 
-use rumormill_protocol::Unit;
+use rumormill_protocol::settings::{Syntax, choice_schema};
+use schemars::Schema;
 use toml::{Table, Value};
 
-use crate::{ScenarioError, ZoneLink, regions, table::TextFile};
+use crate::{preset, regions, table::TextFile};
 
 /// The topology without zones.
 const NONE: &str = "none";
@@ -24,18 +25,24 @@ const TOPOLOGIES: [TextFile<'static>; 5] = [
     topology!("ethereum"),
 ];
 
-/// The name and description of each topology.
-pub(crate) fn all() -> Vec<(String, String)> {
-    let mut all = vec![(NONE.to_owned(), "No zones.".to_owned())];
-    all.extend(TOPOLOGIES.map(|file| {
-        let about = file.text.lines().next().unwrap_or_default().trim_start_matches(['#', ' ']);
-        let keys = built_in(file);
-        let latencies =
-            ZoneLink::read_all(keys["network"].get("between")).into_iter().filter_map(|pair| pair.latency());
-        let longest = latencies.max().unwrap_or_default().as_micros() as f64;
-        (file.name.to_owned(), format!("{about} Maximum one-way latency: {}.", Unit::Micros.show(longest)))
-    }));
-    all
+/// The syntax of the `topology` key.
+pub(crate) struct Topology;
+
+impl Syntax for Topology {
+    type Parsed = String;
+
+    fn read(value: &Value) -> Option<String> {
+        topologies().find(|name| value.as_str() == Some(name)).map(str::to_owned)
+    }
+
+    fn write(name: String) -> Value {
+        name.into()
+    }
+
+    fn schema() -> Schema {
+        let files = TOPOLOGIES.map(|file| (file.name, preset::description(file.text)));
+        choice_schema([(NONE, "No zones.")].into_iter().chain(files))
+    }
 }
 
 /// The names of all topologies.
@@ -43,23 +50,12 @@ pub fn topologies() -> impl Iterator<Item = &'static str> {
     [NONE].into_iter().chain(TOPOLOGIES.map(|file| file.name))
 }
 
-/// Expands a topology name into scenario keys. Returns `None` for `"none"`.
-pub(crate) fn keys(value: &Value) -> Result<Option<Table>, ScenarioError> {
-    if value.as_str() == Some(NONE) {
-        return Ok(None);
+/// Expands a topology name into scenario keys.
+pub(crate) fn expand(name: &Value) -> Table {
+    match TOPOLOGIES.into_iter().find(|file| name.as_str() == Some(file.name)) {
+        Some(file) => regions::read(file).expect("a built-in table is valid"),
+        None => Table::new(),
     }
-    let file = TOPOLOGIES.into_iter().find(|file| value.as_str() == Some(file.name));
-    let unknown = || ScenarioError::invalid_value("topology", value, expected_text());
-    file.map(|file| Some(built_in(file))).ok_or_else(unknown)
-}
-
-/// The allowed values.
-pub(crate) fn expected_text() -> String {
-    crate::keys::list(&topologies().map(|name| format!("\"{name}\"")).collect::<Vec<_>>(), "or")
-}
-
-fn built_in(file: TextFile<'_>) -> Table {
-    regions::read(file).expect("a built-in table is valid")
 }
 
 #[cfg(test)]
@@ -67,7 +63,7 @@ mod tests {
     use super::*;
     use crate::{Scenario, testing};
 
-    fn scenario(settings: &[&str]) -> Result<Scenario, ScenarioError> {
+    fn scenario(settings: &[&str]) -> Result<Scenario, crate::ScenarioError> {
         let mut builder = testing::builder();
         settings.iter().try_for_each(|setting| builder.set(setting))?;
         builder.finish()
@@ -87,8 +83,13 @@ mod tests {
     /// The highest RTT in asonnino/mysticeti#277 is 238.3 ms, from Frankfurt to Tokyo.
     #[test]
     fn topology_description_includes_source_and_max_latency() {
-        let [_, _, _, (name, description), ..] = &all()[..] else { panic!("there are more") };
-        assert_eq!(name, "aws-6");
+        for file in TOPOLOGIES {
+            let longest = scenario(&[&format!("topology={}", file.name)]).expect("a topology").latency_max();
+            let longest = rumormill_protocol::units::duration_us(longest.as_micros() as u64);
+            assert!(preset::description(file.text).contains(&longest), "{}: {longest}", file.name);
+        }
+
+        let description = preset::description(TOPOLOGIES[2].text);
         assert!(description.contains("asonnino/mysticeti#277"), "{description}");
         assert!(description.contains("119 ms"), "{description}");
     }
@@ -99,7 +100,7 @@ mod tests {
         let zones = "zones = [{name = \"us-east-1\", nodes = 90}, {name = \"eu-west-2\", nodes = 10}]";
         builder.overlay(&format!("topology = \"aws-6\"\n{zones}")).expect("known regions");
         let scenario = builder.finish().expect("a valid scenario");
-        assert_eq!((scenario.zones.len(), scenario.between.len()), (2, 3));
+        assert_eq!((scenario.zones.len(), scenario.network.between.len()), (2, 3));
         assert_eq!(scenario.latency_max().as_micros(), 37_650);
 
         let unknown = zones.replace("eu-west-2", "eu-west-9");

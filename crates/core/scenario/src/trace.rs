@@ -4,7 +4,11 @@ use std::{collections::BTreeMap, time::Duration};
 
 use humantime::{format_duration, parse_duration};
 use rand::RngExt;
-use rumormill_protocol::{NodeId, Random};
+use rumormill_protocol::{
+    NodeId, Random,
+    settings::{Syntax, value_schema},
+};
+use schemars::Schema;
 use toml::Value;
 
 use crate::{FaultPlan, Scenario, ScenarioError, limits::JOINING_NODES_MAX, table::TextFile};
@@ -125,20 +129,28 @@ fn header_unit(header: &str) -> Option<&'static str> {
     Some(unit.unwrap_or("s"))
 }
 
-/// The inverse of [`to_toml_value`].
-pub(crate) fn read_key(value: Option<&Value>) -> Vec<ChurnEvent> {
-    let text = value.and_then(Value::as_str).unwrap_or_default();
-    read(TextFile { name: KEY, text }).unwrap_or_default()
-}
+/// The syntax of a trace whose file the builder has inlined.
+pub(crate) struct Trace;
 
-/// Serializes a trace as inline CSV.
-pub(crate) fn to_toml_value(trace: &[ChurnEvent]) -> Value {
-    let mut text = "time,node,event\n".to_owned();
-    for ChurnEvent { at, node, joins } in trace {
-        let event = if *joins { "joins" } else { "leaves" };
-        text += &format!("{},\"{}\",{event}\n", format_duration(*at), node.replace('"', "\"\""));
+impl Syntax for Trace {
+    type Parsed = Vec<ChurnEvent>;
+
+    fn read(value: &Value) -> Option<Vec<ChurnEvent>> {
+        read(TextFile { name: KEY, text: value.as_str()? }).ok()
     }
-    text.into()
+
+    fn write(trace: Vec<ChurnEvent>) -> Value {
+        let mut text = "time,node,event\n".to_owned();
+        for ChurnEvent { at, node, joins } in trace {
+            let event = if joins { "joins" } else { "leaves" };
+            text += &format!("{},\"{}\",{event}\n", format_duration(at), node.replace('"', "\"\""));
+        }
+        text.into()
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["string"], TextFile::EXPECTED)
+    }
 }
 
 impl FaultPlan {
@@ -150,14 +162,15 @@ impl FaultPlan {
         random: &mut Random,
     ) -> Result<(), ScenarioError> {
         let conflict = |problem: String, hint: &str| Err(ScenarioError::conflict(KEY, problem, hint));
-        if scenario.trace.len() as f64 > JOINING_NODES_MAX {
-            let problem = format!("has {} events (the maximum is {JOINING_NODES_MAX})", scenario.trace.len());
+        if scenario.workload.trace.len() as f64 > JOINING_NODES_MAX {
+            let problem =
+                format!("has {} events (the maximum is {JOINING_NODES_MAX})", scenario.workload.trace.len());
             return conflict(problem, "use a shorter trace");
         }
 
         // Maps trace names to node IDs, or to `None` once the node has left.
         let mut nodes = BTreeMap::<&str, Option<NodeId>>::new();
-        for ChurnEvent { at, node: name, joins } in &scenario.trace {
+        for ChurnEvent { at, node: name, joins } in &scenario.workload.trace {
             let shown = format_duration(*at);
             if *at >= scenario.phases.measure {
                 let measure = format_duration(scenario.phases.measure);

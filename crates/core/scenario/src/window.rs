@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use rumormill_protocol::settings::{DAY, DurationIn, Syntax, value_schema};
+use schemars::Schema;
 use toml::Value;
 
 use crate::Scenario;
 
 pub(crate) const KEY: &str = "phases.measure";
 
-pub(crate) const AUTO: &str = "auto";
+const AUTO: &str = "auto";
 
 /// The default protocol's longest cycle is its broadcast tree rebuild, after both 30 s and 64 writes. These
 /// minimums are slightly higher so that the window covers the whole rebuild. At 10 writes/s, three such runs
@@ -21,8 +23,23 @@ const WAIT_FOR_WRITES_SECONDS_MAX: f64 = 100.0;
 
 const DURATION_MAX: Duration = Duration::from_secs(300);
 
-pub(crate) fn is_auto(value: &Value) -> bool {
-    value.as_str() == Some(AUTO)
+/// The syntax of `phases.measure`. Until the builder resolves it, `"auto"` is zero.
+pub(crate) struct Window;
+
+impl Syntax for Window {
+    type Parsed = Duration;
+
+    fn read(value: &Value) -> Option<Duration> {
+        if value.as_str() == Some(AUTO) { Some(Duration::ZERO) } else { DurationIn::<1, DAY>::read(value) }
+    }
+
+    fn write(window: Duration) -> Value {
+        if window.is_zero() { AUTO.into() } else { DurationIn::<1, DAY>::write(window) }
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["string"], r#"a duration from "1ms" to "1day", or "auto""#)
+    }
 }
 
 impl Scenario {
@@ -38,7 +55,8 @@ impl Scenario {
 
         let sync_interval = self
             .node
-            .value("sync_interval")
+            .values
+            .get("sync_interval")
             .and_then(|value| humantime::parse_duration(value.as_str()?).ok());
         window = window.max(sync_interval.unwrap_or_default());
 
@@ -67,9 +85,9 @@ mod tests {
             for _ in 0..2 {
                 let mut builder = testing::builder();
                 builder.overlay(&text).expect("valid keys");
-                let matrix = builder.into_matrix().expect("a valid scenario");
+                let matrix = builder.into_matrix(crate::ScenarioBuilder::finish).expect("a valid scenario");
                 let seconds: Vec<_> =
-                    matrix.points.iter().map(|point| point.scenario.phases.measure.as_secs()).collect();
+                    matrix.cases.iter().map(|point| point.scenario.phases.measure.as_secs()).collect();
                 assert_eq!(seconds, expected, "{text}");
                 text = matrix.to_toml();
             }

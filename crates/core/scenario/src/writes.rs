@@ -2,117 +2,80 @@
 
 use std::time::Duration;
 
-use humantime::format_duration;
-use rumormill_protocol::{NodeId, Range};
-use toml::{Table, Value};
+use rumormill_protocol::{
+    NodeId,
+    settings::{As, DAY, Integer, IntegerIn, Span, Syntax, value_schema},
+};
+use schemars::{JsonSchema, Schema};
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
+use toml::Value;
 
 use crate::{
-    Scenario, ScenarioError, limits::NODES_MAX, limits::WRITE_BYTES_MAX, node_selector::ZONE,
-    settings::UP_TO_A_DAY, values, workload::sizes::WRITE_BYTES,
+    Scenario,
+    limits::{NODES_MAX, WRITE_BYTES_MAX},
+    node_selector::ZONE,
+    workload::sizes::WRITE_BYTES,
 };
 
-/// Maximum `count` for one entry.
-const COUNT_MAX: u64 = 10_000;
-
-/// The name, description and range of each `[[write]]` key.
-pub(crate) const KEYS: [(&str, &str, Range); 4] = [
-    ("at", "When to issue the writes, relative to the start of the measured phase.", UP_TO_A_DAY),
-    (
-        "node",
-        "ID of the node that issues the writes, such as a block proposer. A zone such as \"zone:a\" \
-         selects its first node. Defaults to a random node.",
-        Range::integer(0, NODES_MAX as u64 - 1),
-    ),
-    ("count", "Number of writes, all issued at once by the same node.", Range::integer(1, COUNT_MAX)),
-    (
-        "bytes",
-        "Value size in bytes, at most 64 KiB for the built-in node. Defaults to `workload.write_bytes`.",
-        Range::integer(1, WRITE_BYTES_MAX as u64),
-    ),
-];
-
 /// A batch of writes that one node issues at a fixed time.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(extend("required" = ["at"]))]
 pub struct FixedWrites {
-    /// Time since the start of the measured phase.
+    /// When to issue the writes, relative to the start of the measured phase.
+    #[serde(with = "Span::<0, DAY>")]
     pub at: Duration,
-    /// The writer. `None` means a random node.
+    /// ID of the node that issues the writes, such as a block proposer. A zone such as "zone:a" selects its
+    /// first node. Defaults to a random node.
+    #[serde(rename = "node", with = "As::<Writer>")]
+    pub writer: Option<Writer>,
+    /// The node that `writer` selects.
+    #[serde(skip)]
     pub node: Option<NodeId>,
-    /// The writer's zone, if it was selected by zone.
-    pub zone: Option<String>,
-    /// Number of writes.
+    /// Number of writes, all issued at once by the same node.
+    #[default(1)]
+    #[serde(with = "Integer::<1, 10_000>")]
     pub count: usize,
-    /// Size of each value in bytes. `None` means `workload.write_bytes`.
+    /// Value size in bytes, at most 64 KiB for the built-in node. Defaults to `workload.write_bytes`.
+    #[serde(with = "Integer::<1, WRITE_BYTES_MAX>")]
     pub bytes: Option<usize>,
 }
 
-/// The allowed values of a key.
-pub(crate) fn range(name: &str) -> Option<Range> {
-    KEYS.into_iter().find(|(key, ..)| *key == name).map(|(.., range)| range)
-}
-
-/// The allowed values of a key, for an error message.
-pub(crate) fn expected_text(name: &str, range: &Range) -> String {
-    let or_zone = if name == "node" { ", or a zone such as \"zone:a\"" } else { "" };
-    values::expected_text(range) + or_zone
-}
-
-/// Validates and normalizes the value of an existing key.
-pub(crate) fn accept(name: &str, range: &Range, value: &Value) -> Option<Value> {
-    let is_zone = name == "node" && zone(value).is_some();
-    if is_zone { Some(value.clone()) } else { values::read(range, value).map(values::to_toml_value) }
-}
-
-/// Extracts `NAME` from `"zone:NAME"`.
-fn zone(value: &Value) -> Option<&str> {
-    value.as_str()?.strip_prefix(ZONE)
-}
-
-/// Checks that the required `at` key is present.
-pub(crate) fn check(write: &Table) -> Result<(), ScenarioError> {
-    if write.contains_key("at") {
-        return Ok(());
-    }
-    Err(ScenarioError::Missing { key: "write.at".to_owned(), expected: values::expected_text(&UP_TO_A_DAY) })
-}
-
-/// Reads a validated list and sorts it by time.
-pub(crate) fn read(list: Option<&Value>) -> Vec<FixedWrites> {
-    let tables = list.and_then(Value::as_array).into_iter().flatten();
-    let mut writes: Vec<_> = tables.map(FixedWrites::read).collect();
-    writes.sort_by_key(|write| write.at);
-    writes
-}
-
 impl FixedWrites {
-    fn read(table: &Value) -> Self {
-        let number = |name| table.get(name)?.as_integer().and_then(|number| usize::try_from(number).ok());
-        let at = table.get("at").and_then(Value::as_str).and_then(|at| humantime::parse_duration(at).ok());
-        Self {
-            at: at.unwrap_or_default(),
-            node: number("node").map(|node| NodeId(node as u32)),
-            zone: table.get("node").and_then(zone).map(str::to_owned),
-            count: number("count").unwrap_or(1),
-            bytes: number("bytes"),
-        }
-    }
-
     pub(crate) fn all_bytes(&self, scenario: &Scenario) -> usize {
         self.count * self.bytes.unwrap_or(scenario.workload.write_bytes)
     }
+}
 
-    pub(crate) fn to_toml(&self) -> String {
-        let mut text = format!("\n[[write]]\nat = \"{}\"\n", format_duration(self.at));
-        match (&self.zone, self.node) {
-            (Some(zone), _) => text += &format!("node = {}\n", Value::from(format!("{ZONE}{zone}"))),
-            (None, Some(node)) => text += &format!("node = {}\n", node.0),
-            (None, None) => {}
+/// The value of `write.node`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Writer {
+    /// A node ID.
+    Node(NodeId),
+    /// The first node of this zone.
+    Zone(String),
+}
+
+impl Syntax for Writer {
+    type Parsed = Self;
+
+    fn read(value: &Value) -> Option<Self> {
+        match value.as_str().and_then(|text| text.strip_prefix(ZONE)) {
+            Some(zone) => Some(Self::Zone(zone.to_owned())),
+            None => IntegerIn::<0, NODES_MAX, u32>::read(value).map(NodeId).map(Self::Node),
         }
-        if self.count > 1 {
-            text += &format!("count = {}\n", self.count);
+    }
+
+    fn write(writer: Self) -> Value {
+        match writer {
+            Self::Node(node) => node.0.into(),
+            Self::Zone(zone) => format!("{ZONE}{zone}").into(),
         }
-        text.extend(self.bytes.map(|bytes| format!("bytes = {bytes}\n")));
-        text
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["integer", "string"], r#"a node ID, or a zone such as "zone:a""#)
     }
 }
 
@@ -177,12 +140,12 @@ mod tests {
         let blobs = FixedWrites {
             at: Duration::from_millis(1_500),
             node: Some(NodeId(7)),
-            zone: None,
+            writer: Some(super::Writer::Node(NodeId(7))),
             count: 12,
             bytes: Some(300),
         };
         let single =
-            FixedWrites { at: Duration::from_secs(9), node: None, zone: None, count: 1, bytes: None };
+            FixedWrites { at: Duration::from_secs(9), node: None, writer: None, count: 1, bytes: None };
         assert_eq!(scenario.writes, [blobs, single]);
         assert_eq!(scenario.fixed_writes(), super::WriteTotals { count: 13, bytes: 12 * 300 + 128 });
         assert_eq!(scenario.longest_write(), Some(("write.bytes", 300)));
@@ -254,9 +217,9 @@ mod tests {
     fn a_matrix_varies_the_number_of_writes() {
         let mut builder = testing::builder();
         builder.overlay("write = [{at = \"1s\"}]\n[matrix]\n\"write.count\" = [2, 5]").expect("a matrix");
-        let matrix = builder.into_matrix().expect("a matrix");
-        let counts: Vec<_> = matrix.points.iter().map(|point| point.scenario.writes[0].count).collect();
+        let matrix = builder.into_matrix(crate::ScenarioBuilder::finish).expect("a matrix");
+        let counts: Vec<_> = matrix.cases.iter().map(|point| point.scenario.writes[0].count).collect();
         assert_eq!(counts, [2, 5]);
-        assert_eq!(matrix.points[1].name(), "write.count=5");
+        assert_eq!(testing::name(&matrix.cases[1]), "write.count=5");
     }
 }

@@ -2,116 +2,90 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use humantime::parse_duration;
-use rumormill_protocol::{DeclaredSettings, NodeId, ZONES_MAX};
+use rumormill_protocol::{
+    NodeId,
+    settings::{As, Fraction},
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use toml::{Table, Value};
 
 use crate::{
-    NetworkSettings, NodeSelector, Rate, Scenario, ScenarioError, node_selector::UnknownZone, values,
+    NodeSelector, Rate, Scenario, ScenarioError, Writer,
+    name::Name,
+    node_selector::{Amount, UnknownZone},
+    settings::network::Delay,
 };
 
 /// How far zone sizes may deviate from 100% in total, since thirds can't be written exactly.
 const SUM_TOLERANCE_PERCENT: f64 = 0.05;
 
-/// The keys of `[network]` that can be set for a pair of zones.
-pub(crate) const PAIR_KEYS: [&str; 4] = ["latency", "jitter", "loss", "rate"];
-
 /// A set of colocated nodes, such as an availability zone, region or rack.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(extend("required" = ["name", "nodes"]))]
 pub struct Zone {
-    /// The zone's name.
+    /// Zone name, which faults and writes refer to as "zone:NAME".
+    #[serde(with = "As::<Name>")]
     pub name: String,
-    /// The size of the zone, as a number of nodes or a percentage.
+    /// Zone size. The sizes must add up to the whole cluster. Node IDs are interleaved: every zone gets one
+    /// node, largest zone first, and the rest are assigned proportionally. With three equal zones, the first
+    /// gets nodes 0, 3, 6 and so on.
+    #[serde(with = "As::<Amount>")]
     nodes: NodeSelector,
 }
 
-/// The network between two zones.
-#[derive(Clone, Debug, PartialEq)]
+/// The `[network]` overrides for a pair of zones.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(extend("required" = ["zones"]))]
 pub struct ZoneLink {
-    /// The names of the zones.
+    /// The pair of zones. Name the same zone twice to configure traffic within it.
+    #[schemars(extend("x-expected" = "a list of two names"))]
     pub zones: [String; 2],
-    /// The `[network]` overrides for this link.
-    pub(crate) set: Table,
+    /// Minimum one-way latency. Defaults to `network.latency`.
+    #[serde(with = "Delay")]
+    pub latency: Option<Duration>,
+    /// Maximum extra latency, drawn at random for each packet. Defaults to `network.jitter`.
+    #[serde(with = "Delay")]
+    pub jitter: Option<Duration>,
+    /// Fraction of packets lost. Defaults to `network.loss`.
+    #[serde(with = "Fraction")]
+    pub loss: Option<f64>,
+    /// Per-node upload bandwidth limit toward the other zone.
+    #[serde(with = "As::<Rate>")]
+    pub rate: Option<Rate>,
 }
 
-/// Checks the value of `zones` in a scenario file or option.
-pub(crate) fn accept(value: Value) -> Result<Value, ScenarioError> {
-    const EXPECTED: &str = "a list of up to 64 tables such as [{name = \"a\", nodes = \"50%\"}, …]";
-    match value.as_array() {
-        Some(list) if list.len() <= ZONES_MAX && list.iter().all(Zone::is_valid) => Ok(value),
-        _ => Err(ScenarioError::invalid_value("zones", &value, EXPECTED)),
-    }
+/// The effective network between two nodes.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct NetworkPath {
+    /// Minimum one-way latency.
+    pub latency: Duration,
+    /// Maximum extra latency.
+    pub jitter: Duration,
+    /// Fraction of packets lost.
+    pub loss: f64,
+    /// The bandwidth limit, which applies on top of `network.rate`.
+    pub rate: Rate,
 }
 
 /// Drops a topology's links to any zone that the layer's `own` zone list omits.
 pub(crate) fn keep(topology: &mut Table, own: &Value) -> Result<(), ScenarioError> {
-    let own: Vec<_> = Zone::read_all(Some(own)).into_iter().map(|zone| zone.name).collect();
-    let known = Zone::read_all(topology.get("zones"));
-    if let Some(name) = own.iter().find(|name| known.iter().all(|zone| zone.name != **name)) {
-        return Err(unknown_zone_error("zones.name", name, &known));
+    let own: Vec<Zone> = own.clone().try_into().expect("the layer was checked");
+    let mut known: Scenario = topology.clone().try_into().expect("a topology has valid keys");
+    if let Some(zone) = own.iter().find(|zone| known.zone(&zone.name).is_none()) {
+        return Err(unknown_zone_error("zones.name", &zone.name, &known.zones));
     }
 
-    if let Some(Value::Array(pairs)) =
-        topology.get_mut("network").and_then(|network| network.get_mut("between"))
-    {
-        pairs.retain(|pair| {
-            ZoneLink::read(pair).is_some_and(|pair| pair.zones.iter().all(|name| own.contains(name)))
-        });
-    }
+    let links = &mut known.network.between;
+    links.retain(|link| link.zones.iter().all(|name| own.iter().any(|zone| zone.name == *name)));
+    topology["network"]["between"] = Value::try_from(links).expect("links are representable as TOML");
     Ok(())
 }
 
-impl Zone {
-    /// Whether a value has a name and a size, and nothing else.
-    fn is_valid(value: &Value) -> bool {
-        let Some(Self { name, nodes }) = Self::read(value) else { return false };
-        let is_size = matches!(nodes, NodeSelector::Count(_) | NodeSelector::Percent(_));
-        values::is_name(&name) && is_size && value.as_table().is_some_and(|table| table.len() == 2)
-    }
-
-    fn read(value: &Value) -> Option<Self> {
-        let name = value.get("name")?.as_str()?.to_owned();
-        Some(Self { name, nodes: NodeSelector::try_from(value.get("nodes")?.clone()).ok()? })
-    }
-
-    /// Formats the zone for a scenario file.
-    pub(crate) fn to_toml(&self) -> String {
-        let name = Value::from(self.name.as_str());
-        let nodes = Value::from(self.nodes.clone());
-        format!("\n[[zones]]\nname = {name}\nnodes = {nodes}\n")
-    }
-
-    /// Reads the zones of a list that [`accept`] has checked.
-    pub(crate) fn read_all(list: Option<&Value>) -> Vec<Self> {
-        list.and_then(Value::as_array).into_iter().flatten().filter_map(Self::read).collect()
-    }
-}
-
 impl ZoneLink {
-    pub(crate) fn read(value: &Value) -> Option<Self> {
-        let mut set = value.as_table()?.clone();
-        let names = set.remove("zones")?;
-        let names = names.as_array()?.iter().map(|name| name.as_str().map(str::to_owned));
-        Some(Self { zones: names.collect::<Option<Vec<_>>>()?.try_into().ok()?, set })
-    }
-
-    /// Formats the pair for a scenario file.
-    pub(crate) fn to_toml(&self) -> String {
-        let names = Value::from(self.zones.to_vec());
-        let set = self.set.iter().map(|(name, value)| format!("{name} = {value}\n"));
-        format!("\n[[network.between]]\nzones = {names}\n{}", set.collect::<String>())
-    }
-
-    /// Reads the pairs of a list that [`pairs`](crate::lists::pairs) has checked.
-    pub(crate) fn read_all(list: Option<&Value>) -> Vec<Self> {
-        list.and_then(Value::as_array).into_iter().flatten().filter_map(Self::read).collect()
-    }
-
-    /// The link's latency override, if any.
-    pub(crate) fn latency(&self) -> Option<Duration> {
-        parse_duration(self.set.get("latency")?.as_str()?).ok()
-    }
-
     /// Whether the link connects these zones, in either direction.
     fn connects(&self, from: &str, to: &str) -> bool {
         self.zones == [from, to] || self.zones == [to, from]
@@ -119,51 +93,50 @@ impl ZoneLink {
 }
 
 impl Scenario {
-    /// The effective network settings between two indexes into [`zones`](Self::zones), which may be equal.
-    /// Unlike the other settings, `rate` is not inherited from `[network]`.
-    pub fn network_between(&self, from: usize, to: usize) -> NetworkSettings {
-        let from = self.zones[from].name.as_str();
-        let to = self.zones[to].name.as_str();
-        let same_direction = self.between.iter().find(|pair| pair.zones == [from, to]);
-        let pair = same_direction.or_else(|| self.between.iter().find(|pair| pair.zones == [to, from]));
+    /// The path between two indexes into [`zones`](Self::zones), which may be equal.
+    pub fn network_between(&self, from: usize, to: usize) -> NetworkPath {
+        let [from, to] = [from, to].map(|index| self.zones[index].name.as_str());
+        let link = |zones: [&str; 2]| self.network.between.iter().find(|link| link.zones == zones);
+        self.path(link([from, to]).or_else(|| link([to, from])).unwrap_or(&ZoneLink::default()))
+    }
 
-        let common = NetworkSettings::SETTINGS.iter().zip(self.network.values());
-        let mut common =
-            common.map(|(setting, value)| if setting.name == "rate" { (setting.default)() } else { value });
-        NetworkSettings::read(|setting| {
-            let common = common.next().expect("settings are read in their order");
-            let pair_value = pair.and_then(|pair| pair.set.get(setting.name));
-            pair_value.and_then(|pair_value| values::read(&setting.range, pair_value)).unwrap_or(common)
-        })
+    /// The path from each zone to each zone, or the only one if there are no zones.
+    pub fn network_paths(&self) -> impl Iterator<Item = NetworkPath> {
+        let zones = self.zones.len();
+        let between =
+            (0..zones).flat_map(move |from| (0..zones).map(move |to| self.network_between(from, to)));
+        between.chain((zones == 0).then(|| self.path(&ZoneLink::default())))
+    }
+
+    fn path(&self, link: &ZoneLink) -> NetworkPath {
+        NetworkPath {
+            latency: link.latency.unwrap_or(self.network.latency),
+            jitter: link.jitter.unwrap_or(self.network.jitter),
+            loss: link.loss.unwrap_or(self.network.loss),
+            rate: link.rate.unwrap_or_default(),
+        }
     }
 
     /// Doubles every bandwidth limit, including group and cross-zone limits.
     pub fn double_link_rates(&mut self) {
-        let doubled =
-            |rate: Rate| Rate { bits_per_second: rate.bits_per_second.map(|bits| bits.saturating_mul(2)) };
+        let network = &mut self.network;
+        let of_groups =
+            self.groups.iter_mut().flat_map(|group| [&mut group.uplink_rate, &mut group.downlink_rate]);
+        let of_links = network.between.iter_mut().map(|link| &mut link.rate);
 
-        let group_rates = self
-            .groups
-            .iter_mut()
-            .flat_map(|group| [&mut group.uplink_rate, &mut group.downlink_rate])
-            .flatten();
-        for rate in group_rates.chain([&mut self.network.rate, &mut self.network.downlink_rate]) {
-            *rate = doubled(*rate);
-        }
-
-        for value in self.between.iter_mut().filter_map(|pair| pair.set.get_mut("rate")) {
-            if let Some(rate) = value.as_str().and_then(|text| text.parse().ok()) {
-                *value = doubled(rate).to_string().into();
-            }
+        for rate in of_groups.chain(of_links).flatten().chain([&mut network.rate, &mut network.downlink_rate])
+        {
+            rate.bits_per_second = rate.bits_per_second.map(|bits| bits.saturating_mul(2));
         }
     }
 
     /// Whether each pair of zones has its own latency, so that `network.latency` has no effect.
     pub(crate) fn has_all_latencies(&self) -> bool {
         let has = |zone: &Zone, other: &Zone| {
-            self.between
+            self.network
+                .between
                 .iter()
-                .any(|pair| pair.connects(&zone.name, &other.name) && pair.set.contains_key("latency"))
+                .any(|pair| pair.connects(&zone.name, &other.name) && pair.latency.is_some())
         };
         !self.zones.is_empty()
             && self.zones.iter().all(|zone| self.zones.iter().all(|other| has(zone, other)))
@@ -171,28 +144,17 @@ impl Scenario {
 
     /// The highest latency between any two nodes, excluding jitter.
     pub fn latency_max(&self) -> Duration {
-        self.zone_latencies().max().unwrap_or(self.network.latency)
+        self.network_paths().map(|path| path.latency).max().unwrap_or_default()
     }
 
     /// The largest sum of latency and jitter between any two nodes.
     pub(crate) fn delay_max(&self) -> Duration {
-        let zones = self.zones.len();
-        let paths = (0..zones).flat_map(|from| (0..zones).map(move |to| self.network_between(from, to)));
-        paths
-            .map(|path| path.latency + path.jitter)
-            .max()
-            .unwrap_or(self.network.latency + self.network.jitter)
+        self.network_paths().map(|path| path.latency + path.jitter).max().unwrap_or_default()
     }
 
     /// The lowest latency between any two nodes.
     pub fn latency_min(&self) -> Duration {
-        self.zone_latencies().min().unwrap_or(self.network.latency)
-    }
-
-    /// The latency from each zone to each zone.
-    fn zone_latencies(&self) -> impl Iterator<Item = Duration> {
-        let zones = self.zones.len();
-        (0..zones).flat_map(move |from| (0..zones).map(move |to| self.network_between(from, to).latency))
+        self.network_paths().map(|path| path.latency).min().unwrap_or_default()
     }
 
     /// Maps each node ID to an index into [`zones`](Self::zones). Empty without zones.
@@ -246,11 +208,11 @@ impl Scenario {
             ));
         }
 
-        for (index, pair) in self.between.iter().enumerate() {
+        for (index, pair) in self.network.between.iter().enumerate() {
             if let Some(name) = pair.zones.iter().find(|name| self.zone(name).is_none()) {
                 return Err(unknown_zone_error("network.between.zones", name, &self.zones));
             }
-            if self.between[..index].iter().any(|earlier| earlier.zones == pair.zones) {
+            if self.network.between[..index].iter().any(|earlier| earlier.zones == pair.zones) {
                 let problem = format!("defines the link between {} twice", pair.zones.join(" and "));
                 return Err(ScenarioError::conflict("network.between", problem, "merge the two entries"));
             }
@@ -282,10 +244,14 @@ impl Scenario {
         }
 
         for write in &mut self.writes {
-            if let Some(zone) = &write.zone {
-                let first = nodes_by_zone.get(zone.as_str()).and_then(|nodes| nodes.first());
-                write.node = Some(*first.ok_or_else(|| unknown_zone_error("write.node", zone, &self.zones))?);
-            }
+            write.node = match &write.writer {
+                Some(Writer::Zone(zone)) => {
+                    let first = nodes_by_zone.get(zone.as_str()).and_then(|nodes| nodes.first());
+                    Some(*first.ok_or_else(|| unknown_zone_error("write.node", zone, &self.zones))?)
+                }
+                Some(Writer::Node(node)) => Some(*node),
+                None => None,
+            };
         }
 
         Ok(())

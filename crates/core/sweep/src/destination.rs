@@ -35,26 +35,25 @@ impl Destination {
         let earlier = summary::read(out_dir.path()).map_err(|error| {
             let error = error.to_string();
             let (reason, _) = split_hints(&error);
-            Error::BadInput(format!(
-                "refusing to overwrite `{}/summary.json`: {reason}\n\
-                 hint: choose another directory with `--out`, or move this one away",
+            Error::input(format!(
+                "refusing to overwrite `{}/summary.json`: {reason}",
                 out_dir.path().display()
             ))
+            .hint("choose another directory with `--out`, or move this one away")
         })?;
 
         let path = out_dir.path().display();
         if earlier.is_none() && out_dir.path().join(RESULT).exists() {
-            return Err(Error::BadInput(format!(
-                "cannot write to `{path}`, which contains a single run\nhint: `--out` needs a top-level output directory"
-            )));
+            return Err(Error::input(format!("cannot write to `{path}`, which contains a single run"))
+                .hint("`--out` needs a top-level output directory"));
         }
         if existing == OverwritePolicy::Resume
             && earlier.is_some_and(|summary| summary.is_diff || !summary.load.is_empty())
         {
-            return Err(Error::BadInput(format!(
-                "cannot resume `{path}`, which contains a diff or a load test\n\
-                 hint: `--resume` needs the output directory of `run` or `compare`"
-            )));
+            return Err(Error::input(format!(
+                "cannot resume `{path}`, which contains a diff or a load test"
+            ))
+            .hint("`--resume` needs the output directory of `run` or `compare`"));
         }
         Ok(Self { out_dir, existing })
     }

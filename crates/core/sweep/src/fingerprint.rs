@@ -39,12 +39,13 @@ pub(crate) fn for_plan(plan: &Plan<'_>) -> Result<Vec<Hash>, Error> {
     Ok(fingerprints)
 }
 
-/// The inputs of a run as text. Neither thresholds nor the scenario's name affect its measurements.
+/// The inputs of a run as text. The name, thresholds and repetitions don't affect its measurements.
 fn describe(run: PlannedRun<'_>) -> String {
-    let variant = run.variant();
+    let variant = run.variant;
     let mut scenario = variant.scenario.clone();
     scenario.run.seed = scenario.seed_of_repetition(run.repetition);
-    let text = Scenario { name: String::new(), thresholds: Vec::new(), ..scenario }.to_toml();
+    let text =
+        Scenario { name: String::new(), thresholds: Vec::new(), repetitions: None, ..scenario }.to_toml();
 
     format!("{text}{}\n{}\n{}", variant.name, variant.backend, variant.command().unwrap_or_default())
 }
@@ -52,7 +53,7 @@ fn describe(run: PlannedRun<'_>) -> String {
 /// The files that define an external node: its recipe, or the files named in the `--library` command. Their
 /// own dependencies are not tracked.
 fn code_files(run: PlannedRun<'_>) -> Vec<PathBuf> {
-    let variant = run.variant();
+    let variant = run.variant;
     let mut words = variant.command().and_then(shlex::split).unwrap_or_default();
     words.extend(variant.has_programs().then(|| variant.scenario.protocol.clone()));
     words.into_iter().map(PathBuf::from).filter(|path| path.is_file()).collect()

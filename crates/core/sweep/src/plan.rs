@@ -1,12 +1,10 @@
-//! The list of all runs of a scenario: one per variant, sweep point and seed.
+//! The list of all runs of a scenario: one per case and seed.
 
 use std::path::Path;
 
-use rumormill_harness::{Error, Experiment, Registry, Variant};
-use rumormill_results::{
-    Invocation, Point, RatioMetric, RatioVariants, SummaryBuilder, Threshold, check_selector,
-};
-use rumormill_scenario::{Matrix, Scenario};
+use rumormill_harness::{Error, Registry, Variant};
+use rumormill_results::{Invocation, RatioMetric, RatioVariants, SummaryBuilder, Threshold};
+use rumormill_scenario::Scenario;
 
 use crate::{Destination, files::OverwritePolicy};
 
@@ -20,19 +18,15 @@ pub struct Plan<'a> {
     pub reference: Option<RatioVariants>,
     /// Whether the command rather than the user chose the simulator for the simulated points.
     pub is_simulated_by_default: bool,
-    thresholds: Vec<Threshold>,
+    /// The thresholds that the summary evaluates.
+    pub thresholds: Vec<Threshold>,
     /// Never empty.
-    pub(crate) points: Vec<PlannedPoint>,
+    pub(crate) variants: &'a [Variant],
+    /// The number of runs of each variant.
+    repetitions: Vec<u64>,
     /// The scenario file that reproduces all runs.
     pub(crate) file: String,
     pub(crate) registry: &'a Registry,
-}
-
-/// What runs at one point of the sweep.
-pub(crate) struct PlannedPoint {
-    pub(crate) point: Point,
-    pub(crate) experiment: Experiment,
-    repetitions: u64,
 }
 
 /// One run of a plan.
@@ -40,90 +34,51 @@ pub(crate) struct PlannedPoint {
 pub(crate) struct PlannedRun<'a> {
     /// Its position in the plan and in the summary.
     pub(crate) index: usize,
-    pub(crate) planned_point: &'a PlannedPoint,
-    /// The index of its variant within the sweep point.
-    pub(crate) variant_index: usize,
+    /// The variant with the first seed.
+    pub(crate) variant: &'a Variant,
     /// Counted from 0.
     pub(crate) repetition: u64,
 }
 
 impl<'a> Plan<'a> {
-    /// Plans the runs of a matrix. `experiment` chooses the variants of each point.
-    ///
-    /// # Errors
-    /// If `experiment` fails for some point.
-    pub fn new(
-        matrix: &Matrix,
-        registry: &'a Registry,
-        experiment: impl Fn(Scenario) -> Result<Experiment, Error>,
-    ) -> Result<Self, Error> {
-        let mut points = Vec::new();
-        for (matrix_point, point) in matrix.points.iter().zip(Point::all(matrix)) {
-            let experiment = experiment(matrix_point.scenario.clone()).map_err(|error| match error {
-                Error::BadInput(problem) if !matrix_point.values.is_empty() => {
-                    Error::BadInput(format!("at sweep point {point}: {problem}"))
-                }
-                other => other,
-            })?;
-            let repetitions = matrix.repetitions.unwrap_or_else(|| default_repetitions(&experiment));
-            points.push(PlannedPoint { point, experiment, repetitions });
-        }
+    /// Plans the runs of `variants`, which must not be empty. `file` is the scenario that reproduces them.
+    pub fn new(variants: &'a [Variant], file: String, registry: &'a Registry) -> Self {
+        // All variants of a point use the same seeds, so one on the wall clock lowers the default for all.
+        let repetitions = variants.iter().map(|variant| {
+            variant.peers(variants).map(|peer| peer.scenario.repetition_count()).min().unwrap_or(1)
+        });
 
-        let head = points[0].experiment.header();
-        Ok(Self {
+        Self {
             jobs: None,
             invocation: Invocation::default(),
             reference: None,
             is_simulated_by_default: false,
             thresholds: Vec::new(),
-            points,
-            file: head + &matrix.to_toml(),
+            variants,
+            repetitions: repetitions.collect(),
+            file,
             registry,
-        })
-    }
-
-    /// Sets the thresholds that the summary evaluates.
-    ///
-    /// # Errors
-    /// If one of them selects no row.
-    pub fn set_thresholds(&mut self, thresholds: Vec<Threshold>) -> Result<(), Error> {
-        let runs = self.runs();
-        for threshold in &thresholds {
-            let rows = runs.iter().map(|run| (&run.planned_point.point, run.variant_name()));
-            check_selector(threshold, threshold.selector(), rows).map_err(Error::bad_input)?;
         }
-        self.thresholds = thresholds;
-        Ok(())
     }
 
-    /// The scenario of the first point.
+    /// The scenario of the first case.
     pub fn scenario(&self) -> &Scenario {
-        &self.points[0].experiment.scenario
-    }
-
-    /// The experiment at each point.
-    pub fn experiments(&self) -> impl Iterator<Item = &Experiment> {
-        self.points.iter().map(|point| &point.experiment)
-    }
-
-    /// The variants of all points.
-    pub fn variants(&self) -> impl Iterator<Item = &Variant> {
-        self.experiments().flat_map(|experiment| &experiment.variants)
+        &self.variants[0].scenario
     }
 
     /// The number of runs.
     pub fn run_count(&self) -> usize {
-        self.runs().len()
+        self.repetitions.iter().sum::<u64>() as usize
     }
 
     /// Lists the runs seed by seed, so that drift in machine performance affects all points alike.
     pub(crate) fn runs(&self) -> Vec<PlannedRun<'_>> {
         let mut runs = Vec::new();
-        for repetition in 0..self.points.iter().map(|point| point.repetitions).max().unwrap_or(0) {
-            for planned_point in self.points.iter().filter(|point| repetition < point.repetitions) {
-                for variant_index in 0..planned_point.experiment.variants.len() {
-                    runs.push(PlannedRun { index: runs.len(), planned_point, variant_index, repetition });
-                }
+        for repetition in 0..self.repetitions.iter().copied().max().unwrap_or(0) {
+            for (variant, _) in
+                self.variants.iter().zip(&self.repetitions).filter(|(_, count)| repetition < **count)
+            {
+                runs.push(PlannedRun { index: runs.len(), variant, repetition });
             }
         }
         runs
@@ -136,7 +91,7 @@ impl<'a> Plan<'a> {
     pub fn claim(&self, requested: Option<&Path>, existing: OverwritePolicy) -> Result<Destination, Error> {
         let destination = Destination::claim(&self.scenario().name, requested, existing)?;
         let builder = self.builder();
-        let variants = self.runs().into_iter().map(|run| run.variant());
+        let variants = self.runs().into_iter().map(|run| run.variant);
         destination.reserve(builder.outline(), builder.outline().runs.iter().zip(variants))?;
         Ok(destination)
     }
@@ -145,9 +100,9 @@ impl<'a> Plan<'a> {
     pub(crate) fn builder(&self) -> SummaryBuilder {
         let runs = self.runs().into_iter().map(|run| {
             (
-                run.planned_point.point.clone(),
-                run.variant_name().to_owned(),
-                run.planned_point.experiment.scenario.seed_of_repetition(run.repetition),
+                run.variant.point.clone(),
+                run.variant.name.to_owned(),
+                run.variant.scenario.seed_of_repetition(run.repetition),
             )
         });
 
@@ -155,30 +110,9 @@ impl<'a> Plan<'a> {
         builder.thresholds.clone_from(&self.thresholds);
         builder.reference = self.reference;
         builder.is_simulated_by_default = self.is_simulated_by_default;
-        if self.points.iter().all(|point| point.experiment.scenario.is_single_catch_up()) {
+        if self.variants.iter().all(|variant| variant.scenario.is_single_catch_up()) {
             builder.ratio_metric = RatioMetric::CatchUpBytes;
         }
         builder
-    }
-}
-
-/// All variants of a point use the same seeds, so if any of them runs on the wall clock, they all default
-/// to a single repetition.
-fn default_repetitions(experiment: &Experiment) -> u64 {
-    let per_variant = experiment
-        .variants
-        .iter()
-        .map(|variant| if variant.has_programs() { 1 } else { variant.scenario.default_repetitions() });
-    per_variant.min().unwrap_or(1)
-}
-
-impl<'a> PlannedRun<'a> {
-    /// The variant with the first seed.
-    pub(crate) fn variant(&self) -> &'a Variant {
-        &self.planned_point.experiment.variants[self.variant_index]
-    }
-
-    pub(crate) fn variant_name(&self) -> &'static str {
-        self.variant().name
     }
 }

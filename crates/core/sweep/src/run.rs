@@ -6,7 +6,7 @@ use std::{
 };
 
 use blake3::Hash;
-use rumormill_harness::Error;
+use rumormill_harness::{Error, Variant};
 use rumormill_results::{Run, SummaryBuilder, differences};
 
 use crate::{
@@ -34,6 +34,7 @@ pub fn measure_and_save(
     let mut sweep = Sweep {
         draft: destination.begin(&plan.file, &fingerprints)?,
         fingerprints,
+        variants: plan.variants,
         builder: plan.builder(),
         finished_runs: 0,
         measured_variants: BTreeSet::new(),
@@ -75,6 +76,7 @@ struct Sweep<'a> {
     draft: Draft<'a>,
     /// Indexed by run.
     fingerprints: Vec<Hash>,
+    variants: &'a [Variant],
     builder: SummaryBuilder,
     finished_runs: usize,
     measured_variants: BTreeSet<&'static str>,
@@ -136,7 +138,7 @@ impl<'a> Sweep<'a> {
                 if error != Error::Interrupted {
                     self.builder.add_failure(run.index);
                 }
-                self.failures.entry(run.variant_name()).or_insert(error);
+                self.failures.entry(run.variant.name).or_insert(error);
                 return Ok(());
             }
         };
@@ -157,27 +159,30 @@ impl<'a> Sweep<'a> {
 
     fn add(&mut self, run: PlannedRun<'_>, measurement: &Run) {
         self.finished_runs += usize::from(!measurement.verdict.unfinished);
-        self.measured_variants.insert(run.variant_name());
+        self.measured_variants.insert(run.variant.name);
         if run.repetition == 0 {
             self.compare_backends(run, measurement);
         }
         self.builder.add(run.index, measurement);
     }
 
-    /// Computes the differences between the backends of a point as soon as all of them have run.
+    /// Computes the differences between rows that only differ in their backend, once all of them have run.
     fn compare_backends(&mut self, run: PlannedRun<'_>, result: &Run) {
-        let experiment = &run.planned_point.experiment;
-        if !experiment.has_multiple_backends() || !experiment.has_one_protocol() {
+        let Variant { name, point, scenario, .. } = run.variant;
+        let shared = point.without_backend();
+        if shared == *point {
             return;
         }
-        self.backends.insert(run.index, result.clone());
 
-        let first = run.index - run.variant_index;
-        let results: Option<Vec<_>> =
-            (first..first + experiment.variants.len()).map(|index| self.backends.get(&index)).collect();
-        if let Some(results) = results {
-            let gossip_interval = experiment.scenario.node.capabilities.gossip_interval;
-            self.builder.add_differences(&run.planned_point.point, &differences(&results, gossip_interval));
+        // A resumed run may have been saved under another point.
+        let mut result = result.clone();
+        result.labels.point = point.clone();
+        self.backends.insert(run.index, result);
+
+        let all = self.variants.iter().enumerate();
+        let rows = all.filter(|(_, other)| other.name == *name && other.point.without_backend() == shared);
+        if let Some(results) = rows.map(|(index, _)| self.backends.get(&index)).collect::<Option<Vec<_>>>() {
+            self.builder.add_differences(&differences(&results, scenario.node.capabilities.gossip_interval));
         }
     }
 }

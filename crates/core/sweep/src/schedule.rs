@@ -14,7 +14,7 @@ use std::{
     thread,
 };
 
-use rumormill_harness::{ClusterError, Error, LiveRun, Progress};
+use rumormill_harness::{ClusterError, Error, LiveRun, Progress, comparison};
 use rumormill_results::Run;
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
@@ -38,7 +38,7 @@ pub(crate) struct Task<'a> {
 impl Task<'_> {
     /// `None` if the run needs the machine to itself.
     fn demand(&self) -> Option<ResourceDemand> {
-        let needs = self.run.variant().needs();
+        let needs = self.run.variant.needs();
         Some(ResourceDemand {
             threads: needs.parallel_threads?,
             memory_bytes: needs.memory_bytes?,
@@ -49,7 +49,7 @@ impl Task<'_> {
     /// The rough cost of the run relative to others, which is above 0. It orders and weights the runs, but is
     /// too crude to predict their duration.
     fn cost(&self) -> f64 {
-        let variant = self.run.variant();
+        let variant = self.run.variant;
         let seconds = variant.scenario.expected_duration().as_secs_f64();
         match variant.scenario.clock() {
             Some(Clock::Real) => seconds,
@@ -74,7 +74,10 @@ pub(crate) fn execute(
 
     // The last variant of a comparison needs the least memory. Among sequential runs it comes first, because
     // what the allocator retains from one run counts toward the peak of the next.
-    tasks.sort_by_key(|Task { run, .. }| (run.index - run.variant_index, Reverse(run.variant_index)));
+    tasks.sort_by_cached_key(|Task { run, .. }| {
+        let point = plan.variants.iter().position(|other| other.point == run.variant.point);
+        (run.repetition, point, Reverse(run.index))
+    });
 
     let mut alone = Vec::new();
     let mut shared = Vec::new();
@@ -92,7 +95,7 @@ pub(crate) fn execute(
     let tracker = Tracker::new(&tasks);
 
     progress.log(&format!("{}: {}", plan.scenario().name, counted(tasks.len(), "run")));
-    plan.points[0].experiment.warn(plan.registry, progress);
+    comparison::warn(plan.variants, progress);
 
     let mut batch = Batch {
         plan,
@@ -207,19 +210,19 @@ impl Batch<'_> {
     fn may_start(&self, position: usize) -> bool {
         !self.is_stopped
             && !self.progress.interrupted()
-            && !self.failed_variants.contains(self.tasks[position].run.variant_name())
+            && !self.failed_variants.contains(self.tasks[position].run.variant.name)
     }
 
     fn begin_run(&mut self, position: usize) -> Weak<Mutex<LiveRun>> {
         let run = self.tasks[position].run;
-        let row = run.planned_point.point.row_name(run.variant_name());
-        let seed = run.planned_point.experiment.scenario.seed_of_repetition(run.repetition);
-        self.progress.begin_run(run.variant_name(), &format!("{row}, seed {seed}"))
+        let row = run.variant.point.row_name(run.variant.name);
+        let seed = run.variant.scenario.seed_of_repetition(run.repetition);
+        self.progress.begin_run(run.variant.name, &format!("{row}, seed {seed}"))
     }
 
     fn announce(&mut self, position: usize) {
         self.progress.begin(
-            self.tasks[position].run.variant_name(),
+            self.tasks[position].run.variant.name,
             self.tracker.ended() + 1,
             self.tasks.len(),
         );
@@ -239,7 +242,7 @@ impl Batch<'_> {
                 took.as_secs_f64()
             ));
         } else {
-            self.failed_variants.insert(task.run.variant_name());
+            self.failed_variants.insert(task.run.variant.name);
         }
 
         if let Err(error) = (self.on_end)(task, result) {
@@ -275,12 +278,10 @@ fn measure(
     threads: Option<usize>,
     progress: &mut dyn Progress,
 ) -> Result<Run, Error> {
-    debug!(run = run.index + 1, variant = run.variant_name(), "starting run");
-    let mut experiment = run.planned_point.experiment.repetition(run.repetition)?;
+    debug!(run = run.index + 1, variant = run.variant.name, "starting run");
+    let mut variant = run.variant.repetition(run.repetition)?;
     if let Some(threads) = threads {
-        let variant = &mut experiment.variants[run.variant_index];
-        *variant = variant.with_threads(threads);
+        variant = variant.with_threads(threads);
     }
-
-    experiment.measure(run.variant_index, plan.registry, progress)
+    variant.measure_with_origin(plan.registry, progress)
 }

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{ProtocolCapabilities, Range, Settings, choices, settings};
+use rumormill_protocol::{ProtocolCapabilities, Settings, choices, settings::Interval};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 choices! {
     /// A planted bug. Each description starts with the fault that triggers it.
@@ -75,16 +78,20 @@ choices! {
     }
 }
 
-settings! {
-    /// Settings for the `heartbeats` protocol.
-    pub struct HeartbeatSettings {
-        /// Interval between heartbeats.
-        heartbeat_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// The planted bug.
-        bug: Bug = Bug::None, Bug::RANGE;
-        /// A harmless change.
-        change: CodeChange = CodeChange::None, CodeChange::RANGE;
-    }
+/// Settings for the `heartbeats` protocol.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct HeartbeatSettings {
+    /// Interval between heartbeats.
+    #[default(Duration::from_secs(1))]
+    #[serde(with = "Interval")]
+    pub(crate) heartbeat_interval: Duration,
+    /// The planted bug.
+    #[default(Bug::None)]
+    pub(crate) bug: Bug,
+    /// A harmless change.
+    #[default(CodeChange::None)]
+    pub(crate) change: CodeChange,
 }
 
 impl Settings for HeartbeatSettings {

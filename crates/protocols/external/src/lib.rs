@@ -16,21 +16,27 @@ use std::{sync::Arc, time::Duration};
 pub use child::kill_all;
 use node::{LibraryConfig, LibraryNode};
 use process::ProcessPool;
+use rumormill_protocol::settings::Interval;
 use rumormill_protocol::{
     AnySpec, Configs, Declaration, Footprint, LIBRARY, MakeNode, NodeSetup, PoolConfig, Protocol,
-    ProtocolCapabilities, Range, Settings, Transport, Unsupported, make_nodes, settings,
+    ProtocolCapabilities, Settings, Transport, Unsupported, make_nodes,
 };
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 /// Returns whether the user has interrupted the run.
 pub type InterruptCheck = Arc<dyn Fn() -> bool + Send + Sync>;
 
-settings! {
-    /// What the harness needs to know about a library. All `[node]` keys are also passed to it as
-    /// strings.
-    pub struct LibrarySettings {
-        /// Interval between a node's probes or heartbeats.
-        period: Duration = Duration::from_secs(1), Range::INTERVAL;
-    }
+/// What the harness needs to know about a library. All `[node]` keys are also passed to it as
+/// strings.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct LibrarySettings {
+    /// Interval between a node's probes or heartbeats.
+    #[default(Duration::from_secs(1))]
+    #[serde(with = "Interval")]
+    pub period: Duration,
 }
 
 impl Settings for LibrarySettings {
@@ -46,18 +52,15 @@ impl Settings for LibrarySettings {
     }
 }
 
-/// Protocol names for the libraries in a comparison.
-const NAMES: [&str; 4] = [LIBRARY, "library-2", "library-3", "library-4"];
-
-/// Returns a protocol for each of up to four shell commands, named `library`, `library-2` and so on.
+/// Returns a protocol for each shell command, named `library`, `library-2` and so on.
 ///
 /// Once `interrupted` returns `true`, a slow library is killed and the caller must stop the run. Commands
 /// are never stored in a scenario, so an untrusted result can't start a program.
 pub fn all(commands: &[String], interrupted: &InterruptCheck) -> Vec<Arc<dyn AnySpec>> {
     let mut libraries: Vec<Arc<dyn AnySpec>> = Vec::new();
-    for (name, command) in NAMES.into_iter().zip(commands) {
+    for (number, command) in (1..).zip(commands) {
         libraries.push(Arc::new(Library {
-            name,
+            name: if number == 1 { LIBRARY } else { format!("{LIBRARY}-{number}").leak() },
             command: command.as_str().into(),
             pool: ProcessPool::default(),
             interrupted: Arc::clone(interrupted),

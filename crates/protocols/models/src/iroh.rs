@@ -14,24 +14,35 @@ use rand::RngExt;
 use rumormill_protocol::{
     Channel, ClusterShape, Command, ConnectionEvent, DecodeError, Dot, Event, MAX_KEY_BYTES, MAX_VALUE_BYTES,
     MessageCategory, MessageSizes, NodeId, Output, Protocol, ProtocolCapabilities, ProtocolSpec, Random,
-    Range, Reader, RejectReason, Settings, StartParams, Status, Time, View, WarmBoot, Wire, put_address,
-    put_bytes, put_varint, seeded_rng, settings,
+    Reader, RejectReason, Settings, StartParams, Status, Time, View, WarmBoot, Wire, put_address, put_bytes,
+    put_varint, seeded_rng,
+    settings::{Integer, Interval},
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use smart_default::SmartDefault;
 use tokio::time::Instant;
 
-settings! {
-    /// iroh-gossip settings, with the names and defaults of its `Config`.
-    pub struct IrohSettings {
-        /// Size of the active view: the neighbors that a node stays connected to.
-        active_view_capacity: usize = 5, Range::integer(2, 64);
-        /// Size of the passive view: the candidates for replacing a lost neighbor.
-        passive_view_capacity: usize = 30, Range::integer(1, 1_024);
-        /// Interval between shuffles of a node's passive view.
-        shuffle_interval: Duration = Duration::from_secs(60), Range::INTERVAL;
-        /// Maximum message size in bytes. Values must be at least 112 bytes smaller.
-        max_message_size: usize = 4_096, Range::integer(512, 65_536);
-    }
+/// iroh-gossip settings, with the names and defaults of its `Config`.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct IrohSettings {
+    /// Size of the active view: the neighbors that a node stays connected to.
+    #[default(5)]
+    #[serde(with = "Integer::<2, 64>")]
+    pub active_view_capacity: usize,
+    /// Size of the passive view: the candidates for replacing a lost neighbor.
+    #[default(30)]
+    #[serde(with = "Integer::<1, 1_024>")]
+    pub passive_view_capacity: usize,
+    /// Interval between shuffles of a node's passive view.
+    #[default(Duration::from_secs(60))]
+    #[serde(with = "Interval")]
+    pub shuffle_interval: Duration,
+    /// Maximum message size in bytes. Values must be at least 112 bytes smaller.
+    #[default(4_096)]
+    #[serde(with = "Integer::<512, 65_536>")]
+    pub max_message_size: usize,
 }
 
 impl Settings for IrohSettings {

@@ -3,20 +3,30 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    ProtocolCapabilities, Range, SettingConflict, SettingValue, Settings, Time, settings,
+    ProtocolCapabilities, SettingConflict, Settings, Time,
+    settings::{Interval, Number},
 };
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
-settings! {
-    /// Probe and suspicion timing. The defaults match rumormill's own node.
-    pub struct BaselineTiming {
-        /// Interval between probes of each member.
-        protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long to wait for an ack.
-        probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
-        /// Scales the suspicion timeout, which is `suspicion_mult` × max(1, log10(nodes)) ×
-        /// `protocol_period`.
-        suspicion_mult: f64 = 4.0, Range::number(1.0, 100.0);
-    }
+/// Probe and suspicion timing. The defaults match rumormill's own node.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct BaselineTiming {
+    /// Interval between probes of each member.
+    #[default(Duration::from_secs(1))]
+    #[serde(with = "Interval")]
+    pub protocol_period: Duration,
+    /// How long to wait for an ack.
+    #[default(Duration::from_millis(500))]
+    #[serde(with = "Interval")]
+    pub probe_timeout: Duration,
+    /// Scales the suspicion timeout, which is `suspicion_mult` × max(1, log10(nodes)) ×
+    /// `protocol_period`.
+    #[default(4.0)]
+    #[serde(with = "Number::<1, 100>")]
+    pub suspicion_mult: f64,
 }
 
 impl Settings for BaselineTiming {
@@ -68,11 +78,6 @@ impl BaselineTiming {
     pub(crate) fn ack_timeout(&self) -> Duration {
         self.probe_timeout.min(self.protocol_period)
     }
-}
-
-/// A preset entry that sets a duration.
-pub(crate) const fn milliseconds(name: &'static str, milliseconds: u64) -> (&'static str, SettingValue) {
-    (name, SettingValue::Duration(Duration::from_millis(milliseconds)))
 }
 
 #[cfg(test)]

@@ -3,84 +3,118 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    KeyExpiry, Preset, ProtocolCapabilities, Range, SettingConflict, SettingValue, Settings,
-    SyncStrategyInfo, choices, settings,
+    KeyExpiry, Preset, ProtocolCapabilities, SettingConflict, Settings, SyncStrategyInfo, choices,
+    settings::{As, DAY, HOUR, Integer, Interval, Number, SECOND, Span, cluster_wide},
 };
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy, sync::SyncSetting};
 
-const MULTIPLIER: Range = Range::number(1.0, 100.0);
-
-settings! {
-    /// The `[node]` settings of rumormill's own node. Defaults follow memberlist's LAN configuration, but
-    /// with long-lived neighbors instead of random peers.
-    pub struct NodeSettings {
-        /// Sync strategy, which determines how writes propagate. Also set by `--sync`.
-        sync: SyncStrategy = SyncStrategy::DEFAULT, SyncStrategy::RANGE, Cluster;
-        /// Interval between anti-entropy rounds of a periodic strategy (`full`, `digest`, `delta` or
-        /// `delta-push`). An unfinished exchange delays the next one.
-        sync_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// Number of distinct peers per round of a periodic strategy. With sticky peers, it can't exceed
-        /// `neighbors`.
-        fanout: usize = 1, Range::integer(1, 64);
-        /// Probe interval. With `peers = "sticky"`, a node only probes every other period as long as none of
-        /// its neighbors is suspected.
-        protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long to wait for an ack before probing indirectly.
-        probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
-        /// Number of nodes asked to probe an unresponsive node indirectly.
-        indirect_probes: usize = 3, Range::integer(0, 32);
-        /// Suspicion timeout multiplier. The timeout is `suspicion_mult` × max(1, log10(nodes)) ×
-        /// `protocol_period`. Once neighbors confirm the suspicion, the logarithmic factor is fixed at 1.55.
-        suspicion_mult: f64 = 4.0, MULTIPLIER;
-        /// Lifeguard's additional timeout multiplier for suspicions that no other node has confirmed.
-        suspicion_max_mult: f64 = 6.0, MULTIPLIER;
-        /// Which Lifeguard extensions (arXiv 1707.00788) to enable.
-        lifeguard: LifeguardMode = LifeguardMode::All, LifeguardMode::RANGE;
-        /// Interval between gossip rounds while updates are pending. Periodic strategies use `sync_interval`
-        /// instead.
-        gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
-        /// Number of peers per gossip round. These rounds carry rumors, the broadcast tree's announcements
-        /// under load and, with `peers = "uniform"`, membership updates.
-        gossip_fanout: usize = 3, Range::integer(1, 64);
-        /// How a node selects peers to probe and sync with. Only strategies without per-link state, such as
-        /// full and digest, support both sticky and uniform peers.
-        peers: PeersMode = PeersMode::Auto, PeersMode::RANGE;
-        /// Number of overlay neighbors per node. Must be even.
-        neighbors: usize = 8, Range::integer(2, 64);
-        /// Number of children per node in the broadcast tree. Higher values reduce latency but put more load
-        /// on the busiest uplinks.
-        children: usize = 3, Range::integer(2, 64);
-        /// Interval between write batches on a broadcast tree link under load. The first writes after an idle
-        /// period are sent immediately.
-        batch_interval: Duration = Duration::from_millis(20), Range::Duration {
-            min: Duration::ZERO,
-            max: Duration::from_secs(1),
-        };
-        /// Whether a node picks all but two of its neighbors from its own zone. Assumes that every member's
-        /// zone is known.
-        zone_aware: bool = false, Range::Flag;
-        /// Average interval at which a node dials a new neighbor to replace an old one.
-        rotate_every: Duration = Duration::from_secs(180), Range::INTERVAL;
-        /// How long a node and its keys are retained after it leaves gracefully. Crashed nodes and hot keys
-        /// never expire.
-        expire_after: Duration = Duration::from_secs(60), Range::Duration {
-            min: Duration::from_secs(1),
-            max: Duration::from_secs(86_400),
-        }, Cluster;
-        /// Compression of large messages.
-        compression: Compression = Compression::Zstd, Compression::RANGE;
-        /// Retransmission multiplier. Each node sends a membership update `retransmit_mult` × ⌈log10(nodes +
-        /// 1)⌉ times.
-        retransmit_mult: usize = 4, Range::integer(1, 100);
-        /// Whether nodes elect a leader.
-        election: Election = Election::Off, Election::RANGE, Cluster;
-        /// Duration of the leader's lease.
-        election_lease: Duration = Duration::from_secs(4), Range::Duration {
-            min: Duration::from_millis(100),
-            max: Duration::from_secs(3_600),
-        }, Cluster;
-    }
+/// The `[node]` settings of rumormill's own node. Defaults follow memberlist's LAN configuration, but
+/// with long-lived neighbors instead of random peers.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct NodeSettings {
+    /// Sync strategy, which determines how writes propagate. Also set by `--sync`.
+    #[default(SyncStrategy::DEFAULT)]
+    #[serde(with = "As::<SyncStrategy>")]
+    #[schemars(transform = cluster_wide)]
+    pub sync: SyncStrategy,
+    /// Interval between anti-entropy rounds of a periodic strategy (`full`, `digest`, `delta` or
+    /// `delta-push`). An unfinished exchange delays the next one.
+    #[default(Duration::from_secs(1))]
+    #[serde(with = "Interval")]
+    pub sync_interval: Duration,
+    /// Number of distinct peers per round of a periodic strategy. With sticky peers, it can't exceed
+    /// `neighbors`.
+    #[default(1)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub fanout: usize,
+    /// Probe interval. With `peers = "sticky"`, a node only probes every other period as long as none of
+    /// its neighbors is suspected.
+    #[default(Duration::from_secs(1))]
+    #[serde(with = "Interval")]
+    pub protocol_period: Duration,
+    /// How long to wait for an ack before probing indirectly.
+    #[default(Duration::from_millis(500))]
+    #[serde(with = "Interval")]
+    pub probe_timeout: Duration,
+    /// Number of nodes asked to probe an unresponsive node indirectly.
+    #[default(3)]
+    #[serde(with = "Integer::<0, 32>")]
+    pub indirect_probes: usize,
+    /// Suspicion timeout multiplier. The timeout is `suspicion_mult` × max(1, log10(nodes)) ×
+    /// `protocol_period`. Once neighbors confirm the suspicion, the logarithmic factor is fixed at 1.55.
+    #[default(4.0)]
+    #[serde(with = "Number::<1, 100>")]
+    pub suspicion_mult: f64,
+    /// Lifeguard's additional timeout multiplier for suspicions that no other node has confirmed.
+    #[default(6.0)]
+    #[serde(with = "Number::<1, 100>")]
+    pub suspicion_max_mult: f64,
+    /// Which Lifeguard extensions (arXiv 1707.00788) to enable.
+    #[default(LifeguardMode::All)]
+    pub lifeguard: LifeguardMode,
+    /// Interval between gossip rounds while updates are pending. Periodic strategies use `sync_interval`
+    /// instead.
+    #[default(Duration::from_millis(200))]
+    #[serde(with = "Interval")]
+    pub gossip_interval: Duration,
+    /// Number of peers per gossip round. These rounds carry rumors, the broadcast tree's announcements
+    /// under load and, with `peers = "uniform"`, membership updates.
+    #[default(3)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub gossip_fanout: usize,
+    /// How a node selects peers to probe and sync with. Only strategies without per-link state, such as
+    /// full and digest, support both sticky and uniform peers.
+    #[default(PeersMode::Auto)]
+    pub peers: PeersMode,
+    /// Number of overlay neighbors per node. Must be even.
+    #[default(8)]
+    #[serde(with = "Integer::<2, 64>")]
+    pub neighbors: usize,
+    /// Number of children per node in the broadcast tree. Higher values reduce latency but put more load
+    /// on the busiest uplinks.
+    #[default(3)]
+    #[serde(with = "Integer::<2, 64>")]
+    pub children: usize,
+    /// Interval between write batches on a broadcast tree link under load. The first writes after an idle
+    /// period are sent immediately.
+    #[default(Duration::from_millis(20))]
+    #[serde(with = "Span::<0, SECOND>")]
+    pub batch_interval: Duration,
+    /// Whether a node picks all but two of its neighbors from its own zone. Assumes that every member's
+    /// zone is known.
+    pub zone_aware: bool,
+    /// Average interval at which a node dials a new neighbor to replace an old one.
+    #[default(Duration::from_secs(180))]
+    #[serde(with = "Interval")]
+    pub rotate_every: Duration,
+    /// How long a node and its keys are retained after it leaves gracefully. Crashed nodes and hot keys
+    /// never expire.
+    #[default(Duration::from_secs(60))]
+    #[serde(with = "Span::<SECOND, DAY>")]
+    #[schemars(transform = cluster_wide)]
+    pub expire_after: Duration,
+    /// Compression of large messages.
+    #[default(Compression::Zstd)]
+    pub compression: Compression,
+    /// Retransmission multiplier. Each node sends a membership update `retransmit_mult` × ⌈log10(nodes +
+    /// 1)⌉ times.
+    #[default(4)]
+    #[serde(with = "Integer::<1, 100>")]
+    pub retransmit_mult: usize,
+    /// Whether nodes elect a leader.
+    #[default(Election::Off)]
+    #[schemars(transform = cluster_wide)]
+    pub election: Election,
+    /// Duration of the leader's lease.
+    #[default(Duration::from_secs(4))]
+    #[serde(with = "Span::<100, HOUR>")]
+    #[schemars(transform = cluster_wide)]
+    pub election_lease: Duration,
 }
 
 choices! {
@@ -196,7 +230,7 @@ impl Default for Config {
 
 impl Settings for NodeSettings {
     const PRESETS: &'static [Preset] = &[
-        Preset { name: "lan", description: "The defaults.", values: &[] },
+        Preset { name: "lan", description: "The defaults.", values: "" },
         Preset {
             name: "wan",
             description: "Longer intervals and timeouts for wide-area networks.",
@@ -306,45 +340,34 @@ impl Settings for NodeSettings {
     }
 }
 
-const fn seconds(seconds: u64) -> SettingValue {
-    SettingValue::Duration(Duration::from_secs(seconds))
-}
-
-const fn millis(millis: u64) -> SettingValue {
-    SettingValue::Duration(Duration::from_millis(millis))
-}
-
 /// memberlist's `DefaultWANConfig` values, with sticky peers.
-const WAN: &[(&str, SettingValue)] = &[
-    ("protocol_period", seconds(5)),
-    ("probe_timeout", seconds(3)),
-    ("suspicion_mult", SettingValue::Number(6.0)),
-    ("gossip_interval", millis(500)),
-    ("gossip_fanout", SettingValue::Integer(4)),
-];
+const WAN: &str = "
+    protocol_period = '5s'
+    probe_timeout = '3s'
+    suspicion_mult = 6.0
+    gossip_interval = '500ms'
+    gossip_fanout = 4";
 
 /// `DefaultLANConfig` from hashicorp/memberlist's config.go, with uniform peers.
-const MEMBERLIST_LAN: &[(&str, SettingValue)] = &[
-    ("sync", SettingValue::Name("rumor")),
-    ("protocol_period", seconds(1)),
-    ("probe_timeout", millis(500)),
-    ("indirect_probes", SettingValue::Integer(3)),
-    ("suspicion_mult", SettingValue::Number(4.0)),
-    ("suspicion_max_mult", SettingValue::Number(6.0)),
-    ("gossip_interval", millis(200)),
-    ("gossip_fanout", SettingValue::Integer(3)),
-    ("retransmit_mult", SettingValue::Integer(4)),
-];
+const MEMBERLIST_LAN: &str = "
+    sync = 'rumor'
+    protocol_period = '1s'
+    probe_timeout = '500ms'
+    indirect_probes = 3
+    suspicion_mult = 4.0
+    suspicion_max_mult = 6.0
+    gossip_interval = '200ms'
+    gossip_fanout = 3
+    retransmit_mult = 4";
 
 /// `DefaultWANConfig` from hashicorp/memberlist's config.go, with uniform peers.
-const MEMBERLIST_WAN: &[(&str, SettingValue)] = &[
-    ("sync", SettingValue::Name("rumor")),
-    ("protocol_period", seconds(5)),
-    ("probe_timeout", seconds(3)),
-    ("indirect_probes", SettingValue::Integer(3)),
-    ("suspicion_mult", SettingValue::Number(6.0)),
-    ("suspicion_max_mult", SettingValue::Number(6.0)),
-    ("gossip_interval", millis(500)),
-    ("gossip_fanout", SettingValue::Integer(4)),
-    ("retransmit_mult", SettingValue::Integer(4)),
-];
+const MEMBERLIST_WAN: &str = "
+    sync = 'rumor'
+    protocol_period = '5s'
+    probe_timeout = '3s'
+    indirect_probes = 3
+    suspicion_mult = 6.0
+    suspicion_max_mult = 6.0
+    gossip_interval = '500ms'
+    gossip_fanout = 4
+    retransmit_mult = 4";

@@ -15,7 +15,11 @@ mod rumor;
 
 use std::{fmt, time::Duration};
 
-use rumormill_protocol::{ClusterShape, Range, SettingType, SettingValue};
+use rumormill_protocol::{
+    ClusterShape,
+    settings::{Syntax, Value, choice_schema},
+};
+use schemars::Schema;
 
 use crate::{
     config::{Config, Peers, SyncStrategy},
@@ -97,16 +101,6 @@ impl SyncStrategy {
     pub const COMPARED_BY_DEFAULT: [Self; 4] =
         [full::DEFINITION.id(), digest::DEFINITION.id(), delta::DEFINITION.id(), delta_tree::DEFINITION.id()];
 
-    pub(crate) const RANGE: Range = Range::OneOf(&{
-        let mut choices = [("", ""); STRATEGIES.len()];
-        let mut index = 0;
-        while index < choices.len() {
-            choices[index] = (STRATEGIES[index].name, STRATEGIES[index].description);
-            index += 1;
-        }
-        choices
-    });
-
     /// Iterates over every strategy.
     pub fn all() -> impl Iterator<Item = Self> {
         STRATEGIES.iter().map(StrategyDefinition::id)
@@ -148,13 +142,19 @@ impl fmt::Display for SyncStrategy {
     }
 }
 
-impl SettingType for SyncStrategy {
-    fn to_value(self) -> SettingValue {
-        SettingValue::Name(self.name())
+impl Syntax for SyncStrategy {
+    type Parsed = Self;
+
+    fn read(value: &Value) -> Option<Self> {
+        Self::named(value.as_str()?)
     }
 
-    fn from_value(value: SettingValue) -> Option<Self> {
-        Self::named(SettingType::from_value(value)?)
+    fn write(strategy: Self) -> Value {
+        strategy.name().into()
+    }
+
+    fn schema() -> Schema {
+        choice_schema(STRATEGIES.iter().map(|strategy| (strategy.name, strategy.description)))
     }
 }
 

@@ -13,10 +13,9 @@ use clap::{ArgAction, Args, ValueEnum};
 use rumormill_fleet::{Fleet, HostOptions, Interface, Launcher, PodTemplate, Pods};
 use rumormill_harness::Error;
 use rumormill_local::PortRange;
-use rumormill_scenario::BackendKind;
 
 use crate::{
-    options::{BackendOptions, values},
+    options::values,
     terminal::{log, output},
 };
 
@@ -126,11 +125,9 @@ pub(crate) struct FleetOptions {
 }
 
 impl FleetOptions {
-    /// Defaults the backend to `fleet` if `--hosts` or `--engine` was passed.
-    pub(crate) fn imply_backend(&self, backend: &mut BackendOptions) {
-        if self.hosts.is_some() || self.engine.is_some() {
-            backend.on.get_or_insert_with(|| BackendKind::Fleet.to_string());
-        }
+    /// Whether the options make `fleet` the default backend.
+    pub(crate) const fn implies_backend(&self) -> bool {
+        self.hosts.is_some() || self.engine.is_some()
     }
 
     /// Returns the name of the first fleet option that was passed.
@@ -167,10 +164,8 @@ impl FleetOptions {
             (self.pod_memory.is_some(), "--pod-memory", Engine::Kubernetes, "kubernetes"),
         ] {
             if given && owner != engine {
-                return Err(bad_input(format!(
-                    "`{option}` doesn't apply to this engine\n\
-                     hint: use `--engine {name}`, or remove `{option}`"
-                )));
+                return Err(Error::input(format!("`{option}` doesn't apply to this engine"))
+                    .hint(format!("use `--engine {name}`, or remove `{option}`")));
             }
         }
         Ok(())
@@ -185,7 +180,7 @@ impl FleetOptions {
         let launcher = match engine {
             Engine::Ssh => Launcher::Ssh { hosts: self.ssh_hosts()?, config: self.ssh_config.clone() },
             Engine::Slurm => Launcher::Slurm { agents: self.agents()?, options: self.srun.clone() },
-            Engine::Kubernetes => Launcher::Kubernetes(Pods {
+            Engine::Kubernetes => Launcher::Kubernetes(Box::new(Pods {
                 name: format!("rumormill-{}", label(scenario)),
                 agents: self.agents()?,
                 namespace: self.namespace.clone(),
@@ -194,7 +189,7 @@ impl FleetOptions {
                 memory: self.pod_memory.clone(),
                 template: self.pod_template.as_deref().map(pod_template).transpose()?.unwrap_or_default(),
                 start_seconds: wait.as_secs(),
-            }),
+            })),
         };
 
         Ok(Fleet {
@@ -210,29 +205,24 @@ impl FleetOptions {
 
     fn agents(&self) -> Result<usize, Error> {
         self.agents.ok_or_else(|| {
-            bad_input(
-                "this engine requires `--agents`\n\
-                 hint: pass the number of agents to launch, such as `--agents 4`"
-                    .into(),
-            )
+            Error::input("this engine requires `--agents`")
+                .hint("pass the number of agents to launch, such as `--agents 4`")
         })
     }
 
     fn ssh_hosts(&self) -> Result<Vec<String>, Error> {
         let hosts = self.hosts.as_deref().map(hosts).transpose()?.unwrap_or_default();
         if hosts.is_empty() {
-            return Err(bad_input(
-                "no hosts to run on\nhint: pass `--hosts a,b,c`, or choose another `--engine`".into(),
-            ));
+            return Err(
+                Error::input("no hosts to run on").hint("pass `--hosts a,b,c`, or choose another `--engine`")
+            );
         }
 
         match self.agents.filter(|agents| *agents != hosts.len()) {
             Some(agents) => {
                 let count = hosts.len();
-                Err(bad_input(format!(
-                    "`--agents {agents}` doesn't match the number of hosts ({count})\n\
-                     hint: remove `--agents`, because SSH launches one agent per host"
-                )))
+                Err(Error::input(format!("`--agents {agents}` doesn't match the number of hosts ({count})"))
+                    .hint("remove `--agents`, because SSH launches one agent per host"))
             }
             None => Ok(hosts),
         }
@@ -252,7 +242,7 @@ fn port_range(text: &str) -> anyhow::Result<PortRange> {
 
 fn pod_template(file: &Path) -> Result<PodTemplate, Error> {
     let template = read(file).context("failed to read the file").and_then(|text| text.parse());
-    template.map_err(|why| bad_input(format!("--pod-template {}: {why:#}", file.display())))
+    template.map_err(|why| Error::input(format!("--pod-template {}: {why:#}", file.display())))
 }
 
 /// Converts a scenario name to the lowercase letters, digits and dashes allowed in a pod name.
@@ -265,14 +255,12 @@ fn label(name: &str) -> String {
 fn hosts(text: &str) -> Result<Vec<String>, Error> {
     let list = match text.strip_prefix('@') {
         Some(file) => read(Path::new(file)).map_err(|why| {
-            bad_input(format!(
-                "failed to read the hosts file `{file}`: {why}\n\
-                 hint: `--hosts @FILE` expects a file with one host per line"
-            ))
+            Error::input(format!("failed to read the hosts file `{file}`: {why}"))
+                .hint("`--hosts @FILE` expects a file with one host per line")
         })?,
         None => text.to_owned(),
     };
-    host_list::parse(&list, AGENTS_MAX).map_err(Error::bad_input)
+    host_list::parse(&list, AGENTS_MAX).map_err(Error::input)
 }
 
 fn read(file: &Path) -> io::Result<String> {
@@ -280,10 +268,6 @@ fn read(file: &Path) -> io::Result<String> {
         return Err(io::Error::other(format!("the file is larger than {FILE_BYTES_MAX} bytes")));
     }
     fs::read_to_string(file)
-}
-
-const fn bad_input(problem: String) -> Error {
-    Error::BadInput(problem)
 }
 
 #[cfg(test)]

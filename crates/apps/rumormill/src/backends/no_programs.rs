@@ -15,6 +15,10 @@ pub(crate) fn variant(_: &Scenario) -> Result<Variant, Error> {
     Err(rejection())
 }
 
+pub(crate) fn carries_json(_: &str) -> Result<bool, Error> {
+    Err(rejection())
+}
+
 pub(crate) fn check(_: &str, _: bool) -> Result<(), Error> {
     Err(rejection())
 }
@@ -30,9 +34,6 @@ pub(crate) fn protocol(program: &str) -> String {
 }
 
 fn rejection() -> Error {
-    Error::BadInput(
-        "`--program` requires Linux and the `programs` feature\n\
-         hint: use a default Linux build, or `--library`"
-            .into(),
-    )
+    Error::input("`--program` requires Linux and the `programs` feature")
+        .hint("use a default Linux build, or `--library`")
 }

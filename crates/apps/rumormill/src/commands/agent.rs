@@ -27,11 +27,8 @@ pub(crate) struct AgentArgs {
 /// Serves the coordinator over stdin and stdout until the run ends.
 pub(crate) fn run(args: &AgentArgs, registry: &Registry) -> Result<u8, Error> {
     if io::stdin().is_terminal() {
-        return Err(Error::BadInput(
-            "`agent` is an internal command that the coordinator launches\n\
-             hint: use `rumormill run --hosts a,b,c`"
-                .into(),
-        ));
+        return Err(Error::input("`agent` is an internal command that the coordinator launches")
+            .hint("use `rumormill run --hosts a,b,c`"));
     }
 
     let options =

@@ -137,7 +137,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     let old = points(&saved[0], &criteria);
     let compared = if let Some(settings) = &args.across {
         let sides = split_by_setting(&old, settings)
-            .map_err(|problem| Error::BadInput(format!("--across {settings}: {problem}")))?;
+            .map_err(|problem| Error::input(format!("--across {settings}: {problem}")))?;
         Comparison::of_settings(&sides, &criteria, registry.protocols())
     } else {
         Comparison::of_results(
@@ -155,7 +155,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         let rows = comparison.sides.new.iter().flat_map(|compared_point| {
             compared_point.variant_names().map(|name| (&compared_point.point, name))
         });
-        check_selector(threshold, threshold.selector(), rows).map_err(Error::bad_input)?;
+        check_selector(threshold, threshold.selector(), rows).map_err(Error::input)?;
     }
 
     let report = comparison.report(invocation::current());
@@ -206,10 +206,8 @@ fn save(args: &DiffArgs, report: &Report, layout: &Layout) -> Result<String, Err
     let out_dir = RunDirectory::claim(args.out.as_deref(), OverwritePolicy::Overwrite, "diff")?;
     let is_diff = summary::read(out_dir.path()).ok().flatten().is_some_and(|summary| summary.is_diff);
     if !is_diff && out_dir.path().read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
-        return Err(Error::BadInput(format!(
-            "output directory `{}` is not empty\nhint: choose another directory with `--out`",
-            out_dir.path().display()
-        )));
+        return Err(Error::input(format!("output directory `{}` is not empty", out_dir.path().display()))
+            .hint("choose another directory with `--out`"));
     }
 
     let mut files = vec![Export::new(Summary::FILE, export::json(&report.summary))];
@@ -237,9 +235,10 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
     let new_path = match &args.new {
         Some(path) if args.only.is_empty() && args.out.is_none() && !args.all_metrics => path,
         _ => {
-            let problem = "`--across`, `--only`, `--all-metrics` and `--out` don't apply to load tests\n\
-                hint: use `rumormill diff OLD NEW` to compare their sustained rates";
-            return Err(Error::BadInput(problem.to_owned()));
+            return Err(Error::input(
+                "`--across`, `--only`, `--all-metrics` and `--out` don't apply to load tests",
+            )
+            .hint("use `rumormill diff OLD NEW` to compare their sustained rates"));
         }
     };
 
@@ -249,13 +248,11 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
     for threshold in &thresholds {
         if threshold.metric().group != MetricGroup::Load && !LoadResult::ERRORS.contains(&threshold.metric())
         {
-            return Err(Error::BadInput(format!(
-                "threshold `{threshold}` doesn't apply to load tests\n\
-                 hint: try 'sustained >= -10%' or 'convergence-limit <= +50%'"
-            )));
+            return Err(Error::input(format!("threshold `{threshold}` doesn't apply to load tests"))
+                .hint("try 'sustained >= -10%' or 'convergence-limit <= +50%'"));
         }
         let rows = new.load.iter().map(|test| (&test.point, test.variant.as_str()));
-        check_selector(threshold, threshold.selector(), rows).map_err(Error::bad_input)?;
+        check_selector(threshold, threshold.selector(), rows).map_err(Error::input)?;
     }
 
     let comparison = match LoadComparison::new(&old, &new, min_effect, &thresholds) {
@@ -320,35 +317,31 @@ fn reject(args: &DiffArgs, rejection: &InvalidResults) -> Result<u8, Error> {
 fn parse_min_effect(text: &str) -> Result<f64, Error> {
     match parse_fraction(text) {
         Ok(fraction) if text.ends_with('%') && (0.0..=10.0).contains(&fraction) => Ok(fraction),
-        _ => Err(Error::BadInput(format!(
-            "invalid value `{text}` for `--min-effect`\n\
-             hint: expected a percentage from 0% to 1000%, such as `5%`"
-        ))),
+        _ => Err(Error::input(format!("invalid value `{text}` for `--min-effect`"))
+            .hint("expected a percentage from 0% to 1000%, such as `5%`")),
     }
 }
 
 fn parse_only(names: &[String]) -> Result<Vec<Metric>, Error> {
     let only = metrics("--only", names)?;
     if let Some(name) = only.iter().find(|metric| metric.better == Better::Neither) {
-        return Err(Error::BadInput(format!(
-            "`{name}` can't be passed to `--only`, because neither direction is better\n\
-             hint: bound its change instead, as in `--threshold '{name} <= +10%'`"
-        )));
+        return Err(Error::input(format!(
+            "`{name}` can't be passed to `--only`, because neither direction is better"
+        ))
+        .hint(format!("bound its change instead, as in `--threshold '{name} <= +10%'`")));
     }
     Ok(only)
 }
 
 /// Reads one side of the comparison.
 fn read_runs(side: &str, path: &Path) -> Result<SavedRuns, Error> {
-    results::read_runs(path).map_err(|problem| Error::BadInput(format!("failed to load {side}: {problem}")))
+    results::read_runs(path).map_err(|problem| Error::input(format!("failed to load {side}: {problem}")))
 }
 
 fn read_load_test(path: &Path) -> Result<Summary, Error> {
     let summary = results::read_summary(results::directory(path)?)?;
     summary.filter(|summary| !summary.load.is_empty()).ok_or_else(|| {
-        Error::BadInput(format!(
-            "`{}` is not a load test\nhint: a load test can only be compared with another load test",
-            path.display()
-        ))
+        Error::input(format!("`{}` is not a load test", path.display()))
+            .hint("a load test can only be compared with another load test")
     })
 }

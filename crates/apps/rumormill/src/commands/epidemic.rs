@@ -126,7 +126,7 @@ impl EpidemicArgs {
             let k = k.unwrap_or(1) as u32;
             return Ok(Epidemic { nodes: nodes as u32, spread, fanout: fanout as u32, calls, stop, k });
         };
-        Err(Error::BadInput(problem))
+        Err(Error::input(problem))
     }
 
     /// Runs the repetitions on all cores. They are summed in order, so the result doesn't depend on the timing.

@@ -25,12 +25,12 @@ pub(super) fn decorate(parser: Command, registry: &Registry) -> Command {
 /// Assigns headings by option ID, so that an option is in the same group in every command.
 fn with_heading(option: Arg) -> Arg {
     let heading = match option.get_id().as_str() {
-        "protocol" | "protocols" | "program" | "programs" | "library" | "libraries" | "sync" => "Protocol",
+        "protocol" | "program" | "library" | "sync" => "Protocol",
         "file" | "preset" | "nodes" | "duration" | "rate" | "max_rate" | "workload" | "values" | "fanout"
         | "spread" | "calls" | "stop" | "k" | "value_size" | "state_size" | "writers" | "topology"
         | "seed" | "set" | "price_per_gb" => "Scenario",
-        "on" | "backends" | "hosts" | "clock" | "processes" | "force" | "dry_run" | "jobs"
-        | "repetitions" | "thresholds" => "Execution",
+        "on" | "hosts" | "clock" | "processes" | "force" | "dry_run" | "jobs" | "repetitions"
+        | "thresholds" => "Execution",
         "faults" | "budget" | "invariants" | "threshold" | "min_effect" | "only" => "Checks",
         "plot" | "title" | "chart" | "metric" | "x" | "y" => "Plotting",
         "junit" | "out" | "json" | "markdown" | "schema" | "quiet" | "all_metrics" | "overwrite"
@@ -61,8 +61,8 @@ fn with_long_help(option: Arg, registry: &Registry) -> Arg {
 
 fn possible_values<'a>(option: &Arg, registry: &'a Registry) -> Vec<&'a str> {
     match option.get_id().as_str() {
-        "protocol" | "protocols" => registry.names().collect(),
-        "program" | "programs" => programs::built_in().collect(),
+        "protocol" => registry.names().collect(),
+        "program" => programs::built_in().collect(),
         "preset" => presets().collect(),
         "topology" => topologies().collect(),
         "faults" => rumormill_hunt::fault_kinds().iter().map(|kind| kind.name()).collect(),

@@ -248,8 +248,8 @@ fn save_finding(
         return Ok(None);
     }
 
-    let experiment = rumormill_sim::build_experiment(finding.scenario.clone(), registry)?;
-    let outcome = experiment.measure(0, registry, monitor);
+    let variant = rumormill_sim::build_variant(finding.scenario.clone(), registry)?;
+    let outcome = variant.measure_with_origin(registry, monitor);
     monitor.clear();
     if interruption::is_requested() {
         return Ok(None);
@@ -270,9 +270,8 @@ fn invariants(args: &HuntArgs, scenario_thresholds: &[String]) -> Result<Vec<Inv
         args.invariants.iter().find(|name| Invariant::DEFAULTS.iter().all(|(known, _)| known != name))
     {
         let known = Invariant::DEFAULTS.map(|(known, _)| known).join(", ");
-        return Err(Error::BadInput(format!(
-            "invalid value `{name}` for `--invariants`\nhint: possible values: {known}"
-        )));
+        return Err(Error::input(format!("invalid value `{name}` for `--invariants`"))
+            .hint(format!("possible values: {known}")));
     }
 
     let mut invariants = Invariant::defaults();
@@ -280,10 +279,10 @@ fn invariants(args: &HuntArgs, scenario_thresholds: &[String]) -> Result<Vec<Inv
 
     for threshold in thresholds(&[scenario_thresholds, &args.threshold].concat(), false)? {
         if !threshold.selector().0.is_empty() {
-            return Err(Error::BadInput(format!(
-                "`hunt` doesn't support the selector in threshold `{threshold}`\n\
-                 hint: remove the part in braces"
-            )));
+            return Err(Error::input(format!(
+                "`hunt` doesn't support the selector in threshold `{threshold}`"
+            ))
+            .hint("remove the part in braces"));
         }
         invariants.push(Invariant::Threshold(threshold));
     }
@@ -301,10 +300,8 @@ fn parse_fault_kinds(names: &[String]) -> Result<Vec<FaultKind>, Error> {
     for name in names {
         let Some(kind) = all.iter().find(|kind| kind.name() == name) else {
             let known: Vec<_> = all.iter().map(|kind| kind.name()).collect();
-            return Err(Error::BadInput(format!(
-                "invalid value `{name}` for `--faults`\nhint: possible values: {}",
-                known.join(", ")
-            )));
+            return Err(Error::input(format!("invalid value `{name}` for `--faults`"))
+                .hint(format!("possible values: {}", known.join(", "))));
         };
         chosen.push(*kind);
     }

@@ -1,17 +1,17 @@
 //! `rumormill load`: finds the highest write rate that a cluster sustains.
 
 use clap::{Arg, Args};
-use rumormill_harness::{Error, Registry, Variant};
-use rumormill_load::{LoadTest, add_defaults};
-use rumormill_node::NodeSettings;
+use rumormill_harness::{Error, Registry, Variant, comparison};
+use rumormill_load::{LoadTest, STATE_KEYS, with_defaults};
+use rumormill_node::SyncStrategy;
 use rumormill_protocol::{ParseNumberError, parse_number};
-use rumormill_results::{Point, Summary, check_selector};
-use rumormill_scenario::{MatrixPoint, Scenario, ScenarioBuilder};
+use rumormill_results::Summary;
+use rumormill_scenario::{Matrix, ScenarioBuilder};
 use rumormill_sweep::{Destination, counted};
 
 use crate::{
-    backends::{Backends, fleet::FleetOptions, programs, reject_fleet_options},
-    clock::ClockPolicy,
+    backends::programs,
+    cases::{self, CaseOptions},
     dry_run::DryRun,
     exit_code::SUCCESS,
     invocation,
@@ -19,7 +19,6 @@ use crate::{
     options::RunOptions,
     sweep,
     terminal::output,
-    variants::VariantOptions,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -32,7 +31,7 @@ pub(crate) const DETAILS: &str = "\
 More examples:
   rumormill load --on sim --set cluster.cpu_per_packet=100us --value-size 256B
   rumormill load --on sim --values mine.jsonl --writers 1
-  rumormill load --on sim --protocols rumormill,memberlist --threshold 'convergence-p99 <= 5s'
+  rumormill load --on sim --protocol rumormill,memberlist --threshold 'convergence-p99 <= 5s'
   rumormill load --on sim --sync digest,delta-tree
   rumormill load --on sim --nodes 10,30,100  Plot throughput vs. cluster size
   rumormill load --hosts a,b,c               Run real nodes on three hosts
@@ -87,107 +86,65 @@ pub(crate) struct LoadArgs {
     #[arg(long, value_name = "N", value_parser = writes_per_second, allow_negative_numbers = true)]
     max_rate: Option<f64>,
     #[command(flatten)]
-    pub(crate) variants: VariantOptions,
-    #[command(flatten)]
-    options: RunOptions,
-    #[command(flatten)]
-    fleet: FleetOptions,
+    pub(crate) cases: CaseOptions,
 }
 
 /// Runs the command and returns its exit code. All input is validated before any side effects.
-pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> {
+pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
+    let CaseOptions { options, fleet, .. } = &args.cases;
     args.reject_unsupported()?;
-    args.options.junit.check()?;
+    options.junit.check()?;
 
-    args.fleet.imply_backend(&mut args.options.backend);
-    let mut builder = args.variants.builder(&mut args.options, registry)?;
-    args.variants.choose_clock(
-        ClockPolicy::RequireWallClock("`load`"),
-        &mut builder,
-        &args.options.backend,
-    )?;
-    if !args.options.source.is_given() {
-        builder.set("name=load")?;
-    }
-    let thresholds = crate::options::thresholds(&builder.thresholds(), false)?;
-
-    let mut matrix = builder.clone().into_matrix()?;
-    args.options.save_sync_list(&mut matrix);
-    args.variants.save_protocol_list(&mut matrix);
-    if matrix.repetitions > Some(1) {
-        let problem = "`load` doesn't support `repetitions`\n\
-            hint: remove it, and rerun the test with a different `--seed` instead";
-        return Err(Error::BadInput(problem.to_owned()));
+    let mut builder = args.cases.builder("load", registry)?;
+    cases::require_real_time("`load`", &mut builder)?;
+    let defaulted_keys: Vec<_> = STATE_KEYS
+        .into_iter()
+        .filter(|key| !builder.has_state_size() && builder.values_of(key).is_empty())
+        .collect();
+    let matrix = matrix(builder)?;
+    if options.preview.print {
+        return output::print(&matrix.to_toml()).map(|()| SUCCESS);
     }
 
-    // Load-test defaults vary by sweep point, so a sweep's saved scenario omits them.
-    let lists = matrix.axes_toml();
-    let matrix_toml = (!lists.is_empty()).then(|| builder.to_toml() + &lists);
+    let variants = &args.cases.variants(&matrix, &defaulted_keys, registry)?;
+    let test = LoadTest { variants, thresholds: cases::thresholds(variants)?, max_rate: args.max_rate };
+    test.check()?;
 
-    let mut tests = Vec::new();
-    for (matrix_point, point) in matrix.points.iter().zip(Point::all(&matrix)) {
-        let mut builder = builder.clone();
-        let defaulted_keys = args.apply_point(&mut builder, matrix_point)?;
-        // The default warm-up of a load test is only a minimum.
-        let scenario =
-            Scenario { has_fixed_warm_up: matrix_point.scenario.has_fixed_warm_up, ..builder.finish()? };
-        if args.options.preview.print {
-            return output::print(&matrix_toml.unwrap_or(scenario.to_toml())).map(|()| SUCCESS);
-        }
-        reject_fleet_options(scenario.run.on, &args.fleet)?;
-
-        let backends = Backends { options: &args.options.backend, fleet: &args.fleet };
-        let variants = args.variants.create(&args.options.sync, &scenario, backends, registry)?;
-        let test = LoadTest {
-            experiment: args.options.experiment(scenario, variants)?,
-            point,
-            thresholds: thresholds.clone(),
-            max_rate: args.max_rate,
-            defaulted_keys,
-        };
-        test.check()?;
-        tests.push(test);
-    }
-
-    let rows = tests
-        .iter()
-        .flat_map(|test| test.experiment.variants.iter().map(|variant| (&test.point, variant.name)));
-    for threshold in &thresholds {
-        check_selector(threshold, threshold.selector(), rows.clone()).map_err(Error::bad_input)?;
-    }
-
-    if args.options.dry_run {
-        if let Some(out) = args.options.output.out.as_deref().filter(|out| out.exists()) {
-            Destination::claim("load", Some(out), args.options.existing_policy())?
+    if options.dry_run {
+        if let Some(out) = options.output.out.as_deref().filter(|out| out.exists()) {
+            Destination::claim("load", Some(out), options.existing_policy())?
                 .reserve(&Summary::default(), [])?;
         }
-        return dry_run(&tests, registry).print(&args.fleet, registry);
+        let runs = counted(variants.len(), "load test")
+            + "; the figures below are for the initial --rate, and grow with each step";
+        return DryRun { variants, runs }.print(fleet, registry);
     }
-    if tests.iter().flat_map(|test| &test.experiment.variants).any(Variant::has_programs)
+    if variants.iter().any(Variant::has_programs)
         && let Some(code) = programs::enter_sandbox()?
     {
         return Ok(code);
     }
 
-    let scenario_toml = matrix_toml.unwrap_or_else(|| tests[0].scenario_toml());
-    measure_and_print(&tests, &scenario_toml, &args.options, registry)
+    let note =
+        "# A load test scenario at its starting rate. Use `rumormill run --rate` to measure other rates.\n";
+    measure_and_print(&test, &(comparison::header(variants) + note + &matrix.to_toml()), options, registry)
 }
 
-fn dry_run(tests: &[LoadTest], registry: &Registry) -> DryRun {
-    let mut variants = Vec::new();
-    let mut warnings = Vec::new();
-    for test in tests {
-        variants.extend(test.experiment.variants.iter().cloned());
-        warnings.extend(test.experiment.unused_settings_warning(registry, &test.defaulted_keys));
-    }
+fn matrix(builder: ScenarioBuilder) -> Result<Matrix, Error> {
+    let strategies = builder.values_of("node.sync");
+    let has_full_state =
+        strategies.iter().filter_map(|name| SyncStrategy::named(name)).any(SyncStrategy::sends_full_state);
+    let matrix = builder.into_matrix(|case| with_defaults(case, has_full_state))?;
 
-    let runs = counted(variants.len(), "load test")
-        + "; the figures below are for the initial --rate, and grow with each step";
-    DryRun { variants, runs, warnings }
+    if matrix.cases[0].scenario.repetitions > Some(1) {
+        return Err(Error::input("`load` doesn't support `repetitions`")
+            .hint("remove it, and rerun the test with a different `--seed` instead"));
+    }
+    Ok(matrix)
 }
 
 fn measure_and_print(
-    tests: &[LoadTest],
+    test: &LoadTest<'_>,
     scenario_toml: &str,
     options: &RunOptions,
     registry: &Registry,
@@ -196,12 +153,11 @@ fn measure_and_print(
     let destination = Destination::claim("load", options.output.out.as_deref(), options.existing_policy())?;
 
     if let Some(port) = options.watch.watch {
-        let variants: Vec<_> = tests.iter().flat_map(|test| &test.experiment.variants).collect();
-        monitor.watch(port, &tests[0].experiment.scenario, &variants)?;
+        monitor.watch(port, &test.variants[0].scenario, &Vec::from_iter(test.variants))?;
     }
 
     let outcome = rumormill_load::measure_and_save(
-        tests,
+        test,
         scenario_toml,
         invocation::current(),
         &destination,
@@ -212,40 +168,24 @@ fn measure_and_print(
 }
 
 impl LoadArgs {
-    /// Applies a sweep point's values and the load-test defaults. Returns the keys from [`add_defaults`].
-    fn apply_point(
-        &self,
-        builder: &mut ScenarioBuilder,
-        matrix_point: &MatrixPoint,
-    ) -> Result<Vec<&'static str>, Error> {
-        for (key, value) in &matrix_point.values {
-            builder.set(&format!("{key}={value}"))?;
-        }
-
-        let own = matrix_point.scenario.node.read::<NodeSettings>().sync;
-        let has_full_state = self.options.sync.iter().chain([&own]).any(|sync| sync.sends_full_state());
-        Ok(add_defaults(builder, has_full_state)?)
-    }
-
     /// Rejects shared options that don't apply to load tests.
     fn reject_unsupported(&self) -> Result<(), Error> {
-        let options = &self.options;
-        let problem = if options.resume {
-            "`load` doesn't support `--resume`\n\
-             hint: pass `--overwrite`, and set `--rate` to the highest rate that passed"
+        let options = &self.cases.options;
+        Err(if options.resume {
+            Error::input("`load` doesn't support `--resume`")
+                .hint("pass `--overwrite`, and set `--rate` to the highest rate that passed")
         } else if options.all_metrics {
-            "`load` doesn't support `--all-metrics`\n\
-             hint: use `run --rate N --all-metrics` to inspect a single rate"
+            Error::input("`load` doesn't support `--all-metrics`")
+                .hint("use `run --rate N --all-metrics` to inspect a single rate")
         } else if options.backend.parallel.jobs.is_some() {
-            "`load` doesn't support `--jobs`, because its steps run sequentially\n\
-             hint: use `--threads` to speed up a simulation"
+            Error::input("`load` doesn't support `--jobs`, because its steps run sequentially")
+                .hint("use `--threads` to speed up a simulation")
         } else if options.price_per_gb.is_some() {
-            "`load` doesn't support `--price-per-gb`\n\
-             hint: use `run --rate N --price-per-gb PRICE` for the cost at a single rate"
+            Error::input("`load` doesn't support `--price-per-gb`")
+                .hint("use `run --rate N --price-per-gb PRICE` for the cost at a single rate")
         } else {
             return Ok(());
-        };
-        Err(Error::BadInput(problem.to_owned()))
+        })
     }
 }
 

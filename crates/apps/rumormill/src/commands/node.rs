@@ -100,25 +100,21 @@ pub(crate) fn run(args: NodeArgs, registry: &Registry) -> Result<u8, Error> {
 /// Parses `--sync` and `--set` as a scenario would.
 fn settings(args: &NodeArgs, registry: &Registry) -> Result<NodeSettings, Error> {
     if let Some(setting) = args.settings.iter().find(|setting| !setting.starts_with("node.")) {
-        return Err(Error::BadInput(format!(
-            "--set {setting}: only `node.*` keys apply to a standalone node\n\
-             hint: see `rumormill keys node`"
-        )));
+        return Err(Error::input(format!("--set {setting}: only `node.*` keys apply to a standalone node"))
+            .hint("see `rumormill keys node`"));
     }
 
     let options = ScenarioOptions { set: args.settings.clone(), ..ScenarioOptions::default() };
     let mut builder = new_builder(registry);
     options.apply(&mut builder)?;
-    if let Some(sync) = args.sync {
-        options.apply_sync(&mut builder, sync)?;
-    }
-    Ok(builder.finish()?.node.read())
+    options.apply_sync(&mut builder, args.sync.as_slice())?;
+    Ok(builder.finish()?.node.get().cloned().unwrap_or_default())
 }
 
 async fn serve(options: Options, http: Option<SocketAddr>, stop: &Notify) -> Result<(), Error> {
     // Bind first, so that a taken port doesn't look like a crash to the cluster.
     let listener = http.map(listen).transpose()?;
-    let node = Node::start(options).await.map_err(|error| Error::BadInput(with_hint(&error)))?;
+    let node = Node::start(options).await.map_err(|error| Error::input(with_hint(&error)))?;
     if let Some(listener) = listener {
         tracing::info!(address = listener.local_addr().ok().map(tracing::field::display), "serving HTTP");
         tokio::spawn(connections::serve(listener, http::routes(node.clone())));
@@ -136,14 +132,13 @@ async fn serve(options: Options, http: Option<SocketAddr>, stop: &Notify) -> Res
 
 fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
     if !address.ip().is_loopback() {
-        return Err(Error::BadInput(format!(
-            "--http {address}: the HTTP API has no authentication, so it only listens on loopback\n\
-             hint: use `--http 127.0.0.1:{}`",
-            address.port()
-        )));
+        return Err(Error::input(format!(
+            "--http {address}: the HTTP API has no authentication, so it only listens on loopback"
+        ))
+        .hint(format!("use `--http 127.0.0.1:{}`", address.port())));
     }
     let bound = connections::listen(address);
-    bound.map_err(|error| Error::BadInput(format!("failed to listen on {address}: {error}")))
+    bound.map_err(|error| Error::input(format!("failed to listen on {address}: {error}")))
 }
 
 fn with_hint(error: &standalone::Error) -> String {

@@ -1,6 +1,6 @@
 //! `run --list`: lists the built-in scenarios.
 
-use rumormill_scenario::{PRESETS, presets};
+use rumormill_scenario::{PRESETS, description, presets};
 
 /// Lists all presets by purpose, one per line.
 pub(crate) fn list() -> String {
@@ -14,11 +14,6 @@ pub(crate) fn list() -> String {
         groups.push(group);
     }
     groups.join("\n")
-}
-
-/// The first line of a preset is a comment that describes it.
-fn description(file: &str) -> &str {
-    file.lines().next().unwrap_or_default().trim_start_matches("# ")
 }
 
 #[cfg(test)]

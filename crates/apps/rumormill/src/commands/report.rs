@@ -125,15 +125,15 @@ fn print(report: &Report, directory: &Path, detail: Detail) -> Result<(), Error>
 fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
     let mut outdated = Vec::new();
     for file in files {
-        match confined::read_if_present(directory, &file.name).map_err(Error::bad_input)? {
+        match confined::read_if_present(directory, &file.name).map_err(Error::input)? {
             Some(saved) if saved == file.content => {}
             Some(saved) if !is_export(&file.name, &saved) => {
                 let path = directory.join(&file.name);
-                return Err(Error::BadInput(format!(
-                    "refusing to overwrite `{}`, which is not part of a saved result\n\
-                     hint: move the file elsewhere",
+                return Err(Error::input(format!(
+                    "refusing to overwrite `{}`, which is not part of a saved result",
                     path.display()
-                )));
+                ))
+                .hint("move the file elsewhere"));
             }
             _ => outdated.push(file),
         }
@@ -150,9 +150,8 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
     if !report.summary.load.is_empty()
         && (args.chart.is_some() || !args.metric.is_empty() || args.x.is_some())
     {
-        let problem = "the charts of a load test can't be customized\n\
-                       hint: remove `--chart`, `--metric`, `--x` and `--y`";
-        return Err(Error::BadInput(problem.to_owned()));
+        return Err(Error::input("the charts of a load test can't be customized")
+            .hint("remove `--chart`, `--metric`, `--x` and `--y`"));
     }
 
     let plot = Plot {
@@ -168,11 +167,11 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
     let axes = ["--x", "--y"].into_iter().zip(plot.axes.iter().flatten());
     let mut chosen = plot.metrics.iter().map(|metric| ("--metric", metric)).chain(axes);
     if let Some((option, missing)) = chosen.find(|(_, metric)| !report.summary.has(**metric)) {
-        return Err(Error::BadInput(format!(
-            "no run measured `{}`, which was passed to `{option}`\n\
-             hint: choose a metric that has a value in summary.csv",
+        return Err(Error::input(format!(
+            "no run measured `{}`, which was passed to `{option}`",
             missing.name()
-        )));
+        ))
+        .hint("choose a metric that has a value in summary.csv"));
     }
 
     let why = match args.chart {
@@ -193,7 +192,7 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
 
 /// Saves the chart and prints its path, or fails with `why` if there is no chart.
 fn save(file: &Path, drawn: Option<String>, why: &str) -> Result<(), Error> {
-    let drawn = drawn.ok_or_else(|| Error::BadInput(format!("nothing to plot: {why}")))?;
+    let drawn = drawn.ok_or_else(|| Error::input(format!("nothing to plot: {why}")))?;
     save_chart(file, &drawn)?;
     output::print(&format!("Saved {}\n", file.display()))
 }

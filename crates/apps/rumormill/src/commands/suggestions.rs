@@ -105,9 +105,7 @@ pub(super) fn explain(
                     .to_owned(),
             );
         }
-        (ErrorKind::ArgumentConflict, _) if involves("--on ") && involves("--program") => {
-            hints.push("remove `--on`; programs always run as real processes".to_owned());
-        }
+
         (ErrorKind::ArgumentConflict, _) => hints.push("remove one of them".to_owned()),
         // Our value parsers describe what they expect.
         (ErrorKind::ValueValidation, _) => {
@@ -158,7 +156,7 @@ fn suggest_command(word: &str) -> Option<String> {
 fn suggest_variants(word: &str, line: &[OsString], registry: &Registry) -> Option<String> {
     let option = |name: &str| match SyncStrategy::named(name) {
         Some(_) => Some("--sync"),
-        None => (!name.contains('.') && registry.protocols().find(name).is_ok()).then_some("--protocols"),
+        None => (!name.contains('.') && registry.protocols().find(name).is_ok()).then_some("--protocol"),
     };
     let meant = option(word)?;
 

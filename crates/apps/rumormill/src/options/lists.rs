@@ -29,30 +29,23 @@ pub(super) fn set(
     key: &str,
     items: &[&str],
 ) -> Result<(), Error> {
-    let reject = |problem: String| Error::BadInput(format!("{option}: {problem}"));
     if let Some(meant) = suggest_number(items) {
-        return Err(reject(format!(
-            "a comma separates list items and can't be part of a number\nhint: did you mean `{meant}`?"
-        )));
+        let problem = format!("{option}: a comma separates list items and can't be part of a number");
+        return Err(Error::input(problem).hint(format!("did you mean `{meant}`?")));
     }
     if items.contains(&"") {
-        return Err(reject(
-            "the list has an empty item\nhint: separate values with a single comma and no spaces".to_owned(),
-        ));
+        return Err(Error::input(format!("{option}: the list has an empty item"))
+            .hint("separate values with a single comma and no spaces"));
     }
 
     builder.set_axis(key, items).map_err(|error| {
-        let problem = error.to_string();
-        let has_thousands =
-            items.concat().parse::<u64>().is_ok() && items[1..].iter().all(|group| group.len() == 3);
-        reject(if has_thousands {
-            format!(
-                "{problem}\nhint: a comma separates list items; for a single number, write `{}`",
-                items.concat()
-            )
-        } else {
-            problem
-        })
+        let error = Error::scenario(option, error);
+        let number = items.concat();
+        if number.parse::<u64>().is_ok() && items[1..].iter().all(|group| group.len() == 3) {
+            return error
+                .hint(format!("a comma separates list items; for a single number, write `{number}`"));
+        }
+        error
     })
 }
 

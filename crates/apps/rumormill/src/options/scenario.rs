@@ -10,12 +10,11 @@ use humantime::format_duration;
 use rumormill_harness::{Error, Registry};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::parse_bytes_per_second;
-use rumormill_scenario::{ScenarioBuilder, presets};
+use rumormill_scenario::{RUMORMILL, ScenarioBuilder, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
 use super::{lists, value_file, values::time};
-use crate::backends::programs;
-use crate::terminal::output;
+use crate::{backends::programs, terminal::output};
 
 /// The base scenario, before any overrides.
 #[derive(Debug, Default, Args)]
@@ -27,23 +26,15 @@ pub(crate) struct Source {
     /// Built-in scenario, such as idle, writes, crash or join
     #[arg(long, value_name = "NAME")]
     pub(crate) preset: Option<String>,
-    /// The command's default scenario, used when there is neither a file nor a preset.
-    #[arg(skip)]
-    pub(crate) built_in: Option<String>,
 }
 
 impl Source {
-    /// Whether the user named a file or a preset.
-    pub(crate) const fn is_given(&self) -> bool {
-        self.file.is_some() || self.preset.is_some()
-    }
-
-    /// Applies the file, the preset or the built-in scenario.
+    /// Applies the file or the preset, if there is one.
     pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         match (&self.file, &self.preset) {
             (Some(path), _) => apply_file(builder, path),
             (None, Some(name)) => Ok(builder.apply_preset(name)?),
-            (None, None) => Ok(self.built_in.as_ref().map_or(Ok(()), |text| builder.overlay(text))?),
+            (None, None) => Ok(()),
         }
     }
 }
@@ -135,10 +126,10 @@ impl ScenarioOptions {
             .chain(self.set.iter().map(|setting| format!("--set {setting}")))
             .find(|option| lists::items(option).len() > 1)
         {
-            Some(option) => Err(Error::BadInput(format!(
-                "{option}: this command doesn't support parameter sweeps\n\
-                 hint: pass a single value, or use `run`, `compare` or `load`"
-            ))),
+            Some(option) => {
+                Err(Error::input(format!("{option}: this command doesn't support parameter sweeps"))
+                    .hint("pass a single value, or use `run`, `compare` or `load`"))
+            }
             None => Ok(()),
         }
     }
@@ -146,9 +137,8 @@ impl ScenarioOptions {
     /// Applies the workload, then the dedicated options, and finally each `--set` in order.
     pub(crate) fn apply_with_lists(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
-            return Err(Error::BadInput(format!(
-                "invalid value `{rate}` for `--rate`\n\
-                 hint: expected writes per second; to limit bandwidth, use `--set network.rate={rate}`"
+            return Err(Error::input(format!("invalid value `{rate}` for `--rate`")).hint(format!(
+                "expected writes per second; to limit bandwidth, use `--set network.rate={rate}`"
             )));
         }
 
@@ -188,15 +178,26 @@ impl ScenarioOptions {
     }
 
     /// Applies `--sync`, unless it conflicts with `--set`.
-    pub(crate) fn apply_sync(&self, builder: &mut ScenarioBuilder, sync: SyncStrategy) -> Result<(), Error> {
-        if self.sets("node.sync") {
-            return Err(Error::BadInput(
-                "`--sync` cannot be used with `--set node.sync`\n\
-                 hint: they set the same key, so remove one of them"
-                    .to_owned(),
-            ));
+    pub(crate) fn apply_sync(
+        &self,
+        builder: &mut ScenarioBuilder,
+        strategies: &[SyncStrategy],
+    ) -> Result<(), Error> {
+        if strategies.is_empty() {
+            return Ok(());
         }
-        set_if_given(builder, "--sync", "node.sync", Some(sync.name()))
+        let protocols = builder.protocol_names();
+        if protocols.iter().all(|name| name != RUMORMILL) {
+            return Err(Error::input(format!("`--sync` doesn't apply to the `{}` protocol", protocols[0]))
+                .hint(format!("remove `--sync`, or use `--protocol {RUMORMILL}`")));
+        }
+        if self.sets("node.sync") {
+            return Err(Error::input("`--sync` cannot be used with `--set node.sync`")
+                .hint("they set the same key, so remove one of them"));
+        }
+
+        let names = Vec::from_iter(strategies.iter().map(|strategy| strategy.name())).join(",");
+        set_value_or_list(builder, &format!("--sync {names}"), &format!("node.sync={names}"))
     }
 
     /// Whether `--set` gives this key a value.
@@ -215,18 +216,12 @@ impl ScenarioOptions {
             return set_if_given(builder, "--values", "workload.values", kind);
         };
         if self.value_size.is_some() {
-            let problem = "`--value-size` cannot be used with values from a file\n\
-                hint: remove it, or use `--state-size` to set the amount of data per node";
-            return Err(Error::BadInput(problem.to_owned()));
+            return Err(Error::input("`--value-size` cannot be used with values from a file")
+                .hint("remove it, or use `--state-size` to set the amount of data per node"));
         }
 
         let applied = builder.set_values(value_file::read(path)?);
-        applied.map_err(|error| Error::BadInput(format!("--values {}: {error}", path.display())))
-    }
-
-    /// Adds settings that `--set` can override.
-    pub(crate) fn set_defaults(&mut self, settings: &[&str]) {
-        self.set.splice(0..0, settings.iter().map(|&setting| setting.to_owned()));
+        applied.map_err(|error| Error::scenario(format!("--values {}", path.display()), error))
     }
 
     fn named_options(&self) -> [NamedOption; 9] {
@@ -285,17 +280,17 @@ pub(crate) fn new_builder(registry: &Registry) -> ScenarioBuilder {
 fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
     let name = path.display();
     if let Some(hint) = hint_for_other_file(path) {
-        return Err(Error::BadInput(format!("`{name}` is not a TOML scenario file\nhint: {hint}")));
+        return Err(Error::input(format!("`{name}` is not a TOML scenario file")).hint(hint));
     }
 
     let directory = path.parent().unwrap_or(Path::new(""));
     let text = read_scenario(path).map_err(|problem| {
-        Error::BadInput(format!("{name}: {problem}\nhint: {}", hint_for_unreadable_file(path, builder)))
+        Error::input(format!("{name}: {problem}")).hint(hint_for_unreadable_file(path, builder))
     })?;
 
     // The scenario may be untrusted, so it can only refer to files inside its own directory.
     builder.set_file_reader(directory, read_text_inside);
-    let applied = builder.overlay(&text).map_err(|error| Error::BadInput(format!("{name}: {error}")));
+    let applied = builder.overlay(&text).map_err(|error| Error::scenario(name, error));
     // Paths in options are relative to the working directory.
     builder.set_file_reader(Path::new(""), |_, name| read_text(Path::new(name)));
     applied
@@ -328,10 +323,8 @@ fn hint_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
         return format!("use `--sync {word}` with `run`, `compare` or `load`");
     } else if word.parse::<u32>().is_ok() {
         "--nodes"
-    } else if path.extension().is_none() && builder.protocols().find(&word).is_ok() {
-        "--protocol"
     } else if word.split(',').all(|name| !name.contains('.') && builder.protocols().find(name).is_ok()) {
-        "compare --protocols"
+        "--protocol"
     } else if programs::built_in().any(|program| program == word) {
         return format!("use `--program {word}` with `run`, `compare` or `load`");
     } else {
@@ -341,7 +334,11 @@ fn hint_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
 }
 
 /// Like [`set`], but a comma-separated value defines a sweep.
-fn set_value_or_list(builder: &mut ScenarioBuilder, option: &str, setting: &str) -> Result<(), Error> {
+pub(super) fn set_value_or_list(
+    builder: &mut ScenarioBuilder,
+    option: &str,
+    setting: &str,
+) -> Result<(), Error> {
     let (key, value) = setting.split_once('=').unwrap_or_default();
     let items = lists::items(value);
     let applied = if items.len() > 1 {
@@ -353,7 +350,7 @@ fn set_value_or_list(builder: &mut ScenarioBuilder, option: &str, setting: &str)
     applied.map_err(|error| {
         let is_valid = |text: &str| builder.clone().set(&format!("{key}={text}")).is_ok();
         if let Some((from, to)) = value.split_once("..").filter(|(from, to)| is_valid(from) && is_valid(to)) {
-            return Error::BadInput(format!("{error}\nhint: to sweep, list each value, as in `{from},{to}`"));
+            return error.hint(format!("to sweep, list each value, as in `{from},{to}`"));
         }
 
         // If a bare number would be valid with a unit, suggest one.
@@ -361,7 +358,7 @@ fn set_value_or_list(builder: &mut ScenarioBuilder, option: &str, setting: &str)
         let mut with_units =
             numbers.flat_map(|number| ["ms", "s", "mbit"].map(|unit| format!("{number}{unit}")));
         match with_units.find(|text| is_valid(text)) {
-            Some(example) => Error::BadInput(format!("{error}\nhint: add a unit, as in `{example}`")),
+            Some(example) => error.hint(format!("add a unit, as in `{example}`")),
             None => error,
         }
     })
@@ -370,7 +367,7 @@ fn set_value_or_list(builder: &mut ScenarioBuilder, option: &str, setting: &str)
 /// Applies a setting such as `seed=3`. Errors are prefixed with `option`, the argument as the user typed it.
 pub(crate) fn set(builder: &mut ScenarioBuilder, option: &str, setting: &str) -> Result<(), Error> {
     tracing::debug!(option, setting, "setting a scenario key");
-    builder.set(setting).map_err(|error| Error::BadInput(format!("{option}: {error}")))
+    builder.set(setting).map_err(|error| Error::scenario(option, error))
 }
 
 /// Sets `key` to the option's value, if the option was passed.

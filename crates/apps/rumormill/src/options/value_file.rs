@@ -74,7 +74,7 @@ pub(super) enum ValuesError {
 /// If the path is unreadable or ambiguous, has no values, or exceeds the limits of [`ValueFile`].
 pub(crate) fn read(path: &Path) -> Result<ValueFile, Error> {
     let file = if path.is_dir() { read_directory(path) } else { read_file(path) };
-    file.map_err(|error| Error::BadInput(format!("--values {}: {error}", path.display())))
+    file.map_err(|error| Error::input(format!("--values {}: {error}", path.display())))
 }
 
 /// Detects the format from the content, because a pipe has no extension. The hash matches `sha256sum`.

@@ -51,7 +51,7 @@ pub(crate) fn sync_strategy(name: &str) -> anyhow::Result<SyncStrategy> {
     SyncStrategy::named(name).ok_or_else(|| {
         let names: Vec<_> = SyncStrategy::all().map(SyncStrategy::name).collect();
         anyhow::anyhow!(
-            "possible values: {}\nhint: to compare protocols, use `compare --protocols`",
+            "possible values: {}\nhint: to compare protocols, use `compare --protocol`",
             names.join(", ")
         )
     })

@@ -33,7 +33,9 @@ fn bytes_add_up_and_thresholds_see_every_error() {
         prop_assert_eq!(items(&summary["thresholds"]).len(), counts.len());
         for (name, threshold) in counts.iter().zip(items(&summary["thresholds"])) {
             let count = metric(row, name);
-            prop_assert_eq!(&threshold["passed"], count == Some(0.0), "{} is {:?}", name, count);
+            // An invalid run never passes.
+            let is_valid = row["status"] != "INVALID";
+            prop_assert_eq!(&threshold["passed"], count == Some(0.0) && is_valid, "{} is {:?}", name, count);
         }
         bytes_add_up(row)
     });

@@ -206,10 +206,9 @@ fn common_mistakes_get_a_hint() {
             ("run --crash 3", "kind = \"crash\""),
             ("run --watch 8080", "--watch=8080"),
             ("run --preset crash network.loss=5%", "--set KEY=VALUE"),
-            ("compare foca,central", "--protocols foca,central"),
-            ("compare --protocols full,delta", "--sync"),
-            ("compare --sync foca", "--protocols"),
-            ("compare --on sim,local", "--backends sim,local"),
+            ("compare foca,central", "--protocol foca,central"),
+            ("compare --protocol full,delta", "--sync"),
+            ("compare --sync foca", "--protocol"),
             ("run central", "--protocol central"),
             ("check --nodes 10k", "--dry-run"),
             ("run --watch=web", "65535"),
@@ -220,7 +219,6 @@ fn common_mistakes_get_a_hint() {
             ("run script.js", "TOML"),
             ("run --sim", "--on sim"),
             ("run --time 30s", "--duration"),
-            ("run --protocols foca,central", "compare"),
             ("run --xyzzy", "rumormill run --help"),
             ("run --rate 10mbit", "--set network.rate=10mbit"),
             ("run --duration soon", "30s"),
@@ -249,7 +247,6 @@ fn mistaken_protocol_names_get_a_hint() {
         "protocols",
         &[
             ("run --protocol memberlsit", "memberlist"),
-            ("run --protocol foca,central", "compare --protocols"),
             ("run --protocol swim", "SWIM"),
             ("run --on sim --protocol serf", "`--on`"),
         ],
@@ -275,8 +272,8 @@ fn passing_the_wrong_file_of_a_result_suggests_the_right_one() {
 
 #[test]
 fn recipes_are_not_protocols() {
-    assert_rejected(&["run", "--preset", "idle", "--protocol", "mine.toml"], &["mine.toml", "run --program"]);
-    assert_rejected(&["compare", "--protocols", "mine.toml,rumormill"], &["mine.toml", "compare --programs"]);
+    assert_rejected(&["run", "--preset", "idle", "--protocol", "mine.toml"], &["mine.toml", "--program"]);
+    assert_rejected(&["compare", "--protocol", "mine.toml,rumormill"], &["mine.toml", "--program"]);
 }
 
 #[cfg(all(feature = "programs", target_os = "linux"))]
@@ -287,7 +284,7 @@ fn the_name_of_a_program_is_not_a_protocol() {
         &["--program redis-cluster"],
     );
     assert_rejected(&["run", "serf"], &["--program serf"]);
-    assert_rejected(&["compare", "--protocols", "libp2p,foca"], &["--program libp2p-gossipsub"]);
+    assert_rejected(&["compare", "--protocol", "libp2p,foca"], &["--program libp2p-gossipsub"]);
 }
 
 #[test]

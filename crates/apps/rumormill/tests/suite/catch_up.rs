@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{codes, count, measure, micros, number, output, result};
+use crate::support::{codes, count, measure, micros, number, output, over_idle, result};
 
 /// Two nodes hold 600 kB of incompressible state, and a third one joins without keys of its own.
 const JOIN: &str = r#"
@@ -15,7 +15,7 @@ const STATE_BYTES: u64 = 600_000;
 
 fn catch_up(scenario: &str, options: &str) -> Value {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    std::fs::write(dir.path().join("case.toml"), scenario).expect("writable");
+    std::fs::write(dir.path().join("case.toml"), over_idle(scenario)).expect("writable");
     measure(dir.path(), &format!("run case.toml {options}")).remove(0)
 }
 
@@ -78,7 +78,7 @@ fault = [
 ]
 "#;
     let dir = tempfile::tempdir().expect("a temporary directory");
-    std::fs::write(dir.path().join("case.toml"), SCENARIO).expect("writable");
+    std::fs::write(dir.path().join("case.toml"), over_idle(SCENARIO)).expect("writable");
     assert_eq!(output(dir.path(), "run case.toml --on sim --quiet --out out").status.code(), Some(1));
 
     let result = result(&dir.path().join("out"));

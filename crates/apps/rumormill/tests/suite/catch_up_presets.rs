@@ -53,7 +53,7 @@ fn ratios_compare_bandwidth_unless_every_point_is_a_single_catch_up() {
 #[test]
 fn a_simulated_node_fetches_thousands_of_keys_as_fast_as_a_real_one() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let arguments = "compare --backends sim,local --preset new-node -n 3 --state-size 300kB --repetitions 1";
+    let arguments = "compare --on sim,local --preset new-node -n 3 --state-size 300kB --repetitions 1";
     let summary = summarize(dir.path(), arguments);
     for name in ["catch-up", "catch-up-bytes"] {
         let [simulated, real] = metric(&summary, name);

@@ -27,7 +27,7 @@ fn stepped_nodes_agree_with_simulated_packets() {
     {
         let both = measure(
             dir.path(),
-            &format!("compare --backends sim-quic,local --nodes 20 --set phases.warm_up=1s {network}"),
+            &format!("compare --on sim,local --fidelity quic --nodes 20 --set phases.warm_up=1s {network}"),
         );
         assert_eq!(
             (&both[0]["conditions"]["clock"], &both[1]["conditions"]["clock"]),
@@ -42,7 +42,7 @@ fn stepped_nodes_agree_with_simulated_packets() {
 #[test]
 fn simulated_messages_recover_from_loss_like_packets_but_warn() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let lossy = "compare --backends sim-message,sim-quic --preset writes --nodes 40 \
+    let lossy = "run --on sim --fidelity message,quic --preset writes --nodes 40 \
                  --set network.latency=20ms --set network.loss=3%";
     let both = measure(dir.path(), lossy);
     assert!(difference(&both, CONVERGENCE) < 0.05, "{}", difference(&both, CONVERGENCE));
@@ -75,11 +75,10 @@ fn an_impossible_clock_is_rejected() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for arguments in [
         "compare --set network.latency=0s",
-        "compare --backends sim,local --set network.latency=0s",
+        "compare --on sim,local --set network.latency=0s",
         "load --clock stepped",
         "run --clock stepped --processes 2",
         "run --clock stepped --hosts a,b",
-        r#"run --set matrix.clock=["real","stepped"]"#,
     ] {
         let ended = output(dir.path(), arguments);
         assert_eq!(ended.status.code(), Some(2), "{arguments}");

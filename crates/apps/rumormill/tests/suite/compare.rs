@@ -245,7 +245,7 @@ fn a_row_is_the_same_alone_in_a_comparison_and_in_a_sweep() {
         assert_eq!([&compared["metrics"][metric], &swept["metrics"][metric]], [&alone["metrics"][metric]; 2]);
     }
     assert_eq!(compared["metrics"]["detection"], alone["metrics"]["detection"]);
-    assert_eq!([alone, compared, swept].map(|row| row["samples"]["crashes"].clone()), [3, 3, 0]);
+    assert_eq!([alone, compared, swept].map(|row| row["samples"]["crashes"].clone()), [3, 3, 3]);
 }
 
 #[test]

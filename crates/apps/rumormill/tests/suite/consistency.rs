@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{command, count, normalized_stdout, output, result, run, simulate, summary};
+use crate::support::{command, count, normalized_stdout, output, over_idle, result, run, simulate, summary};
 
 /// Node 4 misses a write, and the writer crashes. Nodes of `all-to-all` do not forward writes.
 const MISSED_WRITE: &str = r#"
@@ -32,7 +32,7 @@ fn diverged_nodes_are_shown_and_summed_over_runs() {
 #[test]
 fn only_checked_and_equal_state_passes_a_threshold() {
     let dir = TempDir::new().expect("a directory");
-    fs::write(dir.path().join("scenario.toml"), MISSED_WRITE).expect("writable");
+    fs::write(dir.path().join("scenario.toml"), over_idle(MISSED_WRITE)).expect("writable");
     let arguments = "run scenario.toml --on sim --overwrite --out out --threshold diverged<=0 --threshold \
         lost-keys<=0 --protocol";
     for protocol in ["rumormill", "central", "cassandra"] {

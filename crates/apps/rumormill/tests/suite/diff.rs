@@ -121,9 +121,9 @@ fn run_heavier(dir: &Path, options: &str, out: &str) {
         let mut builder = registry.builder();
         builder.overlay(&plain.origin.scenario_toml).expect("valid");
         let experiment =
-            rumormill_sim::build_experiment(builder.finish().expect("valid"), &registry).expect("it can run");
+            rumormill_sim::build_variant(builder.finish().expect("valid"), &registry).expect("it can run");
 
-        let heavier = experiment.measure(0, &registry, &mut NoProgress).expect("it runs");
+        let heavier = experiment.measure_with_origin(&registry, &mut NoProgress).expect("it runs");
         fs::write(file, serde_json::to_vec(&heavier).expect("plain data")).expect("writable");
         for export in rumormill_report::run_files(&heavier) {
             fs::write(directory.join(export.name), export.content).expect("writable");
@@ -319,14 +319,14 @@ fn exit_code_reflects_the_diff_outcome() {
 fn two_settings_of_one_result_are_compared() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();
-    let matrix = r#"--set matrix.node.gossip_fanout=[2,3] --set matrix.node.compression=["zstd","none"]"#;
+    let matrix = r#"--set matrix.node.fanout=[2,3] --set matrix.node.compression=["zstd","none"]"#;
     run(dir, &format!("--seed 1 --set node.sync=digest --values json --rate 1 {matrix}"), "sweep");
 
     for (values, sign) in [("node.compression=zstd,none", 1.0), ("compression=none,zstd", -1.0)] {
         let found = diff_json(dir, &format!("sweep --across {values}"), 0);
         let bandwidths: Vec<_> = rows(&found).filter(|row| row["metric"] == BANDWIDTH).collect();
         assert_eq!(bandwidths.len(), 2, "{found}");
-        for (row, point) in bandwidths.iter().zip(["gossip_fanout=2", "gossip_fanout=3"]) {
+        for (row, point) in bandwidths.iter().zip(["fanout=2", "fanout=3"]) {
             assert!(row["point"].as_str().is_some_and(|label| label.contains(point)), "{row}");
             assert!(row["change"].as_f64().is_some_and(|change| change * sign > 0.0), "{row}");
         }
@@ -338,11 +338,11 @@ fn two_settings_of_one_result_are_compared() {
     let (code, text) = diff(dir, "sweep sweep --threshold bandwidth-node-max<=+0%");
     assert_eq!(code, 0, "{text}");
 
-    let message = error_message(&output(dir, "diff sweep --across node.gossip_fanout=2,9"));
-    assert!(message.contains("node.gossip_fanout=9"), "{message}");
+    let message = error_message(&output(dir, "diff sweep --across node.fanout=2,9"));
+    assert!(message.contains("node.fanout=9"), "{message}");
     for line in [
-        "sweep sweep --across node.gossip_fanout=2,3",
-        "sweep --across node.gossip_fanout",
+        "sweep sweep --across node.fanout=2,3",
+        "sweep --across node.fanout",
         "sweep --across variant=digest,full",
     ] {
         assert_eq!(diff(dir, line).0, 2, "{line}");

@@ -20,7 +20,7 @@ fn the_default_agrees_with_stepped_nodes_on_difficult_networks() {
         "--rate 200 --set network.loss=1% --set network.latency=40ms --duration 5s",
         "--rate 2 --set fault=[{at='1s',kind='partition',nodes=1,for='30s'}] --duration 35s",
     ] {
-        let compare = "compare --backends sim,local --nodes 10 --repetitions 1 --set phases.crash_rounds=0";
+        let compare = "compare --on sim,local --nodes 10 --repetitions 1 --set phases.crash_rounds=0";
         let both = measure(dir.path(), &format!("{compare} {options}"));
         assert_eq!(both[0]["conditions"]["fidelity"], "quic", "{options}");
 
@@ -59,7 +59,7 @@ fn a_large_cluster_falls_back_to_messages_and_warns_if_it_uses_quic() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let both = measure(
         dir.path(),
-        "compare --on sim --protocols rumormill,memberlist --preset idle --nodes 201 --duration 2s \
+        "compare --on sim --protocol rumormill,memberlist --preset idle --nodes 201 --duration 2s \
          --repetitions 1 --set network.latency=40ms",
     );
     assert_eq!(fidelities(&both), ["message", "message"]);

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{command, error_message, normalized_stdout, output, raw_command, summary};
+use crate::support::{command, error_message, normalized_stdout, output, over_idle, raw_command, summary};
 
 fn dir() -> TempDir {
     tempfile::tempdir().expect("a temporary directory")
@@ -120,7 +120,7 @@ fn a_rolling_restart_does_not_hide_lost_writes() {
             { at = "8s", kind = "restart", nodes = "0-4", for = "2s" },
             { at = "11s", kind = "restart", nodes = "5-9", for = "2s" },
         ]"#;
-    fs::write(dir.join("deploy.toml"), scenario).expect("writable");
+    fs::write(dir.join("deploy.toml"), over_idle(scenario)).expect("writable");
 
     let options = "deploy.toml --repetitions 1 --threshold undelivered<=0";
     run_library(dir, "none", options, 0);
@@ -216,7 +216,7 @@ fn a_worst_case_comes_from_the_worst_run() {
     let directory = dir();
     let dir = directory.path();
     let partition = r#"fault = [{ at = "1s", kind = "partition", nodes = 3, for = "20s" }]"#;
-    fs::write(dir.join("partition.toml"), partition).expect("writable");
+    fs::write(dir.join("partition.toml"), over_idle(partition)).expect("writable");
     let options = "run partition.toml --on sim --nodes 10 --repetitions 4 --out out";
 
     run(dir, options, 0);

@@ -63,7 +63,7 @@ fn only_the_users_settings_are_reported_as_unused() {
 #[test]
 fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
     let dir = dir();
-    let variant = load(dir.path(), &format!("{SMALL} --protocols central --set network.rate=10mbit"), 0);
+    let variant = load(dir.path(), &format!("{SMALL} --protocol central --set network.rate=10mbit"), 0);
 
     // The server forwards each value to the other 18 nodes. Headers add less than 10%.
     let limit = 10e6 / 8.0 / (18.0 * 1_000.0);
@@ -85,7 +85,7 @@ fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
 fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
     let dir = dir();
     let variant =
-        load(dir.path(), &format!("{SMALL} --protocols all-to-all --set cluster.cpu_per_packet=2ms"), 0);
+        load(dir.path(), &format!("{SMALL} --protocol all-to-all --set cluster.cpu_per_packet=2ms"), 0);
     assert_eq!(variant["limited_by"], "cpu");
     let rate = number(&variant["sustained"]);
 
@@ -355,7 +355,7 @@ fn report_regenerates_the_same_files_and_user_files_are_preserved() {
     load(
         dir.path(),
         &format!(
-            "{TINY} --rate 5 --max-rate 10 --protocols rumormill,central --threshold convergence-p99<=2s"
+            "{TINY} --rate 5 --max-rate 10 --protocol rumormill,central --threshold convergence-p99<=2s"
         ),
         0,
     );

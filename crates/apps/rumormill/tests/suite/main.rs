@@ -30,6 +30,7 @@ mod large_clusters;
 mod layers;
 mod load;
 mod main_table;
+mod matrix;
 mod outages;
 mod overwrite;
 mod own_node;

@@ -5,7 +5,9 @@ use std::{fs, path::Path};
 use rumormill_protocol::units::percent;
 use serde_json::Value;
 
-use crate::support::{codes, command, messages, normalized_stdout, number, results, simulate, summary};
+use crate::support::{
+    codes, command, messages, normalized_stdout, number, over_idle, results, simulate, summary,
+};
 
 /// Runs a preset in virtual time. Returns the text and the variant of the first run.
 fn run(dir: &Path, options: &str) -> (String, Value) {
@@ -167,7 +169,7 @@ fn the_table_the_threshold_and_explain_have_the_same_false_positives() {
         phases = { measure = "30s", cool_down = "3m" }
         fault = [{ at = "27s", kind = "partition", nodes = 3, for = "8s" }]
     "#;
-    fs::write(dir.path().join("late.toml"), late).expect("writable");
+    fs::write(dir.path().join("late.toml"), over_idle(late)).expect("writable");
 
     let run = "run late.toml --on sim --seed 3 --threshold false-positives<=0 --out out";
     let text = normalized_stdout(&mut command(dir.path(), run), 1);

@@ -53,7 +53,7 @@ fn only_the_central_protocol_depends_on_its_coordinator() {
     let runs = results(&[
         "compare",
         scenario.to_str().expect("a path"),
-        "--protocols",
+        "--protocol",
         "central,all-to-all,rumormill",
     ]);
 
@@ -85,7 +85,7 @@ fn idle_traffic_is_quadratic_for_all_to_all_and_linear_for_gossip() {
 
 #[test]
 fn protocols_without_election_have_no_election_metrics() {
-    let run = ["compare", "--protocols", "rumormill,all-to-all", "--nodes", "10", "--seconds", "10"];
+    let run = ["compare", "--protocol", "rumormill,all-to-all", "--nodes", "10", "--seconds", "10"];
     let runs = results(&[&run[..], &["--set", "node.election=majority"]].concat());
     let [gossip, mesh] = &runs[..] else { panic!("{} variants", runs.len()) };
     assert_eq!(gossip["details"]["nodes_without_leader"], 0);
@@ -109,7 +109,7 @@ fn a_setting_without_effect_causes_a_warning() {
 fn a_preset_applies_to_the_compared_protocols_that_have_it() {
     let hashes = |preset: &str| {
         let line = format!(
-            "compare --preset idle -n 5 -d 5s --protocols rumormill,memberlist --set node.preset={preset}"
+            "compare --preset idle -n 5 -d 5s --protocol rumormill,memberlist --set node.preset={preset}"
         );
         let rows = results(&line.split(' ').collect::<Vec<_>>());
         [0, 1].map(|row| rows[row]["event_hash"].clone())
@@ -127,7 +127,7 @@ fn a_setting_that_no_protocol_has_is_rejected() {
         let run = clean_command(BINARY)
             .args([
                 "compare",
-                "--protocols",
+                "--protocol",
                 protocols,
                 "--nodes",
                 "5",
@@ -146,7 +146,7 @@ fn a_setting_that_no_protocol_has_is_rejected() {
     let (code, message) = rejected("all-to-all,central");
     assert_eq!(code, Some(2), "{message}");
     expect_test::expect![[r#"
-        error: `node.fanout` is not supported by all-to-all or central
+        error: at sweep point protocol=all-to-all: `node.fanout` is not supported by all-to-all or central
         hint: remove it, or use one of: protocol_period, probe_timeout, suspicion_mult
     "#]]
     .assert_eq(&message);

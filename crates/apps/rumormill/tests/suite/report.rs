@@ -233,7 +233,7 @@ fn unreadable_results_are_rejected() {
 
 #[test]
 fn the_schema_is_printed() {
-    let (code, schema) = rumormill(Path::new("."), &["keys", "--schema"]);
+    let (code, schema) = rumormill(Path::new("."), &["keys", "metrics", "--schema"]);
     let schema: Value = serde_json::from_str(&schema).expect("it is JSON");
     assert_eq!(code, Some(0));
     assert_eq!(schema["title"], "Run");

@@ -301,7 +301,7 @@ fn finished_variants_survive_the_failure_of_another() {
 
         // The last variant runs first, so it has finished when the other one fails.
         let output = command(dir.path(), &format!("compare -n 5 -d 5s --jobs {jobs} --out out"))
-            .args(["--libraries", "python3 -B dying.py,python3 -B healthy.py"])
+            .args(["--library", "python3 -B dying.py", "--library", "python3 -B healthy.py"])
             .env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/library"))
             .output()
             .expect("the binary runs");

@@ -102,7 +102,7 @@ pub(crate) fn assert_setting_differs(diff: &Value, key: &str, old: &str, new: &s
 /// Runs a scenario in the simulator, and returns its result.
 pub(crate) fn run(dir: &Path, scenario: &str, options: &[&str]) -> Value {
     let file = dir.join("scenario.toml");
-    fs::write(&file, scenario).expect("writable");
+    fs::write(&file, over_idle(scenario)).expect("writable");
     let out = dir.join("out");
     let run = command(dir, "run scenario.toml --on sim --quiet --overwrite --out")
         .arg(&out)
@@ -192,7 +192,7 @@ pub(crate) fn normalized_stdout(command: &mut Command, code: i32) -> String {
 
 /// Simulates a scenario, saves its result in `out`, and returns the output as one line.
 pub(crate) fn simulate(dir: &Path, scenario: &str, options: &str) -> String {
-    fs::write(dir.join("scenario.toml"), scenario).expect("writable");
+    fs::write(dir.join("scenario.toml"), over_idle(scenario)).expect("writable");
     normalized_stdout(
         &mut command(dir, &format!("run scenario.toml --on sim --quiet --overwrite --out out {options}")),
         0,
@@ -223,4 +223,22 @@ pub(crate) fn mask_numbers(text: &str) -> String {
 pub(crate) fn bandwidth_by_type(result: &Value) -> Vec<(&str, f64)> {
     let metrics = result["metrics"].as_object().expect("an object").iter();
     metrics.filter_map(|(name, rate)| Some((name.strip_prefix("bandwidth-for-")?, number(rate)))).collect()
+}
+
+/// Completes a scenario with the keys of the `idle` preset, so that nothing happens unless it says so.
+pub(crate) fn over_idle(scenario: impl AsRef<str>) -> String {
+    let mut file: toml::Table = scenario.as_ref().parse().expect("TOML");
+    let mut idle: toml::Table = include_str!("../../../../../scenarios/idle.toml").parse().expect("TOML");
+    let has_workload = file.get("workload").is_some_and(|workload| workload.get("name").is_some());
+    idle.retain(|name, _| name == "phases" || name != "name" && !has_workload);
+    if file.contains_key("stage") {
+        idle["phases"].as_table_mut().expect("a table").remove("measure");
+    }
+
+    for (name, mut table) in idle {
+        let own = file.get(&name).and_then(toml::Value::as_table).cloned().unwrap_or_default();
+        table.as_table_mut().expect("a table").extend(own);
+        file.insert(name, table);
+    }
+    file.to_string()
 }

@@ -47,7 +47,7 @@ fn plot(dir: &Path) -> String {
 #[test]
 fn bandwidth_grows_as_theory_predicts() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    sweep(dir.path(), "compare --preset idle -d 10s --protocols all-to-all,foca --nodes 80,20,40", 0);
+    sweep(dir.path(), "compare --preset idle -d 10s --protocol all-to-all,foca --nodes 80,20,40", 0);
 
     let summary = summary(&dir.path().join("out"));
     let rows = summary["rows"].as_array().expect("a list");

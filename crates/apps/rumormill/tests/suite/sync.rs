@@ -3,12 +3,12 @@
 use rumormill_node::{Config, Peers, SyncStrategy};
 use serde_json::Value;
 
-use crate::support::{codes, command, micros, normalized_stdout, output, results};
+use crate::support::{codes, command, micros, normalized_stdout, output, over_idle, results};
 
 /// The variants of a simulated command with this scenario file, or `None` if the input is rejected.
 fn try_measure(scenario: &str, command: &str) -> Option<Vec<Value>> {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    std::fs::write(dir.path().join("scenario.toml"), scenario).expect("the directory is writable");
+    std::fs::write(dir.path().join("scenario.toml"), over_idle(scenario)).expect("the directory is writable");
     let output = output(dir.path(), &format!("{command} scenario.toml --on sim --quiet --out out"));
     (output.status.code() != Some(2)).then(|| results(&dir.path().join("out")))
 }
@@ -150,7 +150,7 @@ fn a_comparison_reports_only_settings_that_affect_no_row() {
     for setting in ["node.fanout = 2", "group = [{ nodes = 2, node.fanout = 2 }]"] {
         assert!(!is_reported(setting, "--sync full,delta-tree"), "{setting}");
         assert!(is_reported(setting, "--sync rumor,delta-tree"), "{setting}");
-        assert!(is_reported(setting, "--protocols rumormill,central"), "{setting}");
+        assert!(is_reported(setting, "--protocol rumormill,central"), "{setting}");
     }
 }
 

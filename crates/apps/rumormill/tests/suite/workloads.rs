@@ -167,7 +167,7 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
     let dir = tempfile::tempdir().expect("a directory");
     let both = measure(
         dir.path(),
-        "compare --on sim --nodes 10 --protocols foca,rumormill --rate 4 --set workload.name=heartbeats \
+        "compare --on sim --nodes 10 --protocol foca,rumormill --rate 4 --set workload.name=heartbeats \
          --duration 10s",
     );
 

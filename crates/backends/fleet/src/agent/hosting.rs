@@ -40,7 +40,7 @@ impl NodeHost for LocalNodeHost<'_> {
 
     fn check(&self, setup: &AgentSetup, scenario: &Scenario) -> anyhow::Result<()> {
         let Some(host) = &setup.host else { return Ok(()) };
-        let footprint = self.registry.named("the coordinator", &setup.protocol)?.footprint(scenario);
+        let footprint = self.registry.named(&setup.protocol)?.footprint(scenario);
         Ok(HostCapacityCheck { agents: setup.agents.max(1) as usize, force: host.force }
             .check(scenario, &footprint)?)
     }
@@ -51,7 +51,7 @@ impl NodeHost for LocalNodeHost<'_> {
         scenario: &Scenario,
         sockets: BoundSockets,
     ) -> anyhow::Result<Vec<SocketAddr>> {
-        let factory = self.registry.named("the coordinator", &setup.protocol)?;
+        let factory = self.registry.named(&setup.protocol)?;
         let shards = (setup.shards > 0).then_some(setup.shards as usize);
         let addresses = sockets.addresses().to_vec();
         let first = NodeId(setup.first);

@@ -37,7 +37,8 @@ fn protocols() -> Protocols {
 
 fn scenario() -> String {
     let mut builder = ScenarioBuilder::new(protocols());
-    builder.set("cluster.nodes=5").expect("a setting");
+    builder.apply_preset("idle").expect("a preset");
+    builder.overlay("clock = 'real'\ncluster.nodes = 5").expect("valid settings");
     builder.finish().expect("a scenario").to_toml()
 }
 

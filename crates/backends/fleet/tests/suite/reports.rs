@@ -166,12 +166,14 @@ fn random_scenario(registry: &Registry, seed: u64) -> Scenario {
         hot_keys = u8::from(seed % 10 == 1),
     );
     let mut builder = registry.builder();
+    builder.apply_preset("idle").expect("a preset");
+    builder.set("clock=real").expect("a clock");
     builder.overlay(&text).expect("the keys exist");
     builder.finish().expect("the scenario is valid")
 }
 
 fn measure(registry: &Registry, scenario: &Scenario, agents: usize) -> Run {
-    let factory = registry.named("protocol", &scenario.protocol).expect("the protocol exists");
+    let factory = registry.named(&scenario.protocol).expect("the protocol exists");
     let links = factory.limits(scenario, BackendKind::Sim).expect("the limits are valid");
     let make = factory.nodes(scenario, BackendKind::Sim);
     let nodes = scenario.total_nodes();

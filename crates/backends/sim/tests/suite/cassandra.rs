@@ -9,6 +9,7 @@ use crate::{
 
 fn measure(settings: &[&str]) -> Run {
     let mut builder = registry().builder();
+    builder.apply_preset("idle").expect("a preset");
     let baseline =
         ["protocol=cassandra", "on=sim", "cluster.nodes=12", "phases.warm_up=30s", "phases.measure=60s"];
     for setting in baseline.iter().chain(settings) {

@@ -1,7 +1,7 @@
 //! Nodes that are down send nothing, but a graceful leave still gets out.
 
 use rumormill_harness::NoProgress;
-use rumormill_sim::build_experiment;
+use rumormill_sim::build_variant;
 
 use crate::simulated::{registry, simulate};
 
@@ -9,6 +9,7 @@ use crate::simulated::{registry, simulate};
 fn sent_bytes(protocol: &str, kind: &str) -> Vec<u64> {
     let registry = registry();
     let mut builder = registry.builder();
+    builder.apply_preset("idle").expect("a preset");
     for setting in [
         "on=sim",
         "cluster.nodes=12",
@@ -22,9 +23,9 @@ fn sent_bytes(protocol: &str, kind: &str) -> Vec<u64> {
         builder.set(setting).expect("a valid setting");
     }
 
-    let experiment = build_experiment(builder.finish().expect("a valid scenario"), &registry)
-        .expect("a supported scenario");
-    let run = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+    let variant =
+        build_variant(builder.finish().expect("a valid scenario"), &registry).expect("a supported scenario");
+    let run = variant.measure_with_origin(&registry, &mut NoProgress).expect("the run succeeds");
     run.recording.nodes.iter().map(|node| node.sent_wire_bytes).collect()
 }
 
@@ -42,6 +43,7 @@ fn a_node_that_is_down_sends_nothing_in_any_protocol() {
 #[test]
 fn a_paused_node_announces_its_leave_before_exiting() {
     let mut builder = registry().builder();
+    builder.apply_preset("idle").expect("a preset");
     for setting in [
         "on=sim",
         "protocol=all-to-all",

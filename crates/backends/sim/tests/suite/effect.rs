@@ -1,7 +1,7 @@
 //! Every setting either has an effect or is reported as unused.
 
 use rumormill_results::{Diagnostic, MetricGroup, Run};
-use rumormill_sim::build_experiment;
+use rumormill_sim::build_variant;
 
 use crate::simulated::{registry, simulate};
 
@@ -43,6 +43,7 @@ const CHANGES: [&str; 18] = [
 /// The metrics that depend on the scenario, and the warnings.
 fn measure(protocol: &str, change: Option<&str>) -> (Run, Vec<Diagnostic>) {
     let mut builder = registry().builder();
+    builder.apply_preset("idle").expect("a preset");
     let protocol = format!("protocol={protocol}");
     // With `auto`, an ignored key could still change the result by switching the fidelity.
     for setting in COMMON.into_iter().chain([&*protocol, "fidelity=message"]).chain(change) {
@@ -73,10 +74,11 @@ fn only_a_protocol_with_consensus_accepts_proposals() {
     let registry = registry();
     for protocol in registry.names() {
         let mut builder = registry.builder();
+        builder.apply_preset("idle").expect("a preset");
         for setting in ["on=sim", "workload.proposals_per_second=1", &format!("protocol={protocol}")] {
             builder.set(setting).expect("a valid setting");
         }
-        let rejected = build_experiment(builder.finish().expect("a valid scenario"), &registry).err();
+        let rejected = build_variant(builder.finish().expect("a valid scenario"), &registry).err();
         assert_eq!(rejected.is_none(), protocol == "rumormill", "{protocol}: {rejected:?}");
     }
 }

@@ -15,8 +15,10 @@ fn presets_have_no_unused_settings() {
         let mut builder = registry.builder();
         builder.apply_preset(preset).expect("a preset");
         builder.set("on=sim").expect("a backend");
-        for point in builder.into_matrix().expect("a valid scenario").points {
-            let factory = registry.named("protocol", &point.scenario.protocol).expect("a protocol");
+        for point in
+            builder.into_matrix(rumormill_scenario::ScenarioBuilder::finish).expect("a valid scenario").cases
+        {
+            let factory = registry.named(&point.scenario.protocol).expect("a protocol");
             let sim = Arc::new(Sim::from_settings(&point.scenario.run));
             let unused = Variant::new(point.scenario, factory, sim).unused_settings(&registry);
             assert_eq!(unused, [""; 0], "{preset}");

@@ -6,6 +6,7 @@ use crate::simulated::{registry, simulate};
 
 fn measure(text: &str) -> Run {
     let mut builder = registry().builder();
+    builder.apply_preset("idle").expect("a preset");
     builder.overlay(text).expect("valid keys");
     builder.set("on=sim").expect("a backend");
     simulate(builder)

@@ -20,6 +20,7 @@ fn measure(protocol: &str, fault: &str) -> Run {
 
 fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> Run {
     let mut builder = registry().builder();
+    builder.apply_preset("idle").expect("a preset");
     let protocol = format!("protocol={protocol}");
     let fault = format!("fault=[{{at = \"5s\", {fault}}}]");
     let baseline = ["on=sim", "cluster.nodes=12", "phases.measure=60s", &protocol, &fault];

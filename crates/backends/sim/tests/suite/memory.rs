@@ -7,11 +7,12 @@ use rumormill_sim::Sim;
 use crate::simulated::registry;
 
 fn factory(protocol: &str) -> NodeFactory {
-    registry().named("protocol", protocol).expect("a protocol").clone()
+    registry().named(protocol).expect("a protocol").clone()
 }
 
 fn scenario(settings: &[&str]) -> (Scenario, Sim) {
     let mut builder = registry().builder();
+    builder.apply_preset("idle").expect("a preset");
     settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
     let scenario = builder.finish().expect("a valid scenario");
     let sim = Sim::from_settings(&scenario.run);

@@ -3,7 +3,7 @@
 use rumormill_harness::{NoProgress, Registry};
 use rumormill_results::Run;
 use rumormill_scenario::ScenarioBuilder;
-use rumormill_sim::build_experiment;
+use rumormill_sim::build_variant;
 
 /// The built-in protocols.
 pub(crate) fn registry() -> Registry {
@@ -14,6 +14,6 @@ pub(crate) fn registry() -> Registry {
 pub(crate) fn simulate(builder: ScenarioBuilder) -> Run {
     let registry = registry();
     let scenario = builder.finish().expect("a valid scenario");
-    let experiment = build_experiment(scenario, &registry).expect("the protocol can run it");
-    experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds")
+    let variant = build_variant(scenario, &registry).expect("the protocol can run it");
+    variant.measure_with_origin(&registry, &mut NoProgress).expect("the run succeeds")
 }

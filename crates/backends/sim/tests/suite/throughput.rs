@@ -12,12 +12,13 @@ use crate::simulated::registry;
 fn measure(settings: &[&str]) -> Run {
     let registry = registry();
     let mut builder = registry.builder();
+    builder.apply_preset("idle").expect("a preset");
     for setting in ["on=sim", "cluster.nodes=10", "phases.measure=10s"].iter().chain(settings) {
         builder.set(setting).expect("a valid setting");
     }
 
     let scenario = builder.finish().expect("a valid scenario");
-    let factory = registry.named("protocol", &scenario.protocol).expect("a protocol");
+    let factory = registry.named(&scenario.protocol).expect("a protocol");
     let backend = Sim::from_settings(&scenario.run);
     Variant::new(scenario, factory, Arc::new(backend)).measure(&mut NoProgress).expect("the run succeeds")
 }

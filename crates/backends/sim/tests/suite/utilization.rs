@@ -20,13 +20,14 @@ const TRANSPORTS: [&[&str]; 4] = [
 fn measure_on(shards: usize, settings: &[&str], more: &[&str]) -> Run {
     let registry = registry();
     let mut builder = registry.builder();
+    builder.apply_preset("idle").expect("a preset");
     let baseline = ["on=sim", "cluster.nodes=10", "phases.measure=5s", "workload.writes_per_second=20"];
     for setting in baseline.iter().chain(settings).chain(more) {
         builder.set(setting).expect("a valid setting");
     }
 
     let scenario = builder.finish().expect("a valid scenario");
-    let factory = registry.named("protocol", &scenario.protocol).expect("a protocol");
+    let factory = registry.named(&scenario.protocol).expect("a protocol");
     let backend = Sim { shards: Some(shards), ..Sim::from_settings(&scenario.run) };
     Variant::new(scenario, factory, Arc::new(backend)).measure(&mut NoProgress).expect("the run succeeds")
 }

@@ -27,6 +27,7 @@ const METRICS: [NamedMetric; 4] = [
 
 fn measure(protocol: &str, seed: u64, settings: &[&str]) -> Run {
     let mut builder = registry().builder();
+    builder.apply_preset("idle").expect("a preset");
     let protocol = format!("protocol={protocol}");
     let seed = format!("seed={seed}");
     let baseline =

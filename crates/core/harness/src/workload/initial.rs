@@ -73,7 +73,7 @@ pub(crate) fn initial_version(scenario: &Scenario, writer: NodeId) -> u64 {
 /// second if that is higher. With writers chosen at random, each one's count is Poisson distributed.
 fn superseded_writes(scenario: &Scenario, writer: NodeId) -> u64 {
     let cluster = &scenario.cluster;
-    let writers = scenario.writers.nodes();
+    let writers = scenario.workload.writers.nodes();
     let age = scenario.assumed_age().unwrap_or_default();
     if age.is_zero() || cluster.keys_per_node == 0 || writers.binary_search(&writer).is_err() {
         return 0;

@@ -131,7 +131,8 @@ mod tests {
     #[test]
     fn evenly_spaced_writes_follow_a_ramp() {
         let ramp = WriteStage { duration: Duration::from_secs(100), writes_per_second: 2.0, ramp: true };
-        let workload = WorkloadSettings { round_robin: true, ..WorkloadSettings::default() };
+        let workload =
+            WorkloadSettings { writes_per_second: 0.0, round_robin: true, ..WorkloadSettings::default() };
 
         let found: Vec<_> = slots(vec![ramp], Time::ZERO, &workload).collect();
         assert_eq!(found.len(), 100);

@@ -41,7 +41,7 @@ impl<'a> ValueSource<'a> {
     /// # Panics
     /// If the values file hasn't been loaded, which [`Experiment::new`](crate::Experiment::new) rules out.
     pub(crate) fn new(scenario: &'a Scenario) -> Self {
-        match &scenario.values {
+        match &scenario.workload.values {
             Values::Random => Self::Random,
             Values::Json => Self::Json,
             Values::File(file) => {

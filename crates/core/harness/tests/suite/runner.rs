@@ -51,7 +51,10 @@ const CRASH: &str = r#"{at = "10s", kind = "crash", nodes = [3]}"#;
 fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
-    ScenarioBuilder::new(protocols)
+    let mut builder = ScenarioBuilder::new(protocols);
+    builder.apply_preset("idle").expect("a preset");
+    builder.set("clock=real").expect("a clock");
+    builder
 }
 
 /// A scenario with ten nodes, measured for 40 s.

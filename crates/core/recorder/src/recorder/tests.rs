@@ -27,7 +27,10 @@ type Recorder = super::Recorder<'static>;
 pub(super) fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
-    ScenarioBuilder::new(protocols)
+    let mut builder = ScenarioBuilder::new(protocols);
+    builder.apply_preset("idle").expect("a preset");
+    builder.set("clock=real").expect("a clock");
+    builder
 }
 
 /// Tests set up nodes, times and faults themselves, so the scenario only enables the conflict collector.

@@ -85,7 +85,7 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
 /// Detects drift in wire bytes, unless faults, stages or a trace would explain it.
 pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> {
     let scenario = traffic.scenario;
-    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || !scenario.trace.is_empty() {
+    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || !scenario.workload.trace.is_empty() {
         return None;
     }
 
@@ -151,7 +151,7 @@ fn rise_to_plateau(parts: &[f64]) -> Option<f64> {
 /// Value sizes in the user's file. Empty without a file, since generated values have a fixed size.
 fn file_sizes(scenario: &Scenario) -> Moments {
     let mut sizes = Moments::default();
-    for value in scenario.values.file().and_then(ValueFile::content).unwrap_or_default() {
+    for value in scenario.workload.values.file().and_then(ValueFile::content).unwrap_or_default() {
         sizes.add(value.len() as f64);
     }
     sizes

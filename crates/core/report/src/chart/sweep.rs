@@ -86,8 +86,9 @@ impl<'a> Sweep<'a> {
 
         let mut charts = Vec::new();
         for (place, rows) in group_by(rows, |row| panel.map(|panel| panel.phrase(&row.point) + ": ")) {
-            let marks =
-                rows.into_iter().filter_map(|row| Some((self.name(row, &known), mark(row, metric, axis)?)));
+            let marks = rows
+                .into_iter()
+                .flat_map(|row| marks(row, metric, axis).map(|mark| (self.name(row, &known), mark)));
             let chart = LineChart::over(
                 axis,
                 place.unwrap_or_default() + &metric.label(),
@@ -182,8 +183,15 @@ impl<'a> Sweep<'a> {
     }
 }
 
-fn mark(row: &Row, metric: Metric, axis: &Parameter) -> Option<DataPoint> {
-    let mut mark = DataPoint::new(axis.position(&row.point)?, row.metrics.valid(metric)?);
+/// A row that lacks the axis' key is drawn as a level line.
+fn marks(row: &Row, metric: Metric, axis: &Parameter) -> impl Iterator<Item = DataPoint> {
+    let own = row.point.value(&axis.key);
+    let values = axis.values.iter().filter(move |value| own.is_empty() || **value == own);
+    values.filter_map(move |value| mark(row, metric, axis.number(value)?))
+}
+
+fn mark(row: &Row, metric: Metric, position: f64) -> Option<DataPoint> {
+    let mut mark = DataPoint::new(position, row.metrics.valid(metric)?);
     mark.has_failed = row.status == Status::Fail;
     mark.attributes = format!(
         r#"data-row="{}" data-metric="{}" data-value="{}""#,

@@ -3,14 +3,17 @@
 //! Numbers are in base units: bytes, seconds and fractions from 0 to 1. A field is empty if its metric is
 //! missing, invalid or only a lower bound.
 
+use std::collections::BTreeSet;
+
 use rumormill_results::{Metric, Metrics, Point, Quantity, Summary, Threshold, format::distinct};
 
 use super::csv::{Line, table};
 
 pub(crate) fn rows(summary: &Summary) -> String {
+    let keys = key_columns(summary);
     let columns = metric_columns(summary);
     let lines = summary.rows.iter().map(|row| {
-        let mut line = labels(&row.point, &row.variant);
+        let mut line = labels(&keys, &row.point, &row.variant);
         line.text("purpose", row.step.as_ref().map(|step| step.purpose.to_string()).unwrap_or_default());
         add_metrics(&mut line, &row.metrics, &columns);
         line.text("status", row.status);
@@ -21,9 +24,10 @@ pub(crate) fn rows(summary: &Summary) -> String {
 }
 
 pub(crate) fn runs(summary: &Summary) -> String {
+    let keys = key_columns(summary);
     let columns = metric_columns(summary);
     let lines = summary.runs.iter().map(|run| {
-        let mut line = labels(&run.point, &run.variant);
+        let mut line = labels(&keys, &run.point, &run.variant);
         line.text("seed", run.seed);
         line.text("event_hash", run.event_hash.as_deref().unwrap_or_default());
         add_metrics(&mut line, &run.metrics, &columns);
@@ -40,10 +44,15 @@ fn metric_columns(summary: &Summary) -> Vec<Metric> {
     distinct(listed.chain(summary.parsed_thresholds().iter().map(Threshold::metric)))
 }
 
-fn labels(point: &Point, variant: &str) -> Line {
+/// The swept keys. A row lacks those that don't apply to it.
+fn key_columns(summary: &Summary) -> BTreeSet<&str> {
+    summary.rows.iter().flat_map(|row| row.point.pairs()).map(|(key, _)| key).collect()
+}
+
+fn labels(keys: &BTreeSet<&str>, point: &Point, variant: &str) -> Line {
     let mut line = Line::default();
-    for (key, value) in point.pairs() {
-        line.text(key, in_base_unit(key, &value));
+    for key in keys {
+        line.text(key, in_base_unit(key, &point.value(key)));
     }
     line.text("variant", variant);
     line

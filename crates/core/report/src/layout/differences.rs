@@ -1,4 +1,4 @@
-//! How far each backend is from the last one, for `compare --backends`.
+//! How far each backend is from the last one, for `--on sim,local`.
 
 use rumormill_protocol::units;
 use rumormill_results::{Difference, Status, Summary, format::NO_VALUE};
@@ -9,10 +9,7 @@ pub(super) fn table(summary: &Summary, detail: Detail) -> Option<Table> {
     let mut table = Table::new("first seed", ["difference", "tolerance", "agreement"]);
     for row in &summary.rows {
         let Some(Difference { reference, .. }) = row.differences.first() else { continue };
-        let mut sides = summary
-            .rows
-            .iter()
-            .filter(|other| other.point == row.point && [&row.variant, reference].contains(&&other.variant));
+        let mut sides = summary.rows.iter().filter(|other| [&row.name(), reference].contains(&&other.name()));
         let mark = if sides.any(|side| side.status == Status::Invalid) { " !" } else { "" };
 
         table.heading(&format!("{} vs. {reference}", row.name()));

@@ -37,7 +37,9 @@ impl Table {
         for parameter in Parameter::varied_by(rows.iter().map(|(point, _)| *point)) {
             let key = rows[0].0.short_key(&parameter.key);
 
-            let values = rows.iter().map(|(point, _)| Some(parameter.label(&point.value(&parameter.key))));
+            let values = rows.iter().map(|(point, _)| {
+                Some(parameter.label(&point.value(&parameter.key))).filter(|label| !label.is_empty())
+            });
             table.column(["", if parameter.is_write_rate() { "writes/s" } else { key }], values);
         }
         table.end_key_columns();

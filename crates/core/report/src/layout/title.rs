@@ -5,8 +5,8 @@ use rumormill_results::{Conditions, Parameter, RatioMetric, Summary, format::dis
 
 use super::conditions::cluster_sizes;
 
-/// The scenario names that a command or a file gets by default, and that say nothing.
-const DEFAULT_NAMES: [&str; 5] = ["compare", "custom", "diff", "load", "run"];
+/// The scenario names that a command gets by default, and that say nothing.
+const DEFAULT_NAMES: [&str; 4] = ["compare", "diff", "load", "run"];
 
 /// Further variants are only counted.
 const NAMED_VARIANTS_MAX: usize = 4;

@@ -108,9 +108,7 @@ fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
     let mut runs = Vec::new();
     for protocol in ["memberlist", "foca"] {
         for rate in [2, 10, 100] {
-            runs.push(
-                run(protocol, 500.0).at(&format!("protocol={protocol}, workload.writes_per_second={rate}")),
-            );
+            runs.push(run(protocol, 500.0).at(&format!("workload.writes_per_second={rate}")));
         }
     }
 

@@ -1,7 +1,7 @@
 //! Which metrics the terminal shows for synthetic runs, and how it marks them.
 
 use rumormill_report::Detail;
-use rumormill_results::{Difference, FaultReport, FleetResult, NotChecked, Point, Run, metric};
+use rumormill_results::{Difference, FaultReport, FleetResult, NotChecked, Run, metric};
 use rumormill_scenario::FaultKind;
 
 use crate::support::{
@@ -172,7 +172,7 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
 
     let table = |local: Run| {
         let mut builder = collect(&[run("sim", 2_020.0), local]);
-        builder.add_differences(&Point::default(), &differences);
+        builder.add_differences(&differences);
         let text = render(&builder.report(), Detail::AllMetrics);
         text.split("\n\n").filter(|part| part.contains("sim vs. local")).collect::<Vec<_>>().join("\n")
     };

@@ -124,8 +124,8 @@ impl Conditions {
 
         let warm_up_writes = workload.writes_per_second * phases.warm_up.as_secs_f64();
         let writes = scenario.random_write_count() - warm_up_writes + scenario.fixed_writes().count as f64;
-        let writers = scenario.writers.nodes().len();
-        let has_own_size = scenario.random_write_count() > 0.0 && scenario.values.file().is_none();
+        let writers = scenario.workload.writers.nodes().len();
+        let has_own_size = scenario.random_write_count() > 0.0 && scenario.workload.values.file().is_none();
 
         let mut conditions = Self {
             nodes: cluster.nodes as u64,
@@ -137,7 +137,7 @@ impl Conditions {
             workload: Workload {
                 writes_per_second: writes / phases.measure.as_secs_f64(),
                 writers: (writers < cluster.nodes).then_some(writers as u64),
-                values: scenario.values.name().to_owned(),
+                values: scenario.workload.values.name().to_owned(),
                 value_file: None,
                 write_bytes: has_own_size.then_some(workload.write_bytes as f64),
                 state_bytes_per_node: Some(scenario.initial_data().bytes as f64 / cluster.nodes as f64),
@@ -177,10 +177,7 @@ impl Conditions {
 impl Network {
     fn new(scenario: &Scenario) -> Self {
         let zones = scenario.zones.len();
-        let mut links = Vec::from_iter((zones == 0).then(|| scenario.network.clone()));
-        for from in 0..zones {
-            links.extend((0..zones).map(|to| scenario.network_between(from, to)));
-        }
+        let links: Vec<_> = scenario.network_paths().collect();
 
         let common = &scenario.network;
         let mut up: Vec<_> =

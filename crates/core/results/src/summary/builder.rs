@@ -45,7 +45,7 @@ struct RowData {
     first_run: Option<Run>,
     /// The largest fraction of a run's traffic that may be missing because values repeat.
     values_error: f64,
-    /// Whether the variant is a sync strategy, rather than a protocol or a backend.
+    /// Whether the variant is a sync strategy, rather than a protocol.
     is_strategy: bool,
 }
 
@@ -143,11 +143,11 @@ impl SummaryBuilder {
         self.runs[index].verdict = Verdict::from_iter([Problem::RunFailed]);
     }
 
-    /// Records how the backends at a point differ.
-    pub fn add_differences(&mut self, point: &Point, differences: &[Difference]) {
-        for row in self.outline.rows.iter_mut().filter(|row| row.point == *point) {
-            row.differences =
-                differences.iter().filter(|found| found.variant == row.variant).cloned().collect();
+    /// Records how rows on different backends differ.
+    pub fn add_differences(&mut self, differences: &[Difference]) {
+        for row in &mut self.outline.rows {
+            let name = row.name();
+            row.differences.extend(differences.iter().filter(|found| found.variant == name).cloned());
         }
     }
 
@@ -257,24 +257,20 @@ impl SummaryBuilder {
         let metric = summary.ratio_metric;
         let rows = &mut summary.rows;
 
-        let mut groups = BTreeMap::<String, Vec<usize>>::new();
-        for (index, row) in rows.iter().enumerate() {
-            // Not every protocol can catch up.
-            if metric == RatioMetric::CatchUpBytes && !row.metrics.has(metric::CATCH_UP_BYTES) {
-                continue;
-            }
-            groups
-                .entry(if has_variants { row.point.to_string() } else { String::new() })
-                .or_default()
-                .push(index);
-        }
+        // Not every protocol can catch up.
+        let is_compared =
+            |row: &Row| metric != RatioMetric::CatchUpBytes || row.metrics.has(metric::CATCH_UP_BYTES);
+        let compared: Vec<_> = (0..rows.len()).filter(|&index| is_compared(&rows[index])).collect();
 
-        for group in groups.into_values() {
-            let baseline =
-                group.iter().copied().find(|&index| rows[index].variant == baseline).unwrap_or(group[0]);
-            for index in group {
-                rows[index].relative = self.ratio(metric, rows, index, baseline);
-            }
+        for &index in &compared {
+            let peers = compared
+                .iter()
+                .filter(|&&other| !has_variants || rows[other].point.agrees_with(&rows[index].point));
+            // A protocol that lacks a swept key is the baseline for all values of that key.
+            let base = peers.min_by_key(|&&other| {
+                (has_variants.then(|| rows[other].point.pairs().count()), rows[other].variant != baseline)
+            });
+            rows[index].relative = base.and_then(|&base| self.ratio(metric, rows, index, base));
         }
     }
 

@@ -16,13 +16,13 @@ const PACKETS_TOLERANCE: f64 = 0.05;
 /// Allowed relative difference of median times.
 const LATENCY_TOLERANCE: f64 = 0.10;
 
-/// The difference between a metric of one variant and the same metric of the reference. The two variants
+/// The difference between a metric of one row and the same metric of the reference. The two rows
 /// differ only in their backend.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Difference {
-    /// Name of the variant.
+    /// Name of the row.
     pub variant: String,
-    /// Name of the reference variant.
+    /// Name of the reference row.
     pub reference: String,
     /// The metric.
     pub metric: Metric,
@@ -102,8 +102,8 @@ fn difference(
     };
 
     Some(Difference {
-        variant: variant.labels.variant.clone(),
-        reference: reference.labels.variant.clone(),
+        variant: variant.labels.point.row_name(&variant.labels.variant),
+        reference: reference.labels.point.row_name(&reference.labels.variant),
         metric,
         value,
         expected,

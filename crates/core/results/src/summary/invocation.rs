@@ -9,7 +9,7 @@ use crate::Environment;
 
 const REDACTED: &str = "<redacted>";
 /// Options whose values go to other programs verbatim, so that we can't know what they contain.
-const OPAQUE_OPTIONS: [&str; 3] = ["--library", "--libraries", "--srun"];
+const OPAQUE_OPTIONS: [&str; 2] = ["--library", "--srun"];
 /// A library accepts any `node.*` key. One that contains any of these words probably holds a credential.
 const SECRET_WORDS: [&str; 10] = [
     "apikey",
@@ -126,8 +126,8 @@ mod tests {
             (&["--set", "cluster.keys_per_node=8,16"], "--set cluster.keys_per_node=8,16"),
             (&["/home/ada/project/a.toml", "--values=/home/ada/data.txt"], "./a.toml --values=.../data.txt"),
             (
-                &["-o/srv/out", "--programs", "../x/a.toml,~/b.toml"],
-                "-o.../out --programs .../a.toml,.../b.toml",
+                &["-o/srv/out", "--program", "../x/a.toml,~/b.toml"],
+                "-o.../out --program .../a.toml,.../b.toml",
             ),
             (&["/home/ada/project/../private/a.toml"], ".../a.toml"),
             (

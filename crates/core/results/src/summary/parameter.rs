@@ -158,7 +158,8 @@ impl Parameter {
     pub fn phrase(&self, point: &Point) -> String {
         let label = self.label(&point.value(&self.key));
         match self.key.as_str() {
-            "protocol" => label,
+            _ if label.is_empty() => format!("any {}", self.noun()),
+            "on" => label,
             NODES => format!("{label} nodes"),
             RATE if label.contains('/') => format!("rate {label}"),
             RATE => format!("{label} write{}/s", if label == "1" { "" } else { "s" }),

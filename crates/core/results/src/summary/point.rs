@@ -23,22 +23,21 @@ impl<K: Into<String>> FromIterator<(K, String)> for Point {
 }
 
 impl Point {
-    /// The points of a matrix. They appear in every output, so secrets and paths are replaced by their
+    /// The point of each case. They appear in every output, so secrets and paths are replaced by their
     /// position in their list, as in `#2`.
     pub fn all(matrix: &Matrix) -> Vec<Self> {
-        let public_value = |axis: usize, key: &str, value: &String| {
+        let public_value = |key: &str, value: &String| {
             let setting = format!("{key}={value}");
             if redact_setting(&setting) == setting {
                 return value.clone();
             }
-            let list = distinct(matrix.points.iter().map(|point| &point.values[axis].1));
+            let pairs = matrix.cases.iter().flat_map(|case| &case.point);
+            let list = distinct(pairs.filter(|(other, _)| other == key).map(|(_, value)| value));
             format!("#{}", 1 + list.iter().take_while(|other| **other != value).count())
         };
 
-        let points = matrix.points.iter().map(|point| point.values.iter().enumerate());
-        points
-            .map(|pairs| pairs.map(|(axis, (key, value))| (key, public_value(axis, key, value))).collect())
-            .collect()
+        let points = matrix.cases.iter().map(|case| case.point.iter());
+        points.map(|pairs| pairs.map(|(key, value)| (key, public_value(key, value))).collect()).collect()
     }
 
     /// The keys in alphabetical order, with their values as a scenario spells them.
@@ -50,6 +49,17 @@ impl Point {
     #[must_use]
     pub fn without_node_settings(&self) -> Self {
         self.pairs().filter(|(key, _)| !key.starts_with("node.")).collect()
+    }
+
+    /// The point without the keys that select a backend.
+    #[must_use]
+    pub fn without_backend(&self) -> Self {
+        self.pairs().filter(|(key, _)| !["on", "fidelity", "clock"].contains(key)).collect()
+    }
+
+    /// Whether the keys that both points have are equal. A row lacks the keys that don't apply to it.
+    pub fn agrees_with(&self, other: &Self) -> bool {
+        self.0.iter().all(|(key, value)| other.0.get(key).is_none_or(|other| other == value))
     }
 
     /// The value of a key, or an empty string if it isn't swept.

@@ -5,13 +5,20 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{Range, choices, settings};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+use rumormill_protocol::{
+    choices,
+    settings::{As, DAY, Fraction, FractionFrom, HOUR, Integer, MINUTE, Span},
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 choices! {
     /// A kind of fault.
+    #[derive(Default)]
     pub enum FaultKind {
         /// The nodes stop abruptly and permanently. Packets already in flight still arrive.
+        #[default]
         Crash = "crash",
         /// The nodes leave gracefully. If `for` is set, they then restart with empty state and rejoin.
         Leave = "leave",
@@ -45,6 +52,9 @@ choices! {
     }
 }
 
+/// How long a restart takes by default.
+const DOWNTIME: Duration = Duration::from_secs(1);
+
 /// The static properties of a fault kind.
 struct FaultSpec {
     target: FaultTarget,
@@ -61,7 +71,7 @@ enum FaultTarget {
     /// The nodes stay up, but are paused or blocked.
     Activity,
     /// Packets between two groups of nodes.
-    ConnectionPool,
+    Links,
     /// Encryption keys.
     Keys,
     Clocks,
@@ -84,7 +94,7 @@ pub(crate) enum Requirement {
     /// Falls back to the default in `FaultSettings`, if any.
     Optional,
     /// Falls back to this kind-specific value.
-    Default(&'static str),
+    Default(Duration),
 }
 
 impl FaultKind {
@@ -105,7 +115,7 @@ impl FaultKind {
             Self::Restart => &FaultSpec {
                 target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
-                keys: &[("for", Requirement::Default("1s")), ("host", Optional), ("address", Optional)],
+                keys: &[("for", Requirement::Default(DOWNTIME)), ("host", Optional), ("address", Optional)],
             },
             Self::Pause => &FaultSpec {
                 target: FaultTarget::Activity,
@@ -118,22 +128,22 @@ impl FaultKind {
                 keys: &[("for", Required), ("drain_per_packet", Optional)],
             },
             Self::Partition => &FaultSpec {
-                target: FaultTarget::ConnectionPool,
+                target: FaultTarget::Links,
                 drops: Drops::All,
                 keys: &[("for", Required), ("direction", Optional)],
             },
             Self::Loss => &FaultSpec {
-                target: FaultTarget::ConnectionPool,
+                target: FaultTarget::Links,
                 drops: Drops::Partial,
                 keys: &[("for", Required), ("direction", Optional), ("loss", Required)],
             },
             Self::Slow => &FaultSpec {
-                target: FaultTarget::ConnectionPool,
+                target: FaultTarget::Links,
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("direction", Optional), ("delay", Required)],
             },
             Self::Filter => &FaultSpec {
-                target: FaultTarget::ConnectionPool,
+                target: FaultTarget::Links,
                 drops: Drops::Partial,
                 keys: &[("for", Required), ("direction", Optional), ("max_udp_bytes", Required)],
             },
@@ -165,7 +175,7 @@ impl FaultKind {
     /// Whether the fault affects traffic between two groups of nodes.
     #[inline]
     pub const fn affects_links(self) -> bool {
-        matches!(self.spec().target, FaultTarget::ConnectionPool)
+        matches!(self.spec().target, FaultTarget::Links)
     }
 
     /// Whether the fault skews node clocks.
@@ -187,28 +197,8 @@ impl FaultKind {
     }
 }
 
-impl Default for FaultKind {
-    fn default() -> Self {
-        Self::ALL[0]
-    }
-}
-
-impl Serialize for FaultKind {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.name())
-    }
-}
-
-impl<'de> Deserialize<'de> for FaultKind {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let name = String::deserialize(deserializer)?;
-        let found = Self::ALL.iter().find(|kind| kind.name() == name);
-        found.copied().ok_or_else(|| D::Error::custom(format!("unknown fault kind `{name}`")))
-    }
-}
-
 /// The keys that `kind` accepts in addition to `at`, `kind` and `nodes`.
-pub(super) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Requirement)> {
+pub(crate) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Requirement)> {
     let kind_keys = kind.spec().keys;
     let mut keys = kind_keys.to_vec();
     if kind.stops_nodes() || kind == FaultKind::JoinStorm {
@@ -228,42 +218,45 @@ pub(super) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Requirement)> {
     keys
 }
 
-pub(super) const HOUR: Duration = Duration::from_secs(3_600);
-pub(super) const DAY: Duration = Duration::from_secs(24 * 3_600);
-pub(super) const MILLISECOND: Duration = Duration::from_millis(1);
-
-pub(super) const fn duration(min: Duration, max: Duration) -> Range {
-    Range::Duration { min, max }
-}
-
-settings! {
-    /// Settings that apply only to some fault kinds.
-    pub struct FaultSettings {
-        /// Whether the host stays up when its node crashes.
-        host: HostState = HostState::Down, HostState::RANGE;
-        /// Whether nodes keep their address across a restart.
-        address: RestartAddress = RestartAddress::Same, RestartAddress::RANGE;
-        /// Time that an unblocked node takes to process each queued packet. Simulation only.
-        drain_per_packet: Duration = Duration::from_micros(50),
-            duration(Duration::ZERO, Duration::from_millis(100));
-        /// Repeat the fault at this interval, measured from start to start on each node.
-        every: Duration = Duration::ZERO, duration(MILLISECOND, HOUR);
-        /// Total duration of a recurring fault.
-        repeat_for: Duration = Duration::ZERO, duration(MILLISECOND, DAY);
-        /// Whether a recurring fault affects all its nodes at once.
-        timing: RecurrenceTiming = RecurrenceTiming::Staggered, RecurrenceTiming::RANGE;
-        /// Direction of the affected traffic, as seen from the target nodes or the first group in `between`.
-        /// For example, "out" with `between = [[1], [2]]` affects only packets from node 1 to node 2.
-        direction: Direction = Direction::Both, Direction::RANGE;
-        /// Fraction of packets lost.
-        loss: f64 = 0.0, Range::number(0.0, 1.0);
-        /// Latency added to each packet.
-        delay: Duration = Duration::ZERO, duration(Duration::ZERO, Duration::from_secs(60));
-        /// Largest UDP payload that gets through, in bytes. Use 0 to allow only TCP.
-        max_udp_bytes: usize = 0, Range::integer(0, 65_535);
-        /// Relative clock drift. At 0.1 a clock advances 1.1 s per second, and at -0.5 it runs at half speed.
-        drift: f64 = 0.0, Range::number(-0.9, 1.0);
-    }
+/// Settings that apply only to some fault kinds.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct FaultSettings {
+    /// Whether the host stays up when its node crashes.
+    #[default(HostState::Down)]
+    pub host: HostState,
+    /// Whether nodes keep their address across a restart.
+    #[default(RestartAddress::Same)]
+    pub address: RestartAddress,
+    /// Time that an unblocked node takes to process each queued packet. Simulation only.
+    #[default(Duration::from_micros(50))]
+    #[serde(with = "Span::<0, 100>")]
+    pub drain_per_packet: Duration,
+    /// Repeat the fault at this interval, measured from start to start on each node.
+    #[serde(with = "Span::<1, HOUR>", skip_serializing_if = "Duration::is_zero")]
+    pub every: Duration,
+    /// Total duration of a recurring fault.
+    #[serde(with = "Span::<1, DAY>", skip_serializing_if = "Duration::is_zero")]
+    pub repeat_for: Duration,
+    /// Whether a recurring fault affects all its nodes at once.
+    #[default(RecurrenceTiming::Staggered)]
+    pub timing: RecurrenceTiming,
+    /// Direction of the affected traffic, as seen from the target nodes or the first group in `between`.
+    /// For example, "out" with `between = [[1], [2]]` affects only packets from node 1 to node 2.
+    #[default(Direction::Both)]
+    pub direction: Direction,
+    /// Fraction of packets lost.
+    #[serde(with = "Fraction")]
+    pub loss: f64,
+    /// Latency added to each packet.
+    #[serde(with = "Span::<0, MINUTE>")]
+    pub delay: Duration,
+    /// Largest UDP payload that gets through, in bytes. Use 0 to allow only TCP.
+    #[serde(with = "Integer::<0, 65_535>")]
+    pub max_udp_bytes: usize,
+    /// Relative clock drift. At 0.1 a clock advances 1.1 s per second, and at -0.5 it runs at half speed.
+    #[serde(with = "As::<FractionFrom<-90>>")]
+    pub drift: f64,
 }
 
 choices! {

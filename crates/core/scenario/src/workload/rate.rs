@@ -3,7 +3,12 @@
 use std::time::Duration;
 
 use humantime::parse_duration;
-use rumormill_protocol::{parse_number, units};
+use rumormill_protocol::{
+    parse_number,
+    settings::{Syntax, value_schema},
+    units,
+};
+use schemars::Schema;
 use toml::Value;
 
 use crate::{Scenario, ScenarioError, WRITES_PER_SECOND_MAX};
@@ -11,18 +16,18 @@ use crate::{Scenario, ScenarioError, WRITES_PER_SECOND_MAX};
 pub(crate) const KEY: &str = "workload.writes_per_second";
 
 /// The allowed values.
-pub(crate) const EXPECTED: &str =
+const EXPECTED: &str =
     "a number from 0 to 100000, or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"";
 
 #[derive(Clone, Copy)]
-struct WriteRate {
+pub(crate) struct WriteRate {
     per_second: f64,
     /// Whether the rate is per writer rather than cluster-wide.
     is_per_node: bool,
 }
 
 impl WriteRate {
-    fn read(value: &Value) -> Option<Self> {
+    fn from_value(value: &Value) -> Option<Self> {
         let rate = match value {
             Value::Integer(number) => Self { per_second: *number as f64, is_per_node: false },
             Value::Float(number) => Self { per_second: *number, is_per_node: false },
@@ -52,20 +57,33 @@ impl WriteRate {
     }
 }
 
-/// Validates a rate. A per-node rate stays a string until the number of writers is known.
-pub(crate) fn accept(value: &Value) -> Option<Value> {
-    let rate = WriteRate::read(value)?;
-    Some(if rate.is_per_node { value.clone() } else { rate.per_second.into() })
+/// The builder multiplies a per-node rate once it knows the number of writers.
+impl Syntax for WriteRate {
+    type Parsed = f64;
+
+    fn read(value: &Value) -> Option<f64> {
+        Self::from_value(value).map(|rate| rate.per_second)
+    }
+
+    fn write(per_second: f64) -> Value {
+        per_second.into()
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["number", "string"], EXPECTED)
+    }
+}
+
+pub(crate) fn is_per_node(value: &Value) -> bool {
+    WriteRate::from_value(value).is_some_and(|rate| rate.is_per_node)
 }
 
 impl Scenario {
     /// Converts a validated per-node rate to the cluster-wide rate.
-    pub(crate) fn read_rate(&mut self, value: Option<&Value>) -> Result<(), ScenarioError> {
-        let Some(value) = value else { return Ok(()) };
-        let Some(rate) = WriteRate::read(value).filter(|rate| rate.is_per_node) else { return Ok(()) };
-
-        let writers = self.writers.count(self.cluster.nodes);
-        self.workload.writes_per_second = rate.per_second * writers as f64;
+    pub(crate) fn resolve_rate(&mut self, value: Option<&Value>) -> Result<(), ScenarioError> {
+        let Some(value) = value.filter(|value| is_per_node(value)) else { return Ok(()) };
+        let writers = self.workload.writers.count(self.cluster.nodes);
+        self.workload.writes_per_second *= writers as f64;
         if self.workload.writes_per_second <= WRITES_PER_SECOND_MAX {
             return Ok(());
         }

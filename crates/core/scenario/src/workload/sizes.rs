@@ -1,36 +1,19 @@
 //! Derives value and state sizes from each other, and checks them against protocol limits.
 
-use rumormill_protocol::{MAX_VALUE_BYTES, ProtocolCapabilities, Range, units};
+use rumormill_protocol::{MAX_VALUE_BYTES, ProtocolCapabilities, units};
 use toml::{Table, Value};
 
-use super::{WorkloadKey, values};
-use crate::{
-    Scenario, ScenarioBuilder, ScenarioError, ScenarioKey,
-    builder::value_at,
-    settings::KEYS_PER_NODE_MAX,
-    values::{expected_text, read, to_toml_value},
-};
+use super::values;
+use crate::{Scenario, ScenarioBuilder, ScenarioError, paths, settings::cluster::KEYS_PER_NODE_MAX};
 
 pub(crate) const VALUE_BYTES: &str = "cluster.value_bytes";
 pub(crate) const WRITE_BYTES: &str = "workload.write_bytes";
 pub(crate) const KEYS_PER_NODE: &str = "cluster.keys_per_node";
 
-const STATE_BYTES: Range = Range::integer(0, 1 << 30);
-
 /// The requested state size must cover at least this fraction of one value.
 const FIRST_VALUE_FRACTION: f64 = 0.75;
 
-pub(crate) const STATE_KEY: WorkloadKey = WorkloadKey {
-    path: "cluster.state_bytes",
-    accept: |value| read(&STATE_BYTES, value).map(to_toml_value),
-    describe: || ScenarioKey {
-        description: "Total size of the values that each node owns, in bytes. Sets `keys_per_node` \
-            based on the mean value size."
-            .to_owned(),
-        takes: expected_text(&STATE_BYTES),
-        ..ScenarioKey::default()
-    },
-};
+pub(crate) const STATE_BYTES: &str = "cluster.state_bytes";
 
 /// The largest value that a protocol accepts.
 struct SizeLimit {
@@ -59,7 +42,7 @@ impl ScenarioBuilder {
 
     /// Whether the key count or state size is set.
     pub fn has_state_size(&self) -> bool {
-        self.size(KEYS_PER_NODE).or(self.size(STATE_KEY.path)).is_some()
+        self.size(KEYS_PER_NODE).or(self.size(STATE_BYTES)).is_some()
     }
 
     fn size(&self, path: &str) -> Option<usize> {
@@ -68,21 +51,21 @@ impl ScenarioBuilder {
 
     /// Removes earlier size settings that `layer` supersedes.
     pub(crate) fn remove_replaced_sizes(&mut self, layer: &Table) -> Result<(), ScenarioError> {
-        let has = |path| value_at(layer, path).is_some();
-        let has_file = value_at(layer, values::KEY.path).is_some_and(Value::is_table);
+        let has = |path| paths::get(layer, path).is_some();
+        let has_file = paths::get(layer, values::KEY).is_some_and(Value::is_table);
         if has_file || self.has_default_size && (has(VALUE_BYTES) || has(WRITE_BYTES)) {
             self.remove(VALUE_BYTES);
             self.remove(WRITE_BYTES);
             self.has_default_size = false;
         }
 
-        match (has(STATE_KEY.path), has(KEYS_PER_NODE)) {
+        match (has(STATE_BYTES), has(KEYS_PER_NODE)) {
             (true, true) => {
                 let problem = format!("cannot be used with `{KEYS_PER_NODE}`");
-                return Err(ScenarioError::conflict(STATE_KEY.path, problem, "remove one of them"));
+                return Err(ScenarioError::conflict(STATE_BYTES, problem, "remove one of them"));
             }
             (true, false) => self.remove(KEYS_PER_NODE),
-            (false, true) => self.remove(STATE_KEY.path),
+            (false, true) => self.remove(STATE_BYTES),
             (false, false) => {}
         }
         Ok(())
@@ -115,7 +98,7 @@ impl ScenarioBuilder {
     pub(crate) fn complete_sizes(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
         let value_bytes = self.size(VALUE_BYTES);
         let write_bytes = self.size(WRITE_BYTES);
-        let mean_bytes = if let Some(file) = scenario.values.file() {
+        let mean_bytes = if let Some(file) = scenario.workload.values.file() {
             self.reject_sizes_with_file(scenario)?;
             file.mean_bytes()
         } else {
@@ -124,7 +107,7 @@ impl ScenarioBuilder {
 
         scenario.cluster.value_bytes = mean_bytes.round() as usize;
         scenario.workload.write_bytes = write_bytes.unwrap_or(scenario.cluster.value_bytes);
-        if let Some(state_bytes) = self.size(STATE_KEY.path) {
+        if let Some(state_bytes) = scenario.cluster.state_bytes.take() {
             scenario.cluster.keys_per_node = keys(state_bytes, scenario.cluster.constant_bytes, mean_bytes)?;
         }
 
@@ -156,7 +139,7 @@ impl ScenarioBuilder {
         };
 
         let limit = format!("{protocol} accepts at most {most} bytes{cause}");
-        Err(match scenario.values.file() {
+        Err(match scenario.workload.values.file() {
             Some(_) => {
                 let problem = format!("contains values of up to {bytes} bytes, but {limit}");
                 ScenarioError::conflict(
@@ -173,23 +156,10 @@ impl ScenarioBuilder {
         })
     }
 
-    /// The lowest limit among the protocols that match `counts`. Protocols with invalid settings are skipped,
-    /// because those are reported separately.
+    /// The lowest limit among the protocols that match `counts`.
     fn size_limit(&self, counts: fn(&ProtocolCapabilities) -> bool) -> Option<SizeLimit> {
-        let mut names = self.protocol_names();
-        if !self.explicit.contains_key("protocol") {
-            names.push(crate::RUMORMILL.to_owned());
-        }
-
-        let empty = Table::new();
-        let node = self.explicit.get("node").and_then(Value::as_table).unwrap_or(&empty);
         let mut limits = Vec::new();
-        for protocol in names {
-            let settings = self.protocols.find(&protocol).and_then(|declared| declared.settings(node));
-            let Some(capabilities) = settings.ok().map(|settings| settings.capabilities).filter(counts)
-            else {
-                continue;
-            };
+        for (protocol, capabilities) in self.capabilities().into_iter().filter(|(_, own)| counts(own)) {
             let bytes = capabilities.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
             limits.push(SizeLimit { protocol, bytes, cause: capabilities.write_limit_reason });
         }
@@ -221,7 +191,7 @@ fn keys(state_bytes: usize, constant_bytes: usize, mean_bytes: f64) -> Result<us
         return Ok(keys);
     };
 
-    Err(ScenarioError::conflict(STATE_KEY.path, format!("is {state_bytes}, {problem}"), hint))
+    Err(ScenarioError::conflict(STATE_BYTES, format!("is {state_bytes}, {problem}"), hint))
 }
 
 /// The total initial state across all nodes, including those that join later.
@@ -244,6 +214,6 @@ impl Scenario {
 
     /// The largest value size and the key that determines it: `(key, bytes)` unless values come from a file.
     pub(crate) fn longest_value(&self, key: &'static str, bytes: usize) -> (&'static str, usize) {
-        self.values.file().map_or((key, bytes), |file| (values::KEY.path, file.longest_bytes()))
+        self.workload.values.file().map_or((key, bytes), |file| (values::KEY, file.longest_bytes()))
     }
 }

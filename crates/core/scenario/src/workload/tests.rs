@@ -107,7 +107,12 @@ fn a_printed_matrix_derives_its_sizes_and_rates_in_each_point() {
         "matrix.value_bytes=[100, 1000]",
     ];
     let facts = |builder: ScenarioBuilder| {
-        let points = builder.into_matrix().expect("a matrix").points.into_iter().map(|point| point.scenario);
+        let points = builder
+            .into_matrix(ScenarioBuilder::finish)
+            .expect("a matrix")
+            .cases
+            .into_iter()
+            .map(|point| point.scenario);
         Vec::from_iter(points.map(|point| {
             (point.cluster.keys_per_node, point.workload.write_bytes, point.workload.writes_per_second)
         }))
@@ -116,7 +121,7 @@ fn a_printed_matrix_derives_its_sizes_and_rates_in_each_point() {
     let original = builder("writes", &settings).expect("valid settings");
     let mut printed = testing::builder();
     printed
-        .overlay(&original.clone().into_matrix().expect("a matrix").to_toml())
+        .overlay(&original.clone().into_matrix(ScenarioBuilder::finish).expect("a matrix").to_toml())
         .expect("printed by to_toml");
 
     let expected = [(40, 100, 5.0), (4, 1_000, 5.0), (40, 100, 10.0), (4, 1_000, 10.0)];
@@ -139,7 +144,10 @@ fn a_scenario_has_the_hash_of_a_file_and_needs_the_same_file() {
     assert!(reloaded.values().require_content().is_err());
     assert!(reloaded.set_values(file("b")).is_err());
     reloaded.set_values(file("a")).expect("the same file");
-    assert_eq!(reloaded.clone().finish().expect("the same scenario").values, Values::File(file("a")));
+    assert_eq!(
+        reloaded.clone().finish().expect("the same scenario").workload.values,
+        Values::File(file("a"))
+    );
 
     reloaded.set("cluster.value_bytes=200").expect("a valid size");
     assert!(reloaded.finish().is_err());
@@ -155,7 +163,7 @@ fn random_crashes_spare_the_only_writer() {
     for seed in 0..20 {
         let settings = ["cluster.nodes=5", "workload.writers=1", "fault.nodes=3", &format!("seed={seed}")];
         let scenario = scenario("crash", &settings);
-        assert!(!scenario.plan.faults[0].nodes.contains(&scenario.writers.nodes()[0]));
+        assert!(!scenario.plan.faults[0].nodes.contains(&scenario.workload.writers.nodes()[0]));
     }
 
     expect![[r#"

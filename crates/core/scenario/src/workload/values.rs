@@ -5,38 +5,22 @@
 
 use std::sync::Arc;
 
+use rumormill_protocol::settings::Syntax;
+use schemars::{Schema, json_schema};
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
-use super::WorkloadKey;
-use crate::{ScenarioBuilder, ScenarioError, ScenarioKey, limits::WRITE_BYTES_MAX};
+use crate::{ScenarioBuilder, ScenarioError, limits::WRITE_BYTES_MAX};
 
-pub(crate) const KEY: WorkloadKey = WorkloadKey {
-    path: "workload.values",
-    accept: |value| Values::read(value).map(|values| values.to_value()),
-    describe: || ScenarioKey {
-        description: "Payload to write. `--values FILE` reads values from a file and records its hash \
-            and sizes here. You must then pass the same file whenever you run the scenario."
-            .to_owned(),
-        takes: "\"random\" or \"json\" (use `--values` to read a file)".to_owned(),
-        default: Some(Values::Random.to_value().to_string()),
-        values: [
-            (Values::Random, "Incompressible random bytes, like hashes or encrypted data."),
-            (Values::Json, "Service registry records with IDs, addresses, tags and timestamps."),
-        ]
-        .map(|(values, description)| (values.name().to_owned(), description.to_owned()))
-        .into(),
-        ..ScenarioKey::default()
-    },
-};
+pub(crate) const KEY: &str = "workload.values";
 
 /// The source of written payloads.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Values {
     /// Random bytes.
-    #[default]
     Random,
     /// Generated service registry records.
+    #[default]
     Json,
     /// User-supplied values, which keep their original sizes.
     File(ValueFile),
@@ -80,8 +64,12 @@ impl Values {
         let Some(file) = self.file().filter(|file| file.content.is_none()) else { return Ok(()) };
         let problem = format!("requires a file with SHA-256 hash {}", file.sha256);
         let hint = "pass that file with `--values`, since scenarios don't store its path or contents";
-        Err(ScenarioError::conflict(KEY.path, problem, hint))
+        Err(ScenarioError::conflict(KEY, problem, hint))
     }
+}
+
+impl Syntax for Values {
+    type Parsed = Self;
 
     fn read(value: &Value) -> Option<Self> {
         match value.as_str() {
@@ -90,11 +78,22 @@ impl Values {
         }
     }
 
-    pub(crate) fn to_value(&self) -> Value {
-        match self {
+    fn write(values: Self) -> Value {
+        match values {
             Self::File(file) => Value::try_from(file).expect("file metadata is representable as TOML"),
             other => other.name().into(),
         }
+    }
+
+    fn schema() -> Schema {
+        json_schema!({
+            "oneOf": [
+                { "const": "random", "description": "Incompressible random bytes, like hashes or encrypted data." },
+                { "const": "json", "description": "Service registry records with IDs, addresses, tags and timestamps." },
+                { "type": "object" },
+            ],
+            "x-expected": r#""random" or "json" (use `--values` to read a file)"#,
+        })
     }
 }
 
@@ -164,17 +163,17 @@ impl ScenarioBuilder {
                 named.sha256, file.sha256
             );
             let hint = "pass the original file, or remove `workload.values` from the scenario";
-            return Err(ScenarioError::conflict(KEY.path, problem, hint));
+            return Err(ScenarioError::conflict(KEY, problem, hint));
         }
 
-        self.set_value(KEY.path, Values::File(file.clone()).to_value())?;
+        self.set_value(KEY, Values::write(Values::File(file.clone())))?;
         self.register_value_file(file);
         Ok(())
     }
 
     /// The currently selected source of values.
     pub fn values(&self) -> Values {
-        let values = self.get(KEY.path).and_then(Values::read).unwrap_or_default();
+        let values = self.get(KEY).and_then(Values::read).unwrap_or_default();
         match (values.file(), &self.value_file) {
             (Some(named), Some(offered)) if named.sha256 == offered.sha256 => Values::File(offered.clone()),
             _ => values,

@@ -1,25 +1,16 @@
 //! Selects the nodes that issue writes (`workload.writers`) and own keys.
 
 use rand::seq::SliceRandom;
-use rumormill_protocol::{NodeId, RandomStream, derive_seed, seeded_rng};
+use rumormill_protocol::{
+    NodeId, RandomStream, derive_seed, seeded_rng,
+    settings::{Syntax, value_schema},
+};
+use schemars::Schema;
 use toml::Value;
 
-use super::WorkloadKey;
-use crate::{NodeSelector, Owners, Scenario, ScenarioError, ScenarioKey};
+use crate::{NodeSelector, Owners, Scenario, ScenarioError, node_selector::Amount};
 
-pub(crate) const KEY: WorkloadKey = WorkloadKey {
-    path: "workload.writers",
-    accept: |value| read(value).map(Value::from),
-    describe: || ScenarioKey {
-        description: "Number of nodes that issue writes, chosen at random from the initial cluster. A \
-            percentage also applies to nodes that join later. If only some nodes write, random crashes \
-            and leaves always exempt one writer."
-            .to_owned(),
-        takes: "a positive count, or a percentage above \"0%\" and up to \"100%\"".to_owned(),
-        default: Some(Writers::default().to_value().to_string()),
-        ..ScenarioKey::default()
-    },
-};
+pub(crate) const KEY: &str = "workload.writers";
 
 /// The nodes that write.
 #[derive(Clone, Debug, PartialEq)]
@@ -35,23 +26,27 @@ impl Default for Writers {
     }
 }
 
-fn read(value: &Value) -> Option<NodeSelector> {
-    match NodeSelector::try_from(value.clone()).ok()? {
-        amount @ (NodeSelector::Count(_) | NodeSelector::Percent(_)) if amount.count(1) > 0 => Some(amount),
-        _ => None,
+impl Syntax for Writers {
+    type Parsed = Self;
+
+    fn read(value: &Value) -> Option<Self> {
+        let amount = Amount::read(value).filter(|amount| amount.count(1) > 0)?;
+        Some(Self { amount, nodes: Vec::new() })
+    }
+
+    fn write(writers: Self) -> Value {
+        Amount::write(writers.amount)
+    }
+
+    fn schema() -> Schema {
+        value_schema(
+            &["integer", "string"],
+            r#"a positive count, or a percentage above "0%" and up to "100%""#,
+        )
     }
 }
 
 impl Writers {
-    /// Reads a validated value. The nodes are selected later, by [`Scenario::update_plan`].
-    pub(crate) fn read(value: Option<&Value>) -> Self {
-        value.and_then(read).map_or_else(Self::default, |amount| Self { amount, nodes: Vec::new() })
-    }
-
-    pub(crate) fn to_value(&self) -> Value {
-        self.amount.clone().into()
-    }
-
     /// The number of writers in a cluster of `nodes` nodes.
     pub(crate) fn count(&self, nodes: usize) -> usize {
         self.amount.count(nodes)
@@ -67,10 +62,10 @@ impl Scenario {
     /// Selects the writers. The selection depends only on their number, the number of nodes and the seed.
     pub(crate) fn select_writers(&mut self) -> Result<(), ScenarioError> {
         let nodes = self.cluster.nodes;
-        let count = self.writers.count(nodes);
+        let count = self.workload.writers.count(nodes);
         if count > nodes {
             let problem = format!("is {count}, but there are only {nodes} nodes");
-            return Err(ScenarioError::conflict(KEY.path, problem, "lower it, or raise `cluster.nodes`"));
+            return Err(ScenarioError::conflict(KEY, problem, "lower it, or raise `cluster.nodes`"));
         }
 
         let mut writers: Vec<_> = (0..nodes as u32).map(NodeId).collect();
@@ -79,24 +74,24 @@ impl Scenario {
             writers = writers.partial_shuffle(&mut random, count).0.to_vec();
             writers.sort_unstable();
         }
-        self.writers.nodes = writers;
+        self.workload.writers.nodes = writers;
         Ok(())
     }
 
     /// The writer that random crashes and leaves spare to keep the workload running. `None` if all nodes
     /// write.
     pub(crate) fn protected_writer(&self) -> Option<NodeId> {
-        let writers = self.writers.nodes();
+        let writers = self.workload.writers.nodes();
         if writers.len() < self.cluster.nodes { writers.first().copied() } else { None }
     }
 
     /// A node's index among all writers, including later joiners. `None` if it doesn't write.
     pub fn writer_index(&self, node: NodeId) -> Option<usize> {
         if node.index() < self.cluster.nodes {
-            return self.writers.nodes().binary_search(&node).ok();
+            return self.workload.writers.nodes().binary_search(&node).ok();
         }
-        let earlier = self.writers.count(node.index());
-        (self.writers.count(node.index() + 1) > earlier).then_some(earlier)
+        let earlier = self.workload.writers.count(node.index());
+        (self.workload.writers.count(node.index() + 1) > earlier).then_some(earlier)
     }
 
     /// A node's index among the [key owners](Self::owner_count). `None` if it starts without keys.
@@ -115,7 +110,7 @@ impl Scenario {
         match self.cluster.owners {
             _ if self.node.capabilities.writes_are_events => 0,
             Owners::All => self.total_nodes(),
-            Owners::Writers => self.writers.count(self.total_nodes()),
+            Owners::Writers => self.workload.writers.count(self.total_nodes()),
         }
     }
 }

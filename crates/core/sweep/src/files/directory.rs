@@ -81,23 +81,18 @@ impl RunDirectory {
             }
         }
         let Some(lock) = lock.map_err(rejected)? else {
-            let problem = format!(
-                "output directory `{shown}` is in use by another run\n\
-                 hint: wait for that run to finish, or choose another `--out`"
-            );
-            return Err(Error::BadInput(problem));
+            return Err(Error::input(format!("output directory `{shown}` is in use by another run"))
+                .hint("wait for that run to finish, or choose another `--out`"));
         };
 
         let directory = Self { path: path.to_owned(), created, _lock: Some(lock) };
         // Backends write their logs directly, bypassing the symlink checks in `Self::write`.
         confined::reject_links_below(&path.join(IN_PROGRESS_LOGS_DIR)).map_err(rejected)?;
         if existing == OverwritePolicy::Reject && !directory.is_empty().map_err(rejected)? {
-            let problem = format!(
-                "output directory `{shown}` is not empty\n\
-                 hint: choose another `--out`, or pass `--overwrite` to replace its result; `run` and \
-                 `compare` can also `--resume` it"
-            );
-            return Err(Error::BadInput(problem));
+            return Err(Error::input(format!("output directory `{shown}` is not empty")).hint(
+                "choose another `--out`, or pass `--overwrite` to replace its result; `run` and \
+                 `compare` can also `--resume` it",
+            ));
         }
         Ok(directory)
     }
@@ -317,7 +312,7 @@ mod tests {
 
         let rejection = RunDirectory::claim(Some(out_dir.path()), OverwritePolicy::Reject, "idle")
             .expect_err("not empty");
-        assert!(matches!(rejection, Error::BadInput(message) if message.contains("--overwrite")));
+        assert!(matches!(rejection, Error::Input { hints, .. } if hints[0].contains("--overwrite")));
 
         let directory = RunDirectory::claim(Some(out_dir.path()), OverwritePolicy::Overwrite, "idle")
             .expect("overwriting is allowed");
@@ -336,7 +331,8 @@ mod tests {
 
         for existing in [OverwritePolicy::Reject, OverwritePolicy::Overwrite, OverwritePolicy::Resume] {
             let rejection = claim(existing).expect_err("the directory is locked");
-            let Error::BadInput(message) = rejection else { panic!("{rejection:?}") };
+            assert!(matches!(rejection, Error::Input { .. }), "{rejection:?}");
+            let message = rejection.to_string();
             assert!(message.contains("--out"), "{message}");
             assert!(!message.contains("--overwrite"), "overwriting can't break the lock: {message}");
         }

@@ -18,11 +18,11 @@ pub fn failed(what: &str, error: &io::Error) -> Error {
     Error::Failed(format!("{what}: {why}"))
 }
 
-/// Wraps an I/O error on a user-supplied path as [`Error::BadInput`], unless the disk is full.
+/// Wraps an I/O error on a user-supplied path as [`Error::input`], unless the disk is full.
 pub fn user_path_error(what: &str, error: &io::Error) -> Error {
     if is_full(error) {
         failed(what, error)
     } else {
-        Error::BadInput(format!("{what}: {error}\nhint: check the path and its permissions"))
+        Error::input(format!("{what}: {error}")).hint("check the path and its permissions")
     }
 }

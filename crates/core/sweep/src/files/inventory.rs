@@ -101,11 +101,11 @@ pub fn reject_foreign_files(out_dir: &RunDirectory, written: &[PathBuf]) -> Resu
 
     for path in obstacles.chain(written.iter().map(PathBuf::as_path)) {
         if path.symlink_metadata().is_ok() && !earlier.contains(path) {
-            return Err(Error::BadInput(format!(
-                "refusing to overwrite `{}`, which is not part of a saved result\n\
-                 hint: move the file, or choose another directory with `--out`",
+            return Err(Error::input(format!(
+                "refusing to overwrite `{}`, which is not part of a saved result",
                 path.display()
-            )));
+            ))
+            .hint("move the file, or choose another directory with `--out`"));
         }
     }
     Ok(())

@@ -28,7 +28,7 @@ pub(crate) fn discard_new(directory: &Path) -> Result<(), Error> {
     // Backends write their logs directly, so they would follow a planted link.
     super::confined::reject_link(directory)
         .and_then(|()| super::confined::reject_links_below(&directory.join(IN_PROGRESS_LOGS_DIR)))
-        .map_err(Error::bad_input)?;
+        .map_err(Error::input)?;
 
     let logs = logs_below(directory, IN_PROGRESS_LOGS_DIR).into_iter().map(|path| directory.join(path));
     inventory::remove(&logs.collect(), directory)

@@ -27,9 +27,8 @@ impl StagedDirectory {
         let _ = fs::remove_dir_all(out_dir.path().join(STAGING_NAME));
         if !out_dir.is_empty().is_ok_and(|empty| empty) {
             let directory = out_dir.path().display();
-            return Err(Error::BadInput(format!(
-                "output directory `{directory}` is not empty\nhint: choose another directory with `--out`"
-            )));
+            return Err(Error::input(format!("output directory `{directory}` is not empty"))
+                .hint("choose another directory with `--out`"));
         }
         let staging = out_dir.create_subdir(STAGING_NAME)?;
         Ok(Self { out_dir, staging })
@@ -80,6 +79,6 @@ mod tests {
         write().finish().expect("writable");
         assert!(requested.join("now/result.json").exists());
         let rejection = StagedDirectory::claim(Some(&requested), "hunt").err();
-        assert!(matches!(rejection, Some(Error::BadInput(why)) if why.contains("--out")));
+        assert!(matches!(rejection, Some(Error::Input { hints, .. }) if hints[0].contains("--out")));
     }
 }

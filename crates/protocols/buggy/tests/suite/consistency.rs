@@ -11,6 +11,7 @@ fn runs(bug: Bug, settings: &[&str]) -> [Run; 3] {
     [1, 2, 3].map(|seed| {
         let registry = Registry::new([rumormill_buggy::all()]);
         let mut builder = registry.builder();
+        builder.apply_preset("idle").expect("a preset");
         let baseline = [
             "protocol=heartbeats",
             "cluster.nodes=6",
@@ -27,8 +28,8 @@ fn runs(bug: Bug, settings: &[&str]) -> [Run; 3] {
         }
 
         let scenario = builder.finish().expect("a valid scenario");
-        let experiment = rumormill_sim::build_experiment(scenario, &registry).expect("a supported scenario");
-        experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds")
+        let variant = rumormill_sim::build_variant(scenario, &registry).expect("a supported scenario");
+        variant.measure_with_origin(&registry, &mut NoProgress).expect("the run succeeds")
     })
 }
 

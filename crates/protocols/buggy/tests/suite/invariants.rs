@@ -8,6 +8,7 @@ use rumormill_results::{Anomaly, AnomalyKind, Run, metric};
 fn run(bug: Bug, faults: &str) -> Run {
     let registry = Registry::new([rumormill_buggy::all()]);
     let mut builder = registry.builder();
+    builder.apply_preset("idle").expect("a preset");
     let settings = [
         "protocol=heartbeats",
         "cluster.nodes=8",
@@ -24,8 +25,8 @@ fn run(bug: Bug, faults: &str) -> Run {
     }
 
     let scenario = builder.finish().expect("a valid scenario");
-    let experiment = rumormill_sim::build_experiment(scenario, &registry).expect("a supported scenario");
-    experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds")
+    let variant = rumormill_sim::build_variant(scenario, &registry).expect("a supported scenario");
+    variant.measure_with_origin(&registry, &mut NoProgress).expect("the run succeeds")
 }
 
 /// Describes each violated invariant.

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use expect_test::expect;
-use rumormill_harness::{Error, Experiment, Interrupted, NoProgress, Registry};
+use rumormill_harness::Variant;
+use rumormill_harness::{Error, Interrupted, NoProgress, Registry};
 use rumormill_results::{AnomalyKind, Metric, NotChecked, Run, metric};
 
 /// Simulates three nodes of a library for 10 s, with one write.
 fn simulate(command: &str) -> Result<Run, Error> {
     let registry = registry(command);
-    experiment(&registry)?.measure(0, &registry, &mut NoProgress)
+    variant(&registry)?.measure_with_origin(&registry, &mut NoProgress)
 }
 
 fn registry(command: &str) -> Registry {
@@ -17,12 +18,13 @@ fn registry(command: &str) -> Registry {
     Registry::new([rumormill_external::all(&[command.to_owned()], &interrupted)])
 }
 
-fn experiment(registry: &Registry) -> Result<Experiment, Error> {
-    experiment_with(registry, &[])
+fn variant(registry: &Registry) -> Result<Variant, Error> {
+    variant_with(registry, &[])
 }
 
-fn experiment_with(registry: &Registry, more: &[&str]) -> Result<Experiment, Error> {
+fn variant_with(registry: &Registry, more: &[&str]) -> Result<Variant, Error> {
     let mut builder = registry.builder();
+    builder.apply_preset("idle").expect("a preset");
     let settings = [
         "protocol=library",
         "on=sim",
@@ -36,7 +38,7 @@ fn experiment_with(registry: &Registry, more: &[&str]) -> Result<Experiment, Err
     for setting in settings.iter().chain(more) {
         builder.set(setting)?;
     }
-    rumormill_sim::build_experiment(builder.finish()?, registry)
+    rumormill_sim::build_variant(builder.finish()?, registry)
 }
 
 /// Node 0 sends a packet to node 1 each second, and node 1 acks it.
@@ -85,8 +87,8 @@ fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
                 "fault=[{{at='0s', kind='filter', nodes=[1], max_udp_bytes={max_udp_bytes}, for='10s'}}]"
             ),
         ];
-        let experiment = experiment_with(&registry, &settings.each_ref().map(String::as_str)).expect("valid");
-        let result = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+        let variant = variant_with(&registry, &settings.each_ref().map(String::as_str)).expect("valid");
+        let result = variant.measure_with_origin(&registry, &mut NoProgress).expect("the run succeeds");
 
         let acks = result.metrics.or_zero(metric::BANDWIDTH_FOR.of_type("ack"));
         assert_eq!(acks > 0.0, is_acked, "IPv{ip}, {max_udp_bytes} bytes");
@@ -172,8 +174,8 @@ fn losing() -> String {
 #[test]
 fn a_write_that_disappears_is_counted() {
     let registry = registry(&losing());
-    let experiment = experiment(&registry).expect("a valid scenario");
-    let result = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+    let variant = variant(&registry).expect("a valid scenario");
+    let result = variant.measure_with_origin(&registry, &mut NoProgress).expect("the run succeeds");
 
     let variant = &result;
     assert_eq!(variant.metrics.number(metric::DISAPPEARED), Some(1.0));
@@ -194,9 +196,9 @@ fn a_write_that_disappears_is_counted() {
 #[test]
 fn a_reusable_process_serves_the_next_run() {
     let registry = registry(&losing());
-    let experiment = experiment(&registry).expect("a valid scenario");
+    let variant = variant(&registry).expect("a valid scenario");
     let losses = [(); 2].map(|()| {
-        let result = experiment.measure(0, &registry, &mut NoProgress).expect("the run succeeds");
+        let result = variant.measure_with_origin(&registry, &mut NoProgress).expect("the run succeeds");
         result.metrics.number(metric::DISAPPEARED)
     });
     assert_eq!(losses, [Some(1.0), Some(0.0)]);

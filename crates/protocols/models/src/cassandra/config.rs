@@ -2,27 +2,43 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{KeyExpiry, NodeId, ProtocolCapabilities, Range, Settings, settings};
+use rumormill_protocol::{
+    KeyExpiry, NodeId, ProtocolCapabilities, Settings,
+    settings::{Integer, Interval, Number},
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::GOSSIP_INTERVAL;
 
-settings! {
-    /// Cassandra settings, with the names and defaults of `cassandra.yaml` and its system properties.
-    pub struct CassandraSettings {
-        /// Phi above which a member is declared dead. Phi is the time since its last heartbeat divided by
-        /// (2.3 × the mean heartbeat interval), so each increment adds 2.3 to 3 s of detection latency.
-        phi_convict_threshold: f64 = 8.0, Range::number(5.0, 16.0);
-        /// Tokens per node. Most messages carry all of their sender's tokens. The default was 256
-        /// before Cassandra 4.0.
-        num_tokens: u32 = 16, Range::integer(1, 1_536);
-        /// Heartbeat interval assumed for a new member. It has the weight of one sample.
-        fd_initial_value: Duration = Duration::from_secs(2), Range::INTERVAL;
-        /// Heartbeat intervals longer than this are excluded from the mean. Defaults to
-        /// `fd_initial_value`.
-        fd_max_interval: Duration = Duration::from_secs(2), Range::INTERVAL;
-        /// After stalling for longer than this, a node waits this long before declaring any member dead.
-        max_local_pause: Duration = Duration::from_secs(5), Range::INTERVAL;
-    }
+/// Cassandra settings, with the names and defaults of `cassandra.yaml` and its system properties.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct CassandraSettings {
+    /// Phi above which a member is declared dead. Phi is the time since its last heartbeat divided by
+    /// (2.3 × the mean heartbeat interval), so each increment adds 2.3 to 3 s of detection latency.
+    #[default(8.0)]
+    #[serde(with = "Number::<5, 16>")]
+    pub phi_convict_threshold: f64,
+    /// Tokens per node. Most messages carry all of their sender's tokens. The default was 256
+    /// before Cassandra 4.0.
+    #[default(16)]
+    #[serde(with = "Integer::<1, 1_536, u32>")]
+    pub num_tokens: u32,
+    /// Heartbeat interval assumed for a new member. It has the weight of one sample.
+    #[default(Duration::from_secs(2))]
+    #[serde(with = "Interval")]
+    pub fd_initial_value: Duration,
+    /// Heartbeat intervals longer than this are excluded from the mean. Defaults to
+    /// `fd_initial_value`.
+    #[default(Duration::from_secs(2))]
+    #[serde(with = "Interval")]
+    pub fd_max_interval: Duration,
+    /// After stalling for longer than this, a node waits this long before declaring any member dead.
+    #[default(Duration::from_secs(5))]
+    #[serde(with = "Interval")]
+    pub max_local_pause: Duration,
 }
 
 /// Gossip rounds until a new member's mean interval is within 10% of that of a full window.

@@ -7,47 +7,74 @@ use std::{
 
 use foca::{Config, PeriodicParams};
 use rumormill_protocol::{
-    Preset, ProtocolCapabilities, Range, SettingConflict, SettingValue, Settings, choices, settings,
+    Preset, ProtocolCapabilities, SettingConflict, Settings, choices,
+    settings::{Integer, Interval, Number},
 };
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{KEY_BYTES, PACKET_BYTES, WRITE_BYTES_MAX};
-use crate::timing::{BaselineTiming, milliseconds};
+use crate::timing::BaselineTiming;
 
-settings! {
-    /// foca settings, named after its `Config` and defaulting to `Config::new_lan`. The two values that
-    /// scale with cluster size are exposed as multipliers.
-    pub struct FocaSettings {
-        /// Interval between a node's probes.
-        probe_period: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long to wait for an ack before probing indirectly.
-        probe_rtt: Duration = Duration::from_millis(500), Range::INTERVAL;
-        /// Number of peers used for an indirect probe.
-        num_indirect_probes: usize = 3, Range::integer(1, 32);
-        /// Scales the suspicion timeout (`suspect_to_down_after`), which is `suspicion_mult` × max(1,
-        /// log10(nodes)) × `probe_period`.
-        suspicion_mult: f64 = 4.0, Range::number(1.0, 100.0);
-        /// Interval between gossip rounds (`periodic_gossip.frequency`).
-        gossip_frequency: Duration = Duration::from_millis(200), Range::INTERVAL;
-        /// Gossip fanout (`periodic_gossip.num_members`).
-        gossip_members: usize = 3, Range::integer(1, 64);
-        /// Interval between announcements, which request a peer's member list
-        /// (`periodic_announce.frequency`).
-        announce_frequency: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// Number of live members that receive each announcement (`periodic_announce.num_members`).
-        announce_members: usize = 1, Range::integer(1, 64);
-        /// Interval between announcements to dead members, which heal partitions
-        /// (`periodic_announce_to_down_members.frequency`).
-        announce_to_down_frequency: Duration = Duration::from_secs(65), Range::INTERVAL;
-        /// Number of dead members that receive each announcement
-        /// (`periodic_announce_to_down_members.num_members`).
-        announce_to_down_members: usize = 2, Range::integer(1, 64);
-        /// Each write and membership update is sent `retransmit_mult` × log10(nodes + 1) times, rounded
-        /// down (`max_transmissions`).
-        retransmit_mult: usize = 4, Range::integer(1, 100);
-        /// Whether an isolated node announces itself to a former member every `probe_period`. foca
-        /// leaves this to the application.
-        announce_when_alone: AnnounceWhenAlone = AnnounceWhenAlone::On, AnnounceWhenAlone::RANGE;
-    }
+/// foca settings, named after its `Config` and defaulting to `Config::new_lan`. The two values that
+/// scale with cluster size are exposed as multipliers.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct FocaSettings {
+    /// Interval between a node's probes.
+    #[default(Duration::from_secs(1))]
+    #[serde(with = "Interval")]
+    pub probe_period: Duration,
+    /// How long to wait for an ack before probing indirectly.
+    #[default(Duration::from_millis(500))]
+    #[serde(with = "Interval")]
+    pub probe_rtt: Duration,
+    /// Number of peers used for an indirect probe.
+    #[default(3)]
+    #[serde(with = "Integer::<1, 32>")]
+    pub num_indirect_probes: usize,
+    /// Scales the suspicion timeout (`suspect_to_down_after`), which is `suspicion_mult` × max(1,
+    /// log10(nodes)) × `probe_period`.
+    #[default(4.0)]
+    #[serde(with = "Number::<1, 100>")]
+    pub suspicion_mult: f64,
+    /// Interval between gossip rounds (`periodic_gossip.frequency`).
+    #[default(Duration::from_millis(200))]
+    #[serde(with = "Interval")]
+    pub gossip_frequency: Duration,
+    /// Gossip fanout (`periodic_gossip.num_members`).
+    #[default(3)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub gossip_members: usize,
+    /// Interval between announcements, which request a peer's member list
+    /// (`periodic_announce.frequency`).
+    #[default(Duration::from_secs(30))]
+    #[serde(with = "Interval")]
+    pub announce_frequency: Duration,
+    /// Number of live members that receive each announcement (`periodic_announce.num_members`).
+    #[default(1)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub announce_members: usize,
+    /// Interval between announcements to dead members, which heal partitions
+    /// (`periodic_announce_to_down_members.frequency`).
+    #[default(Duration::from_secs(65))]
+    #[serde(with = "Interval")]
+    pub announce_to_down_frequency: Duration,
+    /// Number of dead members that receive each announcement
+    /// (`periodic_announce_to_down_members.num_members`).
+    #[default(2)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub announce_to_down_members: usize,
+    /// Each write and membership update is sent `retransmit_mult` × log10(nodes + 1) times, rounded
+    /// down (`max_transmissions`).
+    #[default(4)]
+    #[serde(with = "Integer::<1, 100>")]
+    pub retransmit_mult: usize,
+    /// Whether an isolated node announces itself to a former member every `probe_period`. foca
+    /// leaves this to the application.
+    #[default(AnnounceWhenAlone::On)]
+    pub announce_when_alone: AnnounceWhenAlone,
 }
 
 choices! {
@@ -61,21 +88,20 @@ choices! {
 }
 
 /// The settings of `Config::new_wan`.
-const WAN: &[(&str, SettingValue)] = &[
-    milliseconds("probe_period", 5_000),
-    milliseconds("probe_rtt", 3_000),
-    ("suspicion_mult", SettingValue::Number(6.0)),
-    milliseconds("gossip_frequency", 500),
-    ("gossip_members", SettingValue::Integer(4)),
-    milliseconds("announce_frequency", 60_000),
-    ("announce_members", SettingValue::Integer(2)),
-    milliseconds("announce_to_down_frequency", 125_000),
-    ("announce_to_down_members", SettingValue::Integer(3)),
-];
+const WAN: &str = "
+    probe_period = '5s'
+    probe_rtt = '3s'
+    suspicion_mult = 6.0
+    gossip_frequency = '500ms'
+    gossip_members = 4
+    announce_frequency = '60s'
+    announce_members = 2
+    announce_to_down_frequency = '125s'
+    announce_to_down_members = 3";
 
 impl Settings for FocaSettings {
     const PRESETS: &'static [Preset] = &[
-        Preset { name: "lan", description: "foca's `Config::new_lan`.", values: &[] },
+        Preset { name: "lan", description: "foca's `Config::new_lan`.", values: "" },
         Preset { name: "wan", description: "foca's `Config::new_wan`.", values: WAN },
     ];
 
@@ -157,7 +183,6 @@ impl FocaConfig {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::DeclaredSettings;
 
     use super::*;
 
@@ -171,7 +196,14 @@ mod tests {
 
     #[test]
     fn the_wan_preset_has_the_settings_of_new_wan() {
-        let config = FocaConfig { settings: FocaSettings::from_values(WAN), nodes: 500 };
+        let config = FocaConfig {
+            settings: WAN
+                .parse::<rumormill_protocol::settings::Table>()
+                .expect("TOML")
+                .try_into()
+                .expect("a preset"),
+            nodes: 500,
+        };
         let wan = Config::new_wan(NonZeroU32::new(500).expect("500 nodes"));
         let wan = Config { max_packet_size: config.swim().max_packet_size, ..wan };
         assert_eq!(format!("{:?}", config.swim()), format!("{wan:?}"));

@@ -3,83 +3,123 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    NodeId, Preset, ProtocolCapabilities, Range, SettingConflict, SettingValue, Settings, choices, settings,
+    NodeId, Preset, ProtocolCapabilities, SettingConflict, Settings, choices,
+    settings::{As, DAY, Integer, Interval, Span, cluster_wide},
 };
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{names, serf, user_message};
-use crate::timing::milliseconds;
 
-/// An interval, or 0 for never.
-const INTERVAL_OR_NEVER: Range =
-    Range::Duration { min: Duration::ZERO, max: Duration::from_secs(24 * 60 * 60) };
+/// The alias keeps serde from borrowing the string from its input.
+type InternedStr = &'static str;
 
 /// Serf's `ReconnectInterval`.
 const SERF_RECONNECT_INTERVAL: Duration = Duration::from_secs(30);
 
-settings! {
-    /// memberlist settings, with the names and defaults of its `DefaultLANConfig`.
-    pub struct MemberlistSettings {
-        /// Gossip fanout: the number of peers per round.
-        gossip_nodes: usize = 3, Range::integer(1, 64);
-        /// Interval between gossip rounds.
-        gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
-        /// How long a dead member keeps receiving gossip, which gives it a chance to refute.
-        gossip_to_the_dead_time: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// How long a member must be dead before it can return at a new address, as a restarted pod does. If
-        /// 0, the new address is ignored until the dead member has been reaped.
-        dead_node_reclaim_time: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
-        /// Interval between a node's probes.
-        probe_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long to wait for an ack before probing indirectly. A value of `probe_interval` or more
-        /// leaves no time for indirect probes.
-        probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
-        /// Number of peers used for an indirect probe.
-        indirect_checks: usize = 3, Range::integer(0, 64);
-        /// How a node chooses random members for indirect probes, gossip and push/pulls.
-        member_selection: MemberSelection = MemberSelection::Random, MemberSelection::RANGE;
-        /// Each message is gossiped `retransmit_mult` × ⌈log10(nodes + 1)⌉ times.
-        retransmit_mult: usize = 4, Range::integer(1, 64);
-        /// Scales the minimum suspicion timeout, which is `suspicion_mult` × max(1, log10(nodes)) ×
-        /// `probe_interval`. Higher values mean fewer false positives but slower detection.
-        suspicion_mult: usize = 4, Range::integer(1, 64);
-        /// Maximum suspicion timeout as a multiple of the minimum. With 1, confirmations don't shorten
-        /// it.
-        suspicion_max_timeout_mult: usize = 6, Range::integer(1, 64);
-        /// Whether to ping a suspect one last time before declaring it dead. An ack clears the
-        /// suspicion. This is a proposed fix that no memberlist release includes.
-        ping_before_dead: Switch = Switch::Off, Switch::RANGE;
-        /// Whether a node that has received no acks for four probe intervals postpones declaring others
-        /// dead, for up to three times the maximum suspicion timeout. This is a proposed fix that no
-        /// memberlist release includes.
-        defer_dead_when_isolated: Switch = Switch::Off, Switch::RANGE;
-        /// Maximum factor by which an unhealthy node slows its probing (Lifeguard). 1 disables this.
-        awareness_max_multiplier: usize = 8, Range::integer(1, 64);
-        /// Push/pull interval for clusters of up to 32 nodes. It doubles at 33 nodes, triples at
-        /// 65, and so on.
-        push_pull_interval: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// Whether to run Serf on top of memberlist, as Consul and Nomad do. Serf adds user events and
-        /// join and leave intents, and changes the defaults to `coordinates = "on"` and
-        /// `reconnect_interval = "30s"`.
-        serf: bool = false, Range::Flag, Cluster;
-        /// Interval between attempts to reconnect to one failed member (with Serf) or all of them
-        /// (without). 0s disables this, so a cluster may stay split after a partition.
-        reconnect_interval: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
-        /// Interval between rejoins through the seeds, which can heal a split cluster. With 0s, a node
-        /// only joins at startup.
-        rejoin_interval: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
-        /// Whether acks carry network coordinates.
-        coordinates: Coordinates = Coordinates::Off, Coordinates::RANGE;
-        /// Whether to add the overhead of encryption (Consul's `encrypt`), which is 29 bytes per
-        /// datagram.
-        encrypt: bool = false, Range::Flag, Cluster;
-        /// Whether to compress messages with LZW.
-        compress: bool = true, Range::Flag, Cluster;
-        /// Member tags, which are included in `Alive` messages and push/pulls.
-        tags: Tags = Tags::None, Tags::RANGE, Cluster;
-        /// Pattern for member names, where `{}` is the node ID and each `?` is a pseudorandom letter or
-        /// digit. Must contain `{}` or at least four `?`.
-        name: &'static str = names::DEFAULT_PATTERN, Range::Text { max: 128 }, Cluster;
-    }
+/// memberlist settings, with the names and defaults of its `DefaultLANConfig`.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct MemberlistSettings {
+    /// Gossip fanout: the number of peers per round.
+    #[default(3)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub gossip_nodes: usize,
+    /// Interval between gossip rounds.
+    #[default(Duration::from_millis(200))]
+    #[serde(with = "Interval")]
+    pub gossip_interval: Duration,
+    /// How long a dead member keeps receiving gossip, which gives it a chance to refute.
+    #[default(Duration::from_secs(30))]
+    #[serde(with = "Interval")]
+    pub gossip_to_the_dead_time: Duration,
+    /// How long a member must be dead before it can return at a new address, as a restarted pod does. If
+    /// 0, the new address is ignored until the dead member has been reaped.
+    #[serde(with = "Span::<0, DAY>")]
+    pub dead_node_reclaim_time: Duration,
+    /// Interval between a node's probes.
+    #[default(Duration::from_secs(1))]
+    #[serde(with = "Interval")]
+    pub probe_interval: Duration,
+    /// How long to wait for an ack before probing indirectly. A value of `probe_interval` or more
+    /// leaves no time for indirect probes.
+    #[default(Duration::from_millis(500))]
+    #[serde(with = "Interval")]
+    pub probe_timeout: Duration,
+    /// Number of peers used for an indirect probe.
+    #[default(3)]
+    #[serde(with = "Integer::<0, 64>")]
+    pub indirect_checks: usize,
+    /// How a node chooses random members for indirect probes, gossip and push/pulls.
+    #[default(MemberSelection::Random)]
+    pub member_selection: MemberSelection,
+    /// Each message is gossiped `retransmit_mult` × ⌈log10(nodes + 1)⌉ times.
+    #[default(4)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub retransmit_mult: usize,
+    /// Scales the minimum suspicion timeout, which is `suspicion_mult` × max(1, log10(nodes)) ×
+    /// `probe_interval`. Higher values mean fewer false positives but slower detection.
+    #[default(4)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub suspicion_mult: usize,
+    /// Maximum suspicion timeout as a multiple of the minimum. With 1, confirmations don't shorten
+    /// it.
+    #[default(6)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub suspicion_max_timeout_mult: usize,
+    /// Whether to ping a suspect one last time before declaring it dead. An ack clears the
+    /// suspicion. This is a proposed fix that no memberlist release includes.
+    #[default(Switch::Off)]
+    pub ping_before_dead: Switch,
+    /// Whether a node that has received no acks for four probe intervals postpones declaring others
+    /// dead, for up to three times the maximum suspicion timeout. This is a proposed fix that no
+    /// memberlist release includes.
+    #[default(Switch::Off)]
+    pub defer_dead_when_isolated: Switch,
+    /// Maximum factor by which an unhealthy node slows its probing (Lifeguard). 1 disables this.
+    #[default(8)]
+    #[serde(with = "Integer::<1, 64>")]
+    pub awareness_max_multiplier: usize,
+    /// Push/pull interval for clusters of up to 32 nodes. It doubles at 33 nodes, triples at
+    /// 65, and so on.
+    #[default(Duration::from_secs(30))]
+    #[serde(with = "Interval")]
+    pub push_pull_interval: Duration,
+    /// Whether to run Serf on top of memberlist, as Consul and Nomad do. Serf adds user events and
+    /// join and leave intents, and changes the defaults to `coordinates = "on"` and
+    /// `reconnect_interval = "30s"`.
+    #[schemars(transform = cluster_wide)]
+    pub serf: bool,
+    /// Interval between attempts to reconnect to one failed member (with Serf) or all of them
+    /// (without). 0s disables this, so a cluster may stay split after a partition.
+    #[serde(with = "Span::<0, DAY>")]
+    pub reconnect_interval: Duration,
+    /// Interval between rejoins through the seeds, which can heal a split cluster. With 0s, a node
+    /// only joins at startup.
+    #[serde(with = "Span::<0, DAY>")]
+    pub rejoin_interval: Duration,
+    /// Whether acks carry network coordinates.
+    #[default(Coordinates::Off)]
+    pub coordinates: Coordinates,
+    /// Whether to add the overhead of encryption (Consul's `encrypt`), which is 29 bytes per
+    /// datagram.
+    #[schemars(transform = cluster_wide)]
+    pub encrypt: bool,
+    /// Whether to compress messages with LZW.
+    #[default(true)]
+    #[schemars(transform = cluster_wide)]
+    pub compress: bool,
+    /// Member tags, which are included in `Alive` messages and push/pulls.
+    #[default(Tags::None)]
+    #[schemars(transform = cluster_wide)]
+    pub tags: Tags,
+    /// Pattern for member names, where `{}` is the node ID and each `?` is a pseudorandom letter or
+    /// digit. Must contain `{}` or at least four `?`.
+    #[default(names::DEFAULT_PATTERN)]
+    #[serde(with = "As::<names::Pattern>")]
+    #[schemars(transform = cluster_wide)]
+    pub name: InternedStr,
 }
 
 choices! {
@@ -127,61 +167,57 @@ choices! {
 
 impl Settings for MemberlistSettings {
     const PRESETS: &'static [Preset] = &[
-        Preset { name: "lan", description: "memberlist's DefaultLANConfig.", values: &[] },
+        Preset { name: "lan", description: "memberlist's DefaultLANConfig.", values: "" },
         Preset {
             name: "wan",
             description: "memberlist's DefaultWANConfig.",
-            values: &[
-                ("gossip_nodes", SettingValue::Integer(4)),
-                milliseconds("gossip_interval", 500),
-                milliseconds("gossip_to_the_dead_time", 60_000),
-                milliseconds("probe_interval", 5_000),
-                milliseconds("probe_timeout", 3_000),
-                ("suspicion_mult", SettingValue::Integer(6)),
-                milliseconds("push_pull_interval", 60_000),
-            ],
+            values: "
+                gossip_nodes = 4
+                gossip_interval = '500ms'
+                gossip_to_the_dead_time = '60s'
+                probe_interval = '5s'
+                probe_timeout = '3s'
+                suspicion_mult = 6
+                push_pull_interval = '60s'",
         },
         Preset {
             name: "local",
             description: "memberlist's DefaultLocalConfig, for nodes on one machine.",
-            values: &[
-                milliseconds("gossip_interval", 100),
-                milliseconds("gossip_to_the_dead_time", 15_000),
-                milliseconds("probe_timeout", 200),
-                ("indirect_checks", SettingValue::Integer(1)),
-                ("retransmit_mult", SettingValue::Integer(2)),
-                ("suspicion_mult", SettingValue::Integer(3)),
-                milliseconds("push_pull_interval", 15_000),
-            ],
+            values: "
+                gossip_interval = '100ms'
+                gossip_to_the_dead_time = '15s'
+                probe_timeout = '200ms'
+                indirect_checks = 1
+                retransmit_mult = 2
+                suspicion_mult = 3
+                push_pull_interval = '15s'",
         },
         Preset {
             name: "serf",
             description: "A Serf agent's defaults: `lan` with the Serf layer.",
-            values: &[("serf", SettingValue::Flag(true))],
+            values: "serf = true",
         },
         Preset {
             name: "consul",
             description: "A Consul 1.17 client's defaults: `serf` with Consul's tags and reclaim time.",
-            values: &[
-                ("serf", SettingValue::Flag(true)),
-                ("tags", SettingValue::Name(Tags::Consul.name())),
-                milliseconds("dead_node_reclaim_time", 30_000),
-            ],
+            values: "
+                serf = true
+                tags = 'consul'
+                dead_node_reclaim_time = '30s'",
         },
         Preset {
             name: "consul-wan",
             description: "Like `consul`, with the timing that Consul uses between datacenters.",
-            values: &[
-                ("serf", SettingValue::Flag(true)),
-                ("tags", SettingValue::Name(Tags::Consul.name())),
-                milliseconds("dead_node_reclaim_time", 30_000),
-                milliseconds("gossip_interval", 500),
-                milliseconds("gossip_to_the_dead_time", 60_000),
-                milliseconds("probe_interval", 5_000),
-                milliseconds("probe_timeout", 3_000),
-                ("suspicion_mult", SettingValue::Integer(6)),
-                milliseconds("push_pull_interval", 60_000),
-            ],
+            values: "
+                serf = true
+                tags = 'consul'
+                dead_node_reclaim_time = '30s'
+                gossip_interval = '500ms'
+                gossip_to_the_dead_time = '60s'
+                probe_interval = '5s'
+                probe_timeout = '3s'
+                suspicion_mult = 6
+                push_pull_interval = '60s'",
         },
     ];
 

@@ -1,6 +1,12 @@
 //! Member names, generated from a pattern and the node ID.
 
-use rumormill_protocol::{DecodeError, NodeId, Reader, SettingConflict, Sink, mix};
+use std::{collections::BTreeSet, sync::Mutex};
+
+use rumormill_protocol::{
+    DecodeError, NodeId, Reader, SettingConflict, Sink, mix,
+    settings::{Syntax, Value, value_schema},
+};
+use schemars::Schema;
 
 use super::msgpack::{put_str, put_str_length, read_str};
 use crate::member_table::MAX_MEMBERS;
@@ -152,6 +158,45 @@ pub(super) fn number(digits: &[u8]) -> Option<u64> {
         return None;
     }
     std::str::from_utf8(digits).ok()?.parse().ok()
+}
+
+/// The syntax of `node.name`.
+pub(super) struct Pattern;
+
+impl Syntax for Pattern {
+    type Parsed = &'static str;
+
+    fn read(value: &Value) -> Option<&'static str> {
+        let text = value.as_str()?;
+        let is_valid = (1..=128).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
+        if is_valid { intern(text) } else { None }
+    }
+
+    fn write(pattern: &'static str) -> Value {
+        pattern.into()
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["string"], "a string of 1 to 128 printable ASCII characters without spaces")
+    }
+}
+
+/// Interns a string by leaking it. Returns `None` once the pool is full.
+fn intern(text: &str) -> Option<&'static str> {
+    const TEXTS_MAX: usize = 1 << 16;
+    static TEXTS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+
+    let mut texts = TEXTS.lock().expect("no thread panics with this lock");
+    if let Some(known) = texts.get(text) {
+        return Some(known);
+    }
+    if texts.len() >= TEXTS_MAX {
+        return None;
+    }
+
+    let text = Box::leak(Box::from(text));
+    texts.insert(text);
+    Some(text)
 }
 
 #[cfg(test)]

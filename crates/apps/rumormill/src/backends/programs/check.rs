@@ -29,7 +29,7 @@ pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
         Err(ClusterError::Interrupted) => return Err(ClusterError::Interrupted.into()),
         Err(error) => {
             let logs = logs.keep();
-            return Err(Error::BadInput(format!("{error}\nhint: see the logs in {}", logs.display())));
+            return Err(Error::input(error).hint(format!("see the logs in {}", logs.display())));
         }
     };
 
@@ -55,7 +55,7 @@ pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
         None => "some of the recipe's patterns don't match as expected".to_owned(),
     };
     let logs = logs.keep();
-    Err(Error::BadInput(format!("{problem}\nhint: see the logs in {}", logs.display())))
+    Err(Error::input(problem).hint(format!("see the logs in {}", logs.display())))
 }
 
 fn row(PatternCheck { key, lines, subject, is_subject_known }: &PatternCheck) -> String {

@@ -1,7 +1,7 @@
 //! `check --library`: a conformance test for adapters, the subprocesses that connect third-party gossip
 //! libraries to the simulator.
 
-use rumormill_harness::{Error, Experiment, Registry};
+use rumormill_harness::{Error, Registry, Variant};
 use rumormill_protocol::{LIBRARY, units};
 use rumormill_results::{AnomalyKind, Problem, Run, metric};
 use serde::Serialize;
@@ -25,7 +25,7 @@ const SETTINGS: [&str; 7] = [
     "on=sim",
     "cluster.nodes=5",
     "phases.measure=3m",
-    "phases.cool_down=1m",
+    "workload.values=random",
     r#"write=[{at = "1s", node = 0}]"#,
     concat!(
         r#"fault=[{at = "10s", kind = "crash", nodes = [4]}, "#,
@@ -58,12 +58,12 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     for setting in SETTINGS {
         builder.set(setting)?;
     }
-    let experiment = rumormill_sim::build_experiment(builder.finish()?, registry)?;
+    let variant = rumormill_sim::build_variant(builder.finish()?, registry)?;
 
     // Run twice with the same seed to check determinism.
     let mut monitor = Monitor::open(true)?;
-    let first = simulate(&experiment, registry, &mut monitor)?;
-    let second = simulate(&experiment, registry, &mut monitor)?;
+    let first = simulate(&variant, registry, &mut monitor)?;
+    let second = simulate(&variant, registry, &mut monitor)?;
 
     let steps = steps(command, &first, &second);
     let passed = steps.iter().all(|step| step.passed);
@@ -75,8 +75,8 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     Ok(if passed { SUCCESS } else { CHECK_FAILED })
 }
 
-fn simulate(experiment: &Experiment, registry: &Registry, monitor: &mut Monitor) -> Result<Run, Error> {
-    let run = experiment.measure(0, registry, monitor)?;
+fn simulate(variant: &Variant, registry: &Registry, monitor: &mut Monitor) -> Result<Run, Error> {
+    let run = variant.measure_with_origin(registry, monitor)?;
     interruption::check()?;
     Ok(run)
 }

@@ -5,21 +5,28 @@ use std::time::Duration;
 use rumormill_harness::Variant;
 use rumormill_node::{Config, NodeSettings};
 use rumormill_results::Problem;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{ProtocolSettings, Scenario};
 
 /// The longest warm-up, unless the scenario asks for more.
 const WARM_UP_MAX: Duration = Duration::from_secs(300);
 
-/// Resolves a variant's warm-up, and warns if even the maximum is too short.
-pub(crate) fn apply(variant: &mut Variant) {
-    resolve(&mut variant.scenario);
-    variant.warnings.extend(too_short(&variant.scenario));
+/// Resolves each variant's warm-up, and warns if even the maximum is too short.
+pub(super) fn apply(variants: &mut [Variant]) {
+    // Programs may need a longer warm-up. Give it to all variants of the point to keep the comparison fair.
+    let longest = |variant: &Variant| variant.peers(variants).map(|peer| peer.scenario.phases.warm_up).max();
+    let shared: Vec<_> = variants.iter().filter_map(longest).collect();
+
+    for (variant, warm_up) in variants.iter_mut().zip(shared) {
+        variant.scenario.phases.warm_up = warm_up;
+        resolve(&mut variant.scenario);
+        variant.warnings.extend(too_short(&variant.scenario));
+    }
 }
 
 /// Extends a default warm-up until our node reaches steady state, and marks it as fixed.
-pub(crate) fn resolve(scenario: &mut Scenario) {
+fn resolve(scenario: &mut Scenario) {
     let was_fixed = std::mem::replace(&mut scenario.has_fixed_warm_up, true);
-    if was_fixed || !scenario.node.is::<NodeSettings>() {
+    if was_fixed {
         return;
     }
 
@@ -36,7 +43,7 @@ pub(crate) fn resolve(scenario: &mut Scenario) {
 
 fn too_short(scenario: &Scenario) -> Option<Problem> {
     let warm_up = scenario.phases.warm_up;
-    if warm_up < WARM_UP_MAX || !scenario.node.is::<NodeSettings>() {
+    if warm_up < WARM_UP_MAX {
         return None;
     }
     let needed = time_until_steady(scenario);
@@ -54,6 +61,6 @@ fn time_until_steady(scenario: &Scenario) -> Duration {
     }
 
     let settings = scenario.groups.iter().map(|group| &group.node).chain([&scenario.node]);
-    let configs = settings.map(|node| Config::from(&node.read::<NodeSettings>()));
+    let configs = settings.filter_map(ProtocolSettings::get::<NodeSettings>).map(Config::from);
     configs.map(|config| config.warm_up(scenario.cluster.nodes, writes_per_second)).max().unwrap_or_default()
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::Scenario;
 use expect_test::{expect, expect_file};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Settings;
@@ -10,7 +11,7 @@ use super::*;
 use crate::{Direction, FaultKind, NodeSelector, RestartAddress, presets, testing};
 
 fn node(scenario: &Scenario) -> NodeSettings {
-    scenario.node.read()
+    scenario.node.get().cloned().expect("our own node")
 }
 
 fn rejection(layers: impl IntoIterator<Item = &'static str>) -> ScenarioError {
@@ -85,7 +86,7 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     paths.sort();
     paths.dedup();
 
-    let mut known = keys::paths(&testing::protocols());
+    let mut known = Vec::from_iter(keys::keys(&testing::protocols()).into_iter().map(|key| key.path));
     let is_own_node_key = |key: &String| !key.starts_with("node.") || paths.contains(key);
     known.retain(is_own_node_key);
     // Shorthands such as topologies and named workloads are serialized as the keys they expand to, and zone
@@ -93,6 +94,7 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     let is_omitted = |key: &String| {
         [
             "topology",
+            "clock",
             "matrix",
             "thresholds",
             regions::KEY,
@@ -152,7 +154,7 @@ fn a_fault_accepts_only_the_keys_of_its_kind() {
     let errors = testing::errors(cases, |fault| {
         testing::builder().set(&format!("fault=[{{at=\"1s\",nodes=1,{fault}}}]")).expect_err(fault)
     });
-    expect_file!["snapshots/fault_keys.txt"].assert_eq(&errors);
+    expect_file!["../snapshots/fault_keys.txt"].assert_eq(&errors);
 }
 
 #[test]
@@ -198,11 +200,11 @@ fn a_group_cannot_change_a_cluster_wide_setting() {
 fn writes_of_a_preset_fit_the_protocol_and_long_writes_are_rejected() {
     let bytes = |protocols: &[&str], settings: &[&str]| {
         let mut builder = testing::preset("writes");
-        builder
-            .compare(&protocols.iter().map(|&name| name.to_owned()).collect::<Vec<_>>())
-            .expect("protocols");
+        builder.set_axis("protocol", protocols).expect("protocols");
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
-        builder.into_matrix().map(|matrix| matrix.points[0].scenario.workload.write_bytes)
+        builder
+            .into_matrix(ScenarioBuilder::finish)
+            .map(|matrix| matrix.cases[0].scenario.workload.write_bytes)
     };
 
     assert_eq!(bytes(&["rumormill"], &[]), Ok(1_024));
@@ -247,7 +249,7 @@ fn an_unknown_key_is_reported_with_the_most_similar_one() {
         "fault=[{at=\"1s\",kind=\"crash\",count=3}]",
         "network.delay=1s",
     ];
-    expect_file!["snapshots/unknown_keys.txt"]
+    expect_file!["../snapshots/unknown_keys.txt"]
         .assert_eq(&testing::errors(cases, |setting| rejection([setting])));
 
     let mut builder = testing::builder();
@@ -295,7 +297,7 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
     ];
 
     let errors = testing::errors(cases, |setting| rejection([setting]));
-    expect_file!["snapshots/invalid_values.txt"].assert_eq(&errors);
+    expect_file!["../snapshots/invalid_values.txt"].assert_eq(&errors);
 
     expect![[r#"
         missing key `fault.at`
@@ -308,7 +310,7 @@ fn numbers_parse_in_their_display_format() {
     let scenario = |setting: &str| {
         let mut builder = testing::preset("crash");
         builder.set(setting).expect(setting);
-        builder.finish().expect(setting).to_common_toml()
+        builder.finish().expect(setting).to_toml()
     };
 
     for (key, printed, plain) in [
@@ -383,7 +385,7 @@ fn contradicting_settings_are_rejected() {
     ];
 
     let errors = testing::errors(cases, |settings| rejection(settings.iter().copied()));
-    expect_file!["snapshots/conflicts.txt"].assert_eq(&errors);
+    expect_file!["../snapshots/conflicts.txt"].assert_eq(&errors);
 }
 
 #[test]
@@ -433,10 +435,8 @@ fn every_preset_of_a_protocol_is_valid() {
         let mut builder = testing::builder();
         builder.set(&format!("node.preset={}", preset.name)).expect("a preset");
         let scenario = builder.finish().expect("a valid scenario");
-        for (key, value) in preset.values {
-            let written = crate::values::to_toml_value(*value);
-            let own = scenario.node.keys().find(|(name, _)| name == key).map(|(_, value)| value);
-            assert_eq!(own, Some(written.clone()), "{key}");
+        for (key, written) in preset.values.parse::<Table>().expect("TOML") {
+            assert_eq!(scenario.node.values[&key], written, "{key}");
             testing::builder()
                 .set(&format!("node.{key}={written}"))
                 .expect("each value is allowed for its key");
@@ -461,14 +461,14 @@ fn a_protocol_accepts_only_its_own_settings() {
     assert_eq!(testing::conflict_key(&error), "group.node.fanout");
 
     let mut builder = testing::preset("idle");
-    builder.compare(&["rumormill".to_owned(), "foca".to_owned()]).expect("protocols");
+    builder.set_axis("protocol", &["rumormill", "foca"]).expect("protocols");
     builder.set("node.gossip_members=5").expect("a setting of one of them");
     builder.set("node.retransmit_mult=7").expect("a setting of both");
-    let scenario = builder.finish().expect("each setting belongs to one of the protocols");
-    let foca = scenario.with_protocol("foca", &testing::protocols()).expect("a protocol").to_toml();
+    let matrix = builder.into_matrix(ScenarioBuilder::finish).expect("each setting belongs to a protocol");
+    let foca = matrix.cases[1].scenario.to_toml();
     assert!(foca.contains("gossip_members = 5\n"), "{foca}");
     assert!(foca.contains("retransmit_mult = 7\n"), "{foca}");
-    assert_eq!(node(&scenario).retransmit_mult, 7);
+    assert_eq!(node(&matrix.cases[0].scenario).retransmit_mult, 7);
 }
 
 #[test]

@@ -3,15 +3,15 @@
 use std::ops::Range;
 
 use toml::{
-    Table,
+    Value,
     de::{DeTable, DeValue},
 };
 
-use crate::{Protocols, ScenarioError, builder::check_entry};
+use crate::ScenarioError;
 
-/// Attaches a line number to `error` if its key can be located.
-pub(crate) fn with_location(text: &str, error: ScenarioError, protocols: &Protocols) -> ScenarioError {
-    let Some(span) = key(&error).and_then(|key| span(text, &key, protocols)) else { return error };
+/// Attaches a line number to `error` if its key can be located. `entry` is its index within a list.
+pub(crate) fn with_location(text: &str, error: ScenarioError, entry: Option<usize>) -> ScenarioError {
+    let Some(span) = key(&error).and_then(|key| span(text, &key, entry)) else { return error };
     let before = text.get(..span.start).unwrap_or_default();
     ScenarioError::AtLine { line: 1 + before.matches('\n').count(), error: Box::new(error) }
 }
@@ -20,7 +20,6 @@ pub(crate) fn key(error: &ScenarioError) -> Option<String> {
     match error {
         ScenarioError::UnknownKey { key, .. }
         | ScenarioError::InvalidValue { key, .. }
-        | ScenarioError::InMatrix { key, .. }
         | ScenarioError::Missing { key, .. }
         | ScenarioError::Conflict { key, .. } => Some(key.clone()),
         _ => None,
@@ -28,7 +27,7 @@ pub(crate) fn key(error: &ScenarioError) -> Option<String> {
 }
 
 /// The byte range of `key`, or of the innermost enclosing table if the key is missing.
-fn span(text: &str, key: &str, protocols: &Protocols) -> Option<Range<usize>> {
+fn span(text: &str, key: &str, entry: Option<usize>) -> Option<Range<usize>> {
     let root = DeTable::parse(text).ok()?;
     let mut table = root.get_ref();
     let mut found = None;
@@ -42,10 +41,8 @@ fn span(text: &str, key: &str, protocols: &Protocols) -> Option<Range<usize>> {
         found = Some(candidate.span());
         match value.get_ref() {
             DeValue::Table(inner) => table = inner,
-            DeValue::Array(list) if crate::keys::TABLE_LISTS.contains(&name.as_str()) => {
-                // Validation stops at the first invalid entry, so that must be the one.
-                let index = first_invalid_entry(text, &name, protocols)?;
-                let invalid = list.get(index)?;
+            DeValue::Array(list) => {
+                let Some(invalid) = entry.and_then(|index| list.get(index)) else { break };
                 found = Some(invalid.span());
                 let DeValue::Table(inner) = invalid.get_ref() else { break };
                 table = inner;
@@ -55,15 +52,6 @@ fn span(text: &str, key: &str, protocols: &Protocols) -> Option<Range<usize>> {
     }
 
     found
-}
-
-/// The index of the first invalid entry in `list`.
-fn first_invalid_entry(text: &str, list: &str, protocols: &Protocols) -> Option<usize> {
-    let table: Table = toml::from_str(text).ok()?;
-    let is_invalid = |value: &toml::Value| {
-        value.as_table().is_none_or(|table| check_entry(list, table.clone(), protocols).is_err())
-    };
-    table.get(list)?.as_array()?.iter().position(is_invalid)
 }
 
 /// Splits a dotted path into names. Names can be quoted.
@@ -80,6 +68,26 @@ fn names(path: &str) -> Vec<String> {
     }
     names.push(name);
     names
+}
+
+pub(super) fn syntax_error(text: &str, error: &toml::de::Error) -> ScenarioError {
+    let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+    let line = 1 + before.matches('\n').count();
+    let mut problem = error.message().replace('\n', ", ");
+
+    let assignment = text.lines().nth(line - 1).and_then(|line| line.split_once('='));
+    if let Some((key, value)) = assignment.filter(|(_, value)| is_unquoted_word(value.trim())) {
+        problem = format!("unquoted string\nhint: add quotes: `{} = \"{}\"`", key.trim(), value.trim());
+    }
+
+    ScenarioError::Syntax { line, problem }
+}
+
+/// Whether `value` looks like a string that is missing its quotes, such as `5s`.
+fn is_unquoted_word(value: &str) -> bool {
+    let is_word =
+        !value.is_empty() && value.chars().all(|letter| letter.is_alphanumeric() || ".%-_".contains(letter));
+    is_word && value.parse::<Value>().is_err()
 }
 
 #[cfg(test)]

@@ -1,0 +1,186 @@
+//! Turns the options of `run`, `compare` and `load` into a matrix, and binds its cases to their backends.
+
+mod unread_axes;
+mod warm_up;
+
+use std::{collections::BTreeMap, path::Path};
+
+use clap::Args;
+use rumormill_harness::{Error, Registry, Variant, comparison};
+use rumormill_results::{Point, Threshold, check_selector};
+use rumormill_scenario::{Clock, Matrix, Scenario, ScenarioBuilder};
+
+use crate::{
+    backends::{self, fleet::FleetOptions, programs},
+    options::{self, RunOptions},
+};
+
+/// Everything that decides which cases a command runs.
+#[derive(Debug, Args)]
+pub(crate) struct CaseOptions {
+    /// Protocols to run, such as rumormill,foca [default: rumormill]
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    pub(crate) protocol: Vec<String>,
+
+    /// Unmodified programs to run as nodes, such as serf,chitchat
+    ///
+    /// Accepts recipe files and the names of built-in recipes. Can be combined with --protocol. Linux only.
+    #[arg(long, value_name = "NAME|FILE.toml,...", value_delimiter = ',')]
+    program: Vec<String>,
+
+    /// Simulate your own library, such as 'python3 gossip.py'
+    ///
+    /// The command hosts all nodes in virtual time. May be repeated, and combined with --protocol. See
+    /// docs/guide/library.md.
+    #[arg(long, value_name = "COMMAND")]
+    pub(crate) library: Vec<String>,
+
+    #[command(flatten)]
+    pub(crate) options: RunOptions,
+
+    #[command(flatten)]
+    pub(crate) fleet: FleetOptions,
+}
+
+impl CaseOptions {
+    /// Applies the scenario file or preset, the options, and the defaults that those imply.
+    pub(crate) fn builder(&self, command: &str, registry: &Registry) -> Result<ScenarioBuilder, Error> {
+        let mut protocols = self.protocol.clone();
+        protocols.extend(registry.libraries().map(str::to_owned));
+        protocols.extend(self.recipes());
+
+        let mut builder = self.options.builder(&protocols, self.backend()?, registry)?;
+        builder.set_defaults(&[&format!("name={command}")])?;
+        if self.options.backend.processes > Some(1) {
+            require_real_time("`--processes`", &mut builder)?;
+        }
+
+        // Whatever is compared with a program runs under the same conditions.
+        for recipe in self.recipes() {
+            require_real_time("`--program`", &mut builder)?;
+            builder.set_defaults(&["cluster.boot=join", "cluster.seeds=1"])?;
+            if !programs::carries_json(&recipe)? {
+                builder.set_defaults(&["workload.values=random"])?;
+            }
+        }
+        Ok(builder)
+    }
+
+    /// The `protocol` values of the programs.
+    fn recipes(&self) -> impl Iterator<Item = String> {
+        self.program.iter().map(|program| programs::protocol(program))
+    }
+
+    /// The value of `--on`, or the backend that another option implies.
+    fn backend(&self) -> Result<Option<&str>, Error> {
+        let has_only_programs =
+            !self.program.is_empty() && self.protocol.is_empty() && self.library.is_empty();
+        match self.options.backend.on.as_deref() {
+            Some(_) if has_only_programs => Err(Error::input("`--on` cannot be used with only `--program`")
+                .hint("remove `--on`; programs always run as real processes")),
+            None if has_only_programs => Ok(Some("programs")),
+            None if !self.library.is_empty() => Ok(Some("sim")),
+            None if self.fleet.implies_backend() => Ok(Some("fleet")),
+            on => Ok(on),
+        }
+    }
+
+    /// Binds and validates each case. The command set the `defaulted_keys`, so they are never reported as
+    /// unused.
+    pub(crate) fn variants(
+        &self,
+        matrix: &Matrix,
+        defaulted_keys: &[&str],
+        registry: &Registry,
+    ) -> Result<Vec<Variant>, Error> {
+        let mut variants = Vec::new();
+        for (case, point) in matrix.cases.iter().zip(Point::all(matrix)) {
+            let variant = self.variant(&case.scenario, registry).map_err(|error| error.at(&point))?;
+            variants.push(Variant { point, ..variant });
+        }
+        name_external_code(&mut variants)?;
+        warm_up::apply(&mut variants);
+
+        backends::reject_unused_options(&variants, &self.options.backend, &self.fleet)?;
+        comparison::check(&variants)?;
+
+        let mut unused: Vec<_> = variants.iter().map(|variant| variant.unused_settings(registry)).collect();
+        unread_axes::reject(&variants, &unused, registry)?;
+        for keys in &mut unused {
+            keys.retain(|key| !defaulted_keys.contains(&key.as_str()));
+        }
+        comparison::add_unused_warnings(&mut variants, &unused);
+
+        // A dry run shows what it needs even if this machine can't provide it.
+        if !self.options.dry_run {
+            variants.iter().try_for_each(Variant::preflight)?;
+        }
+        Ok(variants)
+    }
+
+    fn variant(&self, scenario: &Scenario, registry: &Registry) -> Result<Variant, Error> {
+        // Scenarios may be untrusted, so only a recipe from the command line can run.
+        if self.recipes().any(|recipe| recipe == scenario.protocol) {
+            return programs::variant(scenario);
+        }
+        let factory = registry.named(&scenario.protocol)?;
+        let backend = backends::create(scenario, &self.options.backend, &self.fleet)?;
+        Ok(Variant::new(scenario.clone(), factory, backend))
+    }
+}
+
+/// Selects the wall clock for real nodes, because `cause` can't use the stepped one.
+pub(crate) fn require_real_time(cause: &str, builder: &mut ScenarioBuilder) -> Result<(), Error> {
+    if builder.values_of("on") != ["sim"] && builder.values_of("clock").contains(&Clock::Stepped.to_string())
+    {
+        return Err(
+            Error::input(format!("{cause} doesn't support the stepped clock")).hint("use `--clock real`")
+        );
+    }
+    Ok(builder.set_defaults(&["clock=real"])?)
+}
+
+/// Parses the scenario's thresholds, and checks that each one selects a row.
+pub(crate) fn thresholds(variants: &[Variant]) -> Result<Vec<Threshold>, Error> {
+    let thresholds = options::thresholds(&variants[0].scenario.thresholds, false)?;
+    for threshold in &thresholds {
+        let rows = variants.iter().map(|variant| (&variant.point, variant.name));
+        check_selector(threshold, threshold.selector(), rows).map_err(Error::input)?;
+    }
+    Ok(thresholds)
+}
+
+/// Gives compared libraries and programs labels that tell them apart.
+fn name_external_code(variants: &mut [Variant]) -> Result<(), Error> {
+    let is_comparison = variants.iter().any(|variant| variant.protocol != variants[0].protocol);
+    let mut owners = BTreeMap::new();
+    for variant in variants {
+        if let Some(command) = variant.command().filter(|_| is_comparison) {
+            variant.name = library_name(command).leak();
+        }
+        // A model may have the same name as the program that it imitates, such as `cassandra`.
+        let protocol = &variant.scenario.protocol;
+        if variant.has_programs() && owners.get(variant.name).is_some_and(|owner| owner != protocol) {
+            variant.name = format!("{}-program", variant.name).leak();
+        }
+
+        if owners.insert(variant.name, protocol.clone()).is_some_and(|owner| owner != *protocol) {
+            return Err(Error::input(format!("two variants are named `{}`", variant.name))
+                .hint("give each library and recipe its own file name"));
+        }
+    }
+    Ok(())
+}
+
+/// A short name of a library: `gossip` for `python3 ./gossip.py --fast`.
+fn library_name(command: &str) -> String {
+    // The name is published with the result, so it must not come from an option's value, which may be a
+    // secret.
+    let words: Vec<_> = command.split_whitespace().filter(|word| !word.contains('=')).collect();
+    let is_operand = |&index: &usize| {
+        let is_value = index > 0 && words[index - 1].starts_with('-') && !Path::new(words[index]).is_file();
+        !words[index].starts_with('-') && !is_value
+    };
+    let file = (0..words.len()).rfind(is_operand).map_or(rumormill_protocol::LIBRARY, |index| words[index]);
+    Path::new(file).file_stem().map_or_else(|| file.to_owned(), |stem| stem.to_string_lossy().into_owned())
+}

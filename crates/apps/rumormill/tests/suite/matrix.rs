@@ -1,0 +1,103 @@
+//! Strategies, protocols and backends as axes of one matrix, over one default scenario.
+
+use std::{fs, path::Path};
+
+use serde_json::{Value, json};
+
+use crate::support::{command, error_message, items, normalized_stdout, output, summary, text};
+
+fn measure(dir: &Path, arguments: &str) -> Value {
+    normalized_stdout(&mut command(dir, &format!("{arguments} -n 5 -d 2s -q --overwrite --out out")), 0);
+    summary(&dir.join("out"))
+}
+
+fn column(list: &Value, name: &str) -> Value {
+    items(list).iter().map(|row| row[name].clone()).collect()
+}
+
+fn printed(file: &str, arguments: &str) -> toml::Table {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("file.toml"), file).expect("writable");
+    let printed = output(dir.path(), &format!("{arguments} --print"));
+    assert!(printed.status.success(), "{printed:?}");
+    toml::from_slice(&printed.stdout).expect("TOML")
+}
+
+#[test]
+fn an_axis_collapses_for_a_protocol_that_lacks_its_key() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let dir = directory.path();
+    let compared = measure(dir, "compare --protocol rumormill,foca --sync full,delta --on sim");
+    assert_eq!(column(&compared["rows"], "variant"), json!(["full", "delta", "foca"]));
+
+    let swept = measure(dir, "run --protocol foca,rumormill --sync delta --set node.fanout=1,2 --on sim");
+    assert_eq!(column(&swept["rows"], "point"), json!([{}, {"node.fanout": 1}, {"node.fanout": 2}]));
+    assert_eq!(swept["runs"][0]["event_hash"], compared["runs"][2]["event_hash"]);
+    assert_eq!(swept["runs"][1]["event_hash"], compared["runs"][1]["event_hash"]);
+    assert!(items(&swept["warnings"]).iter().all(|warning| warning["code"] != "settings-without-effect"));
+
+    let csv = fs::read_to_string(dir.join("out/summary.csv")).expect("it was saved");
+    let labels: Vec<_> = csv.lines().map(|line| Vec::from_iter(line.split(',').take(2)).join(",")).collect();
+    assert_eq!(labels, ["node.fanout,variant", ",foca", "1,delta", "2,delta"]);
+
+    let repeated = measure(dir, "run out/scenario.toml");
+    assert_eq!(column(&repeated["runs"], "event_hash"), column(&swept["runs"], "event_hash"));
+}
+
+#[test]
+fn each_strategy_is_compared_across_backends() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let summary = measure(dir.path(), "compare --on sim,local --sync digest,delta");
+    assert_eq!(column(&summary["rows"], "variant"), json!(["digest", "delta", "digest", "delta"]));
+    assert_eq!(text(&summary["rows"][1]["differences"][0]["reference"]), "delta on=local");
+}
+
+#[test]
+fn compare_adds_strategies_unless_the_user_chose_what_to_compare() {
+    let strategies = |file, options| {
+        let scenario = printed(file, &format!("compare file.toml {options}"));
+        scenario.get("matrix").and_then(|matrix| Some(matrix.get("node.sync")?.as_array()?.len()))
+    };
+
+    assert_eq!(strategies("", "--on sim --nodes 5,10"), Some(4));
+    let complete = printed("", "run").to_string();
+    assert_eq!(strategies(&complete, ""), Some(4));
+    assert_eq!(strategies("node.sync = 'delta'", ""), None);
+    for options in ["--sync delta-tree", "--protocol rumormill", "--library true", "--on sim,local"] {
+        assert_eq!(strategies("", options), None, "{options}");
+    }
+}
+
+#[test]
+fn a_file_changes_only_the_keys_that_it_names() {
+    assert_eq!(printed("", "run file.toml"), printed("", "run"));
+    assert_eq!(printed("", "run --workload services"), printed("", "run"));
+    assert_eq!(printed("workload.writes_per_second = 1", "run file.toml"), printed("", "run --rate 1"));
+
+    let fixed = printed("write = [{ at = '1s' }]", "run file.toml");
+    assert_eq!(fixed["workload"]["writes_per_second"].as_float(), Some(0.0));
+    assert_eq!(fixed["phases"]["crash_rounds"].as_integer(), Some(1));
+}
+
+#[test]
+fn a_sweep_needs_a_case_that_reads_its_key() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dry_run = |arguments: &str| output(dir.path(), &format!("{arguments} --on sim --dry-run"));
+
+    for (arguments, hint) in [
+        ("run --set node.sync_interval=250ms,1s", "full, digest, delta and delta-push"),
+        ("load --sync delta --set node.children=2,4", "--sync delta-tree"),
+        ("run --set network.loss_burst=1,4", "keys network.loss_burst"),
+        ("run --protocol foca --state-size 1kB,2kB", "keys cluster.state_bytes"),
+    ] {
+        let message = error_message(&dry_run(arguments));
+        assert!(message.contains(hint), "{arguments}: {message}");
+    }
+
+    for arguments in [
+        "compare --set node.sync_interval=250ms,1s",
+        "run --set network.loss=0,1% --set network.loss_burst=1,4",
+    ] {
+        assert!(dry_run(arguments).status.success(), "{arguments}");
+    }
+}

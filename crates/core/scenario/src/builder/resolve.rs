@@ -1,0 +1,90 @@
+//! Turns the merged layers into a [`Scenario`], filling in the defaults that depend on other keys.
+
+use crate::{
+    Clock, Fault, Scenario, ScenarioBuilder, ScenarioError, ScenarioKey, protocols::PRESET, rules,
+    settings::network::SIMULATED_LATENCY, workload::rate,
+};
+
+impl ScenarioBuilder {
+    /// Validates the combined layers and builds the scenario, ignoring `[matrix]`.
+    ///
+    /// # Errors
+    /// If two settings contradict each other.
+    pub fn finish(mut self) -> Result<Scenario, ScenarioError> {
+        self.clamp_default_size()?;
+        let mut scenario: Scenario = self.explicit.clone().try_into().expect("every key was checked");
+        scenario.workload.values = self.values();
+        scenario.writes.sort_by_key(|write| write.at);
+        scenario.faults.iter_mut().for_each(Fault::resolve);
+        self.apply_dependent_defaults(&mut scenario);
+
+        let protocol = self.protocols.find(&scenario.protocol)?;
+        scenario.node = protocol.settings(&scenario.node.explicit)?;
+        for group in &mut scenario.groups {
+            group.resolve(&scenario.node, protocol)?;
+        }
+
+        // Order matters: the automatic duration depends on the write rate, and stages override it.
+        scenario.resolve_rate(self.get(rate::KEY))?;
+        scenario.resolve_stages()?;
+        if scenario.phases.measure.is_zero() {
+            scenario.phases.measure = scenario.auto_window();
+        }
+        scenario.resolve_zones()?;
+
+        self.reject_unsupported_keys(&scenario)?;
+        self.complete_sizes(&mut scenario)?;
+        rules::check(&mut scenario)?;
+        Ok(scenario)
+    }
+
+    fn apply_dependent_defaults(&self, scenario: &mut Scenario) {
+        let is_unset = |path| self.get(path).is_none();
+        scenario.has_fixed_warm_up = !is_unset("phases.warm_up");
+
+        if is_unset("clock") && scenario.run.on.needs_real_time() {
+            scenario.run.clock = Clock::Real;
+        }
+        // Real nodes that are compared with a simulation need the same network.
+        let has_simulation = self.values_of("on").iter().any(|backend| backend == "sim");
+        if is_unset("network.latency") && (has_simulation || scenario.run.clock == Clock::Stepped) {
+            scenario.network.latency = SIMULATED_LATENCY;
+        }
+
+        let workload = &mut scenario.workload;
+        if is_unset(rate::KEY) && !scenario.writes.is_empty() {
+            workload.writes_per_second = 0.0;
+        }
+        let has_churn =
+            workload.joins_per_second + workload.leaves_per_second > 0.0 || !workload.trace.is_empty();
+        if is_unset("phases.crash_rounds") && (has_churn || !scenario.faults.is_empty()) {
+            scenario.phases.crash_rounds = 0;
+        }
+    }
+
+    /// Rejects node settings and presets that no protocol of the matrix supports.
+    fn reject_unsupported_keys(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
+        let names = self.protocol_names();
+        let protocols = names.iter().map(|name| self.protocols.find(name)).collect::<Result<Vec<_>, _>>()?;
+        let groups = scenario.groups.iter().map(|group| ("group.node", &group.set));
+
+        for (prefix, table) in [("node", &scenario.node.explicit)].into_iter().chain(groups) {
+            if let Some(preset) = table.get(PRESET)
+                && let Some(key) = protocols.iter().find_map(|protocol| protocol.key(PRESET))
+                && protocols.iter().all(|protocol| protocol.preset(preset).is_none())
+            {
+                return Err(ScenarioError::invalid_value(&key.path, preset, &key.takes));
+            }
+
+            if let Some(name) = table.keys().find(|name| protocols.iter().all(|own| !own.accepts_key(name))) {
+                let problem = format!("is not supported by {}", names.join(" or "));
+                let hint = match &Vec::from_iter(protocols[0].keys.iter().map(ScenarioKey::name))[..] {
+                    [] => "remove it".to_owned(),
+                    known => format!("remove it, or use one of: {}", known.join(", ")),
+                };
+                return Err(ScenarioError::conflict(&format!("{prefix}.{name}"), problem, &hint));
+            }
+        }
+        Ok(())
+    }
+}

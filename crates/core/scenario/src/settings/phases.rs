@@ -1,0 +1,46 @@
+//! The `[phases]` table.
+
+use std::time::Duration;
+
+use rumormill_protocol::settings::{As, DAY, Integer, Span};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
+
+use crate::window::Window;
+
+/// `[phases]`: the duration of each phase of a run.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Phases {
+    /// How long the workload runs before measurement starts. The default is extended if the sync strategy
+    /// needs longer to reach a steady state, but an explicit value is used as is.
+    #[default(Duration::from_secs(5))]
+    #[serde(with = "Span::<0, DAY>")]
+    pub warm_up: Duration,
+    /// Start the fault schedule this long before the measured phase, so that `fault.at` counts from
+    /// there. Must not exceed `warm_up`.
+    #[serde(with = "Span::<0, DAY>")]
+    pub fault_lead_time: Duration,
+    /// Duration of the measured phase. `"auto"` is 35 s, or longer if writes are rare or the sync interval
+    /// is long.
+    #[serde(with = "As::<Window>")]
+    pub measure: Duration,
+    /// How long to wait after the measured phase for writes to converge and failures to be detected. The
+    /// wait is extended while writes are still arriving, by up to 300 gossip rounds or an hour (less in
+    /// `load`). If you set less than 30 s, the wait is never extended.
+    #[default(Duration::from_secs(60))]
+    #[serde(with = "Span::<0, DAY>")]
+    pub cool_down: Duration,
+    /// Whether to measure detection latency after the cool-down, by crashing 10% of the nodes (at most 30)
+    /// with no writes running. Scenarios with faults or churn have no crash round. Use `repetitions` for
+    /// more samples.
+    #[default(1)]
+    #[serde(with = "Integer::<0, 1>")]
+    pub crash_rounds: usize,
+}
+
+impl Phases {
+    /// A shorter cool-down is a deliberate cutoff, so it is never extended.
+    pub const FULL_COOL_DOWN_MIN: Duration = Duration::from_secs(30);
+}
