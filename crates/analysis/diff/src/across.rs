@@ -70,6 +70,10 @@ fn side(
         "no finished run has `{key}={value}`\nhint: the result has {}",
         choices(points)
     );
+    ensure!(
+        key != "protocol" || only_variant(&side).is_some(),
+        "`{value}` has several strategies\nhint: choose two rows with `--across variant=A,B`"
+    );
     Ok(side)
 }
 

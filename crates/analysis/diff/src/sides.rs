@@ -1,6 +1,7 @@
 //! The two sides of a comparison, and their runs.
 
-use rumormill_results::{Point, Run, format::distinct};
+use rumormill_results::{Parameter, Point, Run, format::distinct};
+use rumormill_scenario::Matrix;
 
 /// The runs at one sweep point, or all runs of a result without a sweep.
 #[derive(Clone, Debug, Default)]
@@ -19,14 +20,18 @@ pub(crate) fn row_name(point: &str, variant: &str) -> String {
 }
 
 impl ComparedPoint {
-    /// Groups runs by their point.
+    /// Groups runs by their point. A run that lacks a swept key is listed under each of its values.
     pub fn group(runs: impl IntoIterator<Item = Run>) -> Vec<Self> {
+        let runs = Vec::from_iter(runs);
+        let parameters = Parameter::varied_by(runs.iter().map(|run| &run.labels.point));
+
         let mut points: Vec<Self> = Vec::new();
         for run in runs {
-            let point = run.labels.point.clone();
-            match points.iter_mut().find(|group| group.point == point) {
-                Some(group) => group.runs.push(run),
-                None => points.push(Self { name: point.to_string(), point, runs: vec![run] }),
+            for point in completions(&run.labels.point, &parameters) {
+                match points.iter_mut().find(|group| group.point == point) {
+                    Some(group) => group.runs.push(run.clone()),
+                    None => points.push(Self { name: point.to_string(), point, runs: vec![run.clone()] }),
+                }
             }
         }
         points
@@ -48,6 +53,19 @@ impl ComparedPoint {
     pub(crate) fn scenario_toml(&self) -> &str {
         self.runs.first().map_or("", |run| &run.origin.scenario_toml)
     }
+}
+
+/// Extends a point with every combination of the parameters that it lacks.
+fn completions(point: &Point, parameters: &[Parameter]) -> Vec<Point> {
+    let mut points = vec![point.clone()];
+    for Parameter { key, values } in parameters.iter().filter(|own| point.value(&own.key).is_empty()) {
+        let extended = points.iter().flat_map(|point| {
+            values.iter().map(|value| point.pairs().chain([(key.as_str(), value.clone())]).collect())
+        });
+        // Only a forged result can exceed the limit.
+        points = extended.take(Matrix::CASES_MAX).collect();
+    }
+    points
 }
 
 /// A value for each side of a comparison.

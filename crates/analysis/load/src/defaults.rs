@@ -46,7 +46,8 @@ pub fn with_defaults(mut builder: ScenarioBuilder, has_full_state: bool) -> Resu
     }
 
     let scenario = builder.clone().finish()?;
-    let is_simulated = scenario.run.on.has_virtual_time();
+    // Real nodes that are compared with a simulation get the same defaults.
+    let is_simulated = builder.values_of("on").iter().any(|backend| backend == "sim");
     if scenario.workload.writes_per_second == 0.0 {
         builder.set(&format!("workload.writes_per_second={FIRST_RATE}"))?;
     }

@@ -49,7 +49,18 @@ impl CaseOptions {
         protocols.extend(registry.libraries().map(str::to_owned));
         protocols.extend(self.recipes());
 
-        let mut builder = self.options.builder(&protocols, self.backend()?, registry)?;
+        let mut builder = self.options.builder(&protocols, self.backend(), registry)?;
+        if !protocols.is_empty() && builder.protocol_names() != protocols {
+            return Err(Error::input(
+                "`--set protocol` cannot be used with `--protocol`, `--program` or `--library`",
+            )
+            .hint("they set the same key, so remove one of them"));
+        }
+        if self.has_only_programs() && builder.values_of("on") != ["programs"] {
+            return Err(Error::input("`--on` cannot be used with only `--program`")
+                .hint("remove `--on`; programs always run as real processes"));
+        }
+
         builder.set_defaults(&[&format!("name={command}")])?;
         if self.options.backend.processes > Some(1) {
             require_real_time("`--processes`", &mut builder)?;
@@ -72,17 +83,17 @@ impl CaseOptions {
     }
 
     /// The value of `--on`, or the backend that another option implies.
-    fn backend(&self) -> Result<Option<&str>, Error> {
-        let has_only_programs =
-            !self.program.is_empty() && self.protocol.is_empty() && self.library.is_empty();
+    fn backend(&self) -> Option<&str> {
         match self.options.backend.on.as_deref() {
-            Some(_) if has_only_programs => Err(Error::input("`--on` cannot be used with only `--program`")
-                .hint("remove `--on`; programs always run as real processes")),
-            None if has_only_programs => Ok(Some("programs")),
-            None if !self.library.is_empty() => Ok(Some("sim")),
-            None if self.fleet.implies_backend() => Ok(Some("fleet")),
-            on => Ok(on),
+            None if self.has_only_programs() => Some("programs"),
+            None if !self.library.is_empty() => Some("sim"),
+            None if self.fleet.implies_backend() => Some("fleet"),
+            on => on,
         }
+    }
+
+    fn has_only_programs(&self) -> bool {
+        !self.program.is_empty() && self.protocol.is_empty() && self.library.is_empty()
     }
 
     /// Binds and validates each case. The command set the `defaulted_keys`, so they are never reported as

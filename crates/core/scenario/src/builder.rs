@@ -171,6 +171,10 @@ impl ScenarioBuilder {
             return Err(ScenarioError::conflict("library.command", problem, hint));
         }
 
+        // An unknown protocol explains why its keys are unknown.
+        if let Some(name) = layer.get("protocol") {
+            self.protocols.find(&paths::unquoted(name))?;
+        }
         if let Some(trace) = paths::get(&layer, trace::KEY) {
             let (name, text) = self.file(trace::KEY, trace)?;
             let events = trace::read(TextFile { name: &name, text: &text })?;

@@ -97,6 +97,17 @@ pub enum ScenarioError {
 }
 
 impl ScenarioError {
+    /// The offending key.
+    pub(crate) fn key(&self) -> Option<&str> {
+        match self {
+            Self::UnknownKey { key, .. }
+            | Self::InvalidValue { key, .. }
+            | Self::Missing { key, .. }
+            | Self::Conflict { key, .. } => Some(key),
+            _ => None,
+        }
+    }
+
     pub(crate) fn invalid_value(key: &str, value: &Value, expected: impl Into<String>) -> Self {
         let text = match value {
             Value::String(text) => format!("{text:?}"),

@@ -94,7 +94,10 @@ impl ScenarioKey {
         if path == "protocol" {
             protocols.find(&paths::unquoted(value))?;
         }
-        let accepted = normalize(path, value, protocols).filter(|_| self.shape == Shape::Value);
+        // Serde would also read a name from a table, as in `{ sim = {} }`.
+        let is_name = |accepted: &Value| accepted.is_str() && value.is_table();
+        let accepted = normalize(path, value, protocols)
+            .filter(|accepted| self.shape == Shape::Value && !is_name(accepted));
         accepted.ok_or_else(|| ScenarioError::invalid_value(shown, value, &self.takes))
     }
 

@@ -14,7 +14,6 @@ use crate::{
 
 pub(crate) const EXPECTED: &str = r#"a table of lists such as {"node.fanout" = [2, 3]}"#;
 
-const CASES_MAX: usize = 1_000;
 /// Limit on cases × repetitions.
 const RUNS_MAX: u64 = 10_000;
 
@@ -50,9 +49,13 @@ impl ScenarioBuilder {
     ) -> Result<Matrix, ScenarioError> {
         // Clamp before expanding, so that the saved scenario has the size that was used.
         self.clamp_default_size()?;
-        if self.has_default_size && self.axes.iter().any(|axis| axis.has_key(sizes::VALUE_BYTES)) {
+        if self.has_default_size && self.is_swept(sizes::VALUE_BYTES) {
             self.remove(sizes::WRITE_BYTES);
         }
+        if self.is_swept(sizes::STATE_BYTES) && self.is_swept(sizes::KEYS_PER_NODE) {
+            return Err(sizes::two_state_sizes_error());
+        }
+
         self.expanded_axes = std::mem::take(&mut self.axes);
         self.expanded_axes.sort_by_key(|axis| (axis.key == SYNC, axis.key == PROTOCOL, axis.key.clone()));
 
@@ -63,12 +66,22 @@ impl ScenarioBuilder {
         Ok(Matrix { cases, layers: self })
     }
 
+    /// Whether a key is an axis of the matrix.
+    pub fn is_swept(&self, key: &str) -> bool {
+        self.axes.iter().any(|axis| axis.has_key(key))
+    }
+
+    /// The first swept key, if there is one.
+    pub fn first_axis(&self) -> Option<&str> {
+        Some(&self.axes.first()?.key)
+    }
+
     fn combination_count(&self) -> Result<usize, ScenarioError> {
         let lengths = self.expanded_axes.iter().map(|axis| axis.values.len());
         let count = lengths.clone().fold(1, usize::saturating_mul);
-        if count > CASES_MAX {
+        if count > Matrix::CASES_MAX {
             let product = Vec::from_iter(lengths.map(|length| length.to_string())).join(" × ");
-            let problem = format!("expands to {product} cases (the maximum is {CASES_MAX})");
+            let problem = format!("expands to {product} cases (the maximum is {})", Matrix::CASES_MAX);
             return Err(ScenarioError::conflict("matrix", problem, "sweep fewer values"));
         }
 
@@ -149,13 +162,20 @@ fn check_repetitions(scenario: Scenario) -> Result<Scenario, ScenarioError> {
 }
 
 fn at_point(point: &[(String, String)], error: ScenarioError) -> ScenarioError {
-    // An error that depends on the strategy names it.
-    let pairs = point.iter().filter(|(key, _)| key != SYNC).map(|(key, value)| format!("{key}={value}"));
+    // An error that depends on the variant names it, unless it is about a setting of that protocol.
+    let is_setting = error.key().and_then(keys::node_setting).is_some();
+    let pairs = point
+        .iter()
+        .filter(|(key, _)| key != SYNC && (key != PROTOCOL || is_setting))
+        .map(|(key, value)| format!("{key}={value}"));
     let point = Vec::from_iter(pairs).join(", ");
     if point.is_empty() { error } else { ScenarioError::AtPoint { point, error: Box::new(error) } }
 }
 
 impl Matrix {
+    /// The maximum number of combinations.
+    pub const CASES_MAX: usize = 1_000;
+
     /// Serializes a scenario file that reproduces all cases: the resolved values that they share, and the
     /// other keys as they were written.
     pub fn to_toml(&self) -> String {

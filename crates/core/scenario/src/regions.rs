@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{ZONES_MAX, settings::Syntax};
+use rumormill_protocol::ZONES_MAX;
 use toml::{Table, Value};
 
 use crate::{

@@ -225,7 +225,7 @@ mod tests {
 
         assert_eq!(
             unused_with("idle", &["cluster.seeds=2", "price_per_gb=1"]),
-            ["price_per_gb", "cluster.seeds"]
+            ["cluster.seeds", "price_per_gb"]
         );
         assert_eq!(unused_with("idle", &["cluster.seeds=2", "cluster.boot=join"]), [""; 0]);
     }

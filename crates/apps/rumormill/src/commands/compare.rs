@@ -56,7 +56,7 @@ fn has_chosen(args: &CaseOptions, builder: &ScenarioBuilder) -> bool {
     let options = &args.options;
     !args.protocol.is_empty()
         || !options.sync.is_empty()
-        || ["protocol", "node.sync"].iter().any(|key| options.scenario.sets(key))
+        || ["protocol", "node.sync"].iter().any(|key| options.scenario.sets(key) || builder.is_swept(key))
         || builder.protocol_names() != [RUMORMILL]
         || builder.values_of("node.sync").iter().any(|name| name != SyncStrategy::DEFAULT.name())
         || builder.values_of("on").len() > 1

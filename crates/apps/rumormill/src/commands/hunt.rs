@@ -323,5 +323,12 @@ fn conditions(args: &HuntArgs, registry: &Registry) -> Result<ScenarioBuilder, E
     }
     set_if_given(&mut builder, "--protocol", "protocol", args.protocol.as_deref())?;
     args.scenario.apply(&mut builder)?;
+
+    if let Some(key) = builder.first_axis() {
+        return Err(Error::input(format!(
+            "`hunt` doesn't support sweeps, but the scenario lists values for `{key}`"
+        ))
+        .hint(format!("choose one with `--set {key}=VALUE`")));
+    }
     Ok(builder)
 }

@@ -101,3 +101,37 @@ fn a_sweep_needs_a_case_that_reads_its_key() {
         assert!(dry_run(arguments).status.success(), "{arguments}");
     }
 }
+
+#[test]
+fn a_collapsed_row_does_not_escape_the_gates() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let code = |arguments: &str| output(directory.path(), arguments).status.code();
+    let sweep = "run --on sim -n 8 -d 5s --repetitions 3 --sync delta --set node.fanout=1,2";
+    let gate = "--threshold undelivered{fanout=2}<=0";
+
+    // foca's broadcasts can't keep up with the default workload.
+    assert_eq!(code(&format!("{sweep} {gate} --protocol rumormill,foca --out both")), Some(1));
+    assert_eq!(code(&format!("{sweep} {gate} --out alone")), Some(0));
+    assert_eq!(
+        code(&format!("{sweep} --protocol rumormill,foca --threshold undelivered{{fanout=3}}<=0")),
+        Some(2)
+    );
+
+    assert_eq!(code("diff both both"), Some(0));
+    assert_eq!(code("diff both alone"), Some(1));
+    assert_eq!(code("diff both --across protocol=rumormill,foca --threshold undelivered<=0"), Some(1));
+    assert_eq!(code("hunt both/scenario.toml"), Some(2));
+}
+
+#[test]
+fn one_choice_never_overrides_another() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    for options in [
+        "--protocol rumormill,foca --set protocol=central",
+        "--program serf --set on=sim,local",
+        "--state-size 1kB,2kB --set cluster.keys_per_node=1,4",
+    ] {
+        let message = error_message(&output(dir.path(), &format!("run {options} --print")));
+        assert!(message.contains("cannot be used with"), "{options}: {message}");
+    }
+}

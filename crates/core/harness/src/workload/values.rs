@@ -39,13 +39,13 @@ pub(crate) struct ShuffledFile<'a> {
 
 impl<'a> ValueSource<'a> {
     /// # Panics
-    /// If the values file hasn't been loaded, which [`Experiment::new`](crate::Experiment::new) rules out.
+    /// If the values file hasn't been loaded, which [`check`](crate::comparison::check) rules out.
     pub(crate) fn new(scenario: &'a Scenario) -> Self {
         match &scenario.workload.values {
             Values::Random => Self::Random,
             Values::Json => Self::Json,
             Values::File(file) => {
-                let values = file.content().expect("the experiment has checked the scenario");
+                let values = file.content().expect("the scenario was checked");
                 Self::File(ShuffledFile::new(values, scenario.run.seed))
             }
         }

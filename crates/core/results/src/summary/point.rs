@@ -85,15 +85,21 @@ impl Point {
 
     /// The full key if it has this value. Accepts a short key and any spelling of a number, as in `nodes=1k`.
     pub fn find(&self, name: &str, wanted: &str) -> Option<&str> {
-        let (key, value) = self.pairs().find(|(key, _)| *key == name || self.short_key(key) == name)?;
+        let (key, value) = self.pair(name)?;
         (value == wanted || is_same_number(key, &value, wanted)).then_some(key)
     }
 
-    /// Whether a threshold with this selector applies to the variant's row at this point.
+    /// Whether a threshold with this selector applies to the variant's row at this point. A row that lacks a
+    /// key stands for all of its values.
     pub fn is_selected(&self, variant: &str, selector: &Selector) -> bool {
-        selector.0.iter().all(|(key, value)| {
-            if key == "variant" { value == variant } else { self.find(key, value).is_some() }
+        selector.0.iter().all(|(name, value)| match name.as_str() {
+            "variant" => value == variant,
+            _ => self.pair(name).is_none() || self.find(name, value).is_some(),
         })
+    }
+
+    fn pair(&self, name: &str) -> Option<(&str, String)> {
+        self.pairs().find(|(key, _)| *key == name || self.short_key(key) == name)
     }
 }
 

@@ -155,10 +155,15 @@ pub fn check_selector<'a>(
     rows: impl IntoIterator<Item = (&'a Point, &'a str)>,
 ) -> Result<(), UnmatchedSelector> {
     let mut choices = Vec::new();
+    let mut has_row = false;
+    let mut unknown: Vec<_> = selector.0.iter().filter(|(key, _)| key != "variant").collect();
     for (point, variant) in rows {
-        if point.is_selected(variant, selector) {
+        has_row |= point.is_selected(variant, selector);
+        unknown.retain(|(key, value)| point.find(key, value).is_none());
+        if has_row && unknown.is_empty() {
             return Ok(());
         }
+
         choices.push(format!("variant={variant}"));
         choices.extend(point.pairs().map(|(key, value)| format!("{}={value}", point.short_key(key))));
     }

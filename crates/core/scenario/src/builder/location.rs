@@ -11,19 +11,9 @@ use crate::ScenarioError;
 
 /// Attaches a line number to `error` if its key can be located. `entry` is its index within a list.
 pub(crate) fn with_location(text: &str, error: ScenarioError, entry: Option<usize>) -> ScenarioError {
-    let Some(span) = key(&error).and_then(|key| span(text, &key, entry)) else { return error };
+    let Some(span) = error.key().and_then(|key| span(text, key, entry)) else { return error };
     let before = text.get(..span.start).unwrap_or_default();
     ScenarioError::AtLine { line: 1 + before.matches('\n').count(), error: Box::new(error) }
-}
-
-pub(crate) fn key(error: &ScenarioError) -> Option<String> {
-    match error {
-        ScenarioError::UnknownKey { key, .. }
-        | ScenarioError::InvalidValue { key, .. }
-        | ScenarioError::Missing { key, .. }
-        | ScenarioError::Conflict { key, .. } => Some(key.clone()),
-        _ => None,
-    }
 }
 
 /// The byte range of `key`, or of the innermost enclosing table if the key is missing.

@@ -45,9 +45,11 @@ impl ScenarioBuilder {
         if is_unset("clock") && scenario.run.on.needs_real_time() {
             scenario.run.clock = Clock::Real;
         }
-        // Real nodes that are compared with a simulation need the same network.
-        let has_simulation = self.values_of("on").iter().any(|backend| backend == "sim");
-        if is_unset("network.latency") && (has_simulation || scenario.run.clock == Clock::Stepped) {
+        // Real nodes that are compared with virtual time need the same network.
+        let has = |key, value| self.values_of(key).iter().any(|other| other == value);
+        let has_virtual_time =
+            scenario.run.clock == Clock::Stepped || has("clock", "stepped") || has("on", "sim");
+        if is_unset("network.latency") && has_virtual_time {
             scenario.network.latency = SIMULATED_LATENCY;
         }
 

@@ -64,8 +64,8 @@ pub(crate) fn unknown_key_error(path: &str, shown: &str, protocols: &Protocols) 
     ScenarioError::UnknownKey { key: shown.to_owned(), nearest, siblings: siblings.unwrap_or_default() }
 }
 
-/// Suggests the key closest to `path`, including one with the right name in another table. Fault keys are
-/// only matched with each other.
+/// Suggests the key closest to `path`, including one with the right name in another table. The keys of a
+/// list are only matched with each other.
 fn nearest(path: &str, protocols: &Protocols) -> String {
     let table = if super::node_setting(path).is_some() { "node" } else { paths::parent(path) };
     let is_fault = path.starts_with("fault.");
@@ -73,15 +73,18 @@ fn nearest(path: &str, protocols: &Protocols) -> String {
         return if is_fault { "fault.for" } else { "phases.measure" }.to_owned();
     }
 
+    let similarity_min = match fixed(table).map(|table| &table.shape) {
+        Some(Shape::List(_)) => f64::INFINITY,
+        Some(Shape::Table) => OTHER_TABLE_SIMILARITY_MIN,
+        _ => 0.0,
+    };
     let lists = FIXED.iter().filter(|key| matches!(key.shape, Shape::List(_)));
     let mut nearest = (f64::MIN, String::new());
     for key in super::keys(protocols).iter().chain(lists) {
         let mut similarity = strsim::normalized_damerau_levenshtein(paths::last(path), key.name());
         if table == paths::parent(&key.path) {
             similarity += SAME_TABLE_BONUS;
-        } else if fixed(table).is_some_and(|table| table.shape != Shape::Value)
-            && similarity < OTHER_TABLE_SIMILARITY_MIN
-        {
+        } else if similarity < similarity_min {
             continue;
         }
         if similarity > nearest.0 && key.path.starts_with("fault.") == is_fault {

@@ -60,10 +60,7 @@ impl ScenarioBuilder {
         }
 
         match (has(STATE_BYTES), has(KEYS_PER_NODE)) {
-            (true, true) => {
-                let problem = format!("cannot be used with `{KEYS_PER_NODE}`");
-                return Err(ScenarioError::conflict(STATE_BYTES, problem, "remove one of them"));
-            }
+            (true, true) => return Err(two_state_sizes_error()),
             (true, false) => self.remove(KEYS_PER_NODE),
             (false, true) => self.remove(STATE_BYTES),
             (false, false) => {}
@@ -166,6 +163,14 @@ impl ScenarioBuilder {
 
         limits.into_iter().min_by_key(|limit| limit.bytes)
     }
+}
+
+pub(crate) fn two_state_sizes_error() -> ScenarioError {
+    ScenarioError::conflict(
+        STATE_BYTES,
+        format!("cannot be used with `{KEYS_PER_NODE}`"),
+        "remove one of them",
+    )
 }
 
 /// The key count that best approximates `state_bytes` per node.
