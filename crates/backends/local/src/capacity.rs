@@ -106,8 +106,16 @@ fn check_descriptors(scenario: &Scenario, processes: usize, machine: &Resources)
     };
     let per_process = if processes > 1 { "per process " } else { "" };
 
-    Err(Error::input(format!("{}, which needs {} file descriptors {per_process}(one per node plus {overhead}), but the limit is {}, \
-         so at most {} nodes fit", describe_size(scenario), units::count(needed), units::count(limit), units::count(fits))).hint(format!("{spread}raise this shell's limit with `{fix}`, or use `--on sim`")))
+    let problem = format!(
+        "{}, which needs {} file descriptors {per_process}(one per node plus {overhead}), but the limit is {}, \
+         so at most {} nodes fit",
+        describe_size(scenario),
+        units::count(needed),
+        units::count(limit),
+        units::count(fits)
+    );
+    Err(Error::input(problem)
+        .hint(format!("{spread}raise this shell's limit with `{fix}`, or use `--on sim`")))
 }
 
 /// Checks that every node can get a port of the configured IP version. IPv4 is always available.

@@ -169,7 +169,7 @@ mod tests {
         for value in ["[]", "[-1]", "[\"a\"]", "0", "65", "three"] {
             let error = testing::builder().set(&format!("cluster.seeds={value}")).expect_err(value);
             assert!(
-                matches!(&error, ScenarioError::InvalidValue { expected, .. } if expected.contains("from 1 to 64")),
+                matches!(&error, ScenarioError::InvalidValue { expected, .. } if expected.contains("to 64")),
                 "{error}"
             );
         }

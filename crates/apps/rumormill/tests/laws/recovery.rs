@@ -170,6 +170,7 @@ fn must_be_zero(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
         ("false-positives-both-healthy", has_time && (confirms_suspicions || !has_loss)),
         ("false-suspicions", has_time && is_calm),
         ("dropped", is_calm),
+        ("rejected-writes", faults.is_empty() && !scenario.has("workload.joins_per_second")),
     ];
     counts.into_iter().filter_map(|(name, applies)| applies.then_some(name))
 }

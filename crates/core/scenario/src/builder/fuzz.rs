@@ -1,12 +1,17 @@
 //! Feeds the builder random layers. Set `PROPTEST_CASES` for a longer campaign.
 
-use proptest::{prelude::*, sample::select, test_runner::RngSeed};
+use proptest::{
+    prelude::*,
+    sample::{Index, select},
+    test_runner::RngSeed,
+};
 
 use crate::{ScenarioBuilder, changed_settings, keys, preset, testing, unused_keys};
 
 /// Values at the edges of each syntax, and values with the wrong shape.
-const VALUES: &str = r#"0; 1; 2; 7; 64; -1; 0.5; 1e308; nan; 9223372036854775807; true; 1979-05-27; ""; "é"; "0s";
-    "1ms"; "3s"; "1day"; "0%"; "50%"; "100%"; "1kB"; "1/node"; "1/0s"; "1kbit"; "none"; "auto"; "leader"; "0-3";
+const VALUES: &str = r#"0; 1; 2; 7; 64; -1; 0.5; 1e308; nan; 9223372036854775807; true; 1979-05-27;
+    ""; "é"; "0s"; "1ms"; "3s"; "1day";
+    "0%"; "50%"; "100%"; "1kB"; "1/node"; "1/0s"; "1kbit"; "none"; "auto"; "leader"; "0-3";
     "zone:a"; "foca"; "memberlist"; "a.toml"; "1,a,joins\n"; "ms,a,b\na,,1\n"; []; [0, 1]; [[0], [1]];
     ["a", "b"]; [{}]; {}; {sim = {}}; {nodes = [3]}; [{at = "1s"}]; [{name = "a", nodes = "100%"}];
     [{nodes = 1, node = {fanout = 2}}]; [{zones = ["a", "a"], loss = 1}]"#;
@@ -15,7 +20,8 @@ const VALUES: &str = r#"0; 1; 2; 7; 64; -1; 0.5; 1e308; nan; 9223372036854775807
 fn settings() -> impl Strategy<Value = (String, Vec<String>)> {
     select(keys(&testing::protocols())).prop_flat_map(|key| {
         let table = key.table().map_or("matrix", |table| &table.path).to_owned();
-        let path = prop_oneof![8 => Just(key.path.clone()), 1 => Just(table), 1 => Just(key.path.replace('.', ".2."))];
+        let indexed = key.path.replace('.', ".2.");
+        let path = prop_oneof![8 => Just(key.path.clone()), 1 => Just(table), 1 => Just(indexed)];
         let edges = Vec::from_iter(VALUES.split(';').map(|value| value.trim().to_owned()));
         let mut likely = Vec::from_iter(key.values.iter().map(|(name, _)| format!("{name:?}")));
         likely.extend(key.default.into_iter().chain(["1", "'3s'"].map(str::to_owned)));
@@ -62,7 +68,7 @@ proptest! {
     #[test]
     fn a_damaged_file_never_panics(
         (_, text) in select(Vec::from_iter(preset::all().copied())),
-        edits in prop::collection::vec((any::<prop::sample::Index>(), r#"[\[\]{}=.,"'#\n0-9a-z%é-]{0,2}"#), 1..4),
+        edits in prop::collection::vec((any::<Index>(), r#"[\[\]{}=.,"'#\n0-9a-z%é-]{0,2}"#), 1..4),
     ) {
         let lines = text.split_inclusive('\n').filter(|line| !line.starts_with('#'));
         let mut letters: Vec<_> = lines.flat_map(str::chars).map(String::from).collect();

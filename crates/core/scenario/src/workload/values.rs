@@ -86,10 +86,12 @@ impl Syntax for Values {
     }
 
     fn schema() -> Schema {
+        let random = "Incompressible random bytes, like hashes or encrypted data.";
+        let json = "Service registry records with IDs, addresses, tags and timestamps.";
         json_schema!({
             "oneOf": [
-                { "const": "random", "description": "Incompressible random bytes, like hashes or encrypted data." },
-                { "const": "json", "description": "Service registry records with IDs, addresses, tags and timestamps." },
+                { "const": "random", "description": random },
+                { "const": "json", "description": json },
                 { "type": "object" },
             ],
             "x-expected": r#""random" or "json" (use `--values` to read a file)"#,
