@@ -322,6 +322,15 @@ mod tests {
     }
 
     #[test]
+    fn a_later_key_count_replaces_a_sweep_of_the_state_size() {
+        let mut builder = testing::builder();
+        builder.set_axis("cluster.state_bytes", &["1kB", "2kB"]).expect("valid sizes");
+        builder.set("cluster.keys_per_node=4").expect("a valid count");
+        let cases = builder.into_matrix(ScenarioBuilder::finish).expect("a matrix").cases;
+        assert_eq!(Vec::from_iter(cases.iter().map(|case| case.scenario.cluster.keys_per_node)), [4]);
+    }
+
+    #[test]
     fn a_matrix_varies_one_of_several_faults() {
         let faults = "[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\n\
                       [[fault]]\nat = \"2s\"\nkind = \"loss\"\nnodes = 3\nfor = \"5s\"\nloss = 0.1\n";

@@ -59,12 +59,14 @@ impl ScenarioBuilder {
             self.has_default_size = false;
         }
 
-        match (has(STATE_BYTES), has(KEYS_PER_NODE)) {
+        let replaced = match (has(STATE_BYTES), has(KEYS_PER_NODE)) {
             (true, true) => return Err(two_state_sizes_error()),
-            (true, false) => self.remove(KEYS_PER_NODE),
-            (false, true) => self.remove(STATE_BYTES),
-            (false, false) => {}
-        }
+            (true, false) => KEYS_PER_NODE,
+            (false, true) => STATE_BYTES,
+            (false, false) => return Ok(()),
+        };
+        self.remove(replaced);
+        self.axes.retain(|axis| !axis.has_key(replaced));
         Ok(())
     }
 
