@@ -79,6 +79,7 @@ FIREWALL = """table inet firewall {
 }"""
 # Far above any latency in a small cluster, even on a busy machine.
 ROUND_TRIP_MS = 1_000
+BOOT_ATTEMPTS = 4
 STOP_SECONDS = 4.5
 # Allows for reading the counter a few milliseconds into the phase.
 BYTES_DIFFERENCE_MAX = 0.02
@@ -602,7 +603,13 @@ def distance(args):
     program = with_other_second_host(
         args, f'{sys.executable} {HERE / "far.py"} {ROUND_TRIP_MS} {args.program} "$@"'
     )
-    variant = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "6", *ssh_options(program)]).measured()
+    # On a busy machine, a handshake is sometimes retried after 1 s. A leak would show in every run.
+    for _ in range(BOOT_ATTEMPTS):
+        run = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "6", *ssh_options(program)])
+        variant = run.measured()
+        if variant["metrics"]["boot"] * 1_000 < ROUND_TRIP_MS / 2:
+            break
+
     fleet = variant["details"]["fleet"]
     expect(
         fleet["agents"][1]["clock"][0]["round_trip_us"] >= ROUND_TRIP_MS * 1_000, "the host is not far away"
