@@ -121,6 +121,7 @@ fn recovers(scenario: &Scenario) -> TestCaseResult {
     for name in must_be_zero(scenario) {
         prop_assert_eq!(count(name), 0.0, "{}", name);
     }
+    prop_assert!(count("conflicts-spurious") <= (0.001 * count("conflicts")).ceil());
 
     let details = outcome.result(&outcome.summary()["runs"][0])["details"].take();
     for name in ["unknown_entries", "undetected_dead_entries", "stale_generation_entries"] {
@@ -158,12 +159,16 @@ fn must_be_zero(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
         && faults.iter().filter_map(|fault| fault.get("for")).any(|duration| seconds(duration) >= 60.0);
     let confirms_suspicions = matches!(scenario.text("node.lifeguard"), None | Some("all" | "suspicion"))
         && scenario.number("node.indirect_probes") != Some(0.0);
+    // A write that is lost in a restart takes its causal context along, which revives the writes it had replaced.
+    let restarts = faults.iter().any(|fault| {
+        matches!(fault["kind"].as_str(), Some("restart" | "leave")) && fault.get("for").is_some()
+    });
     let has_time = leaves_time_for_probes(scenario);
 
     let counts = [
         ("undetected", true),
         ("conflicts-missed", true),
-        ("conflicts-spurious", true),
+        ("conflicts-spurious", !restarts),
         ("conflicting-decisions", true),
         ("undelivered", !may_expire),
         ("two-leaders", !scenario.has_fault(&["skew"])),

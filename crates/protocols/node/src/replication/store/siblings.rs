@@ -7,7 +7,8 @@
 //! causal order, so this is rare.
 //!
 //! As a result, every reported conflict is real and none is missed: some node reports either the concurrent
-//! pair itself, or two later writes that each supersede exactly one of them.
+//! pair itself, or two later writes that each supersede exactly one of them. The exception is a write that
+//! is lost in a restart. Its context goes with it, so a write that it had superseded can return as a sibling.
 
 use std::collections::BTreeMap;
 
